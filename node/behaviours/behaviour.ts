@@ -200,20 +200,46 @@ export function workOf(scope: object): BackgroundWork {
 }
 
 /** A behaviour, or a set of them, with cleanups. */
-interface Closable {
+abstract class Closable {
   /** `true` if a cleanup has failed. */
-  readonly hasFailed: boolean;
+  hasFailed = false;
   /** Cleanups that run and need other nodes. */
-  readonly farewells: readonly Promise<void>[];
-  /** Announces that draining begins, or the end. */
-  beginDraining(): void;
+  farewells: readonly Promise<void>[] = [];
+  /** The result of `close`, or `null` before it is called. */
+  protected closing: Promise<void> | null = null;
+  readonly #hurry = Promise.withResolvers<void>();
+
   /** Runs the cleanups that come before all others. */
-  prepare(): readonly Promise<void>[];
-  /** Returns true if a behaviour whose events have this prefix does work without an event. */
-  busy(prefix: string): boolean;
-  close(): Promise<void>;
+  abstract prepare(): readonly Promise<void>[];
+
+  /** Runs the other cleanups. Sets `farewells` before its first `await`. */
+  protected abstract finish(): Promise<void>;
+
+  /**
+   * Runs all cleanups, the last one first. If none has to come before the others, they have run up
+   * to their first `await` when this method returns.
+   */
+  close(): Promise<void> {
+    if (this.closing) return this.closing;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.closing = promise;
+    const finish = async (): Promise<void> => {
+      this.finish().then(resolve);
+      await Promise.all(this.farewells);
+    };
+    const prepared = this.prepare();
+    if (prepared.length === 0) finish();
+    else {
+      const first = Promise.race([Promise.all(prepared), this.#hurry.promise]);
+      this.farewells = [first.then(finish)];
+    }
+    return promise;
+  }
+
   /** Ends the wait for the cleanups that come before all others. */
-  hurry(): void;
+  hurry(): void {
+    this.#hurry.resolve();
+  }
 }
 
 /** Closes; resolves to true if all cleanups succeeded within the timeout, in ms. */
@@ -228,21 +254,18 @@ async function closesWithin(
 }
 
 /** The behaviours of a node, or those inside another behaviour. */
-export class Behaviours implements Closable {
+export class Behaviours extends Closable {
   readonly #host: ScopeHost;
   readonly #prefix: string;
   // Only this program adds names, so the maps need no bound.
-  readonly #scopes = new Map<string, Closable>();
+  readonly #scopes = new Map<string, BehaviourScope>();
   readonly #generations = new Map<string, number>();
   /** The results of the behaviours that run, by name. */
   readonly results = new Map<string, unknown>();
   #isDraining = false;
-  #closing: Promise<void> | null = null;
-  readonly #hurry = Promise.withResolvers<void>();
-  hasFailed = false;
-  farewells: readonly Promise<void>[] = [];
 
   constructor(host: ScopeHost, prefix = "") {
+    super();
     this.#host = host;
     this.#prefix = prefix;
   }
@@ -261,7 +284,7 @@ export class Behaviours implements Closable {
   use<T, E extends object>(name: string, behaviour: Behaviour<T, E>): T {
     const full = this.#prefix + checkedName(name);
     checkBehaviour(full, behaviour);
-    if (this.#closing) {
+    if (this.closing) {
       throw new TypeError(`Cannot use "${full}": the node is closed`);
     }
     if (this.#scopes.has(name)) {
@@ -293,11 +316,13 @@ export class Behaviours implements Closable {
     }
   }
 
+  /** Announces that draining begins, or the end. */
   beginDraining(): void {
     this.#isDraining = true;
     for (const scope of this.#scopes.values()) scope.beginDraining();
   }
 
+  /** Returns true if a behaviour whose events have this prefix does work without an event. */
   busy(prefix: string): boolean {
     return [...this.#scopes.values()].some((scope) => scope.busy(prefix));
   }
@@ -308,29 +333,8 @@ export class Behaviours implements Closable {
       .map(([name]) => name);
   }
 
-  /**
-   * Ends all behaviours, the last one first. Cleanups have run up to their first `await`
-   * when this method returns.
-   */
-  close(): Promise<void> {
-    if (this.#closing) return this.#closing;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#closing = promise;
-    const closeAll = async (): Promise<void> => {
-      this.#closeAll().then(resolve);
-      await Promise.all(this.farewells);
-    };
-    const prepared = this.prepare();
-    if (prepared.length === 0) closeAll();
-    else {
-      const first = Promise.race([Promise.all(prepared), this.#hurry.promise]);
-      this.farewells = [first.then(closeAll)];
-    }
-    return promise;
-  }
-
-  hurry(): void {
-    this.#hurry.resolve();
+  override hurry(): void {
+    super.hurry();
     for (const scope of this.#scopes.values()) scope.hurry();
   }
 
@@ -339,7 +343,7 @@ export class Behaviours implements Closable {
       .flatMap((scope) => scope.prepare());
   }
 
-  async #closeAll(): Promise<void> {
+  protected async finish(): Promise<void> {
     const scopes = [...this.#scopes.values()].reverse();
     const closing = scopes.map((scope) => scope.close());
     this.farewells = scopes.flatMap(({ farewells }) => farewells);
@@ -354,7 +358,7 @@ export class Behaviours implements Closable {
 }
 
 /** The scope of one behaviour. */
-class BehaviourScope implements Record<keyof Scope, unknown>, Closable {
+class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
   readonly name: string;
   readonly generation: number;
   readonly work = new BackgroundWork();
@@ -372,10 +376,6 @@ class BehaviourScope implements Record<keyof Scope, unknown>, Closable {
   readonly #names = new Map<string, string>();
   #logger: Logger | null = null;
   #drained: Promise<boolean> | null = null;
-  #closing: Promise<void> | null = null;
-  readonly #hurry = Promise.withResolvers<void>();
-  hasFailed = false;
-  farewells: readonly Promise<void>[] = [];
 
   constructor(
     host: ScopeHost,
@@ -383,6 +383,7 @@ class BehaviourScope implements Record<keyof Scope, unknown>, Closable {
     generation: number,
     onEnd: () => void,
   ) {
+    super();
     this.#host = host;
     this.name = name;
     this.generation = generation;
@@ -614,7 +615,7 @@ class BehaviourScope implements Record<keyof Scope, unknown>, Closable {
   }
 
   async #drain(timeout: number): Promise<boolean> {
-    if (!this.#closing) {
+    if (!this.closing) {
       this.beginDraining();
       const prefix = this.name + SEPARATOR;
       return this.#host.drain(
@@ -624,29 +625,12 @@ class BehaviourScope implements Record<keyof Scope, unknown>, Closable {
         (left) => closesWithin(left, this, this.clock),
       );
     }
-    await this.#closing;
+    await this.closing;
     return true;
   }
 
-  close(): Promise<void> {
-    if (this.#closing) return this.#closing;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#closing = promise;
-    const end = async (): Promise<void> => {
-      this.#end().then(resolve);
-      await Promise.all(this.farewells);
-    };
-    const prepared = this.prepare();
-    if (prepared.length === 0) end();
-    else {
-      const first = Promise.race([Promise.all(prepared), this.#hurry.promise]);
-      this.farewells = [first.then(end)];
-    }
-    return promise;
-  }
-
-  hurry(): void {
-    this.#hurry.resolve();
+  override hurry(): void {
+    super.hurry();
     this.#inner.hurry();
   }
 
@@ -664,7 +648,7 @@ class BehaviourScope implements Record<keyof Scope, unknown>, Closable {
     return [inner];
   }
 
-  async #end(): Promise<void> {
+  protected async finish(): Promise<void> {
     const inner = this.#inner.close();
     for (const registered of this.#registered) registered[Symbol.dispose]();
     this.#registered.clear();
@@ -712,7 +696,7 @@ class BehaviourScope implements Record<keyof Scope, unknown>, Closable {
   }
 
   #assertOpen(verb: string, what: string): void {
-    if (!this.#closing) return;
+    if (!this.closing) return;
     throw new TypeError(
       `Cannot ${verb} "${what}": the behaviour "${this.name}" has ended`,
     );
