@@ -17,7 +17,7 @@
  * Each node has its own sequence numbers. Those of its open deliveries are less than
  * {@linkcode WINDOW} apart, as receivers reject others. So further deliveries wait for the oldest.
  */
-import type { Clock, LeaveReason, NodeId } from "@devts/routing";
+import type { LeaveReason, NodeId } from "@devts/routing";
 import { writeGroupChoices } from "../wire/group_choice.ts";
 import {
   type Code,
@@ -47,7 +47,6 @@ import type { ContractValidator } from "../contracts/validator.ts";
 import type { EventReports } from "../event_reports.ts";
 import type { Batcher } from "../events/batcher.ts";
 import type { DeadLetters } from "../events/dead_letters.ts";
-import type { LimitHits } from "../limits.ts";
 import type { LocalPeer } from "../network/local_peer.ts";
 import type { Peers } from "../network/peers.ts";
 import type {
@@ -111,22 +110,7 @@ export interface DeliveryCall {
 
 /** Options of {@linkcode Deliveries}. */
 export interface DeliveriesOptions {
-  readonly id: NodeId;
-  readonly clock: Clock;
-  readonly random: () => number;
-  readonly limits: {
-    /** Maximum number of open calls. */
-    readonly deliveries: number;
-    /** Maximum length of the data of all open calls, in bytes. */
-    readonly outboxTotal: number;
-  };
-  readonly limitHits: LimitHits;
-  readonly counts: {
-    delivered: number;
-    deliveriesFailed: number;
-    redelivered: number;
-    lateReplies: number;
-  };
+  readonly context: NodeContext;
   readonly batcher: Batcher;
   readonly recipients: RecipientSelector;
   readonly peers: Peers;
@@ -135,7 +119,6 @@ export interface DeliveriesOptions {
   readonly validator: ContractValidator;
   readonly reports: EventReports;
   readonly deadLetters: DeadLetters;
-  readonly context: NodeContext;
 }
 
 /** Reads the messages of other nodes, with their acknowledgements. */
@@ -214,6 +197,7 @@ export class Deliveries {
   /** Reads acknowledgements. Set before the first delivery. */
   reader: AckReader | null = null;
   readonly #options: DeliveriesOptions;
+  readonly #context: NodeContext;
   /** Random number of this run of the node. */
   readonly #run: number;
   readonly #writer: DeliveryWriter;
@@ -235,7 +219,8 @@ export class Deliveries {
 
   constructor(options: DeliveriesOptions) {
     this.#options = options;
-    this.#run = Math.floor(options.random() * 2 ** 32);
+    this.#context = options.context;
+    this.#run = Math.floor(options.context.random() * 2 ** 32);
     this.#writer = new DeliveryWriter(this.#run);
   }
 
@@ -259,7 +244,7 @@ export class Deliveries {
 
   /** Starts a call. Its promise rejects if too few recipients acknowledge. */
   deliver(call: DeliveryCall): Promise<DeliveryOutcome> {
-    const { limits, limitHits, clock } = this.#options;
+    const { limits, limitHits, clock } = this.#context;
     const size = call.bytes?.length ?? 0;
     const isFull = this.#deliveries.size >= limits.deliveries ||
       this.#bytes + size > limits.outboxTotal;
@@ -316,12 +301,12 @@ export class Deliveries {
   acknowledged(from: NodeId, run: number, results: readonly Result[]): void {
     const window = this.#windows.get(`d:${from}`);
     if (run !== this.#run || window === undefined) {
-      this.#options.counts.lateReplies++;
+      this.#context.counts.lateReplies++;
       return;
     }
     for (const { code, first, count, text, error } of results) {
       const states = statesIn(window.pending, first, count);
-      this.#options.counts.lateReplies += count - states.length;
+      this.#context.counts.lateReplies += count - states.length;
       for (const state of states) {
         this.#handleResult(state, from, code, text, error);
       }
@@ -350,7 +335,7 @@ export class Deliveries {
    * check.
    */
   lost(to: NodeId, ids: readonly number[]): void {
-    const now = this.#options.clock.now();
+    const now = this.#context.clock.now();
     for (const state of this.#statesOf(to, ids)) {
       if (state.pause <= 2 * FIRST_RETRY) state.retryAt = now;
     }
@@ -384,7 +369,7 @@ export class Deliveries {
     if (window === undefined) return;
     const isAlive = reason === "failed" &&
       (window.isSilent || this.#isReachable(id));
-    const now = this.#options.clock.now();
+    const now = this.#context.clock.now();
     const { pending, waiting } = window;
     const states = [...pending.values()];
     for (let state = waiting.shift(); state; state = waiting.shift()) {
@@ -474,7 +459,7 @@ export class Deliveries {
     const { current, delivery: { number, call } } = state;
     if (current === null) return;
     const { to, sequence } = current;
-    state.retryAt = now + state.pause * (0.9 + 0.2 * this.#options.random());
+    state.retryAt = now + state.pause * (0.9 + 0.2 * this.#context.random());
     state.pause = Math.min(LAST_RETRY, 2 * state.pause);
     const extras = this.#writer.write(
       this.#options.localPeer.peer.incarnation,
@@ -527,7 +512,7 @@ export class Deliveries {
     state.failed ??= new Map();
     state.failed.set(from, missed);
     this.#endAttempts(state, from);
-    if (state.node === from) this.#move(state, this.#options.clock.now());
+    if (state.node === from) this.#move(state, this.#context.clock.now());
   }
 
   /** Handles the end of the node that works on a delivery. */
@@ -566,7 +551,7 @@ export class Deliveries {
       return;
     }
     if (next !== null && state.node !== null) {
-      this.#options.counts.redelivered++;
+      this.#context.counts.redelivered++;
     }
     this.#assign(state, next, now);
   }
@@ -646,7 +631,7 @@ export class Deliveries {
 
   #resolve(delivery: Delivery): void {
     delivery.isSettled = true;
-    this.#options.counts.delivered++;
+    this.#context.counts.delivered++;
     if (isCaughtOnly(delivery)) {
       this.#options.reports.caughtAll(delivery.call.topic.name);
     }
@@ -682,17 +667,16 @@ export class Deliveries {
     bytes: Uint8Array | null,
     { message }: DeliveryError,
   ): void {
-    const { context, counts, deadLetters } = this.#options;
-    counts.deliveriesFailed++;
-    context.markHandled(promise);
-    deadLetters.undelivered(name, bytes, message);
+    this.#context.counts.deliveriesFailed++;
+    this.#context.markHandled(promise);
+    this.#options.deadLetters.undelivered(name, bytes, message);
   }
 
   #abort(delivery: Delivery, reason: unknown): void {
     if (!delivery.isSettled) {
       delivery.isSettled = true;
-      this.#options.counts.deliveriesFailed++;
-      this.#options.context.markHandled(delivery.promise);
+      this.#context.counts.deliveriesFailed++;
+      this.#context.markHandled(delivery.promise);
       delivery.reject(reason);
     }
     this.#failAll(
@@ -716,7 +700,7 @@ export class Deliveries {
 
   #wakeBy(time: number): void {
     if (time >= this.#tickAt || this.#closed) return;
-    const { clock } = this.#options;
+    const { clock } = this.#context;
     this.#cancel?.();
     this.#tickAt = time;
     this.#cancel = clock.after(
@@ -728,7 +712,7 @@ export class Deliveries {
   #tick(): void {
     this.#tickAt = Infinity;
     this.#cancel = null;
-    const now = this.#options.clock.now();
+    const now = this.#context.clock.now();
     let next = now + CHECK_INTERVAL;
     for (const delivery of this.#deliveries) {
       if (delivery.deadline <= now) this.#timeOutAll(delivery);
@@ -782,12 +766,12 @@ export class Deliveries {
     const isBack = state.awaySince >= 0;
     state.awaySince = -1;
     if (state.current === null || !isBack && now < state.retryAt) return;
-    this.#options.counts.redelivered++;
+    this.#context.counts.redelivered++;
     this.#send(state, now);
   }
 
   #isReachable(id: NodeId): boolean {
-    return id === this.#options.id || this.#options.peers.nodes.has(id);
+    return id === this.#context.id || this.#options.peers.nodes.has(id);
   }
 
   // -- Windows --
@@ -820,7 +804,7 @@ export class Deliveries {
   /** Sends waiting deliveries while there is room in the window. */
   #pump(window: SendWindow): void {
     const { waiting } = window;
-    const now = this.#options.clock.now();
+    const now = this.#context.clock.now();
     while (
       waiting.size > 0 &&
       window.next - floorOf(window) < WINDOW

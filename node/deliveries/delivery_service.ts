@@ -4,7 +4,6 @@
  */
 import type { LeaveReason, NodeId } from "@devts/routing";
 import { optionOf } from "../_former_names.ts";
-import type { NodeContext } from "../context.ts";
 import { isAcks } from "./acks.ts";
 import type { Topic, TopicRecipients } from "../interest/recipients.ts";
 import { DELIVERY_ACK } from "../wire/batch.ts";
@@ -39,8 +38,7 @@ const ACK_TIMEOUT = 10_000;
 const EXTRAS = 512;
 
 /** Options of a {@linkcode DeliveryService}. */
-export interface DeliveryServiceOptions
-  extends Omit<DeliveriesOptions, keyof NodeContext> {
+export interface DeliveryServiceOptions extends DeliveriesOptions {
   readonly members: Members;
   readonly requests: Requests;
 }
@@ -64,7 +62,7 @@ export class DeliveryService implements Service {
   #isLeaving = false;
 
   constructor(options: DeliveryServiceOptions) {
-    const { id, clock, random, limits, limitHits, counts } = options.context;
+    const { limits, limitHits, counts } = options.context;
     this.#options = options;
     this.deduplicator = new Deduplicator({
       limit: limits.origins,
@@ -72,9 +70,7 @@ export class DeliveryService implements Service {
       counts,
       send: (to, run, ack) => this.#sendMessage(to, run, ack),
     });
-    this.#deliveries = new Deliveries({
-      ...{ ...options, id, clock, random, limits, limitHits, counts },
-    });
+    this.#deliveries = new Deliveries(options);
   }
 
   /** Connects the part that reads acknowledgements. */
