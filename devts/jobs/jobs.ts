@@ -30,7 +30,7 @@ import { EndWaits } from "./end_waits.ts";
 import { EndedProcesses, type SignEvents } from "./ended_processes.ts";
 import { OpenResults, type ResultEvents } from "./open_results.ts";
 import { decode, jobOf, Payloads } from "./payloads.ts";
-import { type Queue, queueClass } from "./queue.ts";
+import { type Queue, QUEUE_KEY, queueClass } from "./queue.ts";
 import type { JobState, QueueEvent, QueueRules } from "./rows.ts";
 import { MAX_SCHEDULES, nextRun, type Schedule } from "./schedule.ts";
 import {
@@ -49,8 +49,6 @@ import type { WorkerName } from "./workers.ts";
 
 type JobEvents = ResultEvents & SignEvents;
 
-/** The object that owns all jobs of a queue. */
-const KEY = "queue";
 /** Number of ids that `list` asks for at a time, and of jobs. */
 const IDS = 200;
 const AT_ONCE = 10;
@@ -153,7 +151,7 @@ class NodeJobs<T, R> implements Jobs<T, R> {
       this.#openResults.catchUp();
     }
     this.#queues = scope.use("jobs", queues);
-    const watch = this.#queues.watch(KEY, {
+    const watch = this.#queues.watch(QUEUE_KEY, {
       // Events could be missing: there is another owner, for example.
       start: () => this.#onEvent({ kind: "wake", id: "" }),
       event: (event) => this.#onEvent(event),
@@ -167,7 +165,7 @@ class NodeJobs<T, R> implements Jobs<T, R> {
   }
 
   get #queue() {
-    return this.#queues.get(KEY);
+    return this.#queues.get(QUEUE_KEY);
   }
 
   get counters(): ObjectCounters {
@@ -236,7 +234,7 @@ class NodeJobs<T, R> implements Jobs<T, R> {
       ...{ payloads: this.#payloads, openResults: this.#openResults },
       handlerSite: new Error("its handler is that of work()"),
       endedProcesses: this.#endedProcesses,
-      queue: (timeout) => this.#queues.get(KEY, { timeout }),
+      queues: this.#queues,
     }, options);
     this.#workers.set(name, worker);
     worker.closed.then(() => this.#workers.delete(name));

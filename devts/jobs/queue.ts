@@ -28,6 +28,8 @@ import { type Schedule, Schedules } from "./schedule.ts";
 import { JobTable } from "./table.ts";
 import { MAX_INTERVAL } from "./workers.ts";
 
+/** Key of the object that owns all jobs of a queue. */
+export const QUEUE_KEY = "queue";
 /** Number of workers that may be lost with a job before it counts as failed. */
 const MAX_LOSSES = 10;
 /** Maximum pause before another run, in ms. */

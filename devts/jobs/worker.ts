@@ -1,9 +1,9 @@
 /** Takes jobs from a queue, does them, and reports their ends. */
-import type { Remote } from "@devts/node/objects";
+import type { Objects, Remote } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import type { EndedProcesses } from "./ended_processes.ts";
 import type { ResultShare } from "./open_results.ts";
-import type { Queue } from "./queue.ts";
+import { type Queue, QUEUE_KEY } from "./queue.ts";
 import type { End, Held, Task } from "./rows.ts";
 import { MAX_ERROR, Run, type RunContext } from "./run.ts";
 import type { Work, WorkOptions } from "./types.ts";
@@ -14,8 +14,7 @@ export interface WorkerContext extends RunContext {
   readonly name: string;
   readonly lease: number;
   readonly endedProcesses: EndedProcesses;
-  /** Returns the queue, for calls with a time limit in ms. */
-  queue(timeout: number): Remote<Queue>;
+  readonly queues: Objects<Queue>;
 }
 
 /** Maximum number of jobs that a worker does at the same time. */
@@ -81,7 +80,8 @@ export class Worker implements Work {
     this.#concurrency = concurrency;
     const open = (): End[] => [...this.#reported, ...this.#ends];
     this.#share = context.openResults.shareOf(context.name, open);
-    this.#queue = context.queue(Math.min(MAX_CALL, context.lease / 3));
+    const timeout = Math.min(MAX_CALL, context.lease / 3);
+    this.#queue = context.queues.get(QUEUE_KEY, { timeout });
     const { promise, resolve } = Promise.withResolvers<void>();
     this.closed = promise;
     this.#resolveClosed = resolve;
