@@ -2,10 +2,6 @@
  * The methods of `Node` without types of events. Behaviours call them directly; `Node` adds the
  * types, and checks names against the contract. `services.ts` connects the parts that do the work.
  */
-import type { Codec } from "@devts/protocol";
-import type { Clock } from "@devts/routing";
-import type { CallSite } from "./_call_sites.ts";
-import type { OpenCall, ReportText } from "./_watched_promise.ts";
 import { Behaviours, type ScopeHost } from "./behaviours/behaviour.ts";
 import {
   type OptionNames,
@@ -47,7 +43,6 @@ import type {
   GroupStrategy,
   Handler,
   HandlerOptions,
-  LogEntry,
   Member,
   NodeParts,
   OpenStreamOptions,
@@ -101,7 +96,7 @@ export class Messenger implements ScopeHost {
     this.validator.exchange = this.#makeContractExchange(parts);
   }
 
-  // -- What behaviours read --
+  // -- What `Node` and behaviours read --
 
   get id(): string {
     return this.context.id;
@@ -117,26 +112,6 @@ export class Messenger implements ScopeHost {
 
   get members(): ReadonlyMap<string, Member> {
     return this.network.members.members;
-  }
-
-  get maxMessage(): number {
-    return this.context.limits.maxMessage;
-  }
-
-  get clock(): Clock {
-    return this.context.clock;
-  }
-
-  get wallClock(): () => number {
-    return this.context.wallClock;
-  }
-
-  get random(): () => number {
-    return this.context.random;
-  }
-
-  get codec(): Codec {
-    return this.context.codec;
   }
 
   get logger(): NodeContext["diagnostics"] {
@@ -198,30 +173,6 @@ export class Messenger implements ScopeHost {
       warnWithLine(diagnostics, warning);
     }
     return diagnostics.on(name, handler);
-  }
-
-  forProgram<T>(promise: Promise<T>, calledAt: string | null): Promise<T> {
-    return this.context.forProgram(promise, calledAt);
-  }
-
-  fail<T>(call: OpenCall<T>, error: unknown, isOwn: boolean): void {
-    this.context.fail(call, error, isOwn);
-  }
-
-  needsAwait(promise: Promise<unknown>): void {
-    this.context.needsAwait(promise);
-  }
-
-  get reportText(): ReportText {
-    return this.context.reportText;
-  }
-
-  callsOf(name: string): CallSite {
-    return this.context.callSites.of(name);
-  }
-
-  checkPause(): void {
-    this.context.diagnostics.checkPause();
   }
 
   neverAwait(name: string): void {
@@ -294,16 +245,6 @@ export class Messenger implements ScopeHost {
       );
     }
     return this.context.markHandled(this.#services.readiness.wait(options));
-  }
-
-  fault(
-    error: unknown,
-    message: string,
-    fields: LogEntry["fields"],
-    details: string,
-  ): void {
-    const { diagnostics } = this.context;
-    diagnostics.fault("behaviour", error, message, fields, details);
   }
 
   /** Number of events, requests and replies that this node has received. */

@@ -12,7 +12,7 @@ import {
   openCall,
   type ReportText,
 } from "../_watched_promise.ts";
-import type { Diagnostics } from "../diagnostics.ts";
+import type { NodeContext } from "../context.ts";
 import { drainTime, settledWithin } from "../drainer.ts";
 import { describeThrown, reasonOf } from "../errors.ts";
 import type { Feed } from "../events/feed.ts";
@@ -29,7 +29,6 @@ import type {
   EventsOptions,
   Handler,
   HandlerOptions,
-  LogEntry,
   Logger,
   Member,
   OpenStreamOptions,
@@ -48,16 +47,9 @@ const MAX_NAMES = 4_096;
 
 /** The methods and fields of a node that its behaviours use. */
 export interface ScopeHost {
-  readonly id: string;
-  readonly cluster: string;
+  readonly context: NodeContext;
   readonly incarnation: number;
   readonly members: ReadonlyMap<string, Member>;
-  readonly maxMessage: number;
-  readonly clock: Clock;
-  readonly wallClock: () => number;
-  readonly random: () => number;
-  readonly codec: Codec;
-  readonly logger: Pick<Diagnostics, "debug" | "info" | "warn" | "error">;
   on(name: string, handler: Handler, options?: HandlerOptions): Disposable;
   onSystem<K extends SystemEventName>(
     name: K,
@@ -102,25 +94,6 @@ export interface ScopeHost {
   ): Promise<boolean>;
   /** Returns the result of `drain` for the program, which may await it in a handler. */
   forCaller<T>(drained: Promise<T>): Promise<T>;
-  /** Fires the system event `error`, and logs the details. */
-  fault(
-    error: unknown,
-    message: string,
-    fields: LogEntry["fields"],
-    details: string,
-  ): void;
-  /** Counts a call that fails, and logs a warning if the program does not await it. */
-  forProgram<T>(promise: Promise<T>, calledAt: string | null): Promise<T>;
-  /** Logs a warning if the program does not await a call soon. */
-  needsAwait(promise: Promise<unknown>): void;
-  /** Rejects a call, which is logged as a warning if the program does not await it. */
-  fail<T>(call: OpenCall<T>, error: unknown, isOwn?: boolean): void;
-  /** Reports a promise that the program has made a text of. */
-  readonly reportText: ReportText;
-  /** The lines of the program that make calls with a name. */
-  callsOf(name: string): CallSite;
-  /** Reports a pause of the process at once, instead of up to 1 s later. */
-  checkPause(): void;
   /** `drain` does not wait for requests with this name: they follow each other until the end. */
   neverAwait(name: string): void;
   /** Returns the other nodes that are known not to handle events with this name. */
@@ -140,7 +113,7 @@ export function nodesWithout(
   return scope instanceof BehaviourScope ? scope.nodesWithout(name) : new Set();
 }
 
-/** Reports a pause of the process at once, as {@linkcode ScopeHost.checkPause} does. */
+/** Reports a pause of the process at once, instead of up to 1 s later. */
 export function checkPause(scope: object): void {
   if (scope instanceof BehaviourScope) scope.checkPause();
 }
@@ -306,7 +279,7 @@ export class Behaviours extends Closable {
       // It has no parameter for the scope, so it probably makes the behaviour.
       if (typeof result === "function" && behaviour.length === 0) {
         const text = `"${full}" is a function: write ${behaviour.name}()`;
-        warnWithLine(this.#host.logger, text);
+        warnWithLine(this.#host.context.diagnostics, text);
       }
       if (this.#scopes.get(name) === scope) this.results.set(name, result);
       return result;
@@ -353,7 +326,7 @@ export class Behaviours extends Closable {
 
   /** Ends all behaviours; resolves to true if all cleanups succeeded within the timeout, in ms. */
   drain(timeout: number): Promise<boolean> {
-    return closesWithin(timeout, this, this.#host.clock);
+    return closesWithin(timeout, this, this.#host.context.clock);
   }
 }
 
@@ -363,6 +336,7 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
   readonly generation: number;
   readonly work = new BackgroundWork();
   readonly #host: ScopeHost;
+  readonly #context: NodeContext;
   readonly #inner: Behaviours;
   readonly #onEnd: () => void;
   readonly #cleanups: {
@@ -385,6 +359,7 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
   ) {
     super();
     this.#host = host;
+    this.#context = host.context;
     this.name = name;
     this.generation = generation;
     this.#onEnd = onEnd;
@@ -392,11 +367,11 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
   }
 
   get id(): string {
-    return this.#host.id;
+    return this.#context.id;
   }
 
   get cluster(): string {
-    return this.#host.cluster;
+    return this.#context.cluster;
   }
 
   get incarnation(): number {
@@ -408,7 +383,7 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
   }
 
   get maxMessage(): number {
-    return this.#host.maxMessage;
+    return this.#context.limits.maxMessage;
   }
 
   get signal(): AbortSignal {
@@ -420,19 +395,19 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
   }
 
   get clock(): Clock {
-    return this.#host.clock;
+    return this.#context.clock;
   }
 
   get wallClock(): () => number {
-    return this.#host.wallClock;
+    return this.#context.wallClock;
   }
 
   get random(): () => number {
-    return this.#host.random;
+    return this.#context.random;
   }
 
   get codec(): Codec {
-    return this.#host.codec;
+    return this.#context.codec;
   }
 
   get logger(): Logger {
@@ -440,7 +415,7 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
   }
 
   #makeLogger(): Logger {
-    const { logger } = this.#host;
+    const logger = this.#context.diagnostics;
     const fields = { behaviour: this.name };
     return {
       debug: (line) => logger.debug(`"${this.name}": ${line}`, fields),
@@ -557,11 +532,12 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
     const { name } = this;
     const fields = { behaviour: name, reason };
     const logged = `"${name}": ${details ?? text}`;
-    this.#host.fault(error, `"${name}": ${text}`, fields, logged);
+    const { diagnostics } = this.#context;
+    diagnostics.fault("behaviour", error, `"${name}": ${text}`, fields, logged);
   }
 
   checkPause(): void {
-    this.#host.checkPause();
+    this.#context.diagnostics.checkPause();
   }
 
   neverAwait(name: string): void {
@@ -573,25 +549,25 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
   }
 
   needsAwait<T>(promise: Promise<T>): Promise<T> {
-    this.#host.needsAwait(promise);
+    this.#context.needsAwait(promise);
     return promise;
   }
 
   forProgram<T>(promise: Promise<T>): Promise<T> {
-    const calledAt = this.#host.callsOf(this.name).line();
-    return this.#host.forProgram(promise, calledAt);
+    const calledAt = this.#context.callSites.of(this.name).line();
+    return this.#context.forProgram(promise, calledAt);
   }
 
   fail<T>(call: OpenCall<T>, error: unknown, isOwn: boolean): void {
-    this.#host.fail(call, error, isOwn);
+    this.#context.fail(call, error, isOwn);
   }
 
   get reportText(): ReportText {
-    return this.#host.reportText;
+    return this.#context.reportText;
   }
 
   callsOf(name: string): CallSite {
-    return this.#host.callsOf(this.#nameOf(name));
+    return this.#context.callSites.of(this.#nameOf(name));
   }
 
   hold<T>(work: Promise<T>): Promise<T> {
