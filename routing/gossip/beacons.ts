@@ -10,6 +10,7 @@
 import { type Reader, Writer } from "../common/bytes.ts";
 import type { HyParView } from "./hyparview.ts";
 import { BEACONS, MAX_ITEMS } from "./packets.ts";
+import type { Sender } from "./sender.ts";
 import { NodeMap } from "../common/node_map.ts";
 import { readId } from "../common/peer_codec.ts";
 import { epochOf } from "../incarnation.ts";
@@ -46,8 +47,6 @@ interface KnownNode {
 
 /** The events of {@linkcode Beacons}. */
 export interface BeaconsOwner {
-  /** Sends a control packet to a neighbour. */
-  send(to: NodeId, packet: Uint8Array): void;
   /** Handles a route to a node, which may be new. */
   routeFound(id: NodeId): void;
   /** Handles a node that was forgotten. */
@@ -58,6 +57,7 @@ export interface BeaconsOwner {
 export class Beacons {
   readonly nodes = new Set<NodeId>();
   readonly #context: RouterContext;
+  readonly #sender: Sender;
   readonly #owner: BeaconsOwner;
   readonly #hyparview: HyParView;
   readonly #known = new NodeMap<KnownNode>();
@@ -70,10 +70,12 @@ export class Beacons {
 
   constructor(
     context: RouterContext,
+    sender: Sender,
     hyparview: HyParView,
     owner: BeaconsOwner,
   ) {
     this.#context = context;
+    this.#sender = sender;
     this.#hyparview = hyparview;
     this.#owner = owner;
     this.#number = epochOf(context.self.incarnation);
@@ -267,7 +269,7 @@ export class Beacons {
   }
 
   #sendItems(to: NodeId, count: number, items: Uint8Array): void {
-    this.#owner.send(to, new Writer().u8(BEACONS).u8(count).raw(items).take());
+    this.#sender.send(to, new Writer().u8(BEACONS).u8(count).raw(items).take());
   }
 
   #planSweep(): () => void {

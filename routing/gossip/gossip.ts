@@ -43,13 +43,14 @@ import {
 import { Durations } from "../common/durations.ts";
 import { inspectPacket } from "./inspect.ts";
 import { BEACONS, GOSSIP, PING, PONG } from "./packets.ts";
-import { Beacons } from "./beacons.ts";
+import type { Beacons } from "./beacons.ts";
 import { Unicasts } from "./unicasts.ts";
-import { HyParView } from "./hyparview.ts";
+import { HyParView, type HyParViewOwner } from "./hyparview.ts";
 import { NodeMap } from "../common/node_map.ts";
 import { Resequencer } from "../ordering/resequencer.ts";
 import { readStamp, writeStamp } from "../ordering/stamp.ts";
 import { Plumtree } from "./plumtree.ts";
+import { Sender } from "./sender.ts";
 import { inRange } from "../common/options.ts";
 import type {
   ExplainingRouter,
@@ -74,8 +75,6 @@ const LINKS = 5;
 const PING_INTERVAL = 5000;
 /** Assumed round trip before the first ping, in ms. */
 const INITIAL_ROUND_TRIP = 100;
-/** Shortest round trip that timeouts are based on, in ms. */
-const MIN_ROUND_TRIP = 5;
 /** Number of pings without an answer after which a link is closed. */
 const MAX_UNANSWERED = 4;
 
@@ -150,9 +149,11 @@ interface PingState {
   roundTrip?: number;
 }
 
-class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
+class GossipRouter
+  implements ExplainingRouter, InspectingRouter, WithCounters, HyParViewOwner {
   readonly format = "gossip";
   readonly #context: RouterContext;
+  readonly #sender: Sender;
   readonly #resequencer: Resequencer;
   readonly #hyparview: HyParView;
   readonly #plumtree: Plumtree;
@@ -162,44 +163,20 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
   readonly #pings = new NodeMap<PingState>();
   #cancelPing: (() => void) | null = null;
   #closed = false;
-  readonly #counts = {
-    dropped: 0,
-    malformed: 0,
-    strange: 0,
-    looped: 0,
-    expired: 0,
-    lost: 0,
-  };
 
   constructor(context: RouterContext, links: number) {
     this.#context = context;
-    const send = (to: NodeId, packet: Uint8Array): boolean =>
-      this.#send(to, packet, "control");
-    this.#resequencer = new Resequencer(context);
-    this.#hyparview = new HyParView(context, links, {
-      send,
-      linkOpened: (id) => this.#beacons.heard(id, id),
-      up: (id) => this.#up(id),
-      down: (id) => this.#down(id),
-      linkEnded: (id) => this.#beacons.down(id),
-      unexpected: () => this.#counts.strange++,
-    });
-    this.#plumtree = new Plumtree({
-      clock: context.clock,
-      roundTrip: () => Math.max(MIN_ROUND_TRIP, this.#roundTrips.p95),
-      send: (to, packet, lane) => this.#send(to, packet, lane),
-    });
-    this.#beacons = new Beacons(context, this.#hyparview, {
-      send,
-      routeFound: (id) => this.#unicasts.routeFound(id),
-      unreachable: (id, reason) => this.#unicasts.unreachable(id, reason),
-    });
-    this.#unicasts = new Unicasts(context, {
-      resequencer: this.#resequencer,
-      beacons: this.#beacons,
-      neighbours: this.#hyparview.active,
-      count: (kind) => this.#counts[kind]++,
-    });
+    const sender = this.#sender = new Sender(context.links);
+    const resequencer = this.#resequencer = new Resequencer(context);
+    this.#hyparview = new HyParView(context, links, sender, this);
+    this.#plumtree = new Plumtree(context.clock, sender, this.#roundTrips);
+    this.#unicasts = new Unicasts(
+      context,
+      sender,
+      resequencer,
+      this.#hyparview,
+    );
+    this.#beacons = this.#unicasts.beacons;
   }
 
   get nodes(): ReadonlySet<NodeId> {
@@ -214,7 +191,7 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
       ...this.#plumtree.counters,
       ...this.#unicasts.counters,
       ...this.#unicasts.acks.counters,
-      ...this.#counts,
+      ...this.#sender.counters,
       absurd: this.#resequencer.counters.absurd + absurd,
       unknown,
     };
@@ -240,10 +217,10 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
       if (this.#hyparview.isLinked(from) && this.#read(from, packet, lane)) {
         return;
       }
-      this.#counts.strange++;
+      this.#sender.count("strange");
     } catch (error) {
       if (!(error instanceof MalformedError)) throw error;
-      this.#counts.malformed++;
+      this.#sender.count("malformed");
     }
   }
 
@@ -331,7 +308,7 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
       );
     }
     if (stamp.origin === this.#context.self.id) {
-      this.#counts.looped++;
+      this.#sender.count("looped");
       return this.#plumtree.duplicate(from);
     }
     const isDuplicate = this.#plumtree.has(stamp);
@@ -348,7 +325,15 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
 
   // -- Neighbours --
 
-  #up(id: NodeId): void {
+  linkOpened(id: NodeId): void {
+    this.#beacons.heard(id, id);
+  }
+
+  linkEnded(id: NodeId): void {
+    this.#beacons.down(id);
+  }
+
+  neighbourUp(id: NodeId): void {
     this.#beacons.up(id);
     this.#plumtree.up(id);
     this.#pings.set(id, { number: 0, sentAt: null, unanswered: 0 });
@@ -356,7 +341,7 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
     this.#cancelPing ??= this.#planPing();
   }
 
-  #down(id: NodeId): void {
+  neighbourDown(id: NodeId): void {
     this.#pings.delete(id);
     this.#plumtree.down(id);
     if (this.#pings.size > 0) return;
@@ -381,7 +366,7 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
     ping.number++;
     ping.sentAt = this.#context.clock.now();
     const packet = new Writer().u8(PING).u53(ping.number).take();
-    this.#send(id, packet, "control");
+    this.#sender.send(id, packet);
   }
 
   #receivePong(from: NodeId, number: number): void {
@@ -397,12 +382,6 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
 
   // -- Packets --
 
-  #send(to: NodeId, packet: Uint8Array, lane: Lane): boolean {
-    if (this.#context.links.send(to, packet, lane)) return true;
-    this.#counts.dropped++;
-    return false;
-  }
-
   /** Handles a packet. Returns false if its kind is unknown. */
   #read(from: NodeId, packet: Uint8Array, lane: Lane): boolean {
     const reader = new Reader(packet);
@@ -413,7 +392,7 @@ class GossipRouter implements ExplainingRouter, InspectingRouter, WithCounters {
     else if (kind === BEACONS) this.#beacons.receive(from, reader);
     else if (kind === PING) {
       const pong = new Writer().u8(PONG).u53(reader.u53()).take();
-      this.#send(from, pong, "control");
+      this.#sender.send(from, pong);
     } else if (kind === PONG) this.#receivePong(from, reader.u53());
     else {
       return this.#hyparview.receive(kind, from, reader) ||

@@ -27,6 +27,7 @@ import {
   SHUFFLE_REPLY,
   writeIds,
 } from "./packets.ts";
+import type { Sender } from "./sender.ts";
 import { NodeMap } from "../common/node_map.ts";
 import { readId } from "../common/peer_codec.ts";
 import type {
@@ -74,18 +75,14 @@ const ROOM = 4;
 
 /** The events of {@linkcode HyParView}. */
 export interface HyParViewOwner {
-  /** Sends a control packet to a linked node. */
-  send(to: NodeId, packet: Uint8Array): void;
   /** Handles a new link. */
   linkOpened(id: NodeId): void;
   /** Handles a new neighbour. */
-  up(id: NodeId): void;
+  neighbourUp(id: NodeId): void;
   /** Handles a node that is no neighbour any more. */
-  down(id: NodeId): void;
+  neighbourDown(id: NodeId): void;
   /** Handles a link that has ended. */
   linkEnded(id: NodeId): void;
-  /** Counts an unexpected packet. */
-  unexpected(): void;
 }
 
 interface LinkState {
@@ -99,6 +96,7 @@ export class HyParView {
   readonly active = new Set<NodeId>();
   readonly passive = new Set<NodeId>();
   readonly #context: RouterContext;
+  readonly #sender: Sender;
   readonly #owner: HyParViewOwner;
   readonly #self: NodeId;
   readonly #wanted: number;
@@ -116,8 +114,14 @@ export class HyParView {
   #cancelTrim: (() => void) | null = null;
   readonly counters = { refused: 0 };
 
-  constructor(context: RouterContext, links: number, owner: HyParViewOwner) {
+  constructor(
+    context: RouterContext,
+    links: number,
+    sender: Sender,
+    owner: HyParViewOwner,
+  ) {
     this.#context = context;
+    this.#sender = sender;
     this.#owner = owner;
     this.#self = context.self.id;
     this.#wanted = links;
@@ -208,7 +212,7 @@ export class HyParView {
     this.#links.set(id, { flags, state: "pending", cancel });
     this.#linked.add(id);
     this.#owner.linkOpened(id);
-    this.#owner.send(id, new Writer().u8(NEIGHBOR).u8(flags).take());
+    this.#sender.send(id, new Writer().u8(NEIGHBOR).u8(flags).take());
     this.#cancelShuffle ??= this.#planShuffle();
   }
 
@@ -228,7 +232,7 @@ export class HyParView {
 
   #deactivate(id: NodeId): void {
     if (this.#disconnecting === id) this.#disconnecting = null;
-    if (this.active.delete(id)) this.#owner.down(id);
+    if (this.active.delete(id)) this.#owner.neighbourDown(id);
   }
 
   #refuse(id: NodeId, reason: string): void {
@@ -254,7 +258,7 @@ export class HyParView {
   #receiveNeighbor(from: NodeId, flags: number): void {
     const link = this.#links.get(from);
     if (link === undefined || link.state !== "pending") {
-      return this.#owner.unexpected();
+      return this.#sender.count("strange");
     }
     const one = flags | link.flags;
     const isWanted = (one & DIALLED) === 0 || (one & NO_OTHER) !== 0 ||
@@ -267,7 +271,7 @@ export class HyParView {
     link.state = "active";
     this.#removePassive(from);
     this.active.add(from);
-    this.#owner.up(from);
+    this.#owner.neighbourUp(from);
     if (this.#leaves.has(from)) return;
     if ((one & DIALLED) === 0) this.#announceJoin(from);
     if (this.#relays().length > this.#wanted + EXTRA_NEIGHBOURS) {
@@ -288,7 +292,7 @@ export class HyParView {
       if (other === undefined) return;
       this.#disconnecting = other;
       const others = this.#sample(relays, MAX_ITEMS, other);
-      this.#owner.send(
+      this.#sender.send(
         other,
         writeIds(new Writer().u8(DISCONNECT), others).take(),
       );
@@ -301,12 +305,12 @@ export class HyParView {
       relays.length >= this.#wanted &&
       theirs.some((id) => id !== from && relays.includes(id));
     const packet = new Writer().u8(DISCONNECTED).u8(isAgreed ? 1 : 0).take();
-    this.#owner.send(from, packet);
+    this.#sender.send(from, packet);
     if (isAgreed) this.#closeLater(from, 2 * CLOSE_DELAY);
   }
 
   #receiveDisconnected(from: NodeId, isAgreed: boolean): void {
-    if (this.#disconnecting !== from) return this.#owner.unexpected();
+    if (this.#disconnecting !== from) return this.#sender.count("strange");
     this.#disconnecting = null;
     if (isAgreed) this.#closeLater(from, CLOSE_DELAY);
   }
@@ -331,7 +335,7 @@ export class HyParView {
   }
 
   #sendForwardJoin(to: NodeId, id: NodeId, ttl: number): void {
-    this.#owner.send(
+    this.#sender.send(
       to,
       new Writer().u8(FORWARD_JOIN).u8(ttl).string(id).take(),
     );
@@ -368,7 +372,7 @@ export class HyParView {
     const [next] = this.#sample(this.#relays(), 1, ...path);
     if (next === undefined) return false;
     const packet = writeIds(writeIds(new Writer().u8(SHUFFLE), path), ids);
-    this.#owner.send(next, packet.take());
+    this.#sender.send(next, packet.take());
     return true;
   }
 
@@ -378,7 +382,7 @@ export class HyParView {
     reader.end();
     const [origin] = path;
     if (path.at(-1) !== from || origin === undefined) {
-      return this.#owner.unexpected();
+      return this.#sender.count("strange");
     }
     const isLast = path.length === SHUFFLE_WALK;
     if (!isLast && this.#sendShuffle([...path, this.#self], ids)) return;
@@ -394,7 +398,7 @@ export class HyParView {
       writeIds(new Writer().u8(SHUFFLE_REPLY), rest),
       ids,
     );
-    this.#owner.send(next, packet.take());
+    this.#sender.send(next, packet.take());
   }
 
   #receiveShuffleReply(reader: Reader): void {

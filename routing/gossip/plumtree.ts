@@ -20,9 +20,10 @@ import {
   readBroadcastId,
   writeBroadcastId,
 } from "./packets.ts";
+import type { Sender } from "./sender.ts";
 import { NodeMap } from "../common/node_map.ts";
 import { noop } from "../common/timers.ts";
-import type { Clock, Lane, NodeId } from "../types.ts";
+import type { Clock, NodeId } from "../types.ts";
 
 /** Number of duplicates in a row after which a link becomes lazy. */
 const PRUNE_THRESHOLD = 2;
@@ -43,15 +44,8 @@ const MAX_MISSING = 4096;
 const MAX_MISSING_EACH = 1024;
 /** Age up to which broadcasts are announced to a new neighbour, in ms. */
 const RECENT_TIME = 1000;
-
-/** The parts of the router that the tree needs. */
-export interface PlumtreeOwner {
-  readonly clock: Clock;
-  /** Returns the 95th percentile of round trips to neighbours, in ms. */
-  roundTrip(): number;
-  /** Sends a packet to a neighbour. Returns false if there is no room. */
-  send(to: NodeId, packet: Uint8Array, lane: Lane): boolean;
-}
+/** Shortest round trip that timeouts are based on, in ms. */
+const MIN_ROUND_TRIP = 5;
 
 interface TreeLink {
   isEager: boolean;
@@ -79,7 +73,10 @@ interface MissingPayload {
 
 /** Sends and forwards broadcasts. The rules stand at the top of this file. */
 export class Plumtree {
-  readonly #owner: PlumtreeOwner;
+  readonly #clock: Clock;
+  readonly #sender: Sender;
+  /** Round trips to neighbours, which the router measures. */
+  readonly #roundTrips: Durations;
   readonly #links = new NodeMap<TreeLink>();
   /** Known broadcasts, oldest first. */
   readonly #known = new Map<string, KnownBroadcast>();
@@ -93,13 +90,15 @@ export class Plumtree {
   #cancelSweep: (() => void) | null = null;
   readonly counters = { grafts: 0, prunes: 0, unannounced: 0, unfetched: 0 };
 
-  constructor(owner: PlumtreeOwner) {
-    this.#owner = owner;
+  constructor(clock: Clock, sender: Sender, roundTrips: Durations) {
+    this.#clock = clock;
+    this.#sender = sender;
+    this.#roundTrips = roundTrips;
   }
 
   up(id: NodeId): void {
     const broadcasts: BroadcastId[] = [];
-    const since = this.#owner.clock.now() - RECENT_TIME;
+    const since = this.#clock.now() - RECENT_TIME;
     for (const { broadcast, at } of [...this.#stored].slice(-MAX_ITEMS)) {
       if (at >= since) broadcasts.push(broadcast);
     }
@@ -132,7 +131,7 @@ export class Plumtree {
     const sentTo: NodeId[] = [];
     for (const [id, link] of this.#links) {
       if (id === from || id === broadcast.origin) continue;
-      if (link.isEager && this.#owner.send(id, packet, broadcast.lane)) {
+      if (link.isEager && this.#sender.send(id, packet, broadcast.lane)) {
         sentTo.push(id);
       } else this.#announce(link, broadcast);
     }
@@ -148,7 +147,7 @@ export class Plumtree {
     link.duplicates = 0;
     link.isEager = false;
     this.counters.prunes++;
-    this.#owner.send(from, new Writer().u8(PRUNE).take(), "control");
+    this.#sender.send(from, new Writer().u8(PRUNE).take());
   }
 
   /** Handles a packet of a neighbour. Returns false for packets of other kinds. */
@@ -199,7 +198,7 @@ export class Plumtree {
     const key = keyOf(broadcast);
     const missing = this.#missing.get(key);
     if (missing !== undefined) this.#arrived(key, missing, from);
-    const entry = { broadcast, at: this.#owner.clock.now(), packet };
+    const entry = { broadcast, at: this.#clock.now(), packet };
     this.#known.set(key, entry);
     this.#stored.add(entry);
     this.#storedBytes += packet.length;
@@ -208,14 +207,14 @@ export class Plumtree {
   }
 
   #planSweep(): () => void {
-    return this.#owner.clock.after(PAYLOAD_TIMEOUT, () => {
+    return this.#clock.after(PAYLOAD_TIMEOUT, () => {
       this.#expire();
       this.#cancelSweep = this.#known.size > 0 ? this.#planSweep() : null;
     });
   }
 
   #expire(): void {
-    const now = this.#owner.clock.now();
+    const now = this.#clock.now();
     for (const one of this.#stored) {
       const isOld = now - one.at >= PAYLOAD_TIMEOUT;
       if (!isOld && this.#storedBytes <= MAX_PACKET_BYTES) break;
@@ -248,7 +247,7 @@ export class Plumtree {
   }
 
   #planBatch(): void {
-    this.#cancelBatch ??= this.#owner.clock.after(BATCH_DELAY, () => {
+    this.#cancelBatch ??= this.#clock.after(BATCH_DELAY, () => {
       this.#cancelBatch = null;
       for (const [id, link] of this.#links) this.#sendAnnouncements(id, link);
     });
@@ -261,7 +260,7 @@ export class Plumtree {
       const some = broadcasts.slice(at, at + MAX_ITEMS);
       const writer = new Writer().u8(I_HAVE);
       writer.list(some, (broadcast) => writeBroadcastId(writer, broadcast));
-      if (this.#owner.send(id, writer.take(), "control")) continue;
+      if (this.#sender.send(id, writer.take())) continue;
       this.counters.unannounced += some.length;
     }
   }
@@ -286,7 +285,7 @@ export class Plumtree {
       announced.announcers.push(from);
       return;
     }
-    const since = this.#owner.clock.now();
+    const since = this.#clock.now();
     const announcers = [from];
     const missing = {
       broadcast,
@@ -304,11 +303,15 @@ export class Plumtree {
    * take more links.
    */
   #fetchDelay(): number {
-    return Math.max(3 * this.#owner.roundTrip(), 1.5 * this.#delays.p95);
+    return Math.max(3 * this.#roundTrip(), 1.5 * this.#delays.p95);
+  }
+
+  #roundTrip(): number {
+    return Math.max(MIN_ROUND_TRIP, this.#roundTrips.p95);
   }
 
   #fetchAfter(key: string, missing: MissingPayload, delay: number): void {
-    missing.cancel = this.#owner.clock.after(
+    missing.cancel = this.#clock.after(
       delay,
       () => this.#fetch(key, missing),
     );
@@ -336,8 +339,8 @@ export class Plumtree {
     this.counters.grafts++;
     const writer = new Writer().u8(GRAFT);
     writeBroadcastId(writer, missing.broadcast);
-    this.#owner.send(id, writer.take(), "control");
-    this.#fetchAfter(key, missing, this.#owner.roundTrip());
+    this.#sender.send(id, writer.take());
+    this.#fetchAfter(key, missing, this.#roundTrip());
   }
 
   #arrived(key: string, missing: MissingPayload, from: NodeId | null): void {
@@ -345,7 +348,7 @@ export class Plumtree {
     cancel();
     this.#missing.delete(key);
     if (from !== null && !requestedFrom.includes(from)) {
-      this.#delays.add(this.#owner.clock.now() - since);
+      this.#delays.add(this.#clock.now() - since);
     }
     for (const id of announcers) {
       const link = this.#links.get(id);
@@ -358,7 +361,7 @@ export class Plumtree {
     link.duplicates = 0;
     const packet = this.#known.get(keyOf(broadcast))?.packet ?? null;
     if (packet === null) return;
-    if (!this.#owner.send(from, packet, broadcast.lane)) {
+    if (!this.#sender.send(from, packet, broadcast.lane)) {
       this.#announce(link, broadcast);
     }
   }

@@ -6,7 +6,9 @@
 
 import { concat, MalformedError, Reader, Writer } from "../common/bytes.ts";
 import { ACK, ACK_REQUEST, FOUND, ROUTED, SEARCH } from "./packets.ts";
-import type { Beacons } from "./beacons.ts";
+import { Beacons, type BeaconsOwner } from "./beacons.ts";
+import type { HyParView } from "./hyparview.ts";
+import type { Sender } from "./sender.ts";
 import { NodeMap } from "../common/node_map.ts";
 import type { Resequencer } from "../ordering/resequencer.ts";
 import { readStamp, type Stamp, writeStamp } from "../ordering/stamp.ts";
@@ -35,14 +37,6 @@ const SEARCH_TIMEOUT = 2000;
 /** Maximum number of searches at a time. Further ones with payloads wait. */
 const MAX_SEARCHES = 8;
 
-/** The parts of the router that unicasts need. */
-export interface UnicastsOwner {
-  readonly resequencer: Resequencer;
-  readonly beacons: Beacons;
-  readonly neighbours: ReadonlySet<NodeId>;
-  count(kind: "dropped" | "looped" | "expired" | "lost"): void;
-}
-
 interface Search {
   readonly queue: WaitingPayload[];
   /** Cancels its timeout, or null while other searches come first. */
@@ -50,10 +44,13 @@ interface Search {
 }
 
 /** Sends and forwards payloads for one node. */
-export class Unicasts {
+export class Unicasts implements BeaconsOwner {
+  readonly beacons: Beacons;
   readonly acks: AckTracker;
   readonly #context: RouterContext;
-  readonly #owner: UnicastsOwner;
+  readonly #sender: Sender;
+  readonly #resequencer: Resequencer;
+  readonly #neighbours: ReadonlySet<NodeId>;
   readonly #self: NodeId;
   readonly #searches = new NodeMap<Search>();
   /** Number of searches that do not wait for others. */
@@ -61,11 +58,19 @@ export class Unicasts {
   readonly #queueLimits = new QueueLimits();
   readonly counters = { searches: 0, unfound: 0 };
 
-  constructor(context: RouterContext, owner: UnicastsOwner) {
+  constructor(
+    context: RouterContext,
+    sender: Sender,
+    resequencer: Resequencer,
+    hyparview: HyParView,
+  ) {
     const { clock, self, up } = context;
     this.#context = context;
-    this.#owner = owner;
+    this.#sender = sender;
+    this.#resequencer = resequencer;
+    this.#neighbours = hyparview.active;
     this.#self = self.id;
+    this.beacons = new Beacons(context, sender, hyparview, this);
     this.acks = new AckTracker({
       clock,
       requestAck: (to, numbers) =>
@@ -76,7 +81,7 @@ export class Unicasts {
         ),
       sendAck: (ack) => this.#sendControl(ACK, ack.origin, writeAck(ack)),
       undelivered: (to, head, lastHop, reason) => {
-        owner.count("lost");
+        sender.count("lost");
         up.undelivered(to, head, lastHop, reason);
       },
       noAnswer: (id) => this.#search(id),
@@ -85,13 +90,13 @@ export class Unicasts {
 
   /** Sends a payload. Returns false if there was no room. */
   send(to: NodeId, payload: Uint8Array, lane: Lane): boolean {
-    const nextHop = this.#owner.beacons.nextHop(to);
+    const nextHop = this.beacons.nextHop(to);
     const search = this.#searches.get(to);
     const isFound = nextHop !== undefined &&
       (search === undefined || search.queue.length === 0);
     if (isFound) {
       return this.#transmit(
-        this.#owner.resequencer.nextStamp(to, lane),
+        this.#resequencer.nextStamp(to, lane),
         payload,
         nextHop,
       );
@@ -106,7 +111,7 @@ export class Unicasts {
     const search = this.#searches.get(to);
     if (search === undefined) return;
     for (const { stamp, payload } of this.#end(to, search)) {
-      const nextHop = this.#owner.beacons.nextHop(to);
+      const nextHop = this.beacons.nextHop(to);
       if (nextHop !== undefined && this.#transmit(stamp, payload, nextHop)) {
         continue;
       }
@@ -145,28 +150,19 @@ export class Unicasts {
 
   #transmit(stamp: Stamp, payload: Uint8Array, nextHop: NodeId): boolean {
     const packet = routed(ROUTED, stamp, payload);
-    if (!this.#context.links.send(nextHop, packet, stamp.lane)) {
-      this.#owner.count("dropped");
-      return false;
-    }
+    if (!this.#sender.send(nextHop, packet, stamp.lane)) return false;
     this.acks.track(stamp, payload);
     return true;
   }
 
   #sendControl(kind: number, to: NodeId, body: Uint8Array): void {
-    const nextHop = this.#owner.beacons.nextHop(to);
-    const stamp = this.#owner.resequencer.nextStamp(to, "control");
+    const nextHop = this.beacons.nextHop(to);
+    const stamp = this.#resequencer.nextStamp(to, "control");
     if (nextHop === undefined) {
       this.#search(to);
-      return this.#owner.count("dropped");
+      return this.#sender.count("dropped");
     }
-    this.#sendTo(nextHop, routed(kind, stamp, body), "control");
-  }
-
-  #sendTo(nextHop: NodeId, packet: Uint8Array, lane: Lane): boolean {
-    if (this.#context.links.send(nextHop, packet, lane)) return true;
-    this.#owner.count("dropped");
-    return false;
+    this.#sender.send(nextHop, routed(kind, stamp, body));
   }
 
   /** Queues a payload, and searches for a route to its recipient. */
@@ -175,10 +171,9 @@ export class Unicasts {
     payload: Uint8Array,
     search: Search = { queue: [], cancel: null },
   ): boolean {
-    const nextStamp = (): Stamp =>
-      this.#owner.resequencer.nextStamp(to, "data");
+    const nextStamp = (): Stamp => this.#resequencer.nextStamp(to, "data");
     if (!this.#queueLimits.enqueue(search.queue, payload, nextStamp)) {
-      this.#owner.count("dropped");
+      this.#sender.count("dropped");
       return false;
     }
     if (this.#searches.has(to)) return true;
@@ -189,7 +184,7 @@ export class Unicasts {
 
   #fail({ to }: Stamp, payload: Uint8Array, reason: string): void {
     if (to === null) return;
-    this.#owner.count("lost");
+    this.#sender.count("lost");
     const head = payload.slice(0, HEAD_SIZE);
     this.#context.up.undelivered(to, head, this.#self, reason);
   }
@@ -216,17 +211,17 @@ export class Unicasts {
     this.counters.searches++;
     search.cancel = this.#context.clock.after(SEARCH_TIMEOUT, () => {
       this.counters.unfound++;
-      if (this.#owner.neighbours.has(to)) return this.routeFound(to);
+      if (this.#neighbours.has(to)) return this.routeFound(to);
       const reason = "no route was found";
-      this.#owner.beacons.forget(to, reason);
+      this.beacons.forget(to, reason);
       // The search also ends if the node had been forgotten before.
       this.unreachable(to, reason);
     });
     const writer = new Writer().u8(SEARCH).u8(TTL).string(this.#self);
-    const packet = writer.u53(this.#owner.beacons.nextNumber()).string(to)
+    const packet = writer.u53(this.beacons.nextNumber()).string(to)
       .take();
-    for (const id of this.#owner.neighbours) {
-      this.#sendTo(id, packet, "control");
+    for (const id of this.#neighbours) {
+      this.#sender.send(id, packet);
     }
   }
 
@@ -254,19 +249,18 @@ export class Unicasts {
     const number = reader.u53();
     const target = readId(reader);
     reader.end();
-    if (!this.#owner.beacons.receiveBeacon(origin, number, 0, from)) return;
+    if (!this.beacons.receiveBeacon(origin, number, 0, from)) return;
     if (target === this.#self) {
       const writer = new Writer().u8(FOUND).u8(TTL).string(origin);
-      writer.string(target).u53(this.#owner.beacons.nextNumber());
-      this.#sendTo(from, writer.take(), "control");
+      writer.string(target).u53(this.beacons.nextNumber());
+      this.#sender.send(from, writer.take());
       return;
     }
     const copy = this.#withLowerTtl(packet, ttl);
     if (copy === null) return;
-    const { neighbours } = this.#owner;
-    const next = neighbours.has(target) ? [target] : neighbours;
+    const next = this.#neighbours.has(target) ? [target] : this.#neighbours;
     for (const id of next) {
-      if (id !== from && id !== origin) this.#sendTo(id, copy, "control");
+      if (id !== from && id !== origin) this.#sender.send(id, copy);
     }
   }
 
@@ -276,7 +270,7 @@ export class Unicasts {
     const target = readId(reader);
     const number = reader.u53();
     reader.end();
-    this.#owner.beacons.receiveBeacon(target, number, 0, from);
+    this.beacons.receiveBeacon(target, number, 0, from);
     if (searcher !== this.#self) {
       this.#forward(packet, ttl, searcher, from, "control");
     }
@@ -290,20 +284,22 @@ export class Unicasts {
     from: NodeId,
     lane: Lane,
   ): AckResult | null {
-    const nextHop = this.#owner.beacons.nextHop(to);
+    const nextHop = this.beacons.nextHop(to);
     if (nextHop === undefined || nextHop === from) {
-      this.#owner.count("dropped");
+      this.#sender.count("dropped");
       return "the link had ended";
     }
     const copy = this.#withLowerTtl(packet, ttl);
     if (copy === null) return "it had passed too many links";
-    return this.#sendTo(nextHop, copy, lane) ? null : "the link had no room";
+    return this.#sender.send(nextHop, copy, lane)
+      ? null
+      : "the link had no room";
   }
 
   /** Returns the packet with one link less to pass, or null if it may pass none. */
   #withLowerTtl(packet: Uint8Array, ttl: number): Uint8Array | null {
     if (ttl <= 1) {
-      this.#owner.count("expired");
+      this.#sender.count("expired");
       return null;
     }
     const copy = packet.slice();
@@ -327,33 +323,31 @@ export class Unicasts {
         "A packet has no recipient, or came in the wrong lane",
       );
     }
-    if (origin === this.#self) return this.#owner.count("looped");
+    if (origin === this.#self) return this.#sender.count("looped");
     if (to === this.#self) return this.#handle(kind, from, stamp, reader);
-    const { resequencer, beacons } = this.#owner;
-    if (lane === "control") resequencer.compareCounts(stamp);
-    beacons.heard(origin, from);
+    if (lane === "control") this.#resequencer.compareCounts(stamp);
+    this.beacons.heard(origin, from);
     const result = this.#forward(packet, ttl, to, from, lane);
     if (result === null) return;
     // A node that learns that an acknowledgement was dropped searches for another route.
-    const next = beacons.nextHop(to) ?? this.#self;
+    const next = this.beacons.nextHop(to) ?? this.#self;
     const about = { origin, epoch: stamp.epoch, target: to, result, next };
     if (lane === "data") this.acks.acknowledge(about, number);
     else if (kind !== ROUTED) this.acks.acknowledge(about);
   }
 
   #handle(kind: number, from: NodeId, stamp: Stamp, reader: Reader): void {
-    const { resequencer, beacons } = this.#owner;
-    if (!resequencer.markSeen(stamp)) return;
-    beacons.heard(stamp.origin, from);
+    if (!this.#resequencer.markSeen(stamp)) return;
+    this.beacons.heard(stamp.origin, from);
     if (kind === ROUTED) return this.#deliver(stamp, reader.rest());
-    resequencer.compareCounts(stamp);
+    this.#resequencer.compareCounts(stamp);
     if (kind === ACK_REQUEST) {
       this.#answerAckRequest(stamp, readNumbers(reader));
     } else this.#receiveAck(stamp.origin, readAck(reader, this.#self));
   }
 
   #deliver(stamp: Stamp, payload: Uint8Array): void {
-    const isInTime = this.#owner.resequencer.deliver(stamp, payload);
+    const isInTime = this.#resequencer.deliver(stamp, payload);
     if (stamp.lane === "control") return;
     const { origin, epoch, number } = stamp;
     const result = isInTime ? "received" : "it arrived too late for its order";
@@ -369,7 +363,7 @@ export class Unicasts {
     requested: readonly number[],
   ): void {
     const numbers = requested.filter((number) =>
-      this.#owner.resequencer.hasArrived(origin, epoch, number)
+      this.#resequencer.hasArrived(origin, epoch, number)
     );
     if (numbers.length === 0) return;
     const target = this.#self;
