@@ -42,11 +42,11 @@ import { LINKS } from "../common/dialer.ts";
 import { NodeMap } from "../common/node_map.ts";
 import { readStamp, type Stamp, writeStamp } from "../ordering/stamp.ts";
 import {
-  QueueLimits,
-  type WaitingPayload,
+  type Search,
+  Searches,
+  type SearchesOwner,
 } from "../ordering/waiting_payloads.ts";
 import { readId } from "../common/peer_codec.ts";
-import { noop } from "../common/timers.ts";
 import { type Flood, OWN_KIND, Relay, TTL } from "./relay.ts";
 import { type Hops, RouteCache } from "./route_cache.ts";
 import type {
@@ -84,8 +84,6 @@ const MAX_HOPS = 15;
 const WAIT_PER_LINK = 50;
 /** Time that it waits after the last ring, in ms. */
 const LAST_WAIT = 2000;
-/** Maximum number of searches at a time. */
-const MAX_SEARCHES = 8;
 /** Maximum number of replies to one request, each along another route. */
 const MAX_REPLIES = 3;
 /** Maximum number of nodes whose last request is remembered. */
@@ -193,14 +191,6 @@ export function pathRouter(
   return (context) => new SourceRouter(context, links);
 }
 
-/** A search for a route to a node. */
-interface RouteRequest {
-  readonly queue: WaitingPayload[];
-  /** Index of the present ring, or -1 while other searches come first. */
-  ring: number;
-  cancel: () => void;
-}
-
 /** The last request of a node that this one answered. */
 interface AnsweredRequest {
   readonly number: number;
@@ -218,15 +208,14 @@ interface Discovery {
   readonly cancelTimeout: () => void;
 }
 
-class SourceRouter implements PathRouter, InspectingRouter, CostAwareRouter {
+class SourceRouter
+  implements PathRouter, InspectingRouter, CostAwareRouter, SearchesOwner {
   readonly format = "path";
   readonly #context: RouterContext;
   readonly #self: NodeId;
   readonly #relay: Relay;
   readonly #routes: RouteCache;
-  readonly #searches = new NodeMap<RouteRequest>();
-  #running = 0;
-  readonly #queueLimits = new QueueLimits();
+  readonly #searches: Searches;
   readonly #answered = new NodeMap<AnsweredRequest>();
   #discovery: Discovery | null = null;
   #unfound = 0;
@@ -245,6 +234,7 @@ class SourceRouter implements PathRouter, InspectingRouter, CostAwareRouter {
       noAnswer: (id) => this.#routes.removeFailed(id),
       unreachable: (id) => this.#unreachable(id),
     });
+    this.#searches = new Searches(this.#relay.resequencer, this);
   }
 
   get nodes(): ReadonlySet<NodeId> {
@@ -344,8 +334,7 @@ class SourceRouter implements PathRouter, InspectingRouter, CostAwareRouter {
   }
 
   close(): void {
-    for (const { cancel } of this.#searches.values()) cancel();
-    this.#searches.clear();
+    this.#searches.close();
     this.#discovery?.finish();
     this.#relay.close();
     this.#routes.clear();
@@ -355,8 +344,7 @@ class SourceRouter implements PathRouter, InspectingRouter, CostAwareRouter {
   // -- Unicasts --
 
   #unicast(to: NodeId, payload: Uint8Array, lane: Lane): boolean {
-    const search = this.#searches.get(to);
-    if (search === undefined) {
+    if (this.#searches.get(to) === undefined) {
       const [hops] = this.ways(to);
       if (hops !== undefined) {
         return this.#transmit(
@@ -367,11 +355,13 @@ class SourceRouter implements PathRouter, InspectingRouter, CostAwareRouter {
       }
     }
     if (lane === "data") {
-      return this.#enqueue(search ?? newSearch(), to, payload);
+      if (this.#searches.enqueue(to, payload)) return true;
+      this.#relay.count("dropped");
+      return false;
     }
     // A probe of the membership does not wait for a route, but the next one will use
     // it.
-    if (this.#running < MAX_SEARCHES) this.#search(to, search ?? newSearch());
+    this.#searches.tryStart(to);
     return this.#relay.unicast(to, payload, lane);
   }
 
@@ -384,72 +374,41 @@ class SourceRouter implements PathRouter, InspectingRouter, CostAwareRouter {
     return true;
   }
 
-  #enqueue(search: RouteRequest, to: NodeId, payload: Uint8Array): boolean {
-    const nextStamp = (): Stamp =>
-      this.#relay.resequencer.nextStamp(to, "data");
-    if (!this.#queueLimits.enqueue(search.queue, payload, nextStamp)) {
-      this.#relay.count("dropped");
-      return false;
-    }
-    this.#search(to, search);
-    return true;
+  startSearch(to: NodeId, search: Search): void {
+    this.#searchRing(to, search, 0);
   }
 
-  #search(to: NodeId, search: RouteRequest): void {
-    if (this.#searches.has(to)) return;
-    this.#searches.set(to, search);
-    if (this.#running < MAX_SEARCHES) this.#searchNextRing(to, search);
-  }
-
-  /** Continues a search with the next ring. After the last ring it has failed. */
-  #searchNextRing(to: NodeId, search: RouteRequest): void {
-    if (search.ring < 0) this.#running++;
-    search.ring++;
-    const ttl = RINGS[search.ring];
-    if (ttl === undefined) return this.#fail(to, search, "no route was found");
+  /** Searches within one ring, and later the next. After the last ring it has failed. */
+  #searchRing(to: NodeId, search: Search, ring: number): void {
+    const ttl = RINGS[ring];
+    if (ttl === undefined) return this.#fail(to);
     this.#sendRequest(to, ttl);
-    const isLast = search.ring === RINGS.length - 1;
     search.cancel = this.#context.clock.after(
-      isLast ? LAST_WAIT : WAIT_PER_LINK * ttl,
-      () => this.#searchNextRing(to, search),
+      ring === RINGS.length - 1 ? LAST_WAIT : WAIT_PER_LINK * ttl,
+      () => this.#searchRing(to, search, ring + 1),
     );
   }
 
-  #fail(to: NodeId, search: RouteRequest, reason: string): void {
+  #fail(to: NodeId): void {
     this.#unfound++;
-    for (const { stamp, payload } of this.#end(to, search)) {
-      this.#relay.reportUndelivered(stamp, payload, reason);
+    for (const { stamp, payload } of this.#searches.end(to)) {
+      this.#relay.reportUndelivered(stamp, payload, "no route was found");
     }
     this.#relay.reachability.noAnswer(to);
   }
 
   /** Sends the packets that waited for a route to this node. */
   #routeFound(to: NodeId): void {
-    const search = this.#searches.get(to);
-    if (search === undefined) return;
-    for (const { stamp, payload } of this.#end(to, search)) {
+    for (const { stamp, payload } of this.#searches.end(to)) {
       const [hops] = this.ways(to);
       if (hops !== undefined && this.#transmit(stamp, payload, hops)) continue;
       this.#relay.reportUndelivered(stamp, payload, "the link had no room");
     }
   }
 
-  #end(to: NodeId, search: RouteRequest): readonly WaitingPayload[] {
-    search.cancel();
-    this.#searches.delete(to);
-    this.#queueLimits.release(search.queue);
-    if (search.ring >= 0) this.#running--;
-    for (const [id, other] of [...this.#searches]) {
-      if (this.#running >= MAX_SEARCHES) break;
-      if (other.ring < 0) this.#searchNextRing(id, other);
-    }
-    return search.queue;
-  }
-
   #unreachable(id: NodeId): void {
     this.#routes.remove(id);
-    const search = this.#searches.get(id);
-    if (search !== undefined) this.#fail(id, search, "no route was found");
+    if (this.#searches.get(id) !== undefined) this.#fail(id);
   }
 
   // -- Packets in --
@@ -629,10 +588,6 @@ class SourceRouter implements PathRouter, InspectingRouter, CostAwareRouter {
       discovery.finish,
     );
   }
-}
-
-function newSearch(): RouteRequest {
-  return { queue: [], ring: -1, cancel: noop };
 }
 
 /** Reads a packet of this router's own kinds. */

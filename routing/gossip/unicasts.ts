@@ -9,7 +9,6 @@ import { ACK, ACK_REQUEST, FOUND, ROUTED, SEARCH } from "./packets.ts";
 import { Beacons, type BeaconsOwner } from "./beacons.ts";
 import type { HyParView } from "./hyparview.ts";
 import type { Sender } from "./sender.ts";
-import { NodeMap } from "../common/node_map.ts";
 import type { Resequencer } from "../ordering/resequencer.ts";
 import { readStamp, type Stamp, writeStamp } from "../ordering/stamp.ts";
 import { readId } from "../common/peer_codec.ts";
@@ -23,8 +22,9 @@ import {
 } from "../ordering/ack.ts";
 import { AckTracker, HEAD_SIZE } from "../ordering/ack_tracker.ts";
 import {
-  QueueLimits,
-  type WaitingPayload,
+  type Search,
+  Searches,
+  type SearchesOwner,
 } from "../ordering/waiting_payloads.ts";
 import { epochOf } from "../incarnation.ts";
 import type { Lane, NodeId, RouterContext } from "../types.ts";
@@ -34,17 +34,9 @@ const TTL = 64;
 const TTL_AT = 1;
 /** Time that a search waits for an answer, in ms. */
 const SEARCH_TIMEOUT = 2000;
-/** Maximum number of searches at a time. Further ones with payloads wait. */
-const MAX_SEARCHES = 8;
-
-interface Search {
-  readonly queue: WaitingPayload[];
-  /** Cancels its timeout, or null while other searches come first. */
-  cancel: (() => void) | null;
-}
 
 /** Sends and forwards payloads for one node. */
-export class Unicasts implements BeaconsOwner {
+export class Unicasts implements BeaconsOwner, SearchesOwner {
   readonly beacons: Beacons;
   readonly acks: AckTracker;
   readonly #context: RouterContext;
@@ -52,10 +44,7 @@ export class Unicasts implements BeaconsOwner {
   readonly #resequencer: Resequencer;
   readonly #neighbours: ReadonlySet<NodeId>;
   readonly #self: NodeId;
-  readonly #searches = new NodeMap<Search>();
-  /** Number of searches that do not wait for others. */
-  #running = 0;
-  readonly #queueLimits = new QueueLimits();
+  readonly #searches: Searches;
   readonly counters = { searches: 0, unfound: 0 };
 
   constructor(
@@ -70,6 +59,7 @@ export class Unicasts implements BeaconsOwner {
     this.#resequencer = resequencer;
     this.#neighbours = hyparview.active;
     this.#self = self.id;
+    this.#searches = new Searches(resequencer, this);
     this.beacons = new Beacons(context, sender, hyparview, this);
     this.acks = new AckTracker({
       clock,
@@ -84,7 +74,7 @@ export class Unicasts implements BeaconsOwner {
         sender.count("lost");
         up.undelivered(to, head, lastHop, reason);
       },
-      noAnswer: (id) => this.#search(id),
+      noAnswer: (id) => this.#searches.tryStart(id),
     }, self.id);
   }
 
@@ -101,16 +91,15 @@ export class Unicasts implements BeaconsOwner {
         nextHop,
       );
     }
-    if (lane === "data") return this.#enqueue(to, payload, search);
-    this.#search(to);
+    if (lane === "control") this.#searches.tryStart(to);
+    else if (this.#searches.enqueue(to, payload)) return true;
+    else this.#sender.count("dropped");
     return false;
   }
 
   /** Sends the payloads that waited for a route to this node. */
   routeFound(to: NodeId): void {
-    const search = this.#searches.get(to);
-    if (search === undefined) return;
-    for (const { stamp, payload } of this.#end(to, search)) {
+    for (const { stamp, payload } of this.#searches.end(to)) {
       const nextHop = this.beacons.nextHop(to);
       if (nextHop !== undefined && this.#transmit(stamp, payload, nextHop)) {
         continue;
@@ -121,8 +110,9 @@ export class Unicasts implements BeaconsOwner {
 
   /** Handles a node that was forgotten. */
   unreachable(id: NodeId, reason: string): void {
-    const search = this.#searches.get(id);
-    if (search !== undefined) this.#failAll(id, search, reason);
+    for (const { stamp, payload } of this.#searches.end(id)) {
+      this.#fail(stamp, payload, reason);
+    }
     this.acks.unreachable(id, reason);
   }
 
@@ -141,8 +131,7 @@ export class Unicasts implements BeaconsOwner {
   }
 
   close(): void {
-    for (const { cancel } of this.#searches.values()) cancel?.();
-    this.#searches.clear();
+    this.#searches.close();
     this.acks.close();
   }
 
@@ -159,27 +148,10 @@ export class Unicasts implements BeaconsOwner {
     const nextHop = this.beacons.nextHop(to);
     const stamp = this.#resequencer.nextStamp(to, "control");
     if (nextHop === undefined) {
-      this.#search(to);
+      this.#searches.tryStart(to);
       return this.#sender.count("dropped");
     }
     this.#sender.send(nextHop, routed(kind, stamp, body));
-  }
-
-  /** Queues a payload, and searches for a route to its recipient. */
-  #enqueue(
-    to: NodeId,
-    payload: Uint8Array,
-    search: Search = { queue: [], cancel: null },
-  ): boolean {
-    const nextStamp = (): Stamp => this.#resequencer.nextStamp(to, "data");
-    if (!this.#queueLimits.enqueue(search.queue, payload, nextStamp)) {
-      this.#sender.count("dropped");
-      return false;
-    }
-    if (this.#searches.has(to)) return true;
-    this.#searches.set(to, search);
-    this.#startSearches();
-    return true;
   }
 
   #fail({ to }: Stamp, payload: Uint8Array, reason: string): void {
@@ -191,23 +163,7 @@ export class Unicasts implements BeaconsOwner {
 
   // -- Searches --
 
-  /** Searches for a route that no payload waits for, unless there are other searches. */
-  #search(to: NodeId): void {
-    if (this.#searches.has(to) || this.#running >= MAX_SEARCHES) return;
-    this.#searches.set(to, { queue: [], cancel: null });
-    this.#startSearches();
-  }
-
-  /** Starts waiting searches, the oldest first. */
-  #startSearches(): void {
-    for (const [to, search] of this.#searches) {
-      if (this.#running >= MAX_SEARCHES) return;
-      if (search.cancel === null) this.#start(to, search);
-    }
-  }
-
-  #start(to: NodeId, search: Search): void {
-    this.#running++;
+  startSearch(to: NodeId, search: Search): void {
     this.counters.searches++;
     search.cancel = this.#context.clock.after(SEARCH_TIMEOUT, () => {
       this.counters.unfound++;
@@ -222,23 +178,6 @@ export class Unicasts implements BeaconsOwner {
       .take();
     for (const id of this.#neighbours) {
       this.#sender.send(id, packet);
-    }
-  }
-
-  #end(to: NodeId, { queue, cancel }: Search): readonly WaitingPayload[] {
-    this.#searches.delete(to);
-    this.#queueLimits.release(queue);
-    if (cancel !== null) {
-      cancel();
-      this.#running--;
-      this.#startSearches();
-    }
-    return queue;
-  }
-
-  #failAll(to: NodeId, search: Search, reason: string): void {
-    for (const { stamp, payload } of this.#end(to, search)) {
-      this.#fail(stamp, payload, reason);
     }
   }
 
@@ -377,7 +316,9 @@ export class Unicasts implements BeaconsOwner {
     if (ack.epoch !== epochOf(this.#context.self.incarnation)) return;
     this.acks.receiveAck(by, ack, true);
     // The next packet needs another route.
-    if (ack.result === "the link had ended") this.#search(ack.target);
+    if (ack.result === "the link had ended") {
+      this.#searches.tryStart(ack.target);
+    }
   }
 }
 
