@@ -6,11 +6,15 @@
  * all unacknowledged packets are sent again.
  */
 
+import { MalformedError } from "../common/bytes.ts";
+import type { Broadcasts } from "./broadcasts.ts";
+import type { Links, MapCounters } from "./links.ts";
 import type { UnackedPacket } from "./retransmit_buffer.ts";
 import type { Neighbour } from "./neighbour.ts";
 import { readRouted, type ReceivedCounts } from "./packets.ts";
 import type { RoutingTable } from "./routing_table.ts";
-import type { Clock, NodeId } from "../types.ts";
+import type { Unicasts } from "./unicasts.ts";
+import type { NodeId, RouterContext } from "../types.ts";
 
 /** Time that the other node has to report what arrived, in ms. */
 const REPORT_TIMEOUT = 500;
@@ -25,15 +29,12 @@ interface EndedLink {
 
 /** What a {@linkcode LinkRecovery} needs. */
 export interface LinkRecoveryOptions {
-  readonly clock: Clock;
+  readonly context: RouterContext;
+  readonly links: Links;
   readonly routingTable: RoutingTable;
-  /** Sends a packet on another route. `isLost` is false if it may have arrived. */
-  recover(
-    unacked: UnackedPacket,
-    neighbour: Neighbour,
-    reason: string,
-    isLost: boolean,
-  ): void;
+  readonly unicasts: Unicasts;
+  readonly broadcasts: Broadcasts;
+  readonly counters: MapCounters;
 }
 
 /** Waits for the reports of ended links, and resends what did not arrive. */
@@ -41,6 +42,7 @@ export class LinkRecovery {
   readonly #options: LinkRecoveryOptions;
   /** Ended links by the number that this node gave them. */
   readonly #endedLinks = new Map<number, EndedLink>();
+  #closed = false;
 
   constructor(options: LinkRecoveryOptions) {
     this.#options = options;
@@ -52,29 +54,37 @@ export class LinkRecovery {
   }
 
   /** Handles a link that has ended. */
-  add(neighbour: Neighbour, reason: string): void {
-    const { link, retransmits, receivedCounts } = neighbour;
+  add(neighbour: Neighbour, why: string): void {
+    const { id, link, retransmits, receivedCounts } = neighbour;
     retransmits.stop();
     if (retransmits.isEmpty) return;
-    const cancel = this.#options.clock.after(
+    const cancel = this.#options.context.clock.after(
       REPORT_TIMEOUT,
       () => this.#end(link),
     );
+    const reason = `the link to "${id}" has ended: ${why}`;
     this.#endedLinks.set(link, { neighbour, reason, cancel });
     if (receivedCounts !== null) this.#confirm(link, receivedCounts);
     if (this.#endedLinks.size <= MAX_ENDED_LINKS) return;
     for (const oldest of this.#endedLinks.keys()) return this.#end(oldest);
   }
 
-  /**
-   * Handles the numbers of packets that arrived over a link. Returns true if that link
-   * has ended here too.
-   */
-  countsReceived(by: NodeId, counts: ReceivedCounts): boolean {
+  /** Resends all packets that a silent neighbour has not acknowledged. */
+  bypass(neighbour: Neighbour): void {
+    const reason = `node "${neighbour.id}" does not answer`;
+    for (const unacked of neighbour.retransmits.take()) {
+      this.#resend(unacked, neighbour, reason, false);
+    }
+  }
+
+  /** Handles the numbers of packets that arrived over a link, which may still be open here. */
+  countsReceived(by: NodeId, counts: ReceivedCounts): void {
     const { link } = counts;
-    if (this.#endedLinks.get(link)?.neighbour.id !== by) return false;
-    this.#confirm(link, counts);
-    return true;
+    if (this.#endedLinks.get(link)?.neighbour.id === by) {
+      return this.#confirm(link, counts);
+    }
+    const neighbour = this.#options.links.neighbours.get(by);
+    if (neighbour?.link === link) neighbour.receivedCounts = counts;
   }
 
   /**
@@ -87,12 +97,13 @@ export class LinkRecovery {
       if (this.#options.routingTable.pathTo(id) !== null) continue;
       const others = retransmits.take((one) => !isFor(id, one));
       for (const unacked of others) {
-        this.#options.recover(unacked, neighbour, reason, false);
+        this.#resend(unacked, neighbour, reason, false);
       }
     }
   }
 
   close(): void {
+    this.#closed = true;
     for (const { cancel } of this.#endedLinks.values()) cancel();
     this.#endedLinks.clear();
   }
@@ -111,7 +122,27 @@ export class LinkRecovery {
     ended.cancel();
     const { neighbour, reason } = ended;
     for (const unacked of neighbour.retransmits.take()) {
-      this.#options.recover(unacked, neighbour, reason, isReported);
+      this.#resend(unacked, neighbour, reason, isReported);
+    }
+  }
+
+  /** Sends a packet on another route. `isLost` is false if it may have arrived. */
+  #resend(
+    unacked: UnackedPacket,
+    neighbour: Neighbour,
+    reason: string,
+    isLost: boolean,
+  ): void {
+    if (this.#closed) return;
+    const { unicasts, broadcasts, counters } = this.#options;
+    try {
+      const routed = readRouted(unacked.packet);
+      if (routed === null) broadcasts.recover(unacked, neighbour, reason);
+      else if (isLost) unicasts.detour(routed, unacked.lane, reason);
+      else unicasts.resendUncertain(routed, unacked.lane, reason, neighbour);
+    } catch (error) {
+      if (!(error instanceof MalformedError)) throw error;
+      counters.malformed++;
     }
   }
 }

@@ -40,7 +40,7 @@ import { costOf } from "./advertisement.ts";
 import { Broadcasts } from "./broadcasts.ts";
 import { LinkStateDatabase } from "./database.ts";
 import { DatabaseExchange } from "./exchange.ts";
-import { RetransmitBuffer, type UnackedPacket } from "./retransmit_buffer.ts";
+import { RetransmitBuffer } from "./retransmit_buffer.ts";
 import { inspectPacket } from "./inspect.ts";
 import { Unicasts } from "./unicasts.ts";
 import { Links } from "./links.ts";
@@ -57,8 +57,11 @@ import {
   kindOf,
   type NeighbourMessage,
   readNeighbourMessage,
+  readReceivedCounts,
   readRouted,
-  type ReceivedCounts,
+  RECEIVED,
+  REROUTED,
+  type Routed,
   SUMMARY,
 } from "./packets.ts";
 import { RoutingTable } from "./routing_table.ts";
@@ -278,7 +281,7 @@ class LinkStateRouter implements MapRouter, InspectingRouter, CostAwareRouter {
     this.#maxNodes = maxNodes;
     const links = this.#links = new Links(context, counters);
     this.#dialer = new Dialer(context, wanted, links.relays);
-    const { clock, self: { id } } = context;
+    const { id } = context.self;
     const database = this.#database = new LinkStateDatabase(id);
     const routingTable = this.#routingTable = new RoutingTable(database, id);
     const resequencer = this.#resequencer = new Resequencer(context);
@@ -288,20 +291,11 @@ class LinkStateRouter implements MapRouter, InspectingRouter, CostAwareRouter {
       epochs: resequencer.epochs,
     });
     this.#exchange = exchange;
-    const unicasts = this.#unicasts = new Unicasts({
-      ...{ ...parts, resequencer, exchange },
-      broadcastRerouted: (from, packet, lane) =>
-        this.#broadcasts.receive(from, packet, lane, true),
-      countsReceived: (by, counts) => this.#countsReceived(by, counts),
-    });
-    this.#recovery = new LinkRecovery({
-      ...{ clock, routingTable },
-      recover: (unacked, neighbour, reason, isLost) => {
-        const why = `the link to "${neighbour.id}" has ended: ${reason}`;
-        this.#recover(unacked, neighbour, why, isLost);
-      },
-    });
-    this.#broadcasts = new Broadcasts({ ...parts, resequencer, unicasts });
+    const unicasts = new Unicasts({ ...parts, resequencer, exchange });
+    const broadcasts = new Broadcasts({ ...parts, resequencer, unicasts });
+    this.#unicasts = unicasts;
+    this.#broadcasts = broadcasts;
+    this.#recovery = new LinkRecovery({ ...parts, unicasts, broadcasts });
   }
 
   get counters(): Readonly<Record<string, number>> {
@@ -341,10 +335,16 @@ class LinkStateRouter implements MapRouter, InspectingRouter, CostAwareRouter {
   receive(from: NodeId, packet: Uint8Array, lane: Lane): void {
     if (this.#closed) return;
     const neighbour = this.#links.neighbours.get(from);
-    if (neighbour === undefined) this.#counters.strangers++;
-    else {
-      neighbour.heardAt = this.#context.clock.now();
-      this.#countMalformed(() => this.#receive(neighbour, packet, lane));
+    if (neighbour === undefined) {
+      this.#counters.strangers++;
+      return;
+    }
+    neighbour.heardAt = this.#context.clock.now();
+    try {
+      this.#receive(neighbour, packet, lane);
+    } catch (error) {
+      if (!(error instanceof MalformedError)) throw error;
+      this.#counters.malformed++;
     }
   }
 
@@ -537,30 +537,6 @@ class LinkStateRouter implements MapRouter, InspectingRouter, CostAwareRouter {
     this.#graphChanged();
   }
 
-  #countsReceived(by: NodeId, counts: ReceivedCounts): void {
-    if (this.#recovery.countsReceived(by, counts)) return;
-    const neighbour = this.#links.neighbours.get(by);
-    if (neighbour?.link === counts.link) neighbour.receivedCounts = counts;
-  }
-
-  /** Resends a packet that was, or may have been, lost with a link. */
-  #recover(
-    unacked: UnackedPacket,
-    neighbour: Neighbour,
-    reason: string,
-    isLost: boolean,
-  ): void {
-    if (this.#closed) return;
-    const { packet, lane } = unacked;
-    this.#countMalformed(() => {
-      const routed = readRouted(packet);
-      if (routed === null) {
-        this.#broadcasts.recover(unacked, neighbour, reason);
-      } else if (isLost) this.#unicasts.detour(routed, lane, reason);
-      else this.#unicasts.resendUncertain(routed, lane, reason, neighbour);
-    });
-  }
-
   /** Retries waiting packets once after any number of changes of the database. */
   #graphChanged(): void {
     if (this.#isPlanned) return;
@@ -592,12 +568,9 @@ class LinkStateRouter implements MapRouter, InspectingRouter, CostAwareRouter {
 
   /** Bypasses a neighbour that does not answer. */
   #bypass(neighbour: Neighbour): void {
-    const { id, retransmits } = neighbour;
     neighbour.isSilent = true;
     this.#exchange.advertise();
-    for (const unacked of retransmits.take()) {
-      this.#recover(unacked, neighbour, `node "${id}" does not answer`, false);
-    }
+    this.#recovery.bypass(neighbour);
     this.#graphChanged();
   }
 
@@ -612,11 +585,22 @@ class LinkStateRouter implements MapRouter, InspectingRouter, CostAwareRouter {
     const routed = readRouted(packet);
     if (routed !== null) {
       received[lane]++;
-      return this.#unicasts.receive(neighbour.id, routed, packet, lane);
+      const isHere = this.#unicasts.relay(neighbour.id, routed, packet, lane);
+      if (isHere) this.#handleRouted(neighbour, routed, lane);
+      return;
     }
     const message = readNeighbourMessage(packet);
     if (message === null) this.#counters.unknown++;
     else this.#handleMessage(neighbour, message, lane);
+  }
+
+  #handleRouted(neighbour: Neighbour, routed: Routed, lane: Lane): void {
+    const { kind, path, content } = routed;
+    if (kind === REROUTED) {
+      this.#broadcasts.receive(neighbour.id, content, lane, true);
+    } else if (kind === RECEIVED) {
+      this.#recovery.countsReceived(path[0] ?? "", readReceivedCounts(content));
+    } else this.#unicasts.receive(routed, lane);
   }
 
   #handleMessage(
@@ -653,16 +637,6 @@ class LinkStateRouter implements MapRouter, InspectingRouter, CostAwareRouter {
       }
     } finally {
       this.#graphChanged();
-    }
-  }
-
-  /** Counts a malformed packet instead of throwing. */
-  #countMalformed(work: () => void): void {
-    try {
-      work();
-    } catch (error) {
-      if (!(error instanceof MalformedError)) throw error;
-      this.#counters.malformed++;
     }
   }
 }

@@ -15,13 +15,11 @@ import type { Neighbour } from "./neighbour.ts";
 import {
   BOUNCED,
   headOf,
-  readReceivedCounts,
   readReport,
   readUnicast,
   RECEIVED,
   type ReceivedCounts,
   REPORT,
-  REROUTED,
   type Routed,
   UNICAST,
   writeReceivedCounts,
@@ -68,10 +66,6 @@ export interface UnicastsOptions {
   readonly resequencer: Resequencer;
   readonly exchange: DatabaseExchange;
   readonly counters: MapCounters;
-  /** Handles a broadcast that was sent around a broken link. */
-  broadcastRerouted(from: NodeId, packet: Uint8Array, lane: Lane): void;
-  /** Handles the numbers of packets that a node received over a link before it ended. */
-  countsReceived(by: NodeId, counts: ReceivedCounts): void;
 }
 
 /** Sends and forwards payloads for one node. */
@@ -121,40 +115,35 @@ export class Unicasts {
       this.#options.links.forward(next, writeRouted(head, content), lane);
   }
 
-  /** Delivers or forwards a routed packet. */
-  receive(from: NodeId, routed: Routed, packet: Uint8Array, lane: Lane): void {
+  /** Forwards a routed packet, unless its path ends here. Returns true if it does. */
+  relay(from: NodeId, routed: Routed, packet: Uint8Array, lane: Lane): boolean {
     const { context: { self }, links, counters } = this.#options;
     const { path } = routed;
     const at = path.indexOf(self.id);
     if (at < 1 || path[at - 1] !== from) {
       counters.forged++;
-      return;
+      return false;
     }
     const next = path[at + 1];
-    if (next === undefined) return this.#arrive(routed, lane);
+    if (next === undefined) return true;
     if (!links.isOpen(next)) {
-      return this.detour(routed, lane, `it has no link to "${next}"`);
+      this.detour(routed, lane, `it has no link to "${next}"`);
+    } else if (!links.forward(next, packet, lane)) {
+      this.#drop(routed, noRoom(next));
     }
-    if (!links.forward(next, packet, lane)) this.#drop(routed, noRoom(next));
+    return false;
   }
 
   // -- Arrival --
 
-  #arrive(routed: Routed, lane: Lane): void {
-    const { context: { up }, broadcastRerouted, countsReceived } =
-      this.#options;
+  /** Handles a unicast for this node, one that has returned, or a report about one. */
+  receive(routed: Routed, lane: Lane): void {
     const { kind, path, content } = routed;
     const origin = path[0] ?? "";
     if (kind === UNICAST) return this.#deliver(origin, content, lane);
     if (kind === BOUNCED) return this.#resend(routed, lane);
-    if (kind === REROUTED) {
-      return broadcastRerouted(path.at(-2) ?? "", content, lane);
-    }
-    if (kind === RECEIVED) {
-      return countsReceived(origin, readReceivedCounts(content));
-    }
     const { to, head, reason } = readReport(content);
-    up.undelivered(to, head, origin, reason);
+    this.#options.context.up.undelivered(to, head, origin, reason);
   }
 
   #deliver(origin: NodeId, content: Uint8Array, lane: Lane): void {
