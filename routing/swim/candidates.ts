@@ -52,9 +52,16 @@ export interface CandidatesOptions {
   readonly context: MembershipContext;
   readonly memberList: MemberList;
   readonly health: LocalHealth;
-  readonly counters: CandidateCounters;
+}
+
+/** The part that keeps the members. */
+export interface CandidatesOwner {
   /** Makes a candidate a member. `confirmedBy` is empty if there is a route to it. */
-  confirmed(peer: Peer, isQuiet: boolean, confirmedBy: readonly NodeId[]): void;
+  candidateConfirmed(
+    peer: Peer,
+    isQuiet: boolean,
+    confirmedBy: readonly NodeId[],
+  ): void;
 }
 
 export interface CandidateCounters {
@@ -87,6 +94,7 @@ export class Candidates {
   /** The candidates, by id. */
   readonly peers = new NodeMap<Peer>();
   readonly #options: CandidatesOptions;
+  readonly #owner: CandidatesOwner;
   readonly #context: MembershipContext;
   readonly #clock: Clock;
   readonly #counters: CandidateCounters;
@@ -95,11 +103,16 @@ export class Candidates {
   #checkAt = Infinity;
   #cancel: () => void = noop;
 
-  constructor(options: CandidatesOptions) {
+  constructor(
+    options: CandidatesOptions,
+    counters: CandidateCounters,
+    owner: CandidatesOwner,
+  ) {
     this.#options = options;
     this.#context = options.context;
     this.#clock = options.context.clock;
-    this.#counters = options.counters;
+    this.#counters = counters;
+    this.#owner = owner;
   }
 
   /** Handles a report of a node without a route. */
@@ -260,14 +273,14 @@ export class Candidates {
       const { peer, isQuiet, reportedAt, dialledAt, reporters } = candidate;
       if (this.#context.reaches?.(peer.id)) {
         this.#drop(candidate, true);
-        this.#options.confirmed(peer, isQuiet, []);
+        this.#owner.candidateConfirmed(peer, isQuiet, []);
       } else if (now - reportedAt > CANDIDATE_TIME) {
         this.#drop(candidate, false);
       } else if (dialledAt >= 0) {
         if (now - dialledAt > DIAL_TIMEOUT) this.#failed(candidate);
       } else if (this.#isConfirmedByReports(candidate, now)) {
         this.#drop(candidate, false);
-        this.#options.confirmed(peer, isQuiet, reporters);
+        this.#owner.candidateConfirmed(peer, isQuiet, reporters);
       } else if (now >= candidate.dueAt) this.#dial(candidate, now);
     }
   }

@@ -25,6 +25,8 @@ export class MemberList {
   #next = 0;
   #serials = 0;
   #digest = 0;
+  /** Time of the last change, which `MemberStates` sets. */
+  changedAt = 0;
 
   constructor(random: () => number) {
     this.#random = random;

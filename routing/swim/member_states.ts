@@ -14,7 +14,11 @@
 import { EpochCheck, MAX_INCARNATION } from "../common/epoch_check.ts";
 import { NodeMap } from "../common/node_map.ts";
 import { sameContent } from "../common/peer_codec.ts";
-import type { Candidates } from "./candidates.ts";
+import {
+  type CandidateCounters,
+  Candidates,
+  type CandidatesOwner,
+} from "./candidates.ts";
 import {
   ALIVE,
   type AliveUpdate,
@@ -32,7 +36,7 @@ import type { GossipQueue } from "./gossip_queue.ts";
 import type { DeadMember, DeadMembers } from "./dead_members.ts";
 import type { LocalHealth } from "./local_health.ts";
 import type { SwimSender } from "./swim_sender.ts";
-import type { Probes } from "./probes.ts";
+import { Probes, type ProbesOwner, type ProbeTimes } from "./probes.ts";
 import type { MemberEntry, Probe } from "./member_entry.ts";
 import type { MemberList } from "./member_list.ts";
 import { Suspicion, type SuspicionTimes } from "./suspicion.ts";
@@ -79,13 +83,11 @@ export interface MemberStatesParts {
   readonly deadMembers: DeadMembers;
   readonly gossip: GossipQueue;
   readonly sender: SwimSender;
-  readonly probes: Probes;
   readonly health: LocalHealth;
-  readonly candidates: Candidates;
 }
 
 /** Counters of dropped updates and of refutations; see `swim()`. */
-export interface MemberStatesCounters {
+export interface MemberStatesCounters extends CandidateCounters {
   stranger: number;
   stale: number;
   implausible: number;
@@ -98,20 +100,20 @@ export interface MemberStatesCounters {
 }
 
 /** Limits of the membership. */
-export interface MemberStatesLimits extends SuspicionTimes {
+export interface MemberStatesLimits extends SuspicionTimes, ProbeTimes {
   readonly maxMembers: number;
 }
 
 /** Applies updates to the members. The rules stand at the top of this file. */
-export class MemberStates {
+export class MemberStates implements ProbesOwner, CandidatesOwner {
+  readonly probes: Probes;
+  readonly candidates: Candidates;
   readonly #context: MembershipContext;
   readonly #memberList: MemberList;
   readonly #deadMembers: DeadMembers;
   readonly #gossip: GossipQueue;
   readonly #sender: SwimSender;
-  readonly #probes: Probes;
   readonly #health: LocalHealth;
-  readonly #candidates: Candidates;
   readonly #limits: MemberStatesLimits;
   readonly #counters: MemberStatesCounters;
   /** Members that are suspect. */
@@ -127,8 +129,6 @@ export class MemberStates {
   #reporter: MemberEntry | null = null;
   /** True while new members need not be gossiped. */
   #isQuiet = false;
-  /** Time of the last change of the member list. */
-  changedAt = 0;
 
   constructor(
     parts: MemberStatesParts,
@@ -140,13 +140,13 @@ export class MemberStates {
     this.#deadMembers = parts.deadMembers;
     this.#gossip = parts.gossip;
     this.#sender = parts.sender;
-    this.#probes = parts.probes;
     this.#health = parts.health;
-    this.#candidates = parts.candidates;
     this.#limits = limits;
     this.#counters = counters;
     this.#own = encodedAlive(parts.context.self);
     this.#epochs = new EpochCheck(parts.context);
+    this.probes = new Probes(parts, limits, this);
+    this.candidates = new Candidates(parts, counters, this);
   }
 
   /** The update that this node is alive. */
@@ -198,7 +198,7 @@ export class MemberStates {
   linkOpened(peer: Peer): boolean {
     this.#epochs.linked(peer.incarnation);
     const isNew = this.#memberList.get(peer.id) === undefined;
-    this.#candidates.remove(peer.id, true);
+    this.candidates.remove(peer.id, true);
     this.#applyAlive(aliveUpdate(peer), "link");
     const entry = this.#memberList.get(peer.id);
     if (entry === undefined) return false;
@@ -246,7 +246,7 @@ export class MemberStates {
   linkLost(entry: MemberEntry): void {
     entry.link = "lost";
     if (entry.suspicion?.isDeclaredDead) this.fail(entry);
-    else this.#probes.linkLost(entry);
+    else this.probes.linkLost(entry);
   }
 
   /** Handles a probe that failed, at this node and at its helpers. */
@@ -442,7 +442,7 @@ export class MemberStates {
     } else {
       this.#counters.contradicted++;
       entry.restartedAs = peer;
-      this.#probes.start(entry, false);
+      this.probes.start(entry, false);
       this.#sender.sendUpdates(peer.id, [encodedAlive(peer)]);
     }
   }
@@ -455,7 +455,7 @@ export class MemberStates {
     const reporter = this.#reporter;
     if (source !== "other" || reporter === null) return false;
     if (this.#context.reaches?.(peer.id)) return false;
-    this.#candidates.report(peer, reporter, this.#isQuiet);
+    this.candidates.report(peer, reporter, this.#isQuiet);
     return true;
   }
 
@@ -480,7 +480,7 @@ export class MemberStates {
     if (suspicion !== null && peer.incarnation > suspicion.incarnation) {
       this.#endSuspicion(entry);
     }
-    if (isMoved) this.#probes.start(entry, false);
+    if (isMoved) this.probes.start(entry, false);
     if (isChanged) this.#context.changed({ type: "update", member: peer });
   }
 
@@ -529,7 +529,7 @@ export class MemberStates {
     }
     this.#deadMembers.delete(peer.id);
     this.#unknownSuspects.delete(peer.id);
-    this.#candidates.remove(peer.id, true);
+    this.candidates.remove(peer.id, true);
     const entry = this.#memberList.add(peer, confirmedBy);
     entry.isFirsthand = source !== "other";
     entry.hasAnnounced ||= entry.isFirsthand;
@@ -636,7 +636,7 @@ export class MemberStates {
   #checkLeft(entry: MemberEntry): void {
     if (entry.isReportedLeft) return;
     entry.isReportedLeft = true;
-    this.#probes.start(entry, false);
+    this.probes.start(entry, false);
   }
 
   #suspect(
@@ -671,7 +671,7 @@ export class MemberStates {
     if (isNew || isDeclaredDead) this.#planDeadline(entry, suspicion);
     if (entry.isRemoved) return;
     if (known === null) this.warn(entry);
-    if (isDeclaredDead) this.#probes.start(entry, false);
+    if (isDeclaredDead) this.probes.start(entry, false);
     if (known === null) this.#probeSuspects();
   }
 
@@ -689,7 +689,7 @@ export class MemberStates {
       const { suspicion } = entry;
       if (suspicion === null) continue;
       if (suspicion.isConfirmedBy(id)) this.#gossipUpdate(suspicion.encoded);
-      else this.#probes.start(entry, false);
+      else this.probes.start(entry, false);
     }
   }
 
@@ -719,11 +719,11 @@ export class MemberStates {
       : Math.max(0, left - interval);
     const dueAt = clock.now() + delay;
     suspicion.cancel = clock.after(delay, () => {
-      if (this.#health.isLate(dueAt)) this.#probes.invalidate();
+      if (this.#health.isLate(dueAt)) this.probes.invalidate();
       const left = this.#timeLeft(suspicion);
       if (!suspicion.isLastProbeSent && left < interval + SLACK) {
         suspicion.isLastProbeSent = true;
-        this.#probes.start(entry, false);
+        this.probes.start(entry, false);
       }
       if (entry.suspicion === suspicion) this.#planDeadline(entry, suspicion);
     });
@@ -754,7 +754,7 @@ export class MemberStates {
     this.#endSuspicion(entry);
     entry.cancel();
     this.#memberList.remove(entry);
-    this.#probes.remove(entry);
+    this.probes.remove(entry);
     if (reason !== "restarted") {
       const dead = { ...peer, incarnation };
       const now = this.#context.clock.now();
@@ -767,7 +767,7 @@ export class MemberStates {
     this.#context.changed({ type: "leave", member: peer, reason });
     if (reason === "restarted") return;
     // Candidates and members that only this one reported are removed with it.
-    this.#candidates.removeReports(peer.id);
+    this.candidates.removeReports(peer.id);
     for (const member of this.#memberList.withdrawReports(peer.id)) {
       this.#remove(member, "failed", member.peer.incarnation);
     }
@@ -779,7 +779,7 @@ export class MemberStates {
   }
 
   #noteChange(): void {
-    this.changedAt = this.#context.clock.now();
+    this.#memberList.changedAt = this.#context.clock.now();
     if (this.#memberList.size === 0) this.#gossip.clear();
   }
 }

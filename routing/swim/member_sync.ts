@@ -9,22 +9,19 @@
 import { noop } from "../common/timers.ts";
 import type { MembershipContext, NodeId } from "../types.ts";
 import { syncScale } from "./formulas.ts";
-import type { GossipQueue } from "./gossip_queue.ts";
 import type { MemberEntry } from "./member_entry.ts";
-import { digestOf, type MemberList } from "./member_list.ts";
+import type { MemberList } from "./member_list.ts";
 import type { LocalHealth } from "./local_health.ts";
 import type { MemberStates } from "./member_states.ts";
 import {
   SETTLED,
+  SETTLING_TIME,
   type SwimSender,
-  type SyncState,
   WANTED,
 } from "./swim_sender.ts";
 
 /** Mean time between two syncs with a random member, in ms; ± 20 %. */
 const SYNC_INTERVAL = 30_000;
-/** Time without a change, in ms, after which two member lists should be equal. */
-const SETTLING_TIME = 1_000;
 /** Minimum time between two syncs with new members, in ms. */
 const JOIN_SYNC_PAUSE = 1_000;
 /** Bounds of the time between two syncs because digests differ, in ms. */
@@ -43,10 +40,9 @@ const SYNC_RETRIES = 5;
 export interface MemberSyncParts {
   readonly context: MembershipContext;
   readonly memberList: MemberList;
-  readonly gossip: GossipQueue;
   readonly sender: SwimSender;
   readonly health: Pick<LocalHealth, "slack">;
-  readonly states: Pick<MemberStates, "own" | "changedAt">;
+  readonly states: Pick<MemberStates, "own">;
 }
 
 /** Sends, requests and compares member lists. */
@@ -63,28 +59,11 @@ export class MemberSync {
   #retries = 0;
   /** Time from which an unanswered sync is sent again. */
   #retryAt = 0;
-  #ownDigest = { incarnation: -1, digest: 0 };
   /** True once another node has sent its member list. */
   #hasSynced = false;
 
   constructor(parts: MemberSyncParts) {
     this.#parts = parts;
-  }
-
-  /** The state of this node's member list, for pings and their answers. */
-  get state(): SyncState {
-    const { context: { self, clock }, gossip, memberList, states } =
-      this.#parts;
-    if (this.#ownDigest.incarnation !== self.incarnation) {
-      const { incarnation } = self;
-      this.#ownDigest = { incarnation, digest: digestOf(self) };
-    }
-    const isSettled = gossip.size === 0 &&
-      clock.now() >= states.changedAt + SETTLING_TIME;
-    return {
-      flags: isSettled ? SETTLED : 0,
-      digest: memberList.digest ^ this.#ownDigest.digest,
-    };
   }
 
   /** Plans a sync with a random member, again and again. */
@@ -115,9 +94,9 @@ export class MemberSync {
 
   /** Starts a sync if both nodes expect equal member lists and the digests differ. */
   compare(from: NodeId, flags: number, digest: number): void {
-    const { context: { clock }, memberList } = this.#parts;
+    const { context: { clock }, memberList, sender } = this.#parts;
     const entry = memberList.get(from);
-    const own = this.state;
+    const own = sender.state;
     if (entry === undefined || (flags & own.flags & SETTLED) === 0) return;
     if (digest === own.digest >>> 0) {
       this.#digestSyncPause = MIN_DIGEST_SYNC_PAUSE;

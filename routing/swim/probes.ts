@@ -12,7 +12,7 @@ import { type IndirectProbe, type MemberEntry, Probe } from "./member_entry.ts";
 import type { LocalHealth } from "./local_health.ts";
 import type { MemberList } from "./member_list.ts";
 import type { SwimSender } from "./swim_sender.ts";
-import type { Clock, NodeId } from "../types.ts";
+import type { Clock, MembershipContext, NodeId } from "../types.ts";
 
 /** Number of helpers for a probe. */
 const HELPERS = 3;
@@ -40,19 +40,21 @@ export const NO_ROUTE = 3;
 
 /** What {@linkcode Probes} need. */
 export interface ProbesOptions {
-  readonly clock: Clock;
+  readonly context: MembershipContext;
   readonly memberList: MemberList;
   readonly sender: SwimSender;
   readonly health: LocalHealth;
-  /** Sends a ping. Returns false if there is no route. */
-  ping(entry: MemberEntry): boolean;
+}
+
+/** The part that draws the conclusions from probes. */
+export interface ProbesOwner {
   /** Handles a failed probe. */
   probeFailed(probe: Probe): void;
   /**
-   * Handles a member whose link ended, which cannot be dialled, and which no helper can
+   * Removes a member whose link ended, which cannot be dialled, and which no helper can
    * reach.
    */
-  memberFailed(entry: MemberEntry): void;
+  fail(entry: MemberEntry): void;
 }
 
 export interface ProbeTimes {
@@ -65,6 +67,7 @@ export interface ProbeTimes {
 /** Runs the probes of this node, and those that others request. */
 export class Probes {
   readonly #options: ProbesOptions;
+  readonly #owner: ProbesOwner;
   readonly #clock: Clock;
   readonly #health: LocalHealth;
   readonly #times: ProbeTimes;
@@ -72,11 +75,18 @@ export class Probes {
   readonly #indirectProbes = new Set<IndirectProbe>();
   #number = 0;
 
-  constructor(options: ProbesOptions, times: ProbeTimes) {
+  constructor(options: ProbesOptions, times: ProbeTimes, owner: ProbesOwner) {
     this.#options = options;
-    this.#clock = options.clock;
+    this.#owner = owner;
+    this.#clock = options.context.clock;
     this.#health = options.health;
     this.#times = times;
+  }
+
+  /** Sends a ping. Returns false if there is no route. */
+  ping({ id, peer, isFirsthand, suspicion }: MemberEntry): boolean {
+    const known = isFirsthand ? peer.incarnation : 0;
+    return this.#options.sender.ping(id, known, suspicion?.encoded ?? null);
   }
 
   /** Starts a probe, unless one is under way. */
@@ -100,7 +110,7 @@ export class Probes {
     );
     entry.probe = probe;
     this.#probes.set(probe.number, probe);
-    probe.isDirect = this.#options.ping(entry);
+    probe.isDirect = this.ping(entry);
     if (!probe.isDirect) probe.helpAt = now;
     this.#step(probe);
   }
@@ -145,7 +155,7 @@ export class Probes {
       this.#indirectProbes.size >= MAX_ALL_INDIRECT;
     if (isFull) return false;
     const indirect = { entry, for: to, number, known, cancel: noop };
-    const isSent = entry.link !== "lost" && this.#options.ping(entry);
+    const isSent = entry.link !== "lost" && this.ping(entry);
     if (entry.link === "lost") this.#sendResult(indirect, LINK_LOST);
     // After a link ended, it soon opens again or counts as lost.
     else if (isSent || entry.link === "down") this.#wait(indirect, isSent);
@@ -185,9 +195,7 @@ export class Probes {
     probe.cancel();
     if (!probe.hasAskedHelpers && now >= probe.helpAt) this.#askHelpers(probe);
     if (probe.entry.probe !== probe) return;
-    if (this.#isLost(probe, now)) {
-      return this.#options.memberFailed(probe.entry);
-    }
+    if (this.#isLost(probe, now)) return this.#owner.fail(probe.entry);
     if (now >= probe.endsAt) return this.#fail(probe);
     probe.dueAt = nextStep(probe, now, this.#times.timeout);
     probe.cancel = this.#clock.after(probe.dueAt - now, () => {
@@ -204,7 +212,7 @@ export class Probes {
     const { id, peer: { incarnation }, lastHelper } = entry;
     probe.hasAskedHelpers = true;
     probe.helpAt = this.#clock.now();
-    if (probe.isDirect) this.#options.ping(entry);
+    if (probe.isDirect) this.ping(entry);
     const ask = (helper: MemberEntry): boolean => {
       if (!sender.pingReq(helper.id, number, id, incarnation)) return false;
       probe.helpers++;
@@ -250,7 +258,7 @@ export class Probes {
     if (probe.isScheduled) {
       this.#health.adjust(probe.helpers > 0 ? probe.pending.size : 1);
     }
-    this.#options.probeFailed(probe);
+    this.#owner.probeFailed(probe);
     this.#probeSilent(probe);
   }
 

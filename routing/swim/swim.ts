@@ -41,7 +41,7 @@ import { MalformedError, orNull, Reader } from "../common/bytes.ts";
 import { readId } from "../common/peer_codec.ts";
 import { noop } from "../common/timers.ts";
 import { MemberStates, type MemberStatesLimits } from "./member_states.ts";
-import { Candidates } from "./candidates.ts";
+import type { Candidates } from "./candidates.ts";
 import {
   ACK,
   EncodedUpdate,
@@ -62,7 +62,7 @@ import { GossipQueue } from "./gossip_queue.ts";
 import { DeadMembers } from "./dead_members.ts";
 import { LocalHealth } from "./local_health.ts";
 import { SwimSender } from "./swim_sender.ts";
-import { LINK_LOST, NO_ROUTE, Probes } from "./probes.ts";
+import { LINK_LOST, NO_ROUTE, type Probes } from "./probes.ts";
 import type { MemberEntry } from "./member_entry.ts";
 import { MemberList } from "./member_list.ts";
 import { MemberSync } from "./member_sync.ts";
@@ -238,10 +238,6 @@ export function swim(options: SwimOptions = {}): MembershipFactory {
   return (context) => new Swim(context, limits);
 }
 
-interface Limits extends MemberStatesLimits {
-  readonly timeout: number;
-}
-
 class Swim
   implements
     SuspectingMembership,
@@ -250,7 +246,7 @@ class Swim
     WithCounters {
   readonly format = "swim";
   readonly #context: MembershipContext;
-  readonly #limits: Limits;
+  readonly #limits: MemberStatesLimits;
   readonly #memberList: MemberList;
   readonly #deadMembers: DeadMembers;
   readonly #gossip: GossipQueue;
@@ -286,7 +282,7 @@ class Swim
     unsent: 0,
   };
 
-  constructor(context: MembershipContext, limits: Limits) {
+  constructor(context: MembershipContext, limits: MemberStatesLimits) {
     const { clock, random } = context;
     const { counters } = this;
     this.#context = context;
@@ -302,23 +298,14 @@ class Swim
     this.#deadMembers = deadMembers;
     this.#sender = sender;
     this.#silence = new Silence(limits);
-    const probes = this.#probes = new Probes({
-      ...{ clock, memberList, sender, health },
-      ping: (entry) => this.#ping(entry),
-      probeFailed: (probe) => this.#states.probeFailed(probe),
-      memberFailed: (entry) => this.#states.fail(entry),
-    }, limits);
-    const candidates = this.#candidates = new Candidates({
-      ...{ context, memberList, health, counters },
-      confirmed: (...candidate) =>
-        this.#states.candidateConfirmed(...candidate),
-    });
     const parts = { context, memberList, gossip, sender, health };
     const states = this.#states = new MemberStates(
-      { ...parts, deadMembers, probes, candidates },
+      { ...parts, deadMembers },
       limits,
       counters,
     );
+    this.#probes = states.probes;
+    this.#candidates = states.candidates;
     this.#sync = new MemberSync({ ...parts, states });
   }
 
@@ -435,7 +422,7 @@ class Swim
     if (entry !== undefined) this.#states.refuteAbove(known, entry);
     const { own } = this.#states;
     const isNew = known !== own.update.incarnation;
-    this.#sender.ack(from, this.#sync.state, isNew ? own : null);
+    this.#sender.ack(from, isNew ? own : null);
     this.#sync.compare(from, flags, digest);
     if (entry === undefined) this.#answerNonMember(from);
   }
@@ -516,7 +503,7 @@ class Swim
   #answerNonMember(from: NodeId): void {
     const deadMember = this.#deadMembers.get(from);
     if (deadMember === undefined) {
-      this.#sender.ping(from, 0, this.#sync.state, null);
+      this.#sender.ping(from, 0, null);
     } else this.#states.notifyDead(deadMember);
   }
 
@@ -585,7 +572,7 @@ class Swim
     if (silence === "long") return this.#states.failAll();
     const hasTime = silence === "first" && slack < this.#limits.timeout;
     const count = hasTime ? FIRST_CALLS : CALLS;
-    this.#memberList.pickRandom(count, (entry) => this.#ping(entry));
+    this.#memberList.pickRandom(count, (entry) => this.#probes.ping(entry));
   }
 
   #tick(): void {
@@ -655,17 +642,5 @@ class Swim
       const { score, slack } = this.#health;
       this.#planGossip(GOSSIP_INTERVAL * (score + 1) + slack);
     });
-  }
-
-  // Probes
-
-  #ping({ id, peer, isFirsthand, suspicion }: MemberEntry): boolean {
-    const known = isFirsthand ? peer.incarnation : 0;
-    return this.#sender.ping(
-      id,
-      known,
-      this.#sync.state,
-      suspicion?.encoded ?? null,
-    );
   }
 }

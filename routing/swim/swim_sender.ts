@@ -14,7 +14,7 @@ import {
 } from "./swim_wire.ts";
 import { retransmitLimit } from "./formulas.ts";
 import type { GossipQueue } from "./gossip_queue.ts";
-import type { MemberList } from "./member_list.ts";
+import { digestOf, type MemberList } from "./member_list.ts";
 import type { MembershipContext, NodeId } from "../types.ts";
 
 /**
@@ -22,6 +22,8 @@ import type { MembershipContext, NodeId } from "../types.ts";
  * waiting.
  */
 export const SETTLED = 1;
+/** Time without a change, in ms, after which two member lists should be equal. */
+export const SETTLING_TIME = 1_000;
 /** Flag of `SYNC`: the recipient answers with its own member list. */
 export const WANTED = 1;
 
@@ -47,6 +49,7 @@ export class SwimSender {
   readonly #mayTell: MayTell;
   readonly #writer = new Writer();
   readonly #counters: SwimSenderCounters;
+  #ownDigest = { incarnation: -1, digest: 0 };
 
   constructor(
     context: MembershipContext,
@@ -64,21 +67,33 @@ export class SwimSender {
         (context.mayPass?.(of, address) ?? true));
   }
 
+  /** The state of this node's member list, for pings and their answers. */
+  get state(): SyncState {
+    const { self, clock } = this.#context;
+    if (this.#ownDigest.incarnation !== self.incarnation) {
+      const { incarnation } = self;
+      this.#ownDigest = { incarnation, digest: digestOf(self) };
+    }
+    const isSettled = this.#gossip.size === 0 &&
+      clock.now() >= this.#memberList.changedAt + SETTLING_TIME;
+    return {
+      flags: isSettled ? SETTLED : 0,
+      digest: this.#memberList.digest ^ this.#ownDigest.digest,
+    };
+  }
+
   /**
    * Sends `PING`. `known` is the incarnation under which the recipient is known, or 0
    * to request its record.
    */
-  ping(
-    to: NodeId,
-    known: number,
-    state: SyncState,
-    first: EncodedUpdate | null,
-  ): boolean {
+  ping(to: NodeId, known: number, first: EncodedUpdate | null): boolean {
+    const { state } = this;
     this.#start(PING).u8(state.flags).u53(known).u32(state.digest >>> 0);
     return this.#sendWithUpdates(to, first);
   }
 
-  ack(to: NodeId, state: SyncState, first: EncodedUpdate | null): boolean {
+  ack(to: NodeId, first: EncodedUpdate | null): boolean {
+    const { state } = this;
     this.#start(ACK).u8(state.flags).u32(state.digest >>> 0);
     return this.#sendWithUpdates(to, first);
   }
