@@ -55,7 +55,7 @@ import {
   VERSION,
 } from "./packets.ts";
 import { type RemoteNode, RemoteNodes } from "./remote_nodes.ts";
-import { Session } from "./session.ts";
+import { Session, type SessionOwner } from "./session.ts";
 import { senderOf, Subjects, tokenOf } from "./subjects.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { HEAD, UnicastHeads } from "./unacked.ts";
@@ -160,6 +160,7 @@ class NatsRouter
     ExplainingRouter,
     CostAwareRouter,
     QueueGroupRouter,
+    SessionOwner,
     WithCounters {
   readonly #context: RouterContext;
   readonly #subjects: Subjects;
@@ -215,15 +216,7 @@ class NatsRouter
     this.#subscriptions = subscriptions;
     this.#session = new Session(
       { context, settings, outbox, subscriptions, counters },
-      {
-        nodes: this.nodes,
-        connected: () => this.#connected(),
-        refused: (subject, reason) => this.#refused(subject, reason),
-        ended: () => this.#ended(),
-        sendGoodbye: () => {
-          outbox.publish(this.#subjects.all, this.#start(GOODBYE).take());
-        },
-      },
+      this,
     );
   }
 
@@ -260,13 +253,13 @@ class NatsRouter
     this.#remotes.clear();
   }
 
-  #connected(): void {
+  connected(): void {
     this.#announce(ASK);
     if (this.#cancelAnnouncement === null) this.#planAnnouncement();
     this.#resumeIfComplete();
   }
 
-  #ended(): void {
+  ended(): void {
     this.#stopAnnouncing();
     for (const remote of this.#remotes.all) {
       this.#remove(remote, "the connection to NATS has ended");
@@ -274,7 +267,7 @@ class NatsRouter
   }
 
   /** Reports the packets that the server refused as undelivered. */
-  #refused(subject: string, reason: string): void {
+  refused(subject: string, reason: string): void {
     for (const { to, bytes, number } of this.#outbox.refused(subject)) {
       if (to === null) {
         this.#lostByAll(bytes.subarray(BROADCAST_HEADER), reason);
@@ -283,6 +276,10 @@ class NatsRouter
         this.#lost(to, bytes.subarray(UNICAST_HEADER), reason);
       }
     }
+  }
+
+  sendGoodbye(): void {
+    this.#outbox.publish(this.#subjects.all, this.#start(GOODBYE).take());
   }
 
   /** Sends the data that is held back once all nodes have announced themselves again. */
