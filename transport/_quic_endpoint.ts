@@ -6,6 +6,7 @@ import { handled } from "./_promise.ts";
 import { QuicSession } from "./_quic_session.ts";
 import type { QuicStream } from "./_quic_stream.ts";
 import { addressOf } from "./_sockets.ts";
+import { frame, type FrameLimits } from "./framing.ts";
 import {
   type Address,
   type Connection,
@@ -30,9 +31,9 @@ export interface QuicEndpointContext {
   readonly encryption: Encryption;
   /** Timeouts and limits of accepted sessions. */
   readonly session: Deno.QuicTransportOptions;
-  connection(stream: QuicStream, remote: Address): Connection;
-  /** Reports that the endpoint has closed because nobody uses it. */
-  ended(port: QuicEndpoint): void;
+  readonly limits: FrameLimits;
+  /** The endpoints of the transport. Each removes itself when it closes. */
+  readonly ports: Map<Address, QuicEndpoint>;
 }
 
 /** Close code for abandoned sessions; it gives no reason. */
@@ -308,7 +309,7 @@ export class QuicEndpoint {
 
   #take(stream: QuicStream, conn: Deno.QuicConn, place: Backlog): void {
     const remote = addressOf(conn.remoteAddr, SCHEME);
-    const connection = this.#context.connection(stream, remote);
+    const connection = connectionOf(stream, remote, this.#context.limits);
     if (!place.fill(connection)) connection.close(new Error("Nobody listens"));
   }
 
@@ -320,7 +321,10 @@ export class QuicEndpoint {
   #closeUnlessUsed(): void {
     if (this.#backlog !== undefined || this.#users > 0 || this.#closed) return;
     this.#closed = true;
-    this.#context.ended(this);
+    const { ports } = this.#context;
+    for (const [address, port] of ports) {
+      if (port === this) ports.delete(address);
+    }
     this.#endpoint.close();
   }
 }
@@ -349,6 +353,15 @@ class QuicListener implements Listener {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+/** Returns the connection that a stream carries. */
+export function connectionOf(
+  stream: QuicStream,
+  remote: Address,
+  limits: FrameLimits,
+): Connection {
+  return frame(stream, { ...limits, remote, carrier: SCHEME, goodbye: true });
 }
 
 /**

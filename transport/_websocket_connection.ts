@@ -54,8 +54,6 @@ export interface WebSocketConnectionOptions {
   readonly remote: Address;
   readonly local?: Address;
   readonly maxMessage: number;
-  /** Called once the socket is closed, before `close` resolves. Never rejects. */
-  readonly ended?: () => Promise<void>;
 }
 
 /** A message that waits for credit. */
@@ -89,10 +87,8 @@ export class WebSocketConnection implements Connection, ProgressConnection {
   readonly #socket: WebSocket | ServerSocket;
   readonly #maxMessage: number;
   readonly #window: number;
-  readonly #onEnd: () => Promise<void>;
   /** `true` after this end has granted its window. */
   #granted = false;
-  #released: Promise<void> | undefined;
 
   // Receiving.
   #messages: Uint8Array[] = [];
@@ -132,7 +128,6 @@ export class WebSocketConnection implements Connection, ProgressConnection {
     this.#socket = socket;
     this.#maxMessage = options.maxMessage;
     this.#window = windowFor(options.maxMessage);
-    this.#onEnd = options.ended ?? (() => DONE);
     socket.onmessage = ({ data }: { readonly data: unknown }) =>
       this.#receiveMessage(data);
     socket.onclose = (event: CloseOf) => this.#end(event);
@@ -389,8 +384,7 @@ export class WebSocketConnection implements Connection, ProgressConnection {
   }
 
   #release(): Promise<void> {
-    this.#released ??= this.#onEnd();
-    return this.#released;
+    return "released" in this.#socket ? this.#socket.released : DONE;
   }
 
   #flush(): Promise<void> {

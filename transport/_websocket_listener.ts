@@ -5,7 +5,7 @@ import { isAllowedPage } from "./_origins.ts";
 import type { ServerSocket } from "./_server_socket.ts";
 import { answersAt, isFor, isNodeSocket } from "./_shared_server.ts";
 import { longestPacket, WebSocketConnection } from "./_websocket_connection.ts";
-import type { UpgradeOptions } from "./_websocket_server.ts";
+import type { SocketServer, UpgradeOwner } from "./_websocket_server.ts";
 import type { Address, Connection, ListeningNode } from "./types.ts";
 import type {
   NodeRequest,
@@ -25,25 +25,28 @@ export interface UpgradingListenerOptions {
   readonly maxMessage: number;
   /** Origins of pages that may connect to a node that lets in everybody. */
   readonly origins: readonly string[];
-  /** Called once it is closed. */
-  readonly stop?: () => Promise<void>;
 }
 
 /** Returns the value of a header by its name in lower case, or an empty string. */
 type Headers = (name: string) => string;
 
 /** Accepts upgraded sockets, and reserves their places for the server. */
-export class UpgradingListener implements WebSocketListener {
+export class UpgradingListener implements WebSocketListener, UpgradeOwner {
   readonly address: Address;
   readonly handleUpgrade: WebSocketListener["handleUpgrade"];
+  readonly protocol = PROTOCOL;
+  readonly limit: number;
+  readonly backlog = new Backlog(BACKLOG);
+  /** The web server that closes with this listener, unless the program has its own. */
+  server: SocketServer | undefined;
   readonly #options: UpgradingListenerOptions;
-  readonly #backlog = new Backlog(BACKLOG);
   /** The node that accepts the connections. Without one, nobody authenticates them. */
   #node: ListeningNode = { authenticates: false, refused: () => {} };
   #closed: Promise<void> | undefined;
 
   constructor(address: Address, options: UpgradingListenerOptions) {
     this.address = address;
+    this.limit = longestPacket(options.maxMessage);
     this.#options = options;
     this.handleUpgrade = (...args) => this.#handle(...args);
     answersAt(this.handleUpgrade, new URL(address).pathname);
@@ -64,8 +67,8 @@ export class UpgradingListener implements WebSocketListener {
     }
     const header: Headers = (name) => request.headers.get(name) ?? "";
     if (!offersProtocol(header)) return refusal(400, "Not a node");
-    if (!this.#admits(header)) return refusal(403, "Not for this site");
-    if (!this.#backlog.hasRoom) return refusal(503, "No place is free");
+    if (!this.admits(header)) return refusal(403, "Not for this site");
+    if (!this.backlog.hasRoom) return refusal(503, "No place is free");
     try {
       const upgraded = Deno.upgradeWebSocket(request, { protocol: PROTOCOL });
       this.#await(upgraded.socket, textOf(remote));
@@ -81,27 +84,15 @@ export class UpgradingListener implements WebSocketListener {
   }
 
   [Symbol.asyncIterator](): AsyncIterator<Connection> {
-    return this.#backlog[Symbol.asyncIterator]();
+    return this.backlog[Symbol.asyncIterator]();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  /** How a server accepts WebSockets for this listener. */
-  get upgradeOptions(): UpgradeOptions {
-    return {
-      protocol: PROTOCOL,
-      limit: longestPacket(this.#options.maxMessage),
-      admits: (header) => this.#admits(header),
-      reserve: () => this.#backlog.reserve(),
-      release: () => this.#backlog.release(),
-      opened: (socket, ends) => this.#take(socket, ends),
-    };
-  }
-
   /** Creates the connection of an open socket in its reserved place. */
-  #take(
+  take(
     socket: WebSocket | ServerSocket,
     ends: { readonly remote: Address; readonly local?: Address },
   ): void {
@@ -109,14 +100,13 @@ export class UpgradingListener implements WebSocketListener {
       role: "acceptor",
       ...ends,
       maxMessage: this.#options.maxMessage,
-      ...("released" in socket && { ended: () => socket.released }),
     });
-    if (this.#backlog.fill(connection)) return;
+    if (this.backlog.fill(connection)) return;
     connection.close(new Error("Nobody listens"));
   }
 
   /** Returns true if the page that sends a request may connect. */
-  #admits(header: Headers): boolean {
+  admits(header: Headers): boolean {
     const origin = header("origin");
     const { authenticates, refused } = this.#node;
     const { origins } = this.#options;
@@ -160,21 +150,19 @@ export class UpgradingListener implements WebSocketListener {
   ): Promise<void> {
     const { NodeTcpConn } = await import("./_node_conn.ts");
     const { upgrade } = await import("./_websocket_server.ts");
-    await upgrade(new NodeTcpConn(socket), header, head, {
-      ...this.upgradeOptions,
-      opened: (socket, ends) =>
-        this.#take(
-          socket,
-          remote === undefined ? ends : { remote: textOf(remote) },
-        ),
-    });
+    const request = {
+      header,
+      rest: head,
+      ...(remote !== undefined && { remote: textOf(remote) }),
+    };
+    await upgrade(new NodeTcpConn(socket), request, this);
   }
 
   #await(socket: WebSocket, remote: Address): void {
     socket.binaryType = "arraybuffer";
     // Reserve no place before: Deno reports nothing if the client leaves before the reply.
     socket.onopen = () => {
-      if (this.#backlog.reserve()) this.#take(socket, { remote });
+      if (this.backlog.reserve()) this.take(socket, { remote });
       else socket.close();
     };
     socket.onerror = (event) => event.preventDefault();
@@ -182,8 +170,8 @@ export class UpgradingListener implements WebSocketListener {
 
   async #close(): Promise<void> {
     const reason = new Error("Nobody listens");
-    const untaken = this.#backlog.close();
-    await this.#options.stop?.();
+    const untaken = this.backlog.close();
+    await this.server?.close();
     await Promise.all(untaken.map((connection) => connection.close(reason)));
   }
 }

@@ -2,6 +2,7 @@
 import { closeQuietly, writeAll } from "./_socket_stream.ts";
 import { PendingHandshakes } from "./_pending_handshakes.ts";
 import { AcceptBackoff } from "./_accept_backoff.ts";
+import type { Backlog } from "./_backlog.ts";
 import { DescriptorReserve } from "./_descriptor_reserve.ts";
 import type { TcpConn, TcpListening } from "./_socket_types.ts";
 import { ServerSocket } from "./_server_socket.ts";
@@ -17,32 +18,35 @@ const MAX_REQUESTS = 64;
 /** Suffix for the key in the server's answer (RFC 6455 §4.2.2). */
 const KEY_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
-/** Options for accepting WebSockets. */
-export interface UpgradeOptions {
+/** The listener for which WebSockets are accepted. */
+export interface UpgradeOwner {
   readonly protocol: string;
   /** Maximum length of a message in bytes. */
   readonly limit: number;
+  readonly backlog: Backlog;
   /** Returns true if the page that sends a request may connect. */
   admits(header: (name: string) => string): boolean;
-  /** Reserves a place for one more connection. Returns false if none is free. */
-  reserve(): boolean;
-  /** Frees a place that was not used. */
-  release(): void;
-  /** Passes on an open socket, which the server then starts. */
-  opened(
+  /** Puts an open socket into its reserved place. The server then starts it. */
+  take(
     socket: ServerSocket,
-    ends: { readonly remote: Address; readonly local: Address },
+    ends: { readonly remote: Address; readonly local?: Address },
   ): void;
 }
 
-/** Options of {@linkcode SocketServer}. */
-export interface SocketServerOptions extends UpgradeOptions {
-  readonly pathname: string;
+/** A request for a WebSocket. */
+interface UpgradeRequest {
+  /** Returns a header by its name in lower case, or `""`. */
+  readonly header: (name: string) => string;
+  /** The bytes that arrived behind the request. */
+  readonly rest: Uint8Array;
+  /** Address of the client, in place of the two ends of the socket. */
+  readonly remote?: Address;
 }
 
 /** Accepts WebSockets of one path and protocol, and refuses all other requests. */
 export class SocketServer {
-  readonly #options: SocketServerOptions;
+  readonly #pathname: string;
+  readonly #owner: UpgradeOwner;
   readonly #listener: TcpListening;
   readonly #reserve = new DescriptorReserve();
   readonly #pause = new AcceptBackoff();
@@ -54,8 +58,9 @@ export class SocketServer {
   readonly #serving: Promise<void>;
   #closed = false;
 
-  constructor(listener: TcpListening, options: SocketServerOptions) {
-    this.#options = options;
+  constructor(listener: TcpListening, pathname: string, owner: UpgradeOwner) {
+    this.#pathname = pathname;
+    this.#owner = owner;
     this.#listener = listener;
     this.#serving = this.#serve();
   }
@@ -112,8 +117,8 @@ export class SocketServer {
       this.#pause.end();
     });
     const request = parse(head);
-    if (request?.pathname === this.#options.pathname) {
-      await upgrade(conn, request.header, rest, this.#options, release);
+    if (request?.pathname === this.#pathname) {
+      await upgrade(conn, { ...request, rest }, this.#owner, release);
     } else {
       await refuse(conn, 404, "Nothing is here");
       release();
@@ -124,18 +129,15 @@ export class SocketServer {
 /**
  * Answers a request for a WebSocket, and passes on the open socket.
  *
- * @param header Returns a header of the request by its name in lower case, or `""`.
- * @param rest The bytes that arrived behind the request.
  * @param ended Called once the connection has ended.
  */
 export async function upgrade(
   conn: TcpConn,
-  header: (name: string) => string,
-  rest: Uint8Array,
-  options: UpgradeOptions,
+  { header, rest, remote }: UpgradeRequest,
+  owner: UpgradeOwner,
   ended: () => void = () => {},
 ): Promise<void> {
-  const { protocol, limit } = options;
+  const { protocol, limit, backlog } = owner;
   const list = (name: string): string[] =>
     header(name).split(",").map((each) => each.trim());
   const key = header("sec-websocket-key");
@@ -147,9 +149,9 @@ export async function upgrade(
       ? [400, "Not a node"]
       : !isUpgrade || key === ""
       ? [400, "Not a WebSocket"]
-      : !options.admits(header)
+      : !owner.admits(header)
       ? [403, "Not for this site"]
-      : !options.reserve()
+      : !backlog.reserve()
       ? [503, "No place is free"]
       : null;
   if (refusal) {
@@ -166,12 +168,12 @@ export async function upgrade(
         `Sec-WebSocket-Protocol: ${protocol}\r\n\r\n`,
     );
   } catch (error) {
-    options.release();
+    backlog.release();
     throw error;
   }
   const socket = new ServerSocket(conn, limit);
   socket.released.then(ended);
-  options.opened(socket, endsOf(conn, "ws"));
+  owner.take(socket, remote === undefined ? endsOf(conn, "ws") : { remote });
   socket.start(rest);
 }
 

@@ -56,10 +56,15 @@ const DONE: Promise<void> = Promise.resolve();
 /** Gives this module access to the private parts of a network. */
 let partsOf: (network: MemoryNetwork) => NetworkParts;
 
-interface NetworkParts {
-  readonly listeners: Map<Address, MemoryListener>;
+class NetworkParts {
+  readonly listeners = new Map<Address, MemoryListener>();
+  #last = 0;
+
   /** Returns an address that was never used. */
-  freshAddress(): Address;
+  freshAddress(): Address {
+    do this.#last++; while (this.listeners.has(`memory://${this.#last}`));
+    return `memory://${this.#last}`;
+  }
 }
 
 /**
@@ -67,24 +72,15 @@ interface NetworkParts {
  * networks.
  */
 export class MemoryNetwork {
-  readonly #listeners = new Map<Address, MemoryListener>();
-  #last = 0;
+  readonly #parts = new NetworkParts();
 
   static {
-    partsOf = (network) => ({
-      listeners: network.#listeners,
-      freshAddress: () => network.#freshAddress(),
-    });
+    partsOf = (network) => network.#parts;
   }
 
   /** Addresses with a listener. */
   get addresses(): Address[] {
-    return [...this.#listeners.keys()];
-  }
-
-  #freshAddress(): Address {
-    do this.#last++; while (this.#listeners.has(`memory://${this.#last}`));
-    return `memory://${this.#last}`;
+    return [...this.#parts.listeners.keys()];
   }
 }
 
@@ -188,7 +184,7 @@ class MemoryTransport implements Transport {
         `Cannot listen on "${address}": the address is in use`,
       );
     }
-    const listener = new MemoryListener(own, () => listeners.delete(own));
+    const listener = new MemoryListener(own, this.#network);
     listeners.set(own, listener);
     return listener;
   }
@@ -196,14 +192,14 @@ class MemoryTransport implements Transport {
 
 class MemoryListener implements Listener {
   readonly address: Address;
-  readonly #free: () => void;
+  readonly #network: NetworkParts;
   readonly #waiting: MemoryConnection[] = [];
   #closed = false;
   #changed: PromiseWithResolvers<void> | undefined;
 
-  constructor(address: Address, free: () => void) {
+  constructor(address: Address, network: NetworkParts) {
     this.address = address;
-    this.#free = free;
+    this.#network = network;
   }
 
   /** Adds a connection. Returns false if too many wait. */
@@ -217,7 +213,7 @@ class MemoryListener implements Listener {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#free();
+    this.#network.listeners.delete(this.address);
     this.#wake();
     const reason = new Error("the listener is closed");
     for (const connection of this.#waiting.splice(0)) {

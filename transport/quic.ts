@@ -34,6 +34,7 @@ import {
 import { hostToDial, resolveHost } from "./_hosts.ts";
 import {
   anyAddressFor,
+  connectionOf,
   QuicEndpoint,
   type QuicEndpointContext,
   SCHEME,
@@ -46,7 +47,7 @@ import type {
   Credentials,
   SecurableTransport,
 } from "./credentials.ts";
-import { frame, type FrameLimits } from "./framing.ts";
+import type { FrameLimits } from "./framing.ts";
 import {
   type Address,
   type Connection,
@@ -172,13 +173,8 @@ class QuicTransport implements Transport {
     this.#context = {
       encryption,
       session: { ...this.#timing, maxConcurrentBidirectionalStreams: STREAMS },
-      connection: (stream, remote) =>
-        frame(stream, { ...limits, remote, carrier: SCHEME, goodbye: true }),
-      ended: (port) => {
-        for (const [address, other] of this.#ports) {
-          if (other === port) this.#ports.delete(address);
-        }
-      },
+      limits,
+      ports: this.#ports,
     };
   }
 
@@ -193,7 +189,7 @@ class QuicTransport implements Transport {
     const dialled = this.#openAt(target, serverName, options.at);
     try {
       const stream = await inTime(dialled, this.#dialTimeout, signal);
-      return this.#context.connection(stream, address);
+      return connectionOf(stream, address, this.#context.limits);
     } catch (error) {
       dialled.then((late) => late.close(new Error("Too late")), () => {});
       signal?.throwIfAborted();

@@ -232,14 +232,8 @@ async function serve(
   try {
     const { listen } = await sockets();
     const port = await listen(where);
-    const listener: UpgradingListener = new UpgradingListener(
-      addressOf(port.addr.port),
-      { ...options, stop: () => server.close() },
-    );
-    const server = new SocketServer(port, {
-      ...listener.upgradeOptions,
-      pathname,
-    });
+    const listener = new UpgradingListener(addressOf(port.addr.port), options);
+    listener.server = new SocketServer(port, pathname, listener);
     return listener;
   } catch (cause) {
     throw new ConnectionError(
