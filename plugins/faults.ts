@@ -113,13 +113,12 @@ export function faults(options: FaultOptions = {}): Faults {
   const { seed = 1, clock = machineClock, ...first } = options;
   const random = seeded(seed);
   const open = new Set<Line>();
-  let settings = checked(first);
-  const world: World = { clock, random, settings: () => settings };
+  const world: World = { clock, random, open, settings: checked(first) };
   return {
     plugin: (transport) =>
       wrapTransport(transport, {
         async connect(address, options) {
-          if (random() < settings.refuse) {
+          if (random() < world.settings.refuse) {
             throw new ConnectionError(
               `Cannot connect to "${address}": a fault was injected`,
             );
@@ -127,13 +126,13 @@ export function faults(options: FaultOptions = {}): Faults {
           return await transport.connect(address, options);
         },
         connection(connection) {
-          const line = new Line(connection, world, () => open.delete(line));
+          const line = new Line(connection, world);
           open.add(line);
           return line.connection;
         },
       }),
     set(changed) {
-      settings = checked({ ...settings, ...changed });
+      world.settings = checked({ ...world.settings, ...changed });
     },
     cut() {
       const lines = [...open];
@@ -146,7 +145,8 @@ export function faults(options: FaultOptions = {}): Faults {
 interface World {
   readonly clock: PluginClock;
   readonly random: () => number;
-  readonly settings: () => Settings;
+  readonly open: Set<Line>;
+  settings: Settings;
 }
 
 type Settings = Required<FaultSettings>;
@@ -156,7 +156,6 @@ class Line {
   readonly connection: Connection;
   readonly #inner: Connection;
   readonly #world: World;
-  readonly #ended: () => void;
   readonly #over = Promise.withResolvers<void>();
   #underWay = 0;
   /** Times at which the previous message has been sent, and at which it arrives. */
@@ -165,10 +164,9 @@ class Line {
   #last: Promise<void> = Promise.resolve();
   #error: ConnectionError | null = null;
 
-  constructor(inner: Connection, world: World, ended: () => void) {
+  constructor(inner: Connection, world: World) {
     this.#inner = inner;
     this.#world = world;
-    this.#ended = ended;
     this.connection = wrapConnection(inner, {
       send: (message) => this.#send(message),
       close: (reason) => this.#close(reason),
@@ -186,7 +184,7 @@ class Line {
   async #send(message: Uint8Array): Promise<void> {
     if (this.#error) throw this.#error;
     const { random, clock, settings } = this.#world;
-    if (random() < settings().cut) {
+    if (random() < settings.cut) {
       this.cut();
       return await this.#inner.send(message); // rejects, since it is closed
     }
@@ -223,7 +221,7 @@ class Line {
    */
   #delay(length: number): number {
     const { random, clock, settings } = this.#world;
-    const { delay, rate } = settings();
+    const { delay, rate } = settings;
     const [min, max] = typeof delay === "number" ? [delay, delay] : delay;
     const now = clock.now();
     this.#leaves = Math.max(now, this.#leaves) + length / rate * 1000;
@@ -233,7 +231,7 @@ class Line {
   }
 
   async #close(reason?: Error): Promise<void> {
-    this.#ended();
+    this.#world.open.delete(this);
     if (reason) this.#over.resolve(); // messages in transit are lost
     else await this.#last;
     await this.#inner.close(reason);
