@@ -49,3 +49,23 @@ export function fitting(rate: number, duration: number): number {
     Math.round(Number((rate * duration / 1_000).toPrecision(2))),
   );
 }
+
+/** A mean of ratios, and the interval that has the true one with a probability of about 95 %. */
+export interface Estimate {
+  readonly mean: number;
+  readonly low: number;
+  readonly high: number;
+}
+
+/** Returns the geometric mean of ratios, with two standard errors on each side. */
+export function estimate(ratios: readonly number[]): Estimate {
+  const logs = ratios.map(Math.log);
+  const mean = logs.reduce((sum, one) => sum + one, 0) / logs.length;
+  const squares = logs.reduce((sum, one) => sum + (one - mean) ** 2, 0);
+  const error = 2 * Math.sqrt(squares / (logs.length - 1) / logs.length);
+  return {
+    mean: Math.exp(mean),
+    low: Math.exp(mean - error),
+    high: Math.exp(mean + error),
+  };
+}

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { fitting, median, medians } from "./figures.ts";
+import { estimate, fitting, median, medians } from "./figures.ts";
 
 Deno.test("median() does not depend on the order", () => {
   assertEquals(median([10, 9, 1]), 9);
@@ -20,4 +20,14 @@ Deno.test("fitting() rounds to two digits, and up to one message", () => {
   assertEquals(fitting(1_234_567, 700), 860_000);
   assertEquals(fitting(535, 1_000), 540);
   assertEquals(fitting(0.1, 1_000), 1);
+});
+
+Deno.test("estimate() treats a ratio and its inverse alike", () => {
+  const { mean, low, high } = estimate([2, 0.5]);
+  assertEquals([mean, low, high].map((one) => one.toFixed(2)), [
+    "1.00",
+    "0.25",
+    "4.00",
+  ]);
+  assertEquals(estimate([1, 1, 1]), { mean: 1, low: 1, high: 1 });
 });

@@ -8,7 +8,7 @@
  * `--over tls` and `--over quic` compare devts with a secret to raw connections of the same
  * kind.
  *
- * `--against COMMIT` compares this checkout with an earlier commit, in 15 alternating turns.
+ * `--against COMMIT` compares the CPU time of this checkout with that of an earlier commit.
  *
  * `--on COMMAND` compares Deno with another runtime, such as `node` or `bun`, which runs the package
  * that `npm run prepare` has built.
@@ -22,6 +22,7 @@ import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { parseArgs } from "@std/cli/parse-args";
 import { unpackReleased } from "../tests/harness/released.ts";
 import { ROOT } from "../tools/members.ts";
+import { compare, comparisonTable } from "./against.ts";
 import { chart } from "./chart.ts";
 import {
   devts,
@@ -30,7 +31,7 @@ import {
   devtsOver,
   devtsReusing,
 } from "./devts_peer.ts";
-import { measure } from "./measure.ts";
+import { measure, type Work } from "./measure.ts";
 import type { Peer } from "./peer.ts";
 import { raw, rawOver } from "./raw_peer.ts";
 import { markdown, type Missing, type Report, type Table } from "./report.ts";
@@ -45,8 +46,6 @@ TEXT              measures only the workloads whose name contains it
 --on COMMAND      compares with another runtime, such as node
 --peers           also measures other event systems`;
 const REPETITIONS = 5;
-/** Number of turns against an earlier commit: the differences are small. */
-const REPETITIONS_AGAINST = 15;
 /** Duration of a turn in ms. A run without other systems takes less than 2 minutes. */
 const DURATION = 700;
 
@@ -85,27 +84,23 @@ async function main(args: string[]): Promise<number> {
     );
     return 2;
   }
-  const { peers, missing } = typeof against === "string"
-    ? await earlier(against)
-    : typeof on === "string"
+  if (typeof against === "string") return await compareWith(against, works);
+  const { peers, missing } = typeof on === "string"
     ? { peers: [devts, devtsOn(on)], missing: [] }
     : all
     ? await allSystems()
     : quick(over);
-  const repetitions = typeof against !== "string"
-    ? REPETITIONS
-    : REPETITIONS_AGAINST;
   const tables: Table[] = [];
   for (const work of works) {
     const results = await measure(work, peers, {
-      repetitions,
+      repetitions: REPETITIONS,
       duration: DURATION,
       progress: (line) => console.error(`${work.name}: ${line}`),
     });
     tables.push({ work, results });
   }
   const report = {
-    repetitions,
+    repetitions: REPETITIONS,
     tables,
     platform: await platform(),
     versions: await versionsOf(peers),
@@ -125,16 +120,26 @@ function quick(over: "tls" | "quic" | undefined): Systems {
   return { peers, missing: [] };
 }
 
-/** Returns an earlier commit, unpacked for as long as this process runs, and this checkout. */
-async function earlier(commit: string): Promise<Systems> {
+/** Compares this checkout with an earlier commit, and prints a table; resolves to the exit code. */
+async function compareWith(
+  commit: string,
+  works: readonly Work[],
+): Promise<number> {
   const root = await unpackReleased(commit);
-  if (root === null) throw new Error(`This checkout has no commit "${commit}"`);
-  globalThis.addEventListener(
-    "unload",
-    () => Deno.removeSync(root, { recursive: true }),
-  );
-  const peers = [devtsIn(new URL("bench/", root), commit), devts];
-  return { peers, missing: [] };
+  if (root === null) {
+    console.error(`Cannot compare with "${commit}": there is no such commit`);
+    return 2;
+  }
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => Deno.remove(root, { recursive: true }));
+  const earlier = devtsIn(new URL("bench/", root), commit);
+  const comparisons = [];
+  for (const work of works) {
+    const progress = (line: string) => console.error(`${work.name}: ${line}`);
+    comparisons.push(await compare(work, [earlier, devts], progress));
+  }
+  console.log(comparisonTable(commit, comparisons));
+  return 0;
 }
 
 /** The import is dynamic, because it installs the packages of the other systems. */

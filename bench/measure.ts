@@ -109,13 +109,13 @@ function supports(peer: Peer, work: Work): boolean {
  * Returns the values from another start, so that the systems do not always follow each
  * other in the same order.
  */
-function rotated<T>(values: readonly T[], by: number): readonly T[] {
+export function rotated<T>(values: readonly T[], by: number): readonly T[] {
   const start = by % Math.max(1, values.length);
   return [...values.slice(start), ...values.slice(0, start)];
 }
 
 /** A system during the measurement. */
-class Contestant implements AsyncDisposable {
+export class Contestant implements AsyncDisposable {
   readonly #peer: Peer;
   readonly #work: Work;
   readonly #processes = new AsyncDisposableStack();
@@ -135,6 +135,16 @@ class Contestant implements AsyncDisposable {
   get summary(): string {
     const rate = Math.round(this.#last.rate ?? NaN).toLocaleString("en");
     return `${this.#peer.name} ${this.#failure ?? `${rate}/s`}`;
+  }
+
+  /** CPU time of the publisher and of all subscribers since their start, in ms. */
+  get cpu(): readonly [publisher: number, subscribers: number] {
+    if (this.#party === null) return [0, 0];
+    const { publisher, subscribers } = this.#party;
+    return [
+      cpuOf(publisher.pid),
+      subscribers.reduce((sum, { pid }) => sum + cpuOf(pid), 0),
+    ];
   }
 
   /**
@@ -161,15 +171,18 @@ class Contestant implements AsyncDisposable {
   }
 
   /** Finds the number of messages that take one turn, unless `count` is set, and sends them. */
-  async warmUp({ count, duration = 1_000 }: MeasureOptions): Promise<void> {
+  async warmUp(
+    { count, duration = 1_000 }: Pick<MeasureOptions, "count" | "duration">,
+  ): Promise<void> {
     this.#count = count ?? await this.#probe(duration);
     this.#last = await this.#run();
     // The system is faster after the warm-up.
     this.#count = count ?? fitting(this.#last.rate ?? 1, duration);
   }
 
-  /** Sends the messages of one turn. */
-  async takeTurn(): Promise<void> {
+  /** Sends the messages of one turn: by default as many as the warm-up has found. */
+  async takeTurn(count: number = this.#count): Promise<void> {
+    this.#count = count;
     this.#last = await this.#run();
     this.#samples.push(this.#last);
   }
@@ -285,7 +298,8 @@ function memory({ publisher, subscribers }: Party): Figures {
   };
 }
 
-async function inTime(step: Promise<void>): Promise<void> {
+/** Rejects if a step takes longer than a minute. */
+export async function inTime(step: Promise<void>): Promise<void> {
   const late = Promise.withResolvers<never>();
   const timer = setTimeout(
     () => late.reject(new Error(`it took more than ${TIMEOUT / 1_000} s`)),
