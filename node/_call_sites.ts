@@ -48,6 +48,9 @@ export class CallSite {
 export class CallSites {
   readonly #sites = new Map<string, CallSite>();
   #renewedAt = -Infinity;
+  /** The name of the last call of `lineOf`, and its calls. */
+  #lastName: string | null = null;
+  #last = new CallSite(0);
 
   /** Returns the calls with a name. */
   of(name: string): CallSite {
@@ -61,7 +64,11 @@ export class CallSites {
 
   /** Returns the line that calls a method now, as {@linkcode CallSite.line} does. */
   lineOf(name: string, method?: Method): string | null {
-    return this.of(name).line(method);
+    if (name !== this.#lastName) {
+      this.#lastName = name;
+      this.#last = this.of(name);
+    }
+    return this.#last.line(method);
   }
 
   /**

@@ -14,10 +14,15 @@ import {
 const MAX_DEPTH = 32;
 /** Length from which `TextEncoder` is faster than a loop. */
 const LONG_TEXT = 64;
+/** Length up to which a text is encoded elsewhere and copied. That is faster than to create a view of the target. */
+const COPIED_TEXT = 256;
 
 /** Thrown for values that are not plain data. The caller replaces it by an error with the path. */
 const notData = new TypeError("Cannot encode value: it is not plain data");
 const encoder = new TextEncoder();
+/** Holds the UTF-8 of a text that is copied. Its views are kept by their length. */
+const copied = new Uint8Array(3 * COPIED_TEXT);
+const views = new Array<Uint8Array | undefined>(copied.length + 1);
 const number = new DataView(new ArrayBuffer(8));
 const { hasOwnProperty } = Object.prototype;
 
@@ -105,6 +110,14 @@ function writeLongText(
 ): number {
   // Decoders would drop a byte order mark.
   if (text.charCodeAt(0) === 0xfeff) throw notData;
+  if (text.length <= COPIED_TEXT) {
+    const { written } = encoder.encodeInto(text, copied);
+    const start = offset + textHeaderSize(written);
+    if (start + written > target.length) return -1;
+    writeTextHeader(target, offset, written);
+    target.set(views[written] ??= copied.subarray(0, written), start);
+    return start + written;
+  }
   // The header is as long as for ASCII. For other texts it may become longer.
   const expected = textHeaderSize(text.length);
   const start = offset + expected;
@@ -115,13 +128,17 @@ function writeLongText(
   const end = offset + size + written;
   if (end > target.length) return -1;
   if (size > expected) target.copyWithin(offset + size, start, start + written);
-  if (size === 1) target[offset] = 0xa0 | written;
-  else if (size === 2) {
-    target[offset] = 0xd9;
-    target[offset + 1] = written;
-  } else if (size === 3) writeSize16(target, offset, 0xda, written);
-  else writeSize32(target, offset, 0xdb, written);
+  writeTextHeader(target, offset, written);
   return end;
+}
+
+function writeTextHeader(target: Uint8Array, at: number, length: number): void {
+  if (length < 0x20) target[at] = 0xa0 | length;
+  else if (length < 0x100) {
+    target[at] = 0xd9;
+    target[at + 1] = length;
+  } else if (length < 0x10000) writeSize16(target, at, 0xda, length);
+  else writeSize32(target, at, 0xdb, length);
 }
 
 function textHeaderSize(length: number): number {

@@ -307,7 +307,7 @@ export class Batcher {
    * Returns the writer for one node. Closes the open batches first if the order requires it.
    */
   #writerFor(target: Target): BatchWriter {
-    const [node] = target.to;
+    const node = target.to[0];
     if (node === undefined) return this.#own;
     const known = this.#nodeBatches.get(node);
     if (known) return known.writer;
@@ -458,23 +458,37 @@ export class Batcher {
     this.#encoding = true;
     this.#lastWriter = writer;
     try {
-      if (writer.add(type, name, id, value, extras)) return true;
-      if (writer.count > 0) {
-        this.#finishWriter(writer, own);
-        if (writer === this.#shared) this.#recipients.start(target);
-        if (writer.add(type, name, id, value, extras)) return true;
-      }
-      const bytes = this.#options.codec.encode(value);
-      this.#checkLength(bytes, extras?.length ?? 0, writer === this.#own);
-      this.#finish();
-      const batch = writer.single(type, name, id, bytes, extras);
-      this.#lastWriter = null;
-      this.#singleLength = batch.payload.length;
-      this.#queue(batch, target);
-      return false;
+      return writer.add(type, name, id, value, extras) ||
+        this.#encodeInNext(writer, own, target, type, name, id, value, extras);
     } finally {
       this.#encoding = false;
     }
+  }
+
+  /** Continues `#encode` for an entry that does not fit. It is apart, so that the compiler inlines the rest. */
+  #encodeInNext(
+    writer: BatchWriter,
+    own: Target,
+    target: Target,
+    type: number,
+    name: Uint8Array | null,
+    id: number,
+    value: unknown,
+    extras: Uint8Array | null,
+  ): boolean {
+    if (writer.count > 0) {
+      this.#finishWriter(writer, own);
+      if (writer === this.#shared) this.#recipients.start(target);
+      if (writer.add(type, name, id, value, extras)) return true;
+    }
+    const bytes = this.#options.codec.encode(value);
+    this.#checkLength(bytes, extras?.length ?? 0, writer === this.#own);
+    this.#finish();
+    const batch = writer.single(type, name, id, bytes, extras);
+    this.#lastWriter = null;
+    this.#singleLength = batch.payload.length;
+    this.#queue(batch, target);
+    return false;
   }
 
   #checkLength(bytes: Uint8Array, extras: number, isOwn = false): void {

@@ -374,7 +374,7 @@ export class Publisher implements RequestSender {
     headers: Uint8Array | null,
   ): Promise<Outcome> {
     if (this.#closed) return this.#rejected(closedError("send", name));
-    const unknown = this.#routeError(to);
+    const unknown = this.#targets.routeError(to, this.#adviceFor);
     if (unknown) return this.#rejected(unknown);
     const objection = this.#validator.objection(to, name);
     if (objection !== null) {
@@ -448,7 +448,7 @@ export class Publisher implements RequestSender {
     }
     if (this.#closed) return this.#rejected(closedError("request", name));
     if (signal?.aborted) return this.#rejected(signal.reason);
-    const unknown = this.#routeError(to);
+    const unknown = this.#targets.routeError(to, this.#adviceFor);
     if (unknown) return this.#rejected(unknown);
     if (this.#options.peers.hasLeft(to)) {
       return this.#rejected(leaving(name, to));
@@ -462,20 +462,15 @@ export class Publisher implements RequestSender {
     return this.#openRequest(to, name, data, headers, timeout, signal);
   }
 
-  /**
-   * Returns the error for an unreachable node. The program may have passed the name of an event in its
-   * place.
-   */
-  #routeError(to: NodeId): unknown {
-    return this.#targets.routeError(to, () => {
-      const { nodes, catchAll, groups } = this.#options.interest.table.find(to);
-      const isEvent = nodes.size > catchAll.size || groups.length > 0;
-      const name = quoted(to);
-      return isEvent
-        ? `${name} is an event; write call(${name}, …) or emit(${name}, …), without the id of a node`
-        : null;
-    });
-  }
+  /** Returns advice if the program has passed the name of an event in place of a node, otherwise `null`. */
+  readonly #adviceFor = (to: NodeId): string | null => {
+    const { nodes, catchAll, groups } = this.#options.interest.table.find(to);
+    const isEvent = nodes.size > catchAll.size || groups.length > 0;
+    const name = quoted(to);
+    return isEvent
+      ? `${name} is an event; write call(${name}, …) or emit(${name}, …), without the id of a node`
+      : null;
+  };
 
   #openRequest(
     to: NodeId,
@@ -569,7 +564,7 @@ export class Publisher implements RequestSender {
     for (const id of typeof to === "string" ? [to] : to) {
       const unknown = this.#options.members.members.has(id)
         ? null
-        : this.#routeError(id);
+        : this.#targets.routeError(id, this.#adviceFor);
       if (unknown) return this.#rejected(unknown);
     }
     let promise;

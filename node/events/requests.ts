@@ -6,7 +6,7 @@
  */
 import type { Clock, NodeId } from "@devts/routing";
 import { IdMap } from "../_id_map.ts";
-import { type OpenCall, WatchedPromise } from "../_watched_promise.ts";
+import { type OpenCall, openCall } from "../_watched_promise.ts";
 import { RequestError } from "../errors.ts";
 import type { LimitHits } from "../limits.ts";
 import type { Service } from "../service.ts";
@@ -118,15 +118,8 @@ export class Requests implements Service {
     }
     const id = this.#pending.nextId();
     const deadline = this.#time() + timeout;
-    const release = signal === undefined
-      ? nothing
-      : onAbort(signal, (reason) => this.#fail(id, reason));
-    let resolve: OpenCall<unknown>["resolve"] = nothing;
-    let reject: OpenCall<unknown>["reject"] = nothing;
-    const promise = new WatchedPromise<unknown>((onValue, onError) => {
-      resolve = onValue;
-      reject = onError;
-    });
+    const release = signal === undefined ? nothing : this.#follow(signal, id);
+    const { promise, resolve, reject } = openCall<unknown>();
     if (queued === null) to.waiting++;
     else {
       limitHits.requestsPerPeer++;
@@ -251,6 +244,13 @@ export class Requests implements Service {
     this.#cancel();
   }
 
+  /** Rejects a request if a signal aborts. Returns a function that removes the listener. */
+  #follow(signal: AbortSignal, id: number): () => void {
+    const abort = (): void => this.#fail(id, signal.reason);
+    signal.addEventListener("abort", abort, { once: true });
+    return () => signal.removeEventListener("abort", abort);
+  }
+
   #fail(id: number, error: unknown): void {
     const pending = this.#pending.get(id);
     if (!pending) return;
@@ -268,8 +268,13 @@ export class Requests implements Service {
     }
     // Queued requests may be rejected in the same loop, and must not be sent before.
     if (to.waiting-- === this.#options.perPeer && to.queue !== undefined) {
-      queueMicrotask(() => this.#sendQueued(to));
+      this.#sendQueuedSoon(to);
     }
+  }
+
+  // A separate method: a closure in `#remove` would cost memory in each call.
+  #sendQueuedSoon(to: RequestTarget): void {
+    queueMicrotask(() => this.#sendQueued(to));
   }
 
   #unqueue(id: number, to: RequestTarget, { size }: QueuedRequest): void {
@@ -351,15 +356,6 @@ export function leaving(name: string, node: NodeId): RequestError {
     "unhandled",
     `Request "${name}" to node "${node}" was not handled: the node is leaving the cluster; send the request to another node`,
   );
-}
-
-function onAbort(
-  signal: AbortSignal,
-  callback: (reason: unknown) => void,
-): () => void {
-  const listener = (): void => callback(signal.reason);
-  signal.addEventListener("abort", listener, { once: true });
-  return () => signal.removeEventListener("abort", listener);
 }
 
 function nothing(): void {}

@@ -195,7 +195,7 @@ export class Targets implements Service {
    *
    * @param advice Returns what the program can do, or `null` if it should choose another node.
    */
-  routeError(id: NodeId, advice: () => string | null = () => null): unknown {
+  routeError(id: NodeId, advice?: (id: NodeId) => string | null): unknown {
     if (id === this.#id || this.#peers.has(id)) return null;
     try {
       this.#router.send([id], EMPTY_PAYLOAD);
@@ -204,7 +204,8 @@ export class Targets implements Service {
         error instanceof Error &&
         error.message.endsWith(`route to node "${id}"`)
       ) {
-        const hint = advice() ?? "node.members has the ids of the other nodes";
+        const hint = advice?.(id) ??
+          "node.members has the ids of the other nodes";
         error.message += `: ${hint}`;
       }
       return error;

@@ -210,6 +210,9 @@ export class BatchWriter {
       const bytes = this.#codec.encode(value);
       return this.addBytes(type, name, id, bytes, extras);
     }
+    if (type === EVENT && extras === null && this.#names[0] === name) {
+      return this.#addAgain(codec, value);
+    }
     return this.#addInPlace(codec, type, name, id, value, extras) ||
       (this.#useNextSlab() &&
         this.#addInPlace(codec, type, name, id, value, extras));
@@ -279,6 +282,23 @@ export class BatchWriter {
     this.#count = 0;
     if (this.#names.length > 0) this.#names = [];
     return batch;
+  }
+
+  /** A shortcut for the most frequent entries: events without extras, with the first name of the batch. */
+  #addAgain(codec: BufferCodec, value: unknown): boolean {
+    const slab = this.#slab;
+    const entry = this.#end;
+    if (this.#limit - entry < ENTRY_OVERHEAD) return false;
+    const at = entry + ENTRY_HEADER;
+    const end = codec.encodeInto(value, slab, at);
+    if (end < 0 || end > this.#limit) return false;
+    slab[entry] = EVENT;
+    slab[entry + 1] = 0;
+    writeLength(slab, entry, end - at);
+    this.#lastData = at;
+    this.#end = end;
+    this.#count++;
+    return true;
   }
 
   #addInPlace(
@@ -371,12 +391,6 @@ export class BatchWriter {
     const at = this.#end;
     if (this.#limit - at < overheadOf(extras?.length)) return -1;
     const ref = name === null ? NO_NAME : this.#refOf(name);
-    if (type === EVENT && ref < NEW_NAME && extras === null) {
-      // A shortcut for the most frequent entries.
-      this.#slab[at] = EVENT;
-      this.#slab[at + 1] = ref;
-      return at + ENTRY_HEADER;
-    }
     return writeEntry(this.#slab, at, type, name, ref, id, extras);
   }
 
