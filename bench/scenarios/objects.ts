@@ -15,17 +15,19 @@ import { scaled, type Scenario, type ScenarioOptions } from "./scenario.ts";
 
 const HOSTS = ["a", "b", "c"];
 const TURNS = 5;
-/** Duration of a turn, in ms. */
-const DURATION = 2_000;
+/** Number of slices of each kind of calls: in a warm-up, and in a measurement. */
+const WARM_UP = 40;
+const SLICES = 60;
+/** Duration of a slice, in ms. It is short, as the speed of a machine changes within a second. */
+const SLICE = 100;
 
-/** Names of the measured calls, which `objects_node.ts` makes. */
+/** Names of the calls that `objects_node.ts` makes. Those that are compared alternate in slices. */
 const CALLS = [
-  "requests to other nodes",
-  "reads of remote keys",
-  "writes of remote keys",
-  "plain calls with encoded data",
-  "reads of own keys",
-  "writes of own keys",
+  ["requests to other nodes", "reads of remote keys"],
+  ["plain calls with encoded data", "reads of own keys"],
+  ["writes of remote keys"],
+  ["writes of own keys"],
+  ["writes of any keys"],
 ];
 
 /** Calls of objects, and the time until another owner answers. */
@@ -66,26 +68,34 @@ async function measureCalls(
 ): Promise<string> {
   await using stack = new AsyncDisposableStack();
   const nodes = await start(stack);
-  const ms = scaled(DURATION, options, 20);
+  const ms = scaled(SLICE, options, 20);
   const cpu = (): number =>
     [...nodes.values()].reduce((sum, { pid }) => sum + cpuOf(pid), 0);
-  const rates = new Map<string, number[]>();
-  const times = new Map<string, number[]>();
-  const turns = scaled(TURNS, options);
-  for (let turn = 1; turn <= turns; turn++) {
-    for (const what of CALLS) {
-      const before = cpu();
-      const result = await nodes.get("a")?.ask("call", { what, callers, ms });
-      const time = 1_000 * (cpu() - before) / (result?.number("count") ?? 0);
-      rates.set(what, [...rates.get(what) ?? [], result?.number("rate") ?? 0]);
-      times.set(what, [...times.get(what) ?? [], time]);
+  const alternate = async (kinds: readonly string[], slices: number) => {
+    const sums = kinds.map((what) => ({ what, count: 0, time: 0, cpu: 0 }));
+    for (let slice = 0; slice < scaled(slices, options); slice++) {
+      for (const sum of sums) {
+        const before = cpu();
+        const { what } = sum;
+        const result = await nodes.get("a")?.ask("call", { what, callers, ms });
+        sum.cpu += cpu() - before;
+        sum.count += result?.number("count") ?? 0;
+        sum.time += result?.number("time") ?? 0;
+      }
     }
-    options.progress(`turn ${turn} of ${turns}`);
+    return sums;
+  };
+  const figures: string[] = [];
+  for (const kinds of CALLS) {
+    options.progress(kinds.join(" and "));
+    await alternate(kinds, WARM_UP);
+    for (const { what, count, time, cpu } of await alternate(kinds, SLICES)) {
+      const rate = Math.round(1_000 * count / time);
+      const each = (1_000 * cpu / count).toFixed(1);
+      figures.push(`${what} ${rate}/s, ${each} µs of processor time`);
+    }
   }
-  return [...rates].map(([what, all]) => {
-    const time = median(times.get(what) ?? []).toFixed(1);
-    return `${what} ${Math.round(median(all))}/s, ${time} µs of processor time`;
-  }).join("; ");
+  return figures.join("; ");
 }
 
 async function measureTakeover(

@@ -42,14 +42,14 @@ function opened(): Objects<Count> {
 /** Keys by their owners. */
 const owners = new Map<string, string>();
 
-/** Returns keys that this node owns, or does not own. */
-async function keysOf(isOwn: boolean): Promise<readonly string[]> {
+/** Returns keys that this node owns, or does not own; with `null`, any. */
+async function keysOf(isOwn: boolean | null): Promise<readonly string[]> {
   const keys: string[] = [];
   for (let i = 0; keys.length < KEYS; i++) {
     const key = `k${i}`;
     const owner = owners.get(key) ?? await opened().get(key).owner();
     owners.set(key, owner);
-    if ((owner === id) === isOwn) keys.push(key);
+    if (isOwn === null || (owner === id) === isOwn) keys.push(key);
   }
   return keys;
 }
@@ -63,10 +63,10 @@ function callPlain(...args: unknown[]): Promise<unknown> {
   return Promise.resolve(codec.decode(codec.encode(plain.value())));
 }
 
-/** The measured calls. Each gets a key that this node owns, or one that it does not own. */
+/** The measured calls. `isOwn` chooses their keys, as in `keysOf`. */
 const CALLS: Readonly<
   Record<string, {
-    readonly isOwn: boolean;
+    readonly isOwn: boolean | null;
     readonly call: (key: string) => Promise<unknown>;
   }>
 > = {
@@ -91,14 +91,18 @@ const CALLS: Readonly<
     isOwn: true,
     call: (key) => opened().get(key).add(1),
   },
+  "writes of any keys": {
+    isOwn: null,
+    call: (key) => opened().get(key).add(1),
+  },
 };
 
-/** Runs callers for a time. Returns the number of their calls, and that per second. */
+/** Runs callers for a time. Returns the number of their calls, and how long these took, in ms. */
 async function measure(
   callers: number,
   ms: number,
   call: (n: number) => Promise<unknown>,
-): Promise<{ readonly count: number; readonly rate: number }> {
+): Promise<{ readonly count: number; readonly time: number }> {
   const start = now();
   let count = 0;
   const run = async (): Promise<void> => {
@@ -109,7 +113,7 @@ async function measure(
     }
   };
   await Promise.all(Array.from({ length: callers }, run));
-  return { count, rate: 1_000 * count / (now() - start) };
+  return { count, time: now() - start };
 }
 
 await serve({
