@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console -- prints its results
 
 /**
- * `deno task bench:apps [TEXT]` compares jobs, rate limits, sessions and documents with packages for
+ * `deno task bench:apps [TEXT]` compares a chat, jobs, rate limits, sessions and documents with packages for
  * Redis, and prints Markdown. With a text, it measures only the workloads whose name contains it.
  * Without one, it also writes `docs/benchmark-apps.md`. `--built` uses the last build of this project.
  *
@@ -73,19 +73,20 @@ const NOTES =
 - \`CPU µs\` is the CPU time of all servers for each operation, with Redis and without the clients.
   \`MiB\` is their memory.
 - Every figure is the median of ${REPETITIONS} turns. The systems take turns, after a warm-up.
-- **Sessions, limits and documents** cost devts more than Redis: a change travels to the server that
+- **The chat, sessions, limits and documents** cost devts more than Redis: a change travels to the server that
   owns it, and to the copies on two others. Redis has one copy, and all servers stop with it. A request
   that changes a session reads it first. That takes up to eight messages between servers, and two commands
   of Redis.
 - A server has 64 calls open at the same time. One server adds the jobs, and all three do up to 10
-  at a time. 64 users send their requests to the servers in turn. A run fails if a session
-  misses a request, or a text a keystroke.`;
+  at a time. 64 users send their requests to the servers in turn. The visitors of each room use WebSockets
+  to all three servers, and say one line of 80 characters after the other.
+- A run fails if a visitor misses a line, a session a request, or a text a keystroke.`;
 
 function pageOf(sections: readonly string[], all: Versions): string {
   const text = Object.entries(all).map((entry) => entry.join(" ")).join(", ");
   return `${
     [
-      "# Benchmark of jobs, limits, sessions and documents",
+      "# Benchmark of a chat, jobs, limits, sessions and documents",
       ...sections,
       "## How to read it",
       NOTES,

@@ -14,7 +14,13 @@ import { cpuOf, residentOf } from "../processes.ts";
 import { own, type Versions } from "../versions.ts";
 
 /** The part of a web server that is measured. */
-export type App = "jobs" | "limits" | "sessions" | "visits" | "documents";
+export type App =
+  | "chat"
+  | "jobs"
+  | "limits"
+  | "sessions"
+  | "visits"
+  | "documents";
 
 /** Three web servers with a system. */
 export interface Servers {

@@ -34,7 +34,16 @@ export interface Work {
 
 const APPS: readonly Omit<Work, "isDurable">[] = [
   {
-    ...{ app: "jobs", unit: "jobs", other: "BullMQ", warmUp: 4_000 },
+    ...{
+      app: "chat",
+      unit: "lines",
+      other: "a list and a channel",
+      warmUp: 24_000,
+    },
+    name: "A chat of 64 rooms with history, until all 9 visitors have a line",
+  },
+  {
+    ...{ app: "jobs", unit: "jobs", other: "BullMQ", warmUp: 16_000 },
     name: "Short jobs, until the last one is done",
   },
   {
@@ -42,7 +51,7 @@ const APPS: readonly Omit<Work, "isDurable">[] = [
       app: "limits",
       unit: "calls",
       other: "rate-limit-redis",
-      warmUp: 40_000,
+      warmUp: 200_000,
     },
     name: "Rate limits of 1,000 users",
   },
@@ -51,7 +60,7 @@ const APPS: readonly Omit<Work, "isDurable">[] = [
       app: "sessions",
       unit: "requests",
       other: "connect-redis",
-      warmUp: 4_000,
+      warmUp: 24_000,
     },
     name: "Requests that change a session, with Express",
   },
@@ -60,7 +69,7 @@ const APPS: readonly Omit<Work, "isDurable">[] = [
       app: "visits",
       unit: "requests",
       other: "connect-redis",
-      warmUp: 4_000,
+      warmUp: 24_000,
     },
     name: "Requests that only read a session, with Express",
   },
@@ -84,6 +93,8 @@ export const WORKS: readonly Work[] = APPS.flatMap((app) =>
 /** Number of operations that a server or its clients have open at the same time. */
 const IN_FLIGHT = 64;
 const DOCUMENTS = 1_000;
+/** Number of visitors in each room of the chat. */
+const VISITORS = 9;
 
 /** Starts both systems. They end with the stack. */
 export async function start(
@@ -132,6 +143,12 @@ function requests(
 }
 
 const RUNS: Readonly<Record<App, Prepare>> = {
+  async chat({ ports }, stack) {
+    const visitors = stack.use(startPeer("apps_visitors.ts"));
+    await visitors.ask("open", { ports, rooms: IN_FLIGHT, visitors: VISITORS });
+    return async (count) =>
+      (await visitors.ask("say", { count })).number("time");
+  },
   /** One server adds the jobs, and all do them. */
   jobs: ({ programs }) =>
     Promise.resolve(async (count) => {

@@ -10,6 +10,7 @@ import { WebSocketServer } from "ws";
 import type { ClientSocket } from "@devts/devts/documents";
 import type { ObjectsOptions } from "@devts/devts/objects";
 import { quiet } from "../../serve.ts";
+import { HISTORY } from "./apps_chat.ts";
 import { type Backend, portOf, serveApps } from "./apps_server.ts";
 
 /** Loads the package that `npm run prepare` builds, from beside the packages of the other systems. */
@@ -45,6 +46,25 @@ const backend: Backend = {
     options = {
       voters: args.text("voters").split(" "),
       storage: file === "" ? memoryStorage() : sqlite(file),
+    };
+  },
+  async rooms() {
+    const { KeyedObject, objects } = await load<
+      typeof import("@devts/devts/objects")
+    >("objects");
+    class Room extends KeyedObject<string> {
+      say(line: string): void {
+        this.store.append("line/", line);
+        this.emit(line);
+      }
+      override onWatch(): string[] {
+        return this.store.list<string>("line/", { last: HISTORY });
+      }
+    }
+    const rooms = await ready(node.use("rooms", objects(Room, options)));
+    return {
+      say: (room, line) => rooms.get(room).say(line),
+      watch: (room, visitor) => rooms.watch(room, visitor),
     };
   },
   async jobs(handler) {

@@ -15,6 +15,7 @@ import { RedisStore } from "connect-redis";
 import { RedisStore as RateLimitStore } from "rate-limit-redis";
 // @ts-ignore -- installed when it is first needed
 import { createClient } from "redis";
+import { HISTORY } from "./apps_chat.ts";
 import { type Backend, serveApps } from "./apps_server.ts";
 
 const host = "127.0.0.1";
@@ -24,6 +25,8 @@ let port = 0;
 interface Client {
   connect(): Promise<unknown>;
   sendCommand(args: readonly string[]): Promise<unknown>;
+  lRange(key: string, start: number, stop: number): Promise<string[]>;
+  subscribe(channel: string, listener: (line: string) => void): Promise<void>;
 }
 
 async function client(): Promise<Client> {
@@ -36,6 +39,22 @@ const backend: Backend = {
   open(args) {
     port = args.number("redis");
     return Promise.resolve();
+  },
+  async rooms() {
+    const redis = await client();
+    const subscriber = await client();
+    return {
+      // Both commands leave in one write.
+      say: (room, line) =>
+        Promise.all([
+          redis.sendCommand(["RPUSH", room, line]),
+          redis.sendCommand(["PUBLISH", room, line]),
+        ]),
+      async watch(room, visitor) {
+        await subscriber.subscribe(room, (line) => visitor.event(line));
+        visitor.start(await redis.lRange(room, -HISTORY, -1));
+      },
+    };
   },
   async jobs(handler) {
     const connection = { host, port, maxRetriesPerRequest: null };

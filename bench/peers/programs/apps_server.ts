@@ -1,5 +1,5 @@
 /**
- * The common part of the web servers in `bench:apps`: it uses jobs, rate limits, sessions and documents
+ * The common part of the web servers in `bench:apps`: it uses rooms, jobs, rate limits, sessions and documents
  * in the same way, whichever system they are from.
  *
  * @module
@@ -13,6 +13,7 @@ import session from "express-session";
 import type { StoreClass } from "@devts/devts/adapters/express-session";
 import { now, pause } from "../../serve.ts";
 import type { Values } from "../../values.ts";
+import { chatServer, type Rooms } from "./apps_chat.ts";
 import { cpuTime, serve } from "./role.ts";
 
 /** A queue whose jobs are done by all servers. */
@@ -31,6 +32,8 @@ export type Increment = (
 export interface Backend {
   /** Connects with the other servers, or with the server of the system. */
   open(args: Values): Promise<unknown>;
+  /** Returns the rooms of a chat. */
+  rooms(): Promise<Rooms>;
   /** Opens a queue, and does up to 10 jobs at a time with this handler. */
   jobs(handler: (n: number) => number): Promise<Queue>;
   limits(rule: {
@@ -56,6 +59,7 @@ export async function serveApps(backend: Backend): Promise<never> {
     return await portOf(createServer(sessionApp(store)));
   };
   const apps: Readonly<Record<string, () => Promise<number>>> = {
+    chat: async () => portOf(chatServer(await backend.rooms())),
     async jobs() {
       queue = await backend.jobs((n) => n);
       return 0;
