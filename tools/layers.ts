@@ -69,7 +69,7 @@ const NATS_REGISTERS = "node/coordination/nats.ts";
 /** File that reads the clock of the runtime. */
 const CLOCK = "routing/clock.ts";
 
-/** The only module of another package from which a node imports more than types. */
+/** The only module of another package from which a node imports more than types, except in its formats. */
 const RATE_LIMIT = "@devts/routing/clock";
 
 /** Parts of `node/` that build on a node. Its core works without them. */
@@ -180,7 +180,8 @@ function brokenByImport(
   }
   const own = /^@devts\/([^/]+)/.exec(specifier)?.[1];
   if (own !== undefined) {
-    return brokenByOwn(source, own, typeOnly || specifier === RATE_LIMIT);
+    const isExempt = specifier === RATE_LIMIT && !source.path.startsWith(WIRE);
+    return brokenByOwn(source, own, typeOnly || isExempt);
   }
   return brokenByOthers(source, specifier);
 }

@@ -106,6 +106,10 @@ const FORBIDDEN: readonly Case[] = [
     path: "node/wire/a.ts",
     source: `import { NodeError } from "../errors.ts";`,
   },
+  {
+    path: "node/wire/a.ts",
+    source: `import { TokenBucket } from "@devts/routing/clock";`,
+  },
   { path: "node/a.ts", source: `import type { Map } from "./state/map.ts";` },
   {
     path: "node/network/a.ts",
@@ -118,6 +122,10 @@ const ALLOWED: readonly Case[] = [
   {
     path: "node/wire/a.ts",
     source: `import type { A } from "../state/a.ts"; import "./bytes.ts";`,
+  },
+  {
+    path: "node/wire/a.ts",
+    source: `import type { TokenBucket } from "@devts/routing/clock";`,
   },
   { path: "node/state/a.ts", source: `import "../storage/a.ts";` },
   { path: "node/testing.ts", source: `import "./sim/run.ts";` },
