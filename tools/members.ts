@@ -80,3 +80,18 @@ async function readConfig(
 function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
+
+/** Yields the files under a folder with one of these endings, except hidden, installed and built ones. */
+export async function* filesUnder(
+  folder: URL,
+  ...endings: readonly string[]
+): AsyncIterable<URL> {
+  for await (const { name, isDirectory } of Deno.readDir(folder)) {
+    if (/^(?:\.|node_modules$|dist$)/.test(name)) continue;
+    if (isDirectory) {
+      yield* filesUnder(new URL(`${name}/`, folder), ...endings);
+    } else if (endings.some((ending) => name.endsWith(ending))) {
+      yield new URL(name, folder);
+    }
+  }
+}

@@ -1,20 +1,10 @@
 /** Checks the links of all pages, and that the reference is complete. */
 import { assert, assertEquals } from "@std/assert";
 import { z } from "zod";
-import { ROOT } from "./members.ts";
+import { filesUnder, ROOT } from "./members.ts";
 
 /** Folders whose README describes their files. */
 const GUIDED: readonly string[] = ["node/", "routing/"];
-
-/** Yields the files under a folder with this ending, except hidden, installed and built ones. */
-async function* filesUnder(folder: URL, ending: string): AsyncIterable<URL> {
-  for await (const { name, isDirectory } of Deno.readDir(folder)) {
-    if (/^(?:\.|node_modules$|dist$)/.test(name)) continue;
-    if (isDirectory) {
-      yield* filesUnder(new URL(`${name}/`, folder), ending);
-    } else if (name.endsWith(ending)) yield new URL(name, folder);
-  }
-}
 
 /** Returns the text of a page without its code. */
 async function textOf(page: URL): Promise<string> {

@@ -7,6 +7,8 @@
  * @module
  */
 
+import { filesUnder, ROOT } from "./members.ts";
+
 const FLAGS = [
   "--doc",
   "--parallel",
@@ -30,18 +32,54 @@ const PROGRESS = 15_000;
 /** Number of last lines that are shown if `deno test` ends without a report of failures. */
 const LAST = 40;
 
+/** Matches a call that registers tests, such as `Deno.test` or `testStorage`. */
+const TESTS = /^\s*(?:Deno\.test|test[A-Z]\w*)\b/m;
+/** Matches the start of a program on a page or in a comment, which `--doc` runs. */
+const PROGRAM = /^[ *]*```ts$/m;
+/** Matches the file in a line of `deno test`, which has another form if files run one by one. */
+const FILE = /^(?:running [1-9]\d* tests? from )?\.\/([^\s#]+)/;
+
+/** Returns the paths of the files under a folder that have tests, or programs that run as tests. */
+export async function filesWithTests(root: URL): Promise<Set<string>> {
+  const files = new Set<string>();
+  for await (const file of filesUnder(root, ".ts", ".md")) {
+    const text = await Deno.readTextFile(file);
+    const hasTests = file.pathname.endsWith("_test.ts") && TESTS.test(text);
+    if (hasTests || PROGRAM.test(text)) {
+      files.add(file.pathname.slice(root.pathname.length));
+    }
+  }
+  return files;
+}
+
 /** Reduces the output of `deno test`. */
 export class Summary {
   /** Number of tests that have passed so far. */
   passed = 0;
   readonly #last: string[] = [];
+  readonly #files: ReadonlySet<string>;
+  readonly #begun = new Set<string>();
   #isReport = false;
+
+  /** @param files The paths of all files of the run, if they are known. */
+  constructor(files: ReadonlySet<string> = new Set()) {
+    this.#files = files;
+  }
+
+  /** Returns a line that says how far the run is. `.ci/run` finds it by its last words. */
+  get progress(): string {
+    const tests = `${this.passed} tests have passed so far`;
+    if (this.#files.size === 0) return tests;
+    return `${this.#begun.size} of ${this.#files.size} files have begun, ${tests}`;
+  }
 
   /** Returns true if a line of the output is worth showing. */
   shows(line: string): boolean {
     this.#isReport ||= /^\s*ERRORS\s*$/.test(line);
     if (this.#isReport) return true;
     if (/ \.\.\. ok \(/.test(line)) this.passed++;
+    const [, file = ""] = FILE.exec(line) ?? [];
+    if (this.#files.has(file)) this.#begun.add(file);
     this.#last.push(line);
     if (this.#last.length > LAST) this.#last.shift();
     return / \.\.\. FAILED |^(ok|FAILED) \| |has been running for/.test(line);
@@ -55,8 +93,10 @@ export class Summary {
 
 /** Runs the tests; resolves to the exit code. */
 async function main(args: readonly string[]): Promise<number> {
-  const summary = new Summary();
   const isEverything = args.every((arg) => arg.startsWith("-"));
+  const summary = new Summary(
+    isEverything ? await filesWithTests(ROOT) : new Set(),
+  );
   const files = isEverything ? [...FIRST, "."] : [];
   if (isEverything) {
     console.log(
@@ -69,9 +109,7 @@ async function main(args: readonly string[]): Promise<number> {
     stdout: "piped",
     stderr: "piped",
   }).spawn();
-  const timer = setInterval(() => {
-    console.log(`${summary.passed} tests have passed so far`);
-  }, PROGRESS);
+  const timer = setInterval(() => console.log(summary.progress), PROGRESS);
   const show = async (
     output: ReadableStream<Uint8Array<ArrayBuffer>>,
   ): Promise<void> => {

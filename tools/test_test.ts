@@ -1,5 +1,6 @@
-import { assertEquals } from "@std/assert";
-import { Summary } from "./test.ts";
+import { assertEquals, assertMatch } from "@std/assert";
+import { ROOT } from "./members.ts";
+import { filesWithTests, Summary } from "./test.ts";
 
 /** Returns the lines that are shown. */
 function shown(summary: Summary, output: string): string[] {
@@ -36,4 +37,59 @@ Deno.test("Summary keeps the last lines of a run that ends without a report", ()
   const summary = new Summary();
   assertEquals(shown(summary, "Check a_test.ts\nerror: Module not found"), []);
   assertEquals(summary.last, ["Check a_test.ts", "error: Module not found"]);
+});
+
+Deno.test("Summary counts each file that has begun once", () => {
+  const summary = new Summary(
+    new Set(["a_test.ts", "b/b_test.ts", "c.md", "d.ts"]),
+  );
+  shown(
+    summary,
+    [
+      "Check d.ts",
+      "./a_test.ts => adds ... ok (3ms)",
+      "./a_test.ts => subtracts ... ok (3ms)",
+      "./c.md#5-25.ts => file:///c.md#5-25.ts ... ok (1s)",
+      "running 0 tests from ./d.ts",
+      "running 1 test from ./b/b_test.ts",
+    ].join("\n"),
+  );
+  assertEquals(
+    summary.progress,
+    "3 of 4 files have begun, 3 tests have passed so far",
+  );
+  assertEquals(new Summary().progress, "0 tests have passed so far");
+});
+
+Deno.test(".ci/run shows the lines of progress", async () => {
+  const script = await Deno.readTextFile(new URL(".ci/run", ROOT));
+  const [, pattern = "no pattern"] = /grep .* -E '(.*)'/.exec(script) ?? [];
+  assertMatch(new Summary(new Set(["a.md"])).progress, new RegExp(pattern));
+});
+
+Deno.test("filesWithTests() finds tests and programs, and skips other files", async () => {
+  const root = await Deno.makeTempDir();
+  try {
+    await Deno.mkdir(`${root}/deep`);
+    await Deno.mkdir(`${root}/dist`);
+    const texts = {
+      "a_test.ts": 'Deno.test("a", run);',
+      "deep/b_test.ts": 'testStorage("b", make);',
+      "deep/c.ts": "/**\n * ```ts\n * run();\n * ```\n */",
+      "d.md": "```ts\nrun();\n```",
+      "_support_test.ts": "export const run = () => {};",
+      "testing.ts": 'Deno.test("a", run);',
+      "ignored.md": "```ts ignore\nrun();\n```",
+      "dist/d.md": "```ts\nrun();\n```",
+    };
+    for (const [file, text] of Object.entries(texts)) {
+      await Deno.writeTextFile(`${root}/${file}`, text);
+    }
+    assertEquals(
+      await filesWithTests(new URL(`file://${root}/`)),
+      new Set(["a_test.ts", "deep/b_test.ts", "deep/c.ts", "d.md"]),
+    );
+  } finally {
+    await Deno.remove(root, { recursive: true });
+  }
 });
