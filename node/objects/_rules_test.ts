@@ -411,14 +411,24 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(replaced, { ...ENTRY, copies: made, next: null });
       const other = ["a#1", "b#1", "c#1"];
       assertEquals(withMadeCopies(TABLE, 0, owner, other), null);
-      const former = { ...owner, epoch: 3 };
-      assertEquals(withMadeCopies(TABLE, 0, former, made), null);
       return Promise.resolve();
     },
     fault: {
       file: "table.ts",
       code: "entry.next?.join() === made.join()",
       fault: "entry.next !== null",
+    },
+  },
+  "copies that were checked in a former epoch do not replace the old ones": {
+    check({ withMadeCopies }) {
+      const former = { host: "a#1", epoch: ENTRY.epoch - 1 };
+      assertEquals(withMadeCopies(TABLE, 0, former, ENTRY.next ?? []), null);
+      return Promise.resolve();
+    },
+    fault: {
+      file: "table.ts",
+      code: "entry?.owner === host && entry.epoch === epoch &&",
+      fault: "entry?.owner === host &&",
     },
   },
   "a new owner has a higher epoch, and gives up the copies that are being made":

@@ -1,13 +1,20 @@
 /** What a cluster does while nobody uses its objects. */
-import { assert } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { Clock } from "@devts/routing";
 import { pass, passFor, passUntil } from "../_support_test.ts";
 import { virtualWorld } from "../_world_test.ts";
-import { coordination } from "../coordination/mod.ts";
+import { type Coordination, coordination } from "../coordination/mod.ts";
 import { memoryStorage } from "../storage/mod.ts";
 import { KeyedObject, type Objects, objects } from "./mod.ts";
 
-class Note extends KeyedObject {}
+class Note extends KeyedObject {
+  write(text: string): void {
+    this.store.set("text", text);
+  }
+  read(): string {
+    return this.store.get("text") ?? "";
+  }
+}
 
 Deno.test("idle nodes with objects set a few timers a second", async () => {
   await using world = virtualWorld();
@@ -42,6 +49,46 @@ Deno.test("idle nodes with objects set a few timers a second", async () => {
   await pass(world.clock, 60_000);
   const rate = timers / 60 / voters.length;
   assert(rate < 6, `${rate.toFixed(1)} timers a second`);
+});
+
+Deno.test("idle keys leave memory, and cause no rounds of the voters", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const voters = ["a", "b", "c"];
+  const votes: Coordination[] = [];
+  const notes: Objects<Note>[] = [];
+  for (const id of voters) {
+    const { node } = world.add(id);
+    await passFor(clock, node.listen(`memory://${id}`));
+    if (id !== "a") await passFor(clock, node.join("memory://a"));
+    const storage = memoryStorage();
+    const one = node.use("votes", coordination({ voters, storage }));
+    votes.push(one);
+    notes.push(
+      node.use("notes", objects(Note, { coordination: one, storage })),
+    );
+  }
+  const rounds = (): number =>
+    votes.reduce((sum, { counters }) => sum + counters.rounds, 0);
+  const inMemory = (): number =>
+    notes.reduce((sum, { counters }) => sum + counters.objects, 0);
+  await passFor(clock, Promise.all(notes.map(({ ready }) => ready)));
+  await pass(clock, 30_000);
+  const before = rounds();
+  assert(before > 0, "the voters have not agreed on the owners");
+
+  const [first] = notes;
+  assert(first);
+  const keys = Array.from({ length: 1_000 }, (_, n) => `note ${n}`);
+  const writes = keys.map((key) => first.get(key).write(key));
+  await passFor(clock, Promise.all(writes));
+  assertEquals(inMemory(), keys.length);
+  await passUntil(clock, () => inMemory() === 0, 120_000);
+  await pass(clock, 600_000);
+  assertEquals([inMemory(), rounds()], [0, before]);
+
+  const reads = keys.map((key) => first.get(key).read());
+  assertEquals(await passFor(clock, Promise.all(reads)), keys);
 });
 
 Deno.test("a new server gets its share of idle keys after 5 s, also if timers are late", async () => {

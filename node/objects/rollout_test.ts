@@ -80,6 +80,45 @@ Deno.test("a server is ready while the next ones run without its new objects", a
   }
 });
 
+Deno.test("a call of a method that the class of the owner lacks succeeds once the owner is updated", async () => {
+  class NewCount extends Count {
+    double(): number {
+      const sum = 2 * (this.store.get<number>("sum") ?? 0);
+      this.store.set("sum", sum);
+      return sum;
+    }
+  }
+  await using world = virtualWorld();
+  const { clock } = world;
+  const servers = (await start(world, IDS)).map(({ node }) => {
+    const options = { voters: IDS, storage: memoryStorage() };
+    const counts = node.use("counts", objects(Count, options));
+    return { node, options, counts };
+  });
+  await passFor(clock, Promise.all(servers.map(({ counts }) => counts.ready)));
+  const [caller] = await start(world, ["caller"]);
+  assert(caller);
+  const counts = caller.node.use("counts", objects(NewCount, { voters: IDS }));
+  assertEquals(await passFor(clock, counts.get("a").add()), 1);
+
+  const waiting = counts.get("a", { timeout: 120_000 }).double();
+  const hasty = (): Promise<number> =>
+    counts.get("a", { timeout: 5_000 }).double();
+  await passFor(clock, assertRejects(hasty, TimeoutError, "no such method"));
+  assertEquals(await isSettled(waiting), false);
+
+  const incarnations = incarnationsFrom(2 * START);
+  for (const { node, options } of servers) {
+    await passFor(clock, node.close());
+    const [updated] = await start(world, [node.id], { incarnations });
+    assert(updated);
+    const { ready } = updated.node.use("counts", objects(NewCount, options));
+    await passFor(clock, ready);
+  }
+  assertEquals(await passFor(clock, waiting), 2);
+  assertEquals(await passFor(clock, counts.get("a").add()), 3);
+});
+
 Deno.test("with registers, nodes that need no objects are not blamed if servers are missing", async () => {
   await using world = virtualWorld();
   const { clock } = world;
