@@ -4,6 +4,8 @@ import { type Process, start } from "./_process.ts";
 /** Time after which a client sends a request to the next server, in ms. */
 const PATIENCE = 5_000;
 
+const IDS: readonly number[] = [1, 2, 3];
+
 const pause = (ms: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -18,7 +20,7 @@ export class Servers implements AsyncDisposable {
   /** Starts them. */
   constructor(script: string) {
     this.#script = script;
-    for (const id of [1, 2, 3]) this.start(id);
+    for (const id of IDS) this.start(id);
   }
 
   /** Starts a server, again if it has run before. */
@@ -40,6 +42,16 @@ export class Servers implements AsyncDisposable {
   /** Address of a path at a server. */
   url(id: number, path: string, scheme = "http"): string {
     return `${scheme}://127.0.0.1:${this.#ports + id}${path}`;
+  }
+
+  /** Gets a path from one server, and fails unless the status is 200. */
+  async get(id: number, path: string, cookie = ""): Promise<void> {
+    const response = await fetch(this.url(id, path), { headers: { cookie } });
+    const text = await response.text();
+    if (response.status === 200) return;
+    throw new Error(
+      `Cannot get ${path} from server ${id}: ${response.status} ${text}`,
+    );
   }
 
   /** Sends a request to one server after the other, until one accepts or refuses it. */
@@ -65,14 +77,26 @@ export class Servers implements AsyncDisposable {
   }
 
   /**
-   * Kills a server and starts it again. Then kills, stops and restarts servers at random for the
-   * number of seconds in the variable `SECONDS`.
+   * Kills a server and starts it again, and stops each one until its keys have moved. Then kills,
+   * stops and restarts servers at random for the number of seconds in the variable `SECONDS`.
+   *
+   * @param read Reads the keys of the test at a server, without a retry. If a stopped server owns
+   * one, this resolves only after another server has taken it over.
    */
-  async trouble(): Promise<void> {
-    const end = performance.now() +
-      1_000 * Number(Deno.env.get("SECONDS") ?? 0);
+  async trouble(read: (id: number) => Promise<void>): Promise<void> {
+    for (const id of IDS) await this.#answers(id);
+    await read(1);
     await this.signal(1, "SIGKILL");
     this.start(1);
+    await this.#answers(1);
+    // A test cannot know which server owns its keys.
+    for (const id of IDS) {
+      await this.signal(id, "SIGSTOP");
+      await read(id % 3 + 1);
+      await this.signal(id, "SIGCONT");
+    }
+    const end = performance.now() +
+      1_000 * Number(Deno.env.get("SECONDS") ?? 0);
     while (performance.now() < end) {
       const id = 1 + Math.floor(3 * Math.random());
       const kind = Math.floor(3 * Math.random());

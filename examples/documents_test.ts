@@ -73,7 +73,7 @@ async function bundlePage(): Promise<string> {
 Deno.test({
   name: chromium === null
     ? "documents.ts keeps a text (skipped: there is no Chromium)"
-    : "documents.ts keeps what two pages type at the same time, while each server is killed",
+    : "documents.ts keeps what two pages type at the same time, while each server is killed and stopped",
   ignore: chromium === null,
   // The client of `y-websocket` leaves a timer behind when it is closed.
   sanitizeOps: false,
@@ -96,6 +96,8 @@ Deno.test({
       servers.start(id);
       await servers.line(id, /^serves on /);
     }
+    await servers.trouble((id) => read(servers, id, (text) => text !== ""));
+    await Promise.race([goesOn(pages), ended]);
     pages.isTyping = false;
     const counts = NAMES.map((name) =>
       wordsOf(pages.texts.get(name) ?? "", name)
@@ -104,16 +106,24 @@ Deno.test({
       NAMES.every((name, i) => wordsOf(text, name) >= (counts[i] ?? 0)) &&
       text === pages.texts.get("ada");
     await Promise.race([pages.until(isComplete), ended]);
-
-    const doc = new Doc();
-    const [url = ""] = urls;
-    const eve = new WebsocketProvider(url, "notes", doc, { disableBc: true });
-    while (doc.getText("text").toString() !== pages.texts.get("ada")) {
-      await new Promise((resolve) => doc.once("update", resolve));
-    }
-    eve.destroy();
+    await read(servers, 1, (text) => text === pages.texts.get("ada"));
   },
 });
+
+/** Connects another client to a server, and waits until a condition holds for its text. */
+async function read(
+  servers: Servers,
+  id: number,
+  condition: (text: string) => boolean,
+): Promise<void> {
+  const doc = new Doc();
+  const url = servers.url(id, "", "ws");
+  const eve = new WebsocketProvider(url, "notes", doc, { disableBc: true });
+  while (!condition(doc.getText("text").toString())) {
+    await new Promise((resolve) => doc.once("update", resolve));
+  }
+  eve.destroy();
+}
 
 /** Waits until each page shows some more words of both. */
 async function goesOn(pages: Pages): Promise<void> {

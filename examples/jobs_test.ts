@@ -20,7 +20,7 @@ Deno.test("jobs.ts sends all mails while its servers are killed, stopped and res
   const writing = ["ada", "bob", "eve"].map(write);
   await servers.fetch("/");
   const begin = Date.now();
-  await servers.trouble();
+  await servers.trouble((id) => servers.get(id, "/"));
   isOver = true;
   await Promise.all(writing);
 

@@ -76,8 +76,9 @@ Deno.test("rooms.ts loses no line while its servers are killed, stopped and rest
   const speakers = ROOMS.flatMap((room) =>
     ["ada", "bob"].map((name) => speak(name, room))
   );
-  await servers.fetch("/lobby");
-  await servers.trouble();
+  await servers.trouble(async (id) => {
+    await Promise.all(ROOMS.map((room) => servers.get(id, `/${room}/lines`)));
+  });
   isOver = true;
   await Promise.all(speakers);
   for (const [i, room] of ROOMS.entries()) {

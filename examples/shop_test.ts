@@ -57,10 +57,12 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
   const customers = ["ada", "bob", "eve"].map((name) =>
     new Customer(servers, name)
   );
-  const buying = customers.map(async (customer) => {
+  for (const customer of customers) {
     assertEquals(await customer.post("/login", { user: customer.name }), 204);
-    await Promise.all([buy(customer, "left"), buy(customer, "right")]);
-  });
+  }
+  const buying = customers.flatMap((customer) =>
+    ["left", "right"].map((tab) => buy(customer, tab))
+  );
 
   /** Logs in and out as often as possible. */
   const logins: { begin: number; end: number }[] = [];
@@ -77,9 +79,11 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
       assertEquals(await customer.items(), 401);
     }
   };
-  const trouble = servers.fetch("/cart").then(() => servers.trouble()).then(
-    () => isOver = true,
-  );
+  const trouble = servers.trouble(async (id) => {
+    await Promise.all(
+      customers.map(({ cookie }) => servers.get(id, "/cart", cookie)),
+    );
+  }).then(() => isOver = true);
   await Promise.all([...buying, logIn(), trouble]);
 
   for (const customer of customers) {
