@@ -1,0 +1,123 @@
+// deno-lint-ignore-file no-console -- prints its result
+
+/**
+ * `deno run -A tools/live_page.ts` takes the picture `docs/live-page.png` of a small, busy cluster.
+ * It needs `chromium` on the `PATH`.
+ *
+ * @module
+ */
+
+import { createNode } from "@devts/devts";
+import { inspect } from "@devts/devts/inspect";
+import { jobs } from "@devts/devts/jobs";
+import { KeyedObject, objects } from "@devts/devts/objects";
+import { map } from "@devts/devts/state";
+import { memoryStorage } from "@devts/devts/storage";
+import { ROOT } from "./members.ts";
+
+const PICTURE = "docs/live-page.png";
+const VOTERS = ["app-0", "app-1", "app-2"];
+const CREDENTIAL = crypto.randomUUID();
+/** Width of the picture, in pixels. */
+const WIDTH = 920;
+/** Time for which the page measures rates before the picture is taken, in ms. */
+const MEASURING = 12_000;
+
+class Room extends KeyedObject {
+  say(line: string): void {
+    this.store.append("line/", line);
+  }
+}
+
+const pause = (ms: number): Promise<void> =>
+  new Promise((resolve) => setTimeout(resolve, ms));
+
+/** Starts a server of a shop. */
+async function serve(id: string, ...others: string[]) {
+  const node = createNode({ cluster: "shop", id, logLevel: "error" });
+  const data = { voters: VOTERS, storage: memoryStorage() };
+  const prices = node.use("prices", map<number>());
+  const rooms = node.use("rooms", objects(Room, data));
+  const mails = node.use("mails", jobs<string>({ ...data, attempts: 2 }));
+  mails.work(async (to) => {
+    await pause(500);
+    if (to.includes("@")) return;
+    // A stack would put the paths of this machine into the picture.
+    throw Object.assign(new Error("no such address"), { stack: "" });
+  });
+  node.on("order.new", () => {});
+  node.on("price", () => 3);
+  const page = inspect(node, { credential: CREDENTIAL });
+  const address = await node.listen("tcp://127.0.0.1:0");
+  await node.join(...others);
+  return { node, address, page, prices, rooms, mails };
+}
+
+/** Returns a picture of a whole page, as a PNG. */
+async function pictureOf(url: string): Promise<Uint8Array> {
+  await using stack = new AsyncDisposableStack();
+  const profile = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(profile, { recursive: true }));
+  const chromium = new Deno.Command("chromium", {
+    args: [
+      ...["--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars"],
+      ...["--disable-background-networking", "--disable-component-update"],
+      ...["--remote-debugging-port=0", `--user-data-dir=${profile}`],
+      ...[`--window-size=${WIDTH},800`, url],
+    ],
+    stderr: "piped",
+  }).spawn();
+  // Its child processes write to the profile until they end.
+  const ended = chromium.output();
+  stack.defer(async () => {
+    chromium.kill();
+    await ended;
+  });
+  await pause(MEASURING);
+  const [port] = (await Deno.readTextFile(`${profile}/DevToolsActivePort`))
+    .split("\n");
+  const targets: readonly Record<string, string>[] =
+    await (await fetch(`http://127.0.0.1:${port}/json`)).json();
+  const page = targets.find(({ type }) => type === "page");
+  const socket = new WebSocket(page?.webSocketDebuggerUrl ?? "");
+  stack.defer(() => socket.close());
+  const { promise, resolve, reject } = Promise.withResolvers<string>();
+  const method = "Page.captureScreenshot";
+  const params = { captureBeyondViewport: true };
+  socket.onopen = () => socket.send(JSON.stringify({ id: 1, method, params }));
+  socket.onmessage = ({ data }) => resolve(data);
+  socket.onerror = reject;
+  return Uint8Array.fromBase64(JSON.parse(await promise).result.data);
+}
+
+const first = await serve("app-0");
+const all = [first];
+for (const id of VOTERS.slice(1)) all.push(await serve(id, first.address));
+await Promise.all(
+  all.flatMap(({ rooms, mails }) => [rooms.ready, mails.ready]),
+);
+await first.prices.set("tea", 3);
+await first.mails.add("ada", { id: "welcome-ada" });
+
+let isBusy = true;
+const work = all.map(async ({ node, rooms, mails }) => {
+  for (let i = 0; isBusy; i++) {
+    await node.emit("order.new", i);
+    await node.call("price", "tea");
+    await rooms.get(`room ${i % 4}`).say("hello");
+    if (i % 12 === 0) await mails.add("bob@example.com");
+    await pause(70);
+  }
+});
+const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
+// Only a page with a credential has the button for failed jobs.
+const server = Deno.serve(options, (request) => {
+  const headers = { authorization: `Bearer ${CREDENTIAL}` };
+  return first.page(new Request(request.url, { headers }));
+});
+const picture = await pictureOf(`http://127.0.0.1:${server.addr.port}/`);
+await Deno.writeFile(new URL(PICTURE, ROOT), picture);
+console.log(PICTURE);
+isBusy = false;
+await Promise.all([...work, server.shutdown()]);
+for (const { node } of all) await node.close();
