@@ -2,6 +2,8 @@
  * A report that is written once each night, although five processes try. If the process that
  * writes it is killed, another one starts again. For the example, a night takes 3 s.
  *
+ * It shows `once` beside a custom timer. For nightly jobs, prefer a schedule, as in `jobs.ts`.
+ *
  * ```sh
  * deno run --allow-net=127.0.0.1 --allow-read=. --allow-write=. --allow-env --allow-sys examples/nightly_report.ts --id a --port 7946
  * deno run --allow-net=127.0.0.1 --allow-read=. --allow-write=. --allow-env --allow-sys examples/nightly_report.ts 7946 --id b # and c, d, e

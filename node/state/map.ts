@@ -170,18 +170,18 @@ export interface ReplicatedMap<V> extends ReplicatedState {
 /**
  * Returns a behaviour that is a replicated map. The last write to a key wins.
  *
- * @example Share a cart between two nodes
+ * @example Share prices between two nodes
  * ```ts
  * import { createNode } from "@devts/devts";
  * import { map } from "@devts/node/state";
  * import { assertEquals } from "@std/assert";
  *
  * await using one = createNode({ cluster: "demo" });
- * const here = one.use("cart", map<number>({ replicas: 2 }));
+ * const here = one.use("prices", map<number>({ replicas: 2 }));
  * const address = await one.listen("tcp://127.0.0.1:0");
  *
  * await using two = createNode({ cluster: "demo" });
- * const there = two.use("cart", map<number>({ replicas: 2 }));
+ * const there = two.use("prices", map<number>({ replicas: 2 }));
  * await two.join(address);
  *
  * await here.set("apples", 3, { durability: "all" }); // both nodes have it now
