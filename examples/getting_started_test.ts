@@ -140,7 +140,7 @@ Deno.test("README: three processes share data, news and jobs", async () => {
   const all = [...first, programs.run("shop.ts", "7003")];
   for (const process of all) {
     await process.line(/^tea costs 3$/);
-    await process.line(/^news: the shop is open$/);
+    await process.line(/^news: we are open$/);
     await process.line(/^packs (?:tea|milk|bread)$/);
   }
 });
