@@ -10,7 +10,6 @@ import { beginCall, fail } from "../behaviours/behaviour.ts";
 import { type Needed, withoutIt } from "../behaviours/rollout.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import type { ReceivedCall, Refused, Reply } from "../wire/call_messages.ts";
-import { SUSPECT, writeName } from "../wire/object_messages.ts";
 import {
   bytesOf,
   type Encoded,
@@ -31,8 +30,8 @@ import { CallNumbers, type CallsOfKey } from "./call_numbers.ts";
 import type { NameOf, ObjectCounts } from "./counters.ts";
 import { ObjectError, type TimeoutError } from "./errors.ts";
 import type { Exchange, ExchangeEvents } from "./exchange.ts";
-import type { ObjectHost } from "./host.ts";
 import type { OwnerClock } from "./owner_clock.ts";
+import { type Owners, SUSPECT_AFTER } from "./owners.ts";
 import type { OwnedPartition } from "./partition.ts";
 import { decodeResult } from "./replies.ts";
 import type { CallId } from "./results.ts";
@@ -43,8 +42,6 @@ import { nodeOf, type PartitionEntry, partitionOf } from "./table.ts";
 const SWEEP = 100;
 /** Interval at which a closing node looks for calls that run, in ms. */
 const CHECK = 10;
-/** Time without an answer after which an owner is asked whether it runs, in ms. */
-const SUSPECT_AFTER = 700;
 /** Shortest and longest pause before a call is sent again, in ms. */
 const MIN_PAUSE = 10;
 const MAX_PAUSE = 500;
@@ -88,8 +85,7 @@ export interface CallsContext {
   readonly timeout: number;
   /** The partitions that this node owns. */
   readonly owned: ReadonlyMap<number, OwnedPartition>;
-  /** The objects of this node; `null` if it only calls. */
-  readonly host: ObjectHost | null;
+  readonly owners: Owners;
   readonly needed: Needed;
 }
 
@@ -495,7 +491,7 @@ export class Calls implements CallTarget {
 
   /** Ends calls whose time is over, and asks owners that do not answer whether they run. */
   #sweepLater(): void {
-    const { counters, table } = this.#context;
+    const { counters, table, owners } = this.#context;
     this.#cancelSweep = this.#clock.after(SWEEP, () => {
       this.#cancelSweep = null;
       const now = this.#clock.now();
@@ -513,7 +509,7 @@ export class Calls implements CallTarget {
           slow.add(call.node);
         }
       }
-      for (const node of slow) this.#suspect(node);
+      for (const node of slow) owners.suspect(node);
       counters.waitingCalls = this.#open.size;
       if (this.#open.size > 0 && !this.#isClosed) this.#sweepLater();
       else if (table.current === null) table.read();
@@ -546,17 +542,6 @@ export class Calls implements CallTarget {
     const isOwned = owner !== "" && !isAway(scope, nodeOf(owner));
     if (lack === null && isOwned) return null;
     return this.#absences.among(needed.ids ?? []) ?? lack;
-  }
-
-  /** Lets the hosts find out whether a node still runs. */
-  #suspect(node: string): void {
-    const { host, table, scope, exchange } = this.#context;
-    host?.suspect(node);
-    for (const other of (table.current?.hosts ?? []).map(nodeOf)) {
-      if (other !== node && other !== scope.id) {
-        exchange.tell(other, SUSPECT, (to) => writeName(to, node));
-      }
-    }
   }
 
   #timeoutOf(call: OpenCall): TimeoutError {

@@ -13,6 +13,7 @@ import { isAway } from "./absences.ts";
 import { NO_SERVER } from "./call_errors.ts";
 import { TimeoutError } from "./errors.ts";
 import type { Exchange, ExchangeEvents } from "./exchange.ts";
+import type { Owners } from "./owners.ts";
 import type { OwnedPartition } from "./partition.ts";
 import type { SharedTable } from "./shared_table.ts";
 import { nodeOf } from "./table.ts";
@@ -29,6 +30,7 @@ export interface KeyListsContext {
   readonly table: SharedTable;
   readonly owned: ReadonlyMap<number, OwnedPartition>;
   /** Name of the class. */
+  readonly owners: Owners;
   readonly title: string;
   /** Time without an answer after which a list fails, in ms. */
   readonly timeout: number;
@@ -107,14 +109,14 @@ export class KeyLists {
     start: string,
     after: string,
   ): Promise<readonly string[] | null> {
-    const { owned, table, exchange, scope } = this.#context;
+    const { owned, table, owners, scope } = this.#context;
     const node = nodeOf(table.current?.partitions[partition]?.owner ?? "");
     if (node === scope.id) {
       return await owned.get(partition)?.keys(start, after).catch(() => null) ??
         null;
     }
-    const answer = await exchange.ask(
-      node,
+    const answer = await owners.ask(
+      partition,
       KEYS,
       (to) => writeKeysQuestion(to, { partition, start, after }),
       TIMEOUT,

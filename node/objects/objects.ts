@@ -46,6 +46,7 @@ import {
   remoteMethods,
 } from "./keyed_object.ts";
 import { OwnerClock } from "./owner_clock.ts";
+import { Owners } from "./owners.ts";
 import type { OwnedPartition } from "./partition.ts";
 import { SharedTable } from "./shared_table.ts";
 import { nodeOf } from "./table.ts";
@@ -250,7 +251,7 @@ class NodeObjects<T extends KeyedObject<never>> implements Objects<T> {
     nameOf: NameOf,
   ) {
     this.#scope = scope;
-    this.#title = Class.name;
+    const title = this.#title = Class.name;
     this.#nameOf = nameOf;
     const exchange = this.#exchange = new Exchange(scope);
     const maxRow = exchange.maxBody - ROOM;
@@ -261,10 +262,18 @@ class NodeObjects<T extends KeyedObject<never>> implements Objects<T> {
     const needed = neededFor(one);
     const owned = new Map<number, OwnedPartition>();
     const ownerClock = new OwnerClock(scope);
-    const around = { scope, exchange, table, owned, ownerClock, nameOf };
+    const owners = new Owners({ scope, exchange, table });
+    const around = {
+      scope,
+      exchange,
+      table,
+      owned,
+      owners,
+      ownerClock,
+      nameOf,
+    };
     const watches = this.#watches = new Watches(around);
     const { storage, timeout = 30_000 } = options;
-    const title = Class.name;
     this.#lists = new KeyLists({ ...around, title, timeout });
     const methods = remoteMethods(Class);
     const host = this.#host = storage === undefined ? null : new ObjectHost({
@@ -275,30 +284,18 @@ class NodeObjects<T extends KeyedObject<never>> implements Objects<T> {
       idle: options.idle ?? 60_000,
       acceptsLoss: options.acceptLoss ?? false,
     });
+    owners.host = host;
     const calls = this.#calls = new Calls({
-      ...{ ...around, host, needed, counters, title, timeout },
+      ...{ ...around, needed, counters, title, timeout },
       maxArguments: maxRow,
     });
     // It has the methods of the class, which the compiler cannot see.
-    const classes: object = {
-      Remote: remoteClass(scope, Class.name, calls, methods),
-    };
-    this.#Remote = Reflect.get(classes, "Remote");
-    table.run(host ? [host, calls, watches] : [calls, watches]);
+    const all: object = { Remote: remoteClass(scope, title, calls, methods) };
+    this.#Remote = Reflect.get(all, "Remote");
+    table.run([...host ? [host] : [], calls, owners, watches]);
     scope.defer(() => this.#close());
     this.#finishCalls();
-    const started = this.#start();
-    this.ready = readyInRollout(
-      scope,
-      started,
-      needed,
-      () =>
-        !hasLostDisk(one) &&
-        (!this.#hasVote || !table.current?.partitions.length),
-    );
-    this.ready.catch((error) => {
-      this.#calls.hostFailure = reasonOf(error);
-    });
+    this.ready = this.#whenReady(needed);
   }
 
   get counters(): ObjectCounters {
@@ -357,6 +354,22 @@ class NodeObjects<T extends KeyedObject<never>> implements Objects<T> {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** Starts, and resolves once the objects can be used, or once an update of the servers has to go on. */
+  #whenReady(needed: Needed): Promise<void> {
+    const ready = readyInRollout(
+      this.#scope,
+      this.#start(),
+      needed,
+      () =>
+        !hasLostDisk(this.#coordination) &&
+        (!this.#hasVote || !this.#table.current?.partitions.length),
+    );
+    ready.catch((error) => {
+      this.#calls.hostFailure = reasonOf(error);
+    });
+    return ready;
   }
 
   async #start(): Promise<void> {

@@ -42,6 +42,7 @@ import {
 import type { NameOf } from "./counters.ts";
 import type { Exchange, ExchangeEvents } from "./exchange.ts";
 import type { ObjectEvent } from "./live_object.ts";
+import type { Owners } from "./owners.ts";
 import type { OwnedPartition } from "./partition.ts";
 import { decodeResult } from "./replies.ts";
 import type { SharedTable } from "./shared_table.ts";
@@ -75,6 +76,7 @@ export interface WatchesContext {
   readonly exchange: Exchange;
   readonly table: SharedTable;
   readonly owned: ReadonlyMap<number, OwnedPartition>;
+  readonly owners: Owners;
   readonly nameOf: NameOf;
 }
 
@@ -453,7 +455,7 @@ export class Watches {
   }
 
   async #ask(key: string): Promise<WatchedState | null> {
-    const { table, exchange, scope } = this.#context;
+    const { table, owners, scope } = this.#context;
     const entry = this.#entryOf(key);
     if (!entry || entry.owner === "") return null;
     const { epoch } = entry;
@@ -464,8 +466,8 @@ export class Watches {
       answer = await this.#join(partition, epoch, key, node);
     } else {
       const question = { partition, epoch, table: table.number, key };
-      const reader = await exchange.ask(
-        node,
+      const reader = await owners.ask(
+        partition,
         WATCH,
         (to) => writeWatch(to, question),
         TIMEOUT,

@@ -1,5 +1,5 @@
 /** Watchers that are cut off, crash, or come while an event waits for the disk, in virtual time. */
-import { assertEquals, fail } from "@std/assert";
+import { assertEquals, assertLess, fail } from "@std/assert";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import { memoryRegisters } from "../coordination/mod.ts";
 import { Node } from "../node.ts";
@@ -275,3 +275,26 @@ Deno.test("an owner forgets the watchers on a node that has crashed", async () =
   await cluster.notice(false);
   assertEquals(cluster.rooms("owner").counters.watchedKeys, 0);
 });
+
+for (const what of ["a watcher", "a list of keys"] as const) {
+  Deno.test(`${what} does not wait until an owner that hangs counts as failed`, async () => {
+    const cluster = await Cluster.start("second", "third");
+    const { clock } = cluster.network;
+    await clock.pass(10_000);
+    await clock.settle(cluster.say("1"));
+    const owner = ["owner", "second", "third"]
+      .find((id) => cluster.rooms(id).counters.objects > 0) ?? fail();
+    cluster.machine(owner).stall(60_000);
+    const begun = clock.now();
+    if (what === "a watcher") {
+      const { seen } = cluster.visit("visitor");
+      await clock.passUntil(() => seen.length > 0);
+      assertEquals(seen, ["state 1"]);
+    } else {
+      const keys = Array.fromAsync(cluster.rooms("visitor").keys());
+      assertEquals(await clock.settle(keys), ["lobby"]);
+    }
+    // A list asks for 256 partitions, one after the other.
+    assertLess(clock.now() - begun, what === "a watcher" ? 3_000 : 5_000);
+  });
+}
