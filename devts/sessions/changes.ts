@@ -16,29 +16,30 @@ export type Change =
   | { readonly path: readonly string[]; readonly append: readonly unknown[] }
   | { readonly path: readonly string[]; readonly isDeleted: true };
 
-/** An object of JSON. */
+/** A plain object of data. A field that is `undefined` counts as absent. */
 export type Json = Readonly<Record<string, unknown>>;
 
-/** Returns what differs in `after`. Both are data of JSON. */
+/** Returns what differs in `after`. A `Date`, `Map`, `Set` or typed array is replaced whole. */
 export function changesBetween(
   before: unknown,
   after: unknown,
   path: readonly string[] = [],
 ): Change[] {
   if (isObject(before) && isObject(after)) {
-    const deleted = Object.keys(before).filter((name) =>
-      !Object.hasOwn(after, name)
-    );
-    return [
-      ...deleted.map((name) =>
-        ({ path: [...path, name], isDeleted: true }) as const
-      ),
-      ...Object.entries(after).flatMap(([name, value]) =>
-        Object.hasOwn(before, name)
-          ? changesBetween(before[name], value, [...path, name])
-          : [{ path: [...path, name], added: value }]
-      ),
-    ];
+    const changes: Change[] = [];
+    for (const name of Object.keys(before)) {
+      if (!has(before, name) || has(after, name)) continue;
+      changes.push({ path: [...path, name], isDeleted: true });
+    }
+    for (const [name, value] of Object.entries(after)) {
+      if (value === undefined) continue;
+      const place = [...path, name];
+      const found = has(before, name)
+        ? changesBetween(before[name], value, place)
+        : [{ path: place, added: value }];
+      for (const change of found) changes.push(change);
+    }
+    return changes;
   }
   if (isSame(before, after)) return [];
   if (Array.isArray(before) && Array.isArray(after)) {
@@ -120,12 +121,60 @@ function isOther(old: unknown, added: unknown): boolean {
   );
 }
 
-function isObject(value: unknown): value is Json {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+function has(object: Json, name: string): boolean {
+  return object[name] !== undefined && Object.hasOwn(object, name);
 }
 
+/** Returns true for an object without a class, also of another realm. */
+function isObject(value: unknown): value is Json {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null ||
+    Object.getPrototypeOf(prototype) === null;
+}
+
+/** Returns true if two values have the same content. */
 function isSame(a: unknown, b: unknown): boolean {
-  return a === b || JSON.stringify(a) === JSON.stringify(b);
+  if (a === b) return true;
+  if (typeof a !== "object" || a === null) return Object.is(a, b);
+  if (Array.isArray(a)) {
+    return Array.isArray(b) && a.length === b.length &&
+      a.every((value, i) => isSame(value, b[i]));
+  }
+  if (isObject(a)) return isObject(b) && hasSameFields(a, b);
+  const content = contentOf(a);
+  return content !== null && isSame(content, contentOf(b));
+}
+
+/** Compares two objects without allocating, as each request does this for each item of each list. */
+function hasSameFields(a: Json, b: Json): boolean {
+  let unmatched = 0;
+  for (const name in a) {
+    if (a[name] === undefined) continue;
+    if (!isSame(a[name], b[name])) return false;
+    unmatched--;
+  }
+  for (const name in b) if (b[name] !== undefined) unmatched++;
+  return unmatched === 0;
+}
+
+/** Returns the class and the content of a built-in object, also of another realm; `null` for other values. */
+function contentOf(value: unknown): unknown[] | null {
+  if (is(value, Date)) return ["Date", value.getTime()];
+  if (is(value, Map)) return ["Map", ...value];
+  if (is(value, Set)) return ["Set", ...value];
+  const view = is(value, ArrayBuffer) ? new DataView(value) : value;
+  if (!ArrayBuffer.isView(view)) return null;
+  const { buffer, byteOffset, byteLength } = view;
+  return [tagOf(value), ...new Uint8Array(buffer, byteOffset, byteLength)];
+}
+
+function is<T>(value: unknown, Class: new (...args: never[]) => T): value is T {
+  return tagOf(value) === `[object ${Class.name}]`;
+}
+
+function tagOf(value: unknown): string {
+  return Object.prototype.toString.call(value);
 }
 
 /** Returns a copy of an object as JSON carries it, without methods. */

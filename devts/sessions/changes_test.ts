@@ -1,4 +1,7 @@
 import { assertEquals } from "@std/assert";
+import { msgpackr } from "@devts/protocol/msgpackr";
+import * as fc from "fast-check";
+import { runInNewContext } from "node:vm";
 import { applyChanges, changesBetween, type Json } from "./changes.ts";
 
 /** Returns a session after two requests have changed it, each with a copy of its own. */
@@ -46,4 +49,55 @@ Deno.test("a cart that two requests add has the articles of both", () => {
       ...{ list: ["tea", "milk"], city: "Oslo" },
     },
   });
+});
+
+/** Sessions with few names and values, so that two of them often differ in one place only. */
+function anySession(): fc.Arbitrary<Json> {
+  const small = fc.nat(1);
+  const list = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 2 });
+  const bytes = list(small).map((all) => new Uint8Array(all));
+  return fc.letrec<{ value: unknown; object: Json }>((tie) => ({
+    value: fc.oneof(
+      { maxDepth: 2 },
+      fc.constantFrom<unknown>(null, NaN, Infinity, 0, "0", 2n ** 60n, true),
+      small.map((time) => new Date(time)),
+      fc.oneof(
+        bytes,
+        bytes.map(({ buffer }) => buffer),
+        bytes.map(({ buffer }) => new Int8Array(buffer)),
+        bytes.map(({ buffer }) => new DataView(buffer)),
+      ),
+      list(small).map((all) => new Set(all)),
+      list(fc.tuple(small, tie("value"))).map((all) => new Map(all)),
+      list(tie("value")),
+      tie("object"),
+    ),
+    object: fc.dictionary(
+      fc.constantFrom("a", "toString"),
+      fc.option(tie("value"), { nil: undefined }),
+    ),
+  })).object;
+}
+
+Deno.test("the changes between two sessions turn the first into the second", () => {
+  const codec = msgpackr();
+  const sent = <T>(value: T): T => codec.decode(codec.encode(value)) as T;
+  fc.assert(
+    fc.property(anySession(), anySession(), (before, after) => {
+      const changes = sent(changesBetween(before, after));
+      assertEquals(applyChanges(sent(before), changes), sent(after));
+      // Otherwise, a request would undo the changes of others.
+      assertEquals(changesBetween(sent(after), after), []);
+    }),
+    { seed: 1, numRuns: Number(Deno.env.get("SEEDS") || 3_000) },
+  );
+});
+
+Deno.test("a value that is equal in another realm is no change, and another order of a set is one", () => {
+  const before = { cart: { at: new Date(1), seen: new Set([1, 2]) } };
+  const after = runInNewContext(
+    "({ cart: { at: new Date(1), seen: new Set([2, 1]) } })",
+  );
+  const paths = changesBetween(before, after).map(({ path }) => path);
+  assertEquals(paths, [["cart", "seen"]]);
 });

@@ -78,3 +78,18 @@ Deno.test("a session that is not awaited leads to a warning, also after many tha
   assertEquals(isLoggedIn, true);
   assertStringIncludes(await promise, "sessions/mod_test.ts");
 });
+
+Deno.test("change() of a session stores all data that create() does", async () => {
+  await using node = createNode({ cluster: "test", id: "one" });
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const all = node.use("all", sessions(options));
+  const dataOf = (n: number) => ({
+    ...{ seen: new Date(n), cart: new Map([["tea", n]]), roles: new Set([n]) },
+    ...{ bytes: new Uint8Array([n]), id: 2n ** 60n + BigInt(n) },
+  });
+  await all.create("ada", { ...dataOf(1), user: "ada" }, 3_600_000);
+  const before = await all.get("ada") ?? {};
+  const after = { ...dataOf(2), user: undefined, coupon: undefined };
+  assertEquals(await all.change("ada", before, after, 3_600_000), true);
+  assertEquals(await all.get("ada"), dataOf(2));
+});
