@@ -22,6 +22,7 @@ import {
   type ObjectsOptions,
 } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
+import { requireBytes } from "../_codec.ts";
 import { Document } from "./document.ts";
 import { type ClientSocket, Replica } from "./replica.ts";
 
@@ -78,6 +79,7 @@ export function documents(options: ObjectsOptions): Behaviour<Documents> {
     throw optionsError(error, documents, options, OBJECTS_OPTIONS);
   }
   return (scope) => {
+    requireBytes(scope, "documents()");
     warnOfOptions(scope, options, OBJECTS_OPTIONS);
     return new NodeDocuments(scope, options);
   };

@@ -14,6 +14,7 @@ import {
   singleObject,
   TimeoutError,
 } from "@devts/node/objects";
+import { requireBytes } from "../_codec.ts";
 import { addQueue } from "./_queues.ts";
 import {
   ADD_OPTIONS,
@@ -93,6 +94,7 @@ export function jobs<T, R = void>(
     throw optionsError(error, jobs, options, OPTIONS);
   }
   return (scope: Scope<JobEvents>) => {
+    requireBytes(scope, "jobs()");
     warnOfOptions(scope, options, OPTIONS);
     if (rules.lease < 1_000) {
       warnWithLine(

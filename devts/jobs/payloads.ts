@@ -14,7 +14,7 @@ export class Payloads {
 
   constructor({ codec, maxMessage }: Pick<Scope, "codec" | "maxMessage">) {
     this.#codec = codec;
-    // Bytes are longer in JSON, and a message has the arguments of a call as bytes.
+    // A codec may make bytes longer, and a message has the arguments of a call as bytes.
     const share = ROOM / codec.encode(new Uint8Array(ROOM)).length;
     this.max = Math.floor(share ** 2 * maxMessage) - ROOM;
   }
