@@ -164,7 +164,12 @@ export function describeThrown(error: unknown): string {
   const reason = reasonOf(error);
   try {
     if (!(error instanceof Error)) return reason;
-    const isPlain = error.name === "Error" || reason.startsWith(error.name);
+    // A subclass inherits the name of a built-in class, unless it sets its own.
+    const name = error.name in globalThis && error.constructor.name ||
+      error.name;
+    // Without a message, the reason begins with the inherited name.
+    const text = error.message ? reason : reason.replace(error.name, name);
+    const isPlain = name === "Error" || text.startsWith(name);
     const lines = (error.stack ?? "").split("\n")
       .filter((line) => /^\s+at |^[^\s(]*@/.test(line));
     const end = lines.findIndex((line) => HANDLER_CALL.test(line));
@@ -174,7 +179,7 @@ export function describeThrown(error: unknown): string {
       return place === null || isProgram(place);
     });
     const shown = own.length > 0 ? own : until;
-    return [isPlain ? reason : `${error.name}: ${reason}`, ...shown].join("\n");
+    return [isPlain ? text : `${name}: ${text}`, ...shown].join("\n");
   } catch {
     return reason;
   }

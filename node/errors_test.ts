@@ -2,6 +2,7 @@ import {
   ClosedError,
   createNode,
   DeliveryError,
+  describeThrown,
   exitOnSignal,
   type Logger,
   type Node,
@@ -423,4 +424,21 @@ Deno.test("Node names only the secret if a member has another one", async () => 
   await eventually(() => lines.some(isAbout("refused a connection")));
   for (const line of lines) assertStringIncludes(line, "another secret");
   assertEquals(lines.filter(isAbout("advertise")), []);
+});
+
+Deno.test("describeThrown() names the class of an error that sets no name", () => {
+  class Mine extends Error {}
+  class Short extends RangeError {}
+  class Named extends Error {
+    override name = "SoldOut";
+  }
+  const errors = [
+    ...[new Mine("no tea"), new Mine(), new Short("no tea")],
+    ...[new Named("no tea"), new DOMException("no tea", "AbortError")],
+    ...[new Error("no tea"), new (class extends Error {})("no tea")],
+  ];
+  assertEquals(errors.map((error) => describeThrown(error).split("\n")[0]), [
+    ...["Mine: no tea", "Mine", "Short: no tea"],
+    ...["SoldOut: no tea", "AbortError: no tea", "no tea", "no tea"],
+  ]);
 });
