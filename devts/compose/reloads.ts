@@ -1,70 +1,78 @@
-/** Notices a program that a tool has reloaded, and that creates its node again. */
+/**
+ * Notices a program that a tool has reloaded, and that creates its node again. Programs also create several
+ * nodes on purpose, and an edit moves lines. So this looks for signs of the tool, and compares only files.
+ */
 import type { Node } from "@devts/node";
 
-/** Age below which another node of the same line is no reload, in ms: loops also create several. */
+/** Frames of the development servers of Vite and Next.js. They may keep the URL of a module, and devts. */
+const DEV_SERVER = /\bvite[\\/]dist[\\/]|webpack-internal:|\.next[\\/]dev[\\/]/;
+/** Age below which another node in such a server is no reload, in ms: a module can create several. */
 const MIN_AGE = 1_000;
-/** Maximum number of lines of the program that are remembered. */
-const MAX_LINES = 256;
+/** Maximum number of open nodes that are remembered. */
+const MAX_NODES = 256;
 /** Reloaded modules have new variables, but share the global object. */
-const KEY = Symbol.for("@devts/devts: nodes by line");
+const NODES = Symbol.for("@devts/devts: open nodes");
+const IS_WARNED = Symbol.for("@devts/devts: warned of a reload");
+/** Identifies this run of the module: `bun --hot` also reloads packages. */
+const RUN = Symbol();
 
-/** The last node that a line of the program has created. */
+/** An open node with a random id. */
 interface Created {
   readonly id: string;
+  /** File that has created it, and the query or fragment that a tool has added to its URL. */
+  readonly file: string;
+  readonly version: string;
+  readonly run: symbol;
   readonly at: number;
-  isOpen: boolean;
-  /** `true` once a warning was logged. */
-  isWarned: boolean;
 }
 
 /**
- * Logs a warning if the same line of the program has created another node with a random id, which is
- * still open: the cluster would have one more node after each reload.
+ * Logs a warning if an earlier run of the calling module has created a node with a random id, which is still
+ * open: the cluster would have one more node after each reload. Logs it once in a process.
  */
 export function noticeReload(
   node: Pick<Node, "id" | "onSystem">,
   warn: (line: string) => void,
-  line: string | null = callingLine(),
+  frames: readonly string[] = callingFrames(),
 ): void {
-  if (line === null) return;
-  const lines = createdNodes();
-  const before = lines.get(line);
-  const now = performance.now();
-  const isReload = before?.isOpen === true && now - before.at >= MIN_AGE;
-  const isWarned = before?.isWarned ?? false;
-  if (isReload && !isWarned) {
+  const [, file, version = ""] =
+    /([^\s(?#]+?)([?#]\S*?)?(?::\d+){1,2}\)?$/.exec(frames[0] ?? "") ?? [];
+  if (file === undefined || IS_WARNED in globalThis) return;
+  const at = performance.now();
+  const isDevServer = frames.some((frame) => DEV_SERVER.test(frame)) &&
+    !frames.some((frame) => frame.includes("vitest"));
+  const nodes = openNodes();
+  const before = [...nodes].find((old) =>
+    old.file === file &&
+    (old.run !== RUN || old.version !== version ||
+      isDevServer && at - old.at >= MIN_AGE)
+  );
+  if (before) {
+    Object.defineProperty(globalThis, IS_WARNED, { configurable: true });
     warn(
-      `node "${node.id}": the same line has created node "${before.id}", which is still open. ` +
+      `node "${node.id}": the same module has created node "${before.id}", which is still open. ` +
         "If a tool has reloaded the module, keep the node: " +
         "`globalThis.node ??= createNode(…)`, or set an `id`",
     );
+  } else if (nodes.size < MAX_NODES) {
+    const created: Created = { id: node.id, file, version, run: RUN, at };
+    nodes.add(created);
+    node.onSystem("close", () => void nodes.delete(created));
   }
-  const created: Created = {
-    ...{ id: node.id, at: now, isOpen: true },
-    isWarned: isWarned || isReload,
-  };
-  node.onSystem("close", () => {
-    created.isOpen = false;
-  });
-  lines.delete(line);
-  lines.set(line, created);
-  if (lines.size <= MAX_LINES) return;
-  for (const oldest of lines.keys()) return void lines.delete(oldest);
 }
 
-function createdNodes(): Map<string, Created> {
-  const known: unknown = Reflect.get(globalThis, KEY);
-  if (known instanceof Map) return known;
-  const lines = new Map<string, Created>();
-  Object.defineProperty(globalThis, KEY, { value: lines });
-  return lines;
+function openNodes(): Set<Created> {
+  const known: unknown = Reflect.get(globalThis, NODES);
+  if (known instanceof Set) return known;
+  const nodes = new Set<Created>();
+  Object.defineProperty(globalThis, NODES, { value: nodes });
+  return nodes;
 }
 
-/** Returns the line that has called `createNode`, without the version that a tool adds to its URL. */
-function callingLine(): string | null {
+/** Returns the frames of the stack from the caller of `createNode` on. */
+function callingFrames(): string[] {
   // The program may have replaced `Error.prepareStackTrace`.
   const frames = `${new Error().stack}`.split("\n");
   const at = frames.findLastIndex((frame) => /\bcreateNode\b/.test(frame));
-  const frame = at < 0 ? undefined : frames[at + 1];
-  return frame?.trim().replace(/[?#][^:)]*/, "") ?? null;
+  return at < 0 ? [] : frames.slice(at + 1);
 }
