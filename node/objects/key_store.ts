@@ -21,7 +21,8 @@ export interface RowRange {
  *
  * Changes that are made without an `await` between them are stored together. Replies and events leave
  * the object once the changes before them are safe, so there is nothing to wait for. Values are data
- * that the codec of the node encodes. Returned values are frozen: to change one, set another.
+ * that the codec of the node encodes. Returned values are frozen, or copies if they contain a `Date`, `Map`,
+ * `Set` or bytes: to change one, set another.
  */
 export interface Store {
   /** Returns the value of a row, or `undefined` if there is none. */
@@ -68,8 +69,8 @@ export interface KeyStoreContext {
 interface StoredValue {
   readonly bytes: Uint8Array;
   value: unknown;
-  /** `decoded` is frozen and can be returned again. Values with bytes are decoded each time. */
-  state: "encoded" | "decoded" | "has bytes";
+  /** `decoded` is frozen and can be returned again. Values that cannot be frozen are decoded each time. */
+  state: "encoded" | "decoded" | "mutable";
 }
 
 /** The rows of a key, and the changes that have no version yet. */
@@ -185,14 +186,14 @@ export class KeyStore implements Store {
     const { codec } = this.#context;
     if (row.state === "decoded") return row.value;
     // Decoded bytes are views, which the program could change.
-    if (row.state === "has bytes") return codec.decode(row.bytes.slice());
+    if (row.state === "mutable") return codec.decode(row.bytes.slice());
     const value = codec.decode(row.bytes);
     if (freeze(value)) {
       row.state = "decoded";
       row.value = value;
       return value;
     }
-    row.state = "has bytes";
+    row.state = "mutable";
     return codec.decode(row.bytes.slice());
   }
 
@@ -269,10 +270,12 @@ export function explainFrozen(error: unknown): void {
   Reflect.set(error, "message", message);
 }
 
-/** Freezes a decoded value. Returns false if it has bytes, which cannot be frozen. */
+/** Freezes a decoded value. Returns false if it has bytes, a `Date`, `Map` or `Set`, which cannot be frozen. */
 function freeze(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return true;
-  if (ArrayBuffer.isView(value)) return false;
+  const isPlain = Array.isArray(value) ||
+    Object.prototype.toString.call(value) === "[object Object]";
+  if (!isPlain) return false;
   Object.freeze(value);
   return Object.values(value).every(freeze);
 }

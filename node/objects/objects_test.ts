@@ -120,6 +120,23 @@ Deno.test("an error that a program has frozen reaches the caller of an asynchron
   });
 });
 
+Deno.test("a stored Date, Map or Set that a method changes in place stays as it was stored", () => {
+  const values = () => [new Date(1), new Map([[1, 1]]), new Set([1])];
+  class Careless extends KeyedObject {
+    change(): unknown[] {
+      for (const value of values()) this.store.append("", { value });
+      for (const { value } of this.store.list<{ value: unknown }>()) {
+        if (value instanceof Date) value.setTime(2);
+        if (value instanceof Map || value instanceof Set) value.clear();
+      }
+      return this.store.list<{ value: unknown }>().map(({ value }) => value);
+    }
+  }
+  return withObjects(Careless, async (all) => {
+    assertEquals(await all.get("a").change(), values());
+  });
+});
+
 Deno.test("objects() passes copies of arguments, results and stored values", async () => {
   await withObjects(Value, async (values) => {
     const value = values.get("one");
