@@ -1,6 +1,7 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
 import type { Row } from "./copy.ts";
+import type { Sendable } from "./types.ts";
 import type { WriteNumbers } from "./write_numbers.ts";
 
 /** Which rows {@linkcode Store.list} and {@linkcode Store.entries} return. */
@@ -28,16 +29,17 @@ export interface Store {
   /** Returns the value of a row, or `undefined` if there is none. */
   get<T>(name: string): T | undefined;
   /**
-   * Sets a row.
+   * Sets a row. The compiler reports functions and methods in the value. It cannot do that for a type
+   * parameter: in generic code, write `set<unknown>(…)`.
    *
    * @throws {TypeError} If the value is `undefined`, or cannot be encoded.
    * @throws {RangeError} If the value is too long.
    */
-  set(name: string, value: unknown): void;
+  set<T>(name: string, value: Sendable<T, "value">): void;
   /** Deletes a row. Returns false if there was none. */
   delete(name: string): boolean;
-  /** Sets a new row after all others that were appended with this prefix, and returns its name. */
-  append(prefix: string, value: unknown): string;
+  /** Sets a new row after all others that were appended with this prefix, as `set` does, and returns its name. */
+  append<T>(prefix: string, value: Sendable<T, "value">): string;
   /** Returns the values of all rows whose names begin with a prefix, in the order of the names. */
   list<T>(prefix?: string, range?: RowRange): T[];
   /** Returns the names and values of all rows whose names begin with a prefix, in order. */

@@ -47,6 +47,19 @@ export class Room extends KeyedObject<Line> {
   }
 }
 
+export class Cell<V> extends KeyedObject<V> {
+  put(value: V, line: Line | null, json: Json): void {
+    this.store.set("line", line);
+    this.store.append("json/", { json, at: new Date(), seen: new Set([1]) });
+    this.store.set<unknown>("value", value);
+    this.emit(value);
+    // @ts-expect-error -- a promise that is not awaited
+    this.store.set("line", Promise.resolve(line));
+    // @ts-expect-error -- a class that has methods
+    this.store.append("cart/", { cart: new Cart() });
+  }
+}
+
 export async function check(rooms: Objects<Room>): Promise<void> {
   const room = rooms.get("lobby");
   const count: number = await room.say({ from: "ada", text: "hello" });
