@@ -72,7 +72,11 @@ export interface RateLimit {
    * @throws {TimeoutError} If most servers are down, and there is no `aloneLimit`.
    */
   take(key: string, count?: number): Promise<RateLimitResult>;
-  /** Gives back what was taken last, such as for a request that failed. You need not await it. */
+  /**
+   * Gives back the count that was taken last, such as for a request that failed. You need not await it.
+   *
+   * @throws {RangeError} If the count is no whole number from 0.
+   */
   giveBack(key: string, count?: number): Promise<void>;
   /** Forgets what a user has taken. */
   reset(key: string): Promise<void>;
@@ -178,6 +182,14 @@ export function rateLimit(options: RateLimitOptions): Behaviour<RateLimit> {
       }
       return await callAny(key, (one) => one.take(count));
     };
+    const giveBack = async (key: string, count: number): Promise<void> => {
+      if (!Number.isSafeInteger(count) || count < 0) {
+        throw new RangeError(
+          `Cannot give ${count} back to the limit of "${key}": it must be a whole number from 0`,
+        );
+      }
+      await callAny(key, (one) => one.giveBack(count));
+    };
     return {
       rule,
       get counters() {
@@ -189,8 +201,7 @@ export function rateLimit(options: RateLimitOptions): Behaviour<RateLimit> {
         // With a count, a program may only count, and not limit.
         return count === undefined ? scope.needsAwait(result) : result;
       },
-      giveBack: (key, count = 1) =>
-        scope.forProgram(callAny(key, (one) => one.giveBack(count))),
+      giveBack: (key, count = 1) => scope.forProgram(giveBack(key, count)),
       reset: (key) => scope.forProgram(call(key, (one) => one.reset())),
     };
   };

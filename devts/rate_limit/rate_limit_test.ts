@@ -168,3 +168,14 @@ Deno.test("rateLimit() holds its users back for one window at most after a resta
   }
   assertEquals(isAllowed, [true, true, false, false]);
 });
+
+Deno.test("giveBack() refuses a count that would lock a user out", async () => {
+  await using node = createNode({ cluster: "t", logLevel: "none" });
+  const options = { limit: 2, window: 60_000, registers: memoryRegisters() };
+  const limits = node.use("limits", rateLimit(options));
+  await limits.take("ada");
+  for (const count of [NaN, Infinity, -1, 0.5]) {
+    await assertRejects(() => limits.giveBack("ada", count), RangeError);
+  }
+  assertEquals((await limits.take("ada")).isAllowed, true);
+});
