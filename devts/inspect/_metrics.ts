@@ -68,6 +68,13 @@ export function metricsOf<E extends object>(node: Node<E>): string {
       "1 while replicated state may lack writes of other nodes.",
       states.map(({ name, isStale }) => [{ state: name }, Number(isStale)]),
     ),
+    gauge(
+      "largest_key_bytes",
+      "Size of the largest key among the objects in memory.",
+      report.behaviours.flatMap(({ name, largest }): Sample[] =>
+        largest ? [[{ behaviour: name }, largest[0]?.size ?? 0]] : []
+      ),
+    ),
     family(
       "untyped",
       "devts_behaviour_counters",

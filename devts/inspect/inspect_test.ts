@@ -2,6 +2,7 @@ import { createNode, type Node, type NodeOptions } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
 import { coordination, memoryRegisters } from "@devts/node/coordination";
+import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
 import { gossipRouter } from "@devts/routing/gossip";
 import { memory } from "@devts/transport/memory";
@@ -195,6 +196,27 @@ Deno.test("metrics have the counters of behaviours", async () => {
     await get(inspect(node), "/metrics"),
     'devts_behaviour_counters{behaviour="one",counter="refused_changes"} 1\n',
   );
+});
+
+Deno.test("metrics have the size of the largest key of objects, but no key", async () => {
+  class Note extends KeyedObject {
+    write(length: number): void {
+      this.store.set("text", "x".repeat(length));
+    }
+  }
+  await using node = nodeOf();
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const notes = node.use("notes", objects(Note, options));
+  const handler = inspect(node);
+  const gauges = async (): Promise<string[]> =>
+    (await get(handler, "/metrics")).match(/^devts_largest_key.*/gm) ?? [];
+  const name = 'devts_largest_key_bytes{behaviour="notes"}';
+  assertEquals(await gauges(), [`${name} 0`]);
+  await notes.get("short").write(10);
+  await notes.get("long").write(5_000);
+  const size = notes.largest[0]?.size ?? 0;
+  assert(size > 5_000);
+  assertEquals(await gauges(), [`${name} ${size}`]);
 });
 
 Deno.test("members with any metadata are listed", async () => {
