@@ -74,7 +74,8 @@ th, td { padding: 4px 12px 4px 0; border-bottom: 1px solid var(--line); vertical
 .lost { background: var(--bad); }
 .other { background: var(--soft); }
 td:first-child { white-space: nowrap; }
-#failed { margin-top: 12px; }
+#failed, #largest { margin-top: 12px; }
+#warnings td:last-child { white-space: pre-wrap; }
 #failed:empty { display: none; }
 button {
   font: inherit; color: var(--accent); background: none;
