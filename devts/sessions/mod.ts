@@ -35,7 +35,7 @@ import {
  */
 const MAX_DRIFT = 60_000;
 
-/** Data of a session: what JSON can carry. */
+/** Data of a session: an object with the same values as events carry. */
 export type SessionData = Json;
 
 /** The web sessions of all servers. */

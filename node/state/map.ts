@@ -90,7 +90,7 @@ export interface MapWatcher extends Disposable {
 export interface ReplicatedMap<V> extends ReplicatedState {
   /** Number of keys, with those that expired in the last seconds. */
   readonly size: number;
-  /** Returns the value of a key on this node. */
+  /** Returns the value of a key on this node. Do not change it in place: other nodes would not get the change. */
   get(key: string): V | undefined;
   /** Returns true if a key has a value on this node. */
   has(key: string): boolean;
