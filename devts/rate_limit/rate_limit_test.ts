@@ -97,6 +97,7 @@ Deno.test("rateLimit() goes on while three servers start again one after the oth
       rates.delete(id);
       await node?.drain();
       await start(id);
+      await rates.get(id)?.ready;
     }
     assertEquals(allowed <= 100 && allowed > 80, true, `${allowed} of 100`);
   } finally {

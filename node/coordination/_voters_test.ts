@@ -47,11 +47,14 @@ export interface VoterRun {
   readonly lostDisks: number;
 }
 
-/** Runs a scenario. If it `grows`, all begins with a single voter. */
+/**
+ * Runs a scenario. If it `grows`, all begins with a single voter. Most disks are never lost, so
+ * `acceptsLoss` must change nothing.
+ */
 export async function runVoters(
   { VoterRegisters }: VoterParts,
   seed: number,
-  grows = false,
+  { grows = false, acceptsLoss = false } = {},
 ): Promise<VoterRun> {
   const random = seededRandom(seed);
   const below = (limit: number): number => Math.floor(random() * limit);
@@ -64,6 +67,7 @@ export async function runVoters(
   let loss = [0, 0.02, 0.15][below(3)] ?? 0;
   let latency = [1, 6, 200, 800][below(4)] ?? 6;
   let lostDisks = 0;
+  let isAlone = false;
 
   const machines: Machine[] = Array.from({ length: MACHINES }, (_, id) => ({
     run: new MachineRun(time),
@@ -94,6 +98,7 @@ export async function runVoters(
       clock: run,
       wallClock: run.wallClock,
       random,
+      acceptsLoss,
       orderTimeout: 200 * (id + 1),
       counters: newCounts(),
       async openTable() {
@@ -107,13 +112,15 @@ export async function runVoters(
         return { read: () => table.read(), close: () => table.close(), commit };
       },
       others: () => machines.keys().map((id) => `n${id}`),
-      warn: () => {},
+      warn: (message) => void (isAlone ||= message.startsWith("most voters")),
       send(to, kind, bytes, timeout) {
         const { promise, resolve } = Promise.withResolvers<MessageResult>();
         run.after(timeout, () => resolve("lost"));
         const other = Number(to.slice(1));
-        // A message may arrive twice.
-        const isRepeated = below(30) === 0 && time.now() < HEALED;
+        // A message may arrive twice. A home that accepts a loss forgets which changes were made, so it
+        // only recognizes those that are marked as retries.
+        const isRepeated = below(30) === 0 && time.now() < HEALED &&
+          !(acceptsLoss && kind === "order");
         for (let copies = isRepeated ? 2 : 1; copies > 0; copies--) {
           if (!arrives(id, other)) continue;
           time.after(latency * random(), () => {
@@ -237,6 +244,8 @@ export async function runVoters(
   const wrong = history.contradiction();
   const broken = wrong !== null
     ? `No order explains ${JSON.stringify(wrong)}`
+    : isAlone
+    ? "A voter went on alone although most had their disks"
     : last[0].includes(null)
     ? "A node got no answer although all were up"
     : machines.some(({ isReady }) => !isReady)

@@ -70,7 +70,8 @@ export class Ballots {
     let refused = 0;
     const count = (seat: Seat, answer: VoteAnswer | null): void => {
       const isGiven = answer?.kind === "ok";
-      if (isGiven && vote.kind !== "prepare") {
+      // A voter confirms a state also before it is on its disk.
+      if (isGiven && vote.kind === "accept") {
         this.noteAccepted([[seat.uid, vote.ballot]]);
       }
       if (!isGiven) refused++;

@@ -68,6 +68,8 @@ export class Home {
   /** The orders that the voters are asked about. */
   #batch: readonly WaitingOrder[] = [];
   #growth: Growth | null = null;
+  /** The configuration whose other voters have all lost their disks, until this one has replaced it. */
+  #outlived: Configuration | null = null;
   #cancelExpiry: (() => void) | null = null;
   #isRunning = false;
   #isClosed = false;
@@ -127,6 +129,15 @@ export class Home {
     return await promise;
   }
 
+  /**
+   * Makes this node the only voter, as all others of a configuration have lost their disks. Changes that
+   * it has missed are lost.
+   */
+  outlive(configuration: Configuration): void {
+    this.#outlived = configuration;
+    if (!this.#isRunning && !this.#isClosed) this.#work();
+  }
+
   /** Answers all orders that wait. */
   close(): void {
     this.#isClosed = true;
@@ -140,7 +151,8 @@ export class Home {
     this.#isRunning = true;
     // Orders of the same turn of the event loop travel together.
     await Promise.resolve();
-    for (let failures = 0; this.#waiting.length > 0 || this.#growth;) {
+    let failures = 0;
+    while (this.#waiting.length > 0 || this.#growth || this.#outlived) {
       const isDone = await this.#round().catch(() => false);
       // `#batch` no longer has the orders that have expired meanwhile.
       if (!isDone) this.#waiting.unshift(...this.#batch);
@@ -156,6 +168,7 @@ export class Home {
 
   /** Executes the waiting orders. Resolves to false if that failed. */
   async #round(): Promise<boolean> {
+    if (this.#outlived) return await this.#goOnAlone(this.#outlived);
     const voters = this.#voter.configuration;
     if (voters === null || this.place < 0) return false;
     const ready = this.#turn;
@@ -308,6 +321,27 @@ export class Home {
     await this.#voter.enlarge(configuration, ballot, bytes);
     this.#ballots.noteAccepted(seats.map(({ uid }) => [uid, ballot]));
     this.#continue({ ...turn, voters: configuration }, state, ballot);
+    return true;
+  }
+
+  /** Replaces the voters by this one. Their old disks never vote again, so no majority can contradict it. */
+  async #goOnAlone({ n, founded }: Configuration): Promise<boolean> {
+    this.#outlived = null;
+    const { id, uid, accepted, configuration: own } = this.#voter;
+    if ((own?.n ?? 0) > n) return true;
+    const last = accepted.state && decodeState(accepted.state);
+    const table = last ? Table.of(last.table) : new Table(founded);
+    table.renew(Math.floor(1_000 * this.#context.wallClock()));
+    // The last state may name the next configuration.
+    const next = Math.max(n, last?.configuration.n ?? 0) + 1;
+    const configuration = { n: next, founded, seats: [{ id, uid }] };
+    const state = this.#ballots.encode({ configuration, table });
+    await this.#voter.enlarge(configuration, this.#ballots.next(0), state);
+    this.#context.warn(
+      `most voters have lost their votes: node "${id}" goes on with ${
+        last ? "its copy" : "none"
+      } of their data, as \`acceptLoss\` is set`,
+    );
     return true;
   }
 

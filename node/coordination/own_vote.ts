@@ -6,6 +6,9 @@
  * - Its disk is empty, and the configuration has a single voter. Then that one gives votes to
  *   all nodes that were started with more voters, as soon as all of them ask for it.
  * - The disks of all voters are empty. Then the one with the first id founds the configuration.
+ *
+ * If most disks are lost, no majority can give their places away. With `acceptsLoss`, the last voter with
+ * its disk then becomes the only voter, and gives votes to the others. If there is none, the first one does.
  */
 import type { Nap } from "../_nap.ts";
 import { setBounded } from "../_bounded.ts";
@@ -32,6 +35,8 @@ import type { VotersContext } from "./voters_context.ts";
 
 /** Time for which the wish of a node to vote counts, in ms. */
 const WISH_TIMEOUT = 5_000;
+/** The same for a node that has lost its disk: it wishes again only after its order has failed. */
+const LOSS_TIMEOUT = 15_000;
 /** Time after which a node reports that it still has no vote, in ms. */
 const REPORT_AFTER = 10_000;
 /** Minimum interval at which an only voter looks for another one, in ms. */
@@ -118,7 +123,8 @@ export class OwnVote {
   /** `true` if `step` has nothing to do, unless the storage fails. */
   get isSettled(): boolean {
     const { configuration, failure } = this.#voter ?? {};
-    return this.isReady && !failure && configuration?.seats.length !== 1;
+    return this.isReady && !failure && configuration?.seats.length !== 1 &&
+      !this.#areOthersLost;
   }
 
   /**
@@ -135,6 +141,18 @@ export class OwnVote {
 
   get #isFounder(): boolean {
     return this.#context.id === this.#context.voters[0];
+  }
+
+  /** `true` if the program accepts a loss, and all other voters ask for a vote with an empty disk. */
+  get #areOthersLost(): boolean {
+    const { id, acceptsLoss, clock } = this.#context;
+    if (!acceptsLoss) return false;
+    const oldest = clock.now() - LOSS_TIMEOUT;
+    return this.configuration?.seats.every((seat) => {
+      if (seat.id === id) return true;
+      const wish = this.#wishes.get(seat.id);
+      return wish && wish.seat.uid !== seat.uid && wish.at > oldest;
+    }) === true;
   }
 
   /**
@@ -154,18 +172,17 @@ export class OwnVote {
       this.#context.warn(this.conflict, "error");
       return null;
     }
+    if (voter.configuration === null) await this.#findConfiguration(voter);
+    if (await this.#outlive(voter)) return null;
     if (this.isReady) {
       if (voter.configuration?.seats.length !== 1) return null;
       await this.#grow(voter);
       await this.#findConflict(voter);
       return null;
     }
+    // The first state under a configuration gives this voter its copy.
+    if (voter.configuration !== null) return { kind: "copy" };
     const { id } = this.#context;
-    if (voter.configuration === null) await this.#findConfiguration(voter);
-    if (voter.configuration !== null) {
-      // The first state under a configuration gives this voter its copy.
-      return this.isReady ? null : { kind: "copy" };
-    }
     if (this.hasLostDisk) {
       if (this.#known?.seats.length === 1) {
         this.#context.warn(
@@ -207,6 +224,7 @@ export class OwnVote {
       const wish = { seat, voters, at: this.#context.clock.now() };
       setBounded(this.#wishes, seat.id, wish, MAX_WISHES);
       this.#checkVoters(seat.id, voters);
+      if (this.#areOthersLost) this.#nap.wake();
     }
     const voter = this.#voter;
     // Other nodes may remember a founding that was repeated.
@@ -220,7 +238,7 @@ export class OwnVote {
     return encodeHelloAnswer({
       configuration,
       founded: this.founded,
-      uid: isBlank && follows ? voter.uid : "",
+      uid: voter && (isBlank && follows || this.hasLostDisk) ? voter.uid : "",
       time: Math.max(0, Math.floor(this.#context.wallClock())),
     });
   }
@@ -327,6 +345,24 @@ export class OwnVote {
       onAnswer?.(answer);
     }));
     return answers;
+  }
+
+  /** Makes this node the only voter if all others have lost their disks. Resolves to true if it does. */
+  async #outlive(voter: Voter): Promise<boolean> {
+    const { configuration: known, home } = this;
+    const mayGoOn = home
+      ? known?.seats.length !== 1
+      : this.hasLostDisk && known?.seats[0]?.id === voter.id;
+    if (!known || !mayGoOn || !this.#areOthersLost) return false;
+    // A wish may be late, or its node has its place back in a configuration that this one has missed.
+    const answers = await this.#askAll({ isFounder: false });
+    const isLost = ({ id, uid }: Seat): boolean =>
+      id === voter.id || ![uid, ""].includes(answers.get(id)?.uid ?? "");
+    const isLast = known.seats.every(isLost) &&
+      this.#context.voters.every((id) => id === voter.id || answers.has(id)) &&
+      (newestOf(answers)?.n ?? 0) <= known.n;
+    if (isLast) this.#home?.outlive(known);
+    return isLast;
   }
 
   /** If this node is the only voter, gives votes to those that want to be voters beside it. */

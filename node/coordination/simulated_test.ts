@@ -8,6 +8,7 @@ import { Locks } from "./locks.ts";
 import {
   GROWTH_FAULTS,
   LEASE_FAULTS,
+  LOSS_FAULTS,
   type PlantedFault,
   VOTER_FAULTS,
 } from "./_faults_test.ts";
@@ -41,7 +42,17 @@ Deno.test("voters agree, whatever happens to messages, machines and disks", asyn
 
 Deno.test("a single voter gets others beside it, whatever happens meanwhile", async () => {
   for (let seed = FROM; seed < FROM + seedsOr(10); seed++) {
-    const { broken } = await runVoters({ VoterRegisters }, seed, true);
+    const { broken } = await runVoters({ VoterRegisters }, seed, {
+      grows: true,
+    });
+    assert(broken === null, `Seed ${seed}: ${broken}`);
+  }
+});
+
+Deno.test("voters that accept a loss lose nothing while most have their disks", async () => {
+  for (let seed = FROM; seed < FROM + seedsOr(10); seed++) {
+    const options = { acceptsLoss: true };
+    const { broken } = await runVoters({ VoterRegisters }, seed, options);
     assert(broken === null, `Seed ${seed}: ${broken}`);
   }
 });
@@ -77,7 +88,15 @@ for (const [rule, fault] of Object.entries(GROWTH_FAULTS)) {
   Deno.test(`the simulation of more voters finds a broken rule: ${rule}`, async () => {
     const parts = await importMutant(fault, "voters.ts");
     assert(hasVoters(parts));
-    await find(fault, (seed) => runVoters(parts, seed, true));
+    await find(fault, (seed) => runVoters(parts, seed, { grows: true }));
+  });
+}
+
+for (const [rule, fault] of Object.entries(LOSS_FAULTS)) {
+  Deno.test(`the simulation of voters that accept a loss finds a broken rule: ${rule}`, async () => {
+    const parts = await importMutant(fault, "voters.ts");
+    assert(hasVoters(parts));
+    await find(fault, (seed) => runVoters(parts, seed, { acceptsLoss: true }));
   });
 }
 

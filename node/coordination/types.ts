@@ -16,8 +16,8 @@ export interface CoordinationOptions {
   /** The storage of the votes. Voters need one; give it a file of its own. */
   readonly storage?: Storage;
   /**
-   * `true` to go on with the newest of the voters' files, although changes may be missing: after all
-   * disks were lost, and the files were restored from copies. Also to begin without the voters of other
+   * `true` to go on with the newest of the voters' files, although changes may be missing: if all
+   * files were restored from copies, or if only one is left. Also to begin without the voters of other
    * servers that this one has used.
    *
    * @default {false}

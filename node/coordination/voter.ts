@@ -206,8 +206,8 @@ export class Voter {
   }
 
   /**
-   * Accepts a state with more voters, which count from then on. Only for a node that was the only
-   * voter: its decision needs no others.
+   * Accepts a state with other voters, which count from then on. Only for a node that was the only
+   * voter, or the last one with its disk: its decision needs no others.
    */
   async enlarge(
     configuration: Configuration,

@@ -181,7 +181,8 @@ export class VoterRegisters implements Registers {
         return answer.result;
       }
       if (answer.kind === "full") throw fullError(keyOf(order));
-      if (answer.kind === "unsure") break;
+      // The home may have sent the change itself, before it tried again.
+      if (answer.kind === "unsure") throw this.#noResult(order, true);
       if (this.#voters.length === 1) await this.#vote.learn();
       const voters = this.#voters;
       const isElsewhere = answer.kind === "elsewhere";
@@ -247,6 +248,7 @@ export class VoterRegisters implements Registers {
   async #run(): Promise<void> {
     const { id, voters } = this.#context;
     const isVoter = voters.includes(id);
+    let hasHurried = false;
     while (!this.#isClosed) {
       let failure: unknown = null;
       try {
@@ -258,6 +260,9 @@ export class VoterRegisters implements Registers {
         const { conflict } = this.#vote;
         if (conflict !== null) this.#conflict.resolve(conflict);
         if (order !== null) await this.#execute(order);
+        // It takes its place at once: in an update of all servers, the next voter may stop soon.
+        hasHurried = order?.kind === "replace" && !hasHurried;
+        if (hasHurried) continue;
       } catch (error) {
         failure = error;
       }

@@ -23,9 +23,9 @@ interface Server extends AsyncDisposable {
   readonly books: Objects<Book>;
 }
 
-Deno.test("objects() goes on with copies of all files, made one after the other while owners changed", async () => {
+/** Creates a folder for the files. Returns it, and a function that starts a server with one of them. */
+async function setUp(stack: AsyncDisposableStack) {
   const folder = await Deno.makeTempDir();
-  await using stack = new AsyncDisposableStack();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
   const transport = memory();
   const start = async (id: string, file: string, acceptLoss = false) => {
@@ -39,6 +39,12 @@ Deno.test("objects() goes on with copies of all files, made one after the other 
     const close = (): Promise<void> => node.close();
     return { storage, books, [Symbol.asyncDispose]: close };
   };
+  return { folder, start };
+}
+
+Deno.test("objects() goes on with copies of all files, made one after the other while owners changed", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { folder, start } = await setUp(stack);
   const keys = Array.from({ length: 8 }, (_, i) => `book ${i}`);
   const writeAll = async ({ books }: Server, line: number): Promise<void> => {
     await Promise.all(keys.map((key) => books.get(key).write(line)));
@@ -76,4 +82,24 @@ Deno.test("objects() goes on with copies of all files, made one after the other 
   }
   await writeAll(second, 100);
   await eventually(() => second.books.counters.partitionsWithoutOwner === 0);
+});
+
+Deno.test("objects() goes on with the last disk of three if the program accepts the loss", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { start } = await setUp(stack);
+  const before = await Promise.all(SERVERS.map((id) => start(id, id)));
+  await Promise.all(before.map(({ books }) => books.ready));
+  const keys = Array.from({ length: 8 }, (_, i) => `book ${i}`);
+  for (const key of keys) await before[0]?.books.get(key).write(7);
+  await Promise.all(before.map((server) => server[Symbol.asyncDispose]()));
+
+  const servers = await Promise.all(
+    SERVERS.map((id) => start(id, id === "b" ? id : `new ${id}`, true)),
+  );
+  for (const server of servers) stack.use(server);
+  await Promise.all(servers.map(({ books }) => books.ready));
+  for (const { books } of servers) {
+    const lines = await Promise.all(keys.map((key) => books.get(key).lines()));
+    assertEquals(lines, keys.map(() => [7]));
+  }
 });

@@ -167,7 +167,10 @@ export class SharedTable {
       await coordination.update<Wire | undefined>(this.#key, (value) => {
         const old = value === undefined ? null : decodeTable(unpack(value));
         const table = applyEdits(old, edits);
-        made = table && { ...table, number: (old?.number ?? 0) + 1 };
+        // After an accepted loss, the voters may have an older table than this node.
+        const known = old?.id === this.current?.id ? this.number : 0;
+        const number = Math.max(old?.number ?? 0, known) + 1;
+        made = table && { ...table, number };
         if (made === null) return undefined;
         return exchange.packer.pack(encodeTable(made, roomOf(made)));
       });
