@@ -53,6 +53,17 @@ Deno.test("drain() finishes handlers, sends their replies and closes, in this or
   ]);
 });
 
+Deno.test("drain() handles the events that the node has sent to itself", async () => {
+  await using world = virtualWorld();
+  const { node } = world.add("ada");
+  const seen: unknown[] = [];
+  node.on("news", (text) => seen.push(text));
+  await node.emit("news", "first", { self: true });
+  node.send("ada", "news", "second");
+  assertEquals(await passFor(world.clock, node.drain()), true);
+  assertEquals(seen, ["first", "second"]);
+});
+
 Deno.test("drain() waits until loops over events have handled them", async () => {
   await using world = virtualWorld();
   const { one, two } = await pair(world);

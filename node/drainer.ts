@@ -38,11 +38,11 @@ export interface DrainerOptions {
   readonly context: NodeContext;
   readonly interest: { withdraw(prefix: string): Disposable };
   readonly streams: Busy & { refuse(prefix: string): Disposable };
-  readonly delivering: Busy & {
+  readonly deliveries: Busy & {
     leave(): void;
     echo(nodes: Iterable<NodeId>): Promise<void>;
   };
-  readonly inbound: {
+  readonly dispatcher: {
     busy(prefix: string, begunBy?: number): boolean;
     unfinishedNames(prefix: string): Iterable<string>;
     refuse(prefix: string): Disposable;
@@ -55,6 +55,9 @@ export interface DrainerOptions {
   readonly behaviours: Busy & {
     unfinishedNames(prefix: string): Iterable<string>;
   };
+  /** These hold the events that the node has sent to itself. */
+  readonly batcher: { readonly flushed: Promise<void> | null };
+  readonly loopback: { readonly handled: Promise<void> | null };
   readonly router: Router;
   readonly queues: QueueGroups;
 }
@@ -108,14 +111,16 @@ export class Drainer {
     signal: AbortSignal,
     withdrawn: Disposable[],
   ): Promise<boolean> {
-    const { context, delivering, inbound, router, queues, behaviours } =
+    const { context, deliveries, dispatcher, router, queues, behaviours } =
       this.#options;
     const { clock } = context;
     const end = clock.now() + timeout;
     queues.leave(prefix);
-    if (prefix === "") delivering.leave();
-    const echo = delivering.echo(router.nodes);
+    if (prefix === "") deliveries.leave();
+    const echo = deliveries.echo(router.nodes);
     await settledWithin(clock, echo, ECHO_SHARE * timeout);
+    await this.#options.batcher.flushed;
+    await this.#options.loopback.handled;
     const until = async (isDone: () => boolean): Promise<void> => {
       while (!isDone() && !signal.aborted && clock.now() < end) {
         await new Promise<void>((resolve) =>
@@ -129,10 +134,10 @@ export class Drainer {
     const isNeeded = (): boolean => prefix !== "" && behaviours.busy(prefix);
     await until(() =>
       !this.#isBusy(prefix) ||
-      clock.now() >= graceEnd && !inbound.busy(prefix, start) && !isNeeded()
+      clock.now() >= graceEnd && !dispatcher.busy(prefix, start) && !isNeeded()
     );
     // Clients may never stop, so their requests are refused from now on.
-    withdrawn.push(inbound.refuse(prefix));
+    withdrawn.push(dispatcher.refuse(prefix));
     const last = clock.now();
     await until(() => !this.#isBusy(prefix, last));
     return !this.#isBusy(prefix, last);
@@ -140,7 +145,7 @@ export class Drainer {
 
   /** Returns what kinds of work have not finished. */
   #unfinished(prefix: string): string[] {
-    const { inbound, requests, streams, delivering, feeds, behaviours } =
+    const { dispatcher, requests, streams, deliveries, feeds, behaviours } =
       this.#options;
     const quoted = (parts: Iterable<string>): string => {
       const names = [...new Set(parts)];
@@ -150,11 +155,13 @@ export class Drainer {
     };
     const asked = quoted(requests.unfinishedNames(prefix));
     const kinds = {
-      [`handlers of ${quoted(inbound.unfinishedNames(prefix))}`]: [inbound],
+      [`handlers of ${quoted(dispatcher.unfinishedNames(prefix))}`]: [
+        dispatcher,
+      ],
       "loops over events": [...feeds],
       streams: [streams],
       [`requests ${asked} to other nodes`]: [requests],
-      "deliveries to other nodes": [delivering],
+      "deliveries to other nodes": [deliveries],
       [`work of ${quoted(behaviours.unfinishedNames(prefix))}`]: [behaviours],
     };
     return Object.entries(kinds)
@@ -163,10 +170,10 @@ export class Drainer {
   }
 
   #isBusy(prefix: string, begunBy?: number): boolean {
-    const { inbound, requests, streams, delivering, feeds, behaviours } =
+    const { dispatcher, requests, streams, deliveries, feeds, behaviours } =
       this.#options;
-    return inbound.busy(prefix, begunBy) ||
-      [requests, streams, delivering, behaviours, ...feeds].some((each) =>
+    return dispatcher.busy(prefix, begunBy) ||
+      [requests, streams, deliveries, behaviours, ...feeds].some((each) =>
         each.busy(prefix)
       );
   }

@@ -121,7 +121,7 @@ export class Services {
     });
     this.drainer = new Drainer({
       ...{ context, interest, streams, requests, feeds, behaviours, router },
-      ...{ queues, delivering: deliveries, inbound: dispatcher },
+      ...{ queues, batcher, loopback, deliveries, dispatcher },
     });
     network.run({
       ...{ dispatcher, streams, interest, requests, deliveries, deadLetters },

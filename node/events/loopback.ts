@@ -1,5 +1,6 @@
 /** Events that a node sends to itself. */
 import type { Clock } from "@devts/routing";
+import { nextTurn } from "../_turns.ts";
 import type { Batch } from "../wire/batch.ts";
 import type { QueueLimits } from "../network/link.ts";
 
@@ -38,6 +39,11 @@ export class Loopback {
     if (this.#queued < this.#limits.highWaterMark) return null;
     this.#room ??= Promise.withResolvers<void>();
     return this.#room.promise;
+  }
+
+  /** Resolves once the batches that wait have reached their handlers, or is `null` if none waits. */
+  get handled(): Promise<void> | null {
+    return this.#queued === 0 ? null : nextTurn(this.#clock);
   }
 
   /**
