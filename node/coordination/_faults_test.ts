@@ -161,22 +161,10 @@ export const GROWTH_FAULTS: Readonly<Record<string, PlantedFault>> = {
 
 /** Faults in the rules of voters that show if the program accepts a loss. */
 export const LOSS_FAULTS: Readonly<Record<string, PlantedFault>> = {
-  "a late wish does not prove that a disk is lost": {
-    file: "own_vote.ts",
-    code: "known.seats.every(isLost) &&",
-    fault: "",
-    from: 4_881,
-  },
-  "a change may be made if its home is unsure": {
-    file: "voters.ts",
-    code: "throw this.#noResult(order, true);",
-    fault: "break;",
-    from: 144,
-  },
   "a confirmed state may not be on the disk": {
     file: "ballots.ts",
     code: 'vote.kind === "accept"',
     fault: 'vote.kind !== "prepare"',
-    from: 8_076,
+    from: 14_471,
   },
 };

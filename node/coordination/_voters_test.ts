@@ -48,7 +48,7 @@ export interface VoterRun {
 }
 
 /**
- * Runs a scenario. If it `grows`, all begins with a single voter. Most disks are never lost, so
+ * Runs a scenario. If it `grows`, all begins with a single voter. A majority always keeps its disks, so
  * `acceptsLoss` must change nothing.
  */
 export async function runVoters(
@@ -112,7 +112,8 @@ export async function runVoters(
         return { read: () => table.read(), close: () => table.close(), commit };
       },
       others: () => machines.keys().map((id) => `n${id}`),
-      warn: (message) => void (isAlone ||= message.startsWith("most voters")),
+      warn: (message) =>
+        void (isAlone ||= message.includes("their votes, so node")),
       send(to, kind, bytes, timeout) {
         const { promise, resolve } = Promise.withResolvers<MessageResult>();
         run.after(timeout, () => resolve("lost"));

@@ -23,6 +23,8 @@ export type GivenVote = Extract<VoteAnswer, { kind: "ok" }> & {
 
 /** The ballots of a home. */
 export class Ballots {
+  /** `true` if a voter had an old copy of its file, until a majority accepts a state. */
+  hasOutdated = false;
   readonly #voter: Voter;
   readonly #context: VotersContext;
   /** The highest ballot that each voter is known to have accepted, by its uid. */
@@ -70,7 +72,7 @@ export class Ballots {
     let refused = 0;
     const count = (seat: Seat, answer: VoteAnswer | null): void => {
       const isGiven = answer?.kind === "ok";
-      // A voter confirms a state also before it is on its disk.
+      // Only `accept` proves that the state is on the disk.
       if (isGiven && vote.kind === "accept") {
         this.noteAccepted([[seat.uid, vote.ballot]]);
       }
@@ -151,6 +153,7 @@ export class Ballots {
 
   /** Reports a voter whose vote does not count. */
   warnOfOutdated({ seat }: GivenVote): void {
+    this.hasOutdated = true;
     this.#context.warn(
       `node "${seat.id}" uses an old copy of the file with its votes, so it has no vote for now. Put back the copies of all voters, or of none`,
     );

@@ -68,14 +68,12 @@ export class Home {
   /** The orders that the voters are asked about. */
   #batch: readonly WaitingOrder[] = [];
   #growth: Growth | null = null;
-  /** The configuration whose other voters have all lost their disks, until this one has replaced it. */
+  /** A configuration in which most voters have lost their disks, until this voter has replaced it. */
   #outlived: Configuration | null = null;
   #cancelExpiry: (() => void) | null = null;
   #isRunning = false;
   #isClosed = false;
   #turn: Turn | null = null;
-  /** `true` once a majority has accepted a state from this home. */
-  #hasAccepted = false;
   /** The ages of the sessions in the last state that a majority has accepted from this home. */
   #ages = new SessionAges();
 
@@ -130,7 +128,7 @@ export class Home {
   }
 
   /**
-   * Makes this node the only voter, as all others of a configuration have lost their disks. Changes that
+   * Makes this node the only voter, as most voters of a configuration have lost their disks. Changes that
    * it has missed are lost.
    */
   outlive(configuration: Configuration): void {
@@ -241,8 +239,10 @@ export class Home {
     const ballot = this.#ballots.next(this.place);
     const vote = { kind: "prepare", ballot, state: null } as const;
     const { acceptsLoss = false, counters, wallClock, warn } = this.#context;
-    // The newest file counts, also if most voters have older ones.
-    const waitsForAll = acceptsLoss && !this.#hasAccepted;
+    // After a start from copies, the newest file counts, also if most voters have older ones. Later, a
+    // voter that hangs must not delay the others.
+    const waitsForAll = acceptsLoss &&
+      (!this.#voter.hasAccepted || this.#ballots.hasOutdated);
     const votes = await this.#ballots.ask(voters, vote, waitsForAll);
     if (votes === null) return null;
     counters.elections++;
@@ -290,7 +290,7 @@ export class Home {
       state: this.#ballots.encode(state),
     } as const;
     if (await this.#ballots.ask(voters, vote) === null) return false;
-    this.#hasAccepted = true;
+    this.#ballots.hasOutdated = false;
     this.#ballots.skipTo(ballot + PLACES);
     if (state.configuration.n > voters.n) {
       await this.#voter.adopt(state.configuration);
@@ -324,7 +324,7 @@ export class Home {
     return true;
   }
 
-  /** Replaces the voters by this one. Their old disks never vote again, so no majority can contradict it. */
+  /** Replaces the voters by this one. The lost disks never vote again, so no majority can contradict it. */
   async #goOnAlone({ n, founded }: Configuration): Promise<boolean> {
     this.#outlived = null;
     const { id, uid, accepted, configuration: own } = this.#voter;
@@ -338,9 +338,11 @@ export class Home {
     const state = this.#ballots.encode({ configuration, table });
     await this.#voter.enlarge(configuration, this.#ballots.next(0), state);
     this.#context.warn(
-      `most voters have lost their votes: node "${id}" goes on with ${
-        last ? "its copy" : "none"
-      } of their data, as \`acceptLoss\` is set`,
+      `most voters have lost their votes, so node "${id}" ${
+        last
+          ? "goes on with its own data: the last changes may be lost"
+          : "begins again without any data"
+      }`,
     );
     return true;
   }

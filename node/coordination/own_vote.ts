@@ -7,8 +7,11 @@
  *   all nodes that were started with more voters, as soon as all of them ask for it.
  * - The disks of all voters are empty. Then the one with the first id founds the configuration.
  *
- * If most disks are lost, no majority can give their places away. With `acceptsLoss`, the last voter with
- * its disk then becomes the only voter, and gives votes to the others. If there is none, the first one does.
+ * If most disks are lost, no majority can give their places away. With `acceptsLoss`, the first voter
+ * that still has its disk then becomes the only voter, and gives votes to the others. If all disks are lost,
+ * the voter with the first id becomes the only one, without data.
+ *
+ * A voter whose place another disk has got deletes its votes, and begins again with an empty disk.
  */
 import type { Nap } from "../_nap.ts";
 import { setBounded } from "../_bounded.ts";
@@ -35,7 +38,7 @@ import type { VotersContext } from "./voters_context.ts";
 
 /** Time for which the wish of a node to vote counts, in ms. */
 const WISH_TIMEOUT = 5_000;
-/** The same for a node that has lost its disk: it wishes again only after its order has failed. */
+/** Time for which a wish shows a lost disk, in ms. A node wishes again only after its order has failed. */
 const LOSS_TIMEOUT = 15_000;
 /** Time after which a node reports that it still has no vote, in ms. */
 const REPORT_AFTER = 10_000;
@@ -68,7 +71,7 @@ export class OwnVote {
   #table: StoredTable | null = null;
   /** A configuration in which this node has no vote yet. */
   #known: Configuration | null = null;
-  /** Number of times that this node has reported an empty disk to the founder. */
+  /** Number of times that this node has reported an empty disk to a node that may found other voters. */
   #blankAnswers = 0;
   readonly #wishes = new Map<string, Wish>();
   #checkAt = 0;
@@ -124,7 +127,7 @@ export class OwnVote {
   get isSettled(): boolean {
     const { configuration, failure } = this.#voter ?? {};
     return this.isReady && !failure && configuration?.seats.length !== 1 &&
-      !this.#areOthersLost;
+      !this.areMostLost;
   }
 
   /**
@@ -143,16 +146,16 @@ export class OwnVote {
     return this.#context.id === this.#context.voters[0];
   }
 
-  /** `true` if the program accepts a loss, and all other voters ask for a vote with an empty disk. */
-  get #areOthersLost(): boolean {
-    const { id, acceptsLoss, clock } = this.#context;
-    if (!acceptsLoss) return false;
-    const oldest = clock.now() - LOSS_TIMEOUT;
-    return this.configuration?.seats.every((seat) => {
-      if (seat.id === id) return true;
-      const wish = this.#wishes.get(seat.id);
-      return wish && wish.seat.uid !== seat.uid && wish.at > oldest;
-    }) === true;
+  /** `true` if most voters seem to have lost their disks, as they wish for a vote with another uid. */
+  get areMostLost(): boolean {
+    const oldest = this.#context.clock.now() - LOSS_TIMEOUT;
+    const seats = this.configuration?.seats ?? [];
+    const lost = seats.filter(({ id, uid }) => {
+      if (id === this.#context.id) return this.hasLostDisk;
+      const wish = this.#wishes.get(id);
+      return wish && wish.seat.uid !== uid && wish.at > oldest;
+    });
+    return 2 * lost.length > seats.length;
   }
 
   /**
@@ -165,7 +168,9 @@ export class OwnVote {
       this.#context.counters.storageErrors++;
       this.#context.warn(`cannot vote: ${failure.message}`);
     }
-    if (this.#voter === null || failure) await this.#open();
+    const isReplaced = !failure && this.#voter?.isReplaced === true;
+    if (isReplaced) await this.#voter?.clear();
+    if (this.#voter === null || failure || isReplaced) await this.#open();
     const voter = this.#voter;
     if (voter === null) return null;
     if (this.conflict !== null) {
@@ -173,7 +178,10 @@ export class OwnVote {
       return null;
     }
     if (voter.configuration === null) await this.#findConfiguration(voter);
-    if (await this.#outlive(voter)) return null;
+    const { configuration: known } = this;
+    if (known && this.areMostLost && await this.#recover(voter, known)) {
+      return null;
+    }
     if (this.isReady) {
       if (voter.configuration?.seats.length !== 1) return null;
       await this.#grow(voter);
@@ -184,12 +192,6 @@ export class OwnVote {
     if (voter.configuration !== null) return { kind: "copy" };
     const { id } = this.#context;
     if (this.hasLostDisk) {
-      if (this.#known?.seats.length === 1) {
-        this.#context.warn(
-          `the votes of "${id}", the only voter, are lost, but other nodes have seen some: stop all nodes to begin again`,
-        );
-        return null;
-      }
       return { kind: "replace", seat: { id, uid: voter.uid } };
     }
     const members = new Set(this.#context.others());
@@ -214,6 +216,7 @@ export class OwnVote {
       if (error === voter.failure) return null;
       throw error;
     });
+    if (voter?.isReplaced) this.#nap.wake();
     return answer || { kind: "none" };
   }
 
@@ -224,7 +227,7 @@ export class OwnVote {
       const wish = { seat, voters, at: this.#context.clock.now() };
       setBounded(this.#wishes, seat.id, wish, MAX_WISHES);
       this.#checkVoters(seat.id, voters);
-      if (this.#areOthersLost) this.#nap.wake();
+      if (this.areMostLost) this.#nap.wake();
     }
     const voter = this.#voter;
     // Other nodes may remember a founding that was repeated.
@@ -234,11 +237,15 @@ export class OwnVote {
     // Nodes that expect different voters can have different founders. One node must not be in both
     // foundings.
     const follows = isFounder && !this.#isFounder;
-    if (isBlank && follows) this.#blankAnswers++;
+    // A node that looks for lost disks may replace the voters. Earlier answers must not bring them back.
+    const isCheck = isFounder && !seat && voter?.configuration === null;
+    const mayBeReplaced = isCheck && this.#context.acceptsLoss;
+    if (isBlank && follows || mayBeReplaced) this.#blankAnswers++;
+    const showsUid = isBlank && follows || isCheck && configuration !== null;
     return encodeHelloAnswer({
       configuration,
       founded: this.founded,
-      uid: voter && (isBlank && follows || this.hasLostDisk) ? voter.uid : "",
+      uid: showsUid ? voter.uid : "",
       time: Math.max(0, Math.floor(this.#context.wallClock())),
     });
   }
@@ -347,22 +354,47 @@ export class OwnVote {
     return answers;
   }
 
-  /** Makes this node the only voter if all others have lost their disks. Resolves to true if it does. */
-  async #outlive(voter: Voter): Promise<boolean> {
-    const { configuration: known, home } = this;
-    const mayGoOn = home
-      ? known?.seats.length !== 1
-      : this.hasLostDisk && known?.seats[0]?.id === voter.id;
-    if (!known || !mayGoOn || !this.#areOthersLost) return false;
-    // A wish may be late, or its node has its place back in a configuration that this one has missed.
-    const answers = await this.#askAll({ isFounder: false });
-    const isLost = ({ id, uid }: Seat): boolean =>
-      id === voter.id || ![uid, ""].includes(answers.get(id)?.uid ?? "");
-    const isLast = known.seats.every(isLost) &&
-      this.#context.voters.every((id) => id === voter.id || answers.has(id)) &&
-      (newestOf(answers)?.n ?? 0) <= known.n;
-    if (isLast) this.#home?.outlive(known);
-    return isLast;
+  /**
+   * Checks whether most voters have lost their disks. If so, and the program accepts the loss, the first
+   * voter with its disk becomes the only one. Resolves to true if no order can be executed now.
+   */
+  async #recover(voter: Voter, known: Configuration): Promise<boolean> {
+    const { voters, acceptsLoss, warn } = this.#context;
+    // Ask again: since its wish, a node may have got its vote back.
+    const answers = await this.#askAll({ isFounder: true });
+    const newest = newestOf(answers);
+    if (newest?.founded === known.founded && newest.n > known.n) {
+      if (voter.configuration) await voter.adopt(newest);
+      return true;
+    }
+    const uidOf = (id: string): string | undefined =>
+      id === voter.id ? voter.uid : answers.get(id)?.uid;
+    const { seats } = known;
+    const left = seats.filter(({ id, uid }) =>
+      [uid, ""].includes(uidOf(id) ?? "")
+    );
+    if (2 * left.length > seats.length) {
+      this.#wishes.clear();
+      return false;
+    }
+    if (!acceptsLoss) {
+      const lost = listed(
+        seats.filter((seat) => !left.includes(seat)).map(({ id }) => id),
+      );
+      warn(
+        seats.length === 1
+          ? `the votes of ${lost}, the only voter, are lost, but other nodes have seen some: stop all nodes to begin again`
+          : `most voters have lost their votes: ${lost}. Put their files back. To go on with what is left, which may lack the last changes, start all nodes once with \`acceptLoss: true\``,
+      );
+      return true;
+    }
+    // A node that does not answer may know a newer configuration.
+    const ids = [...voters, ...seats.map(({ id }) => id)];
+    const isHeir = (left[0] ?? seats[0])?.id === voter.id;
+    if (isHeir && ids.every((id) => uidOf(id) !== undefined)) {
+      this.#home?.outlive(known);
+    }
+    return true;
   }
 
   /** If this node is the only voter, gives votes to those that want to be voters beside it. */

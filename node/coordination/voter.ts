@@ -53,6 +53,8 @@ export class Voter {
   readonly id: string;
   /** Identifies the contents of the disk. An empty disk makes another voter. */
   readonly uid: string;
+  /** `true` once it has accepted a state since it was opened. */
+  hasAccepted = false;
   readonly #table: StoredTable;
   #configuration: Configuration | null = null;
   #isBlank = true;
@@ -156,6 +158,12 @@ export class Voter {
     return this.#isBlank;
   }
 
+  /** `true` if another disk has its place in the newest configuration, so that it never votes again. */
+  get isReplaced(): boolean {
+    return this.#configuration?.seats.every(({ uid }) => uid !== this.uid) ===
+      true;
+  }
+
   /** The voters that this node has used in place of its own vote, also before it was started. */
   get others(): readonly string[] {
     return this.#others;
@@ -185,6 +193,12 @@ export class Voter {
     await this.#commit([{ key: OTHERS_ROW, value: writer.copy() }]);
   }
 
+  /** Deletes all votes. The next voter with this table gets another uid. */
+  async clear(): Promise<void> {
+    const keys = [OWN_ROW, STATE_ROW, PROMISE_ROW, COPY_ROW];
+    await this.#commit(keys.map((key) => ({ key, value: null })));
+  }
+
   /** Uses a configuration once it is on the disk, if it is newer. */
   async adopt(configuration: Configuration): Promise<void> {
     const isNewer = (): boolean =>
@@ -207,7 +221,7 @@ export class Voter {
 
   /**
    * Accepts a state with other voters, which count from then on. Only for a node that was the only
-   * voter, or the last one with its disk: its decision needs no others.
+   * voter, or that goes on after most disks were lost: its decision needs no others.
    */
   async enlarge(
     configuration: Configuration,
@@ -224,7 +238,12 @@ export class Voter {
   /** Answers once the vote is on the disk. */
   async vote(vote: Vote): Promise<VoteAnswer> {
     const { kind, uid, configuration, ballot } = vote;
-    if (uid !== this.uid) return { kind: "none" };
+    if (uid !== this.uid) {
+      // A late order of an earlier run of this node may have given its place away.
+      const isOwn = configuration.founded === this.#configuration?.founded;
+      if (isOwn && kind !== "copy") await this.adopt(configuration);
+      return { kind: "none" };
+    }
     if (kind === "copy") return await this.#keep(vote);
     if (this.#copyFor(configuration)) await this.adopt(configuration);
     const own = this.#configuration;
@@ -312,6 +331,7 @@ export class Voter {
   #accept(ballot: number, n: number, state: Uint8Array | null): void {
     this.#accepted = { ballot, n, state };
     this.#acceptedAt = this.#now();
+    this.hasAccepted = true;
     // The same home may continue without asking for a promise.
     this.#promised = ballot + PLACES;
   }

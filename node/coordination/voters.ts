@@ -171,6 +171,8 @@ export class VoterRegisters implements Registers {
     let isSent = false;
     while (!this.#isClosed && clock.now() < end) {
       if (this.#vote.conflict !== null) break;
+      // No majority can execute it, and the next step of this voter should not wait for that.
+      if (isForVote(order) && this.#vote.areMostLost) break;
       const sent = clock.now();
       const limit = Math.min(timeout, end - sent);
       const asked = this.#voters[place] ?? "";
@@ -181,7 +183,7 @@ export class VoterRegisters implements Registers {
         return answer.result;
       }
       if (answer.kind === "full") throw fullError(keyOf(order));
-      // The home may have sent the change itself, before it tried again.
+      // The home may have made the change in an earlier round, even if this node sent it only once.
       if (answer.kind === "unsure") throw this.#noResult(order, true);
       if (this.#voters.length === 1) await this.#vote.learn();
       const voters = this.#voters;
@@ -260,7 +262,8 @@ export class VoterRegisters implements Registers {
         const { conflict } = this.#vote;
         if (conflict !== null) this.#conflict.resolve(conflict);
         if (order !== null) await this.#execute(order);
-        // It takes its place at once: in an update of all servers, the next voter may stop soon.
+        // After `replace`, it fetches the new configuration without a pause: in a rolling update, the
+        // next voter may stop soon.
         hasHurried = order?.kind === "replace" && !hasHurried;
         if (hasHurried) continue;
       } catch (error) {
@@ -276,7 +279,7 @@ export class VoterRegisters implements Registers {
       // Also after a failure: a full disk may take small rows, and fail again at the next vote.
       await pause(clock, JOIN_INTERVAL * (0.5 + random() / 2), signal);
       // A node that closes cannot agree either.
-      if (failure !== null && !this.#isClosed) {
+      if (failure !== null && !this.#isClosed && !this.#vote.areMostLost) {
         this.#warn(`cannot agree with others yet: ${reasonOf(failure)}`);
       }
     }
@@ -318,6 +321,11 @@ export class VoterRegisters implements Registers {
       this.#voters.includes(id) ? "" : ` node "${id}"`
     }; check that most of them run, and that these are their ids`;
   }
+}
+
+/** Returns true for the orders by which a voter gets its vote. */
+function isForVote({ kind }: Order): boolean {
+  return kind === "replace" || kind === "copy";
 }
 
 function keyOf(order: Order): string {

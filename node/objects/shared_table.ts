@@ -112,10 +112,12 @@ export class SharedTable {
 
   /** Reads the table on which the nodes have agreed. Resolves to `null` if that is not possible now. */
   async read(): Promise<ObjectTable | null> {
+    const known = this.current;
     try {
       const { value } = await this.#context.coordination.get<Wire>(this.#key);
       if (value === undefined) return null;
       const table = decodeTable(unpack(value));
+      if (isBefore(table, known)) this.change(() => null);
       this.#adopt(table, true);
       return table;
     } catch (error) {
@@ -162,15 +164,16 @@ export class SharedTable {
   /** Makes edits in one step. Resolves to false if it is not certain that they were made. */
   async #agree(edits: readonly PendingEdit[]): Promise<boolean> {
     const { coordination, exchange } = this.#context;
+    const known = this.current;
     let made: ObjectTable | null = null;
     try {
       await coordination.update<Wire | undefined>(this.#key, (value) => {
         const old = value === undefined ? null : decodeTable(unpack(value));
-        const table = applyEdits(old, edits);
-        // After an accepted loss, the voters may have an older table than this node.
-        const known = old?.id === this.current?.id ? this.number : 0;
-        const number = Math.max(old?.number ?? 0, known) + 1;
-        made = table && { ...table, number };
+        // Nodes only follow the table of the voters if its number is above that of the lost ones.
+        const isOld = isBefore(old, known);
+        const table = applyEdits(old, edits) ?? (isOld ? old : null);
+        const last = isOld ? known : old;
+        made = table && { ...table, number: (last?.number ?? 0) + 1 };
         if (made === null) return undefined;
         return exchange.packer.pack(encodeTable(made, roomOf(made)));
       });
@@ -208,6 +211,15 @@ export class SharedTable {
     this.#isFull ||= isFull;
     scope.logger[level](`cannot ${verb} its table: ${reasonOf(error)}`);
   }
+}
+
+/** Returns true if the voters have an older table than a node knew before it asked: they have lost changes. */
+function isBefore(
+  agreed: ObjectTable | null,
+  known: ObjectTable | null,
+): boolean {
+  return agreed !== null && agreed.id === known?.id &&
+    agreed.number < known.number;
 }
 
 /**

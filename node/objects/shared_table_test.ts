@@ -3,9 +3,16 @@ import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { memory } from "@devts/transport/memory";
 import { passFor, passUntil } from "../_support_test.ts";
 import { virtualWorld } from "../_world_test.ts";
-import { coordination, CoordinationError } from "../coordination/mod.ts";
+import type { Scope } from "../behaviours/scope.ts";
+import {
+  coordination,
+  CoordinationError,
+  memoryRegisters,
+} from "../coordination/mod.ts";
 import { memoryStorage } from "../storage/mod.ts";
+import { Exchange, type ExchangeEvents } from "./exchange.ts";
 import { KeyedObject, objects } from "./mod.ts";
+import { SharedTable } from "./shared_table.ts";
 
 const IDS = ["n0", "n1", "n2"];
 
@@ -54,4 +61,34 @@ Deno.test("a server with an empty disk gets its copies while the values of the p
   node.use("more", objects(Note, options));
   await passUntil(clock, () => log.of("warn").length > 0);
   assertStringIncludes(log.of("warn")[0] ?? "", "there is no room");
+});
+
+Deno.test("a node follows the table of voters that have lost the last changes", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const { node } = world.add("n0");
+  const one = node.use("one", coordination({ registers: memoryRegisters() }));
+  const table = node.use("notes", (scope: Scope<ExchangeEvents>) => {
+    const exchange = new Exchange(scope);
+    return new SharedTable({ scope, exchange, coordination: one });
+  });
+  const setHosts = (...hosts: readonly string[]): Promise<boolean> =>
+    passFor(
+      clock,
+      table.change(() => ({
+        id: "t",
+        number: 0,
+        copies: 1,
+        hosts,
+        partitions: [],
+      })),
+    );
+  await setHosts("kept#1");
+  const { value } = await passFor(clock, one.get("objects/notes"));
+  await setHosts("lost#1");
+  await setHosts("lost#2");
+  await passFor(clock, one.set("objects/notes", value));
+  await passFor(clock, table.read());
+  await passUntil(clock, () => table.number > 3);
+  assertEquals(table.current?.hosts, ["kept#1"]);
 });

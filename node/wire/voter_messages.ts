@@ -101,7 +101,7 @@ export interface HelloAnswer {
   readonly configuration: Configuration | null;
   /** Time of the founding that the node remembers; 0 if it knows of none. */
   readonly founded: number;
-  /** The uid of the node if it may become a voter; otherwise empty. */
+  /** The uid of the node if it has no vote, and the other node may give it one; otherwise empty. */
   readonly uid: string;
   /** The time of day of the node, in ms since 1970. Released nodes do not send it. */
   readonly time?: number;
