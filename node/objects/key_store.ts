@@ -1,7 +1,7 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
 import type { Row } from "./copy.ts";
-import type { Sendable } from "./types.ts";
+import type { Sendable } from "./sendable.ts";
 import type { WriteNumbers } from "./write_numbers.ts";
 
 /** Which rows {@linkcode Store.list} and {@linkcode Store.entries} return. */
@@ -22,8 +22,8 @@ export interface RowRange {
  *
  * Changes that are made without an `await` between them are stored together. Replies and events leave
  * the object once the changes before them are safe, so there is nothing to wait for. Values are data
- * that the codec of the node encodes. Returned values are frozen, or copies if they contain a `Date`, `Map`,
- * `Set` or bytes: to change one, set another.
+ * that the codec of the node encodes. Returned values are frozen, and dates and bytes in them are copies:
+ * to change a value, set another.
  */
 export interface Store {
   /** Returns the value of a row, or `undefined` if there is none. */
@@ -187,16 +187,15 @@ export class KeyStore implements Store {
   #valueOf(row: StoredValue): unknown {
     const { codec } = this.#context;
     if (row.state === "decoded") return row.value;
-    // Decoded bytes are views, which the program could change.
-    if (row.state === "mutable") return codec.decode(row.bytes.slice());
-    const value = codec.decode(row.bytes);
-    if (freeze(value)) {
-      row.state = "decoded";
-      row.value = value;
-      return value;
+    if (row.state === "encoded") {
+      const value = codec.decode(row.bytes);
+      row.state = freeze(value) ? "decoded" : "mutable";
+      if (row.state === "decoded") return row.value = value;
     }
-    row.state = "mutable";
-    return codec.decode(row.bytes.slice());
+    // Decoded bytes are views, which the program could change.
+    const copy = codec.decode(row.bytes.slice());
+    freeze(copy);
+    return copy;
   }
 
   #find(prefix: string, { first, last, after, before }: RowRange): string[] {
@@ -272,12 +271,28 @@ export function explainFrozen(error: unknown): void {
   Reflect.set(error, "message", message);
 }
 
-/** Freezes a decoded value. Returns false if it has bytes, a `Date`, `Map` or `Set`, which cannot be frozen. */
+/** Hides the methods that change a `Map` or a `Set`, as `Object.freeze` does not stop them. */
+const READ_ONLY: PropertyDescriptorMap = Object.fromEntries(
+  ["set", "add", "delete", "clear"].map((name) => [name, {
+    value(): never {
+      throw new TypeError(
+        `Cannot call ${name}(): the object is not extensible`,
+      );
+    },
+  }]),
+);
+
+/** Freezes a decoded value. Returns false if it has bytes or a `Date`, which cannot be frozen. */
 function freeze(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return true;
-  const isPlain = Array.isArray(value) ||
-    Object.prototype.toString.call(value) === "[object Object]";
-  if (!isPlain) return false;
+  const isBytes = ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
+  if (isBytes || value instanceof Date) return false;
+  const isCollection = value instanceof Map || value instanceof Set;
+  if (isCollection) Object.defineProperties(value, READ_ONLY);
   Object.freeze(value);
-  return Object.values(value).every(freeze);
+  let isFrozen = true;
+  for (const part of isCollection ? value : Object.values(value)) {
+    if (!freeze(part)) isFrozen = false;
+  }
+  return isFrozen;
 }

@@ -16,5 +16,6 @@ export {
   secretObjects,
   singleObject,
 } from "./objects.ts";
+export type * from "./sendable.ts";
 export type * from "./types.ts";
 export type { WatchHandler } from "./watches.ts";

@@ -120,14 +120,18 @@ Deno.test("an error that a program has frozen reaches the caller of an asynchron
   });
 });
 
-Deno.test("a stored Date, Map or Set that a method changes in place stays as it was stored", () => {
+Deno.test("a stored Date, Map or Set cannot be changed in place", () => {
   const values = () => [new Date(1), new Map([[1, 1]]), new Set([1])];
   class Careless extends KeyedObject {
     change(): unknown[] {
       for (const value of values()) this.store.append("", { value });
-      for (const { value } of this.store.list<{ value: unknown }>()) {
+      for (const row of this.store.list<{ value: unknown }>()) {
+        const { value } = row;
+        assertThrows(() => row.value = 2, TypeError);
         if (value instanceof Date) value.setTime(2);
-        if (value instanceof Map || value instanceof Set) value.clear();
+        if (value instanceof Map || value instanceof Set) {
+          assertThrows(() => value.clear(), TypeError);
+        }
       }
       return this.store.list<{ value: unknown }>().map(({ value }) => value);
     }
