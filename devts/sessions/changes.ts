@@ -126,7 +126,7 @@ function has(object: Json, name: string): boolean {
 }
 
 /** Returns true for an object without a class, also of another realm. */
-function isObject(value: unknown): value is Json {
+export function isObject(value: unknown): value is Json {
   if (typeof value !== "object" || value === null) return false;
   const prototype = Object.getPrototypeOf(value);
   return prototype === Object.prototype || prototype === null ||
@@ -142,6 +142,11 @@ function isSame(a: unknown, b: unknown): boolean {
       a.every((value, i) => isSame(value, b[i]));
   }
   if (isObject(a)) return isObject(b) && hasSameFields(a, b);
+  const [bytes, other] = [bytesOf(a), bytesOf(b)];
+  if (bytes && other) {
+    return tagOf(a) === tagOf(b) && bytes.length === other.length &&
+      bytes.every((byte, i) => byte === other[i]);
+  }
   const content = contentOf(a);
   return content !== null && isSame(content, contentOf(b));
 }
@@ -158,15 +163,19 @@ function hasSameFields(a: Json, b: Json): boolean {
   return unmatched === 0;
 }
 
-/** Returns the class and the content of a built-in object, also of another realm; `null` for other values. */
+/** Returns the class and the content of a `Date`, `Map` or `Set`, also of another realm; `null` for other values. */
 function contentOf(value: unknown): unknown[] | null {
   if (is(value, Date)) return ["Date", value.getTime()];
   if (is(value, Map)) return ["Map", ...value];
-  if (is(value, Set)) return ["Set", ...value];
+  return is(value, Set) ? ["Set", ...value] : null;
+}
+
+/** Returns the bytes of an `ArrayBuffer` or a typed array; `null` for other values. */
+function bytesOf(value: unknown): Uint8Array | null {
   const view = is(value, ArrayBuffer) ? new DataView(value) : value;
   if (!ArrayBuffer.isView(view)) return null;
   const { buffer, byteOffset, byteLength } = view;
-  return [tagOf(value), ...new Uint8Array(buffer, byteOffset, byteLength)];
+  return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
 function is<T>(value: unknown, Class: new (...args: never[]) => T): value is T {

@@ -26,6 +26,7 @@ import {
   type Change,
   changesBetween,
   GRAIN,
+  isObject,
   type Json,
 } from "./changes.ts";
 
@@ -60,7 +61,7 @@ export interface Sessions {
    * @param after The data as it is now: a changed copy of `before`.
    * @param ttl Time without a request after which it ends, in ms.
    * @returns Resolves to false if the session has ended.
-   * @throws {TypeError} If `before` and `after` are the same object.
+   * @throws {TypeError} If `before` and `after` are the same object, or no plain objects.
    */
   change(
     id: string,
@@ -140,6 +141,11 @@ export function sessions(options: ObjectsOptions): Behaviour<Sessions> {
           if (before === after) {
             throw new TypeError(
               "Cannot change a session: `before` and `after` are the same object, so no change is found; change a copy, such as `structuredClone(before)`",
+            );
+          }
+          if (!isObject(before) || !isObject(after)) {
+            throw new TypeError(
+              "Cannot change a session: `before` and `after` must be plain objects, such as `{ ...data }`",
             );
           }
           if (!isKey(id)) return false;
