@@ -165,8 +165,9 @@ export function describeThrown(error: unknown): string {
   try {
     if (!(error instanceof Error)) return reason;
     // A subclass inherits the name of a built-in class, unless it sets its own.
-    const name = error.name in globalThis && error.constructor.name ||
-      error.name;
+    const isInherited = !Object.hasOwn(error, "name") &&
+      error.name in globalThis;
+    const name = isInherited && error.constructor.name || error.name;
     // Without a message, the reason begins with the inherited name.
     const text = error.message ? reason : reason.replace(error.name, name);
     const isPlain = name === "Error" || text.startsWith(name);

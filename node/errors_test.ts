@@ -436,9 +436,11 @@ Deno.test("describeThrown() names the class of an error that sets no name", () =
     ...[new Mine("no tea"), new Mine(), new Short("no tea")],
     ...[new Named("no tea"), new DOMException("no tea", "AbortError")],
     ...[new Error("no tea"), new (class extends Error {})("no tea")],
+    Object.assign(new Error("no tea"), { name: "TypeError" }),
   ];
   assertEquals(errors.map((error) => describeThrown(error).split("\n")[0]), [
     ...["Mine: no tea", "Mine", "Short: no tea"],
     ...["SoldOut: no tea", "AbortError: no tea", "no tea", "no tea"],
+    "TypeError: no tea",
   ]);
 });

@@ -183,7 +183,9 @@ const FAILURES: readonly (readonly [codes: RegExp, words: string])[] = [
 function explained(error: Error): Error {
   const code = "code" in error ? String(error.code) : "";
   const words = FAILURES.find(([codes]) => codes.test(code))?.[1];
+  // Node.js adds advice about the certificates of the system, which nodes do not use.
+  const [reason] = error.message.split("; if the root CA");
   return words === undefined
     ? error
-    : new Error(`${words} (${error.message})`, { cause: error });
+    : new Error(`${words} (${reason})`, { cause: error });
 }

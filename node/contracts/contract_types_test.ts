@@ -59,9 +59,21 @@ async function correct(node: Node<Shop>): Promise<void> {
 
 /** Never called. The compiler names the method that is missing. */
 function noMethods(node: Node<{ news: string }>): void {
-  const expected: '"news" is no method: write news(data: Type): void' =
+  const expected: "news is no method: write news(data: Type): void" =
     null as never as DataOf<{ news: string }, "news">;
   node.emit("news", expected);
+  // @ts-expect-error: also a program that only receives gets the message
+  node.on("news", (text) => text.length);
+}
+
+/** Never called. Members that may be methods take any handler. */
+function maybeMethods(
+  node: Node<{ order: { id: string }; any: unknown; maybe?(): void }>,
+): void {
+  // @ts-expect-error: an object is no method
+  node.on("order", () => {});
+  node.on("any", () => {});
+  node.on("maybe", () => {});
 }
 
 /** Never called. Only the marked lines must fail to compile. */
@@ -135,8 +147,7 @@ async function wrong(node: Node<Shop>): Promise<void> {
 }
 
 Deno.test("Node has the types of its contract", () => {
-  assertEquals([correct, wrong, noMethods].map(({ length }) => length), [
-    ...[1, 1, 1],
-  ]);
+  const all = [correct, wrong, noMethods, maybeMethods];
+  assertEquals(all.map(({ length }) => length), [1, 1, 1, 1]);
   assertEquals([...contract(RULES).rules.keys()], Object.keys(RULES));
 });

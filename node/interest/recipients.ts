@@ -6,6 +6,7 @@
  * name, and lets groups choose one member for each event.
  */
 import type { NodeId, Router } from "@devts/routing";
+import { listed } from "../_options.ts";
 import type { Answerer } from "../events/caller.ts";
 import {
   CHOSEN_BY_NETWORK,
@@ -31,6 +32,8 @@ import type { Service } from "../service.ts";
 
 /** Maximum number of cached names. A full cache is cleared. */
 const MAX_TOPICS = 4_096;
+/** Maximum number of ids in a message. */
+const MAX_IDS = 5;
 /** Maximum number of cached sets of nodes. */
 const MAX_TARGETS = 1_024;
 /** Maximum number of cached combinations of group members per name. */
@@ -204,13 +207,21 @@ export class Targets implements Service {
         error instanceof Error &&
         error.message.endsWith(`route to node "${id}"`)
       ) {
-        const hint = advice?.(id) ??
-          "node.members has the ids of the other nodes";
-        error.message += `: ${hint}`;
+        error.message += `: ${advice?.(id) ?? this.#knownIds()}`;
       }
       return error;
     }
     return null;
+  }
+
+  /** Names some of the ids that the program can use. */
+  #knownIds(): string {
+    const { nodes } = this.#router;
+    if (nodes.size === 0) {
+      return "this node reaches no other; call join(), and await ready({ members: 1 })";
+    }
+    const some = listed([...nodes].slice(0, MAX_IDS));
+    return `use an id of node.members, such as ${some}`;
   }
 
   /** Makes {@linkcode find} return null from now on. */
@@ -325,16 +336,14 @@ export class RecipientSelector implements Service {
       if (member !== null) chosen.push([of.name, member]);
     }
     if (unannounced !== null) chosen.push(["", unannounced]);
-    const listed = withRoom(chosen, found);
-    const extras = listed.length === 0
-      ? null
-      : writeGroupChoices(listed, false);
+    const named = withRoom(chosen, found);
+    const extras = named.length === 0 ? null : writeGroupChoices(named, false);
     const others = [...nodes ?? this.#peers.nodes, ...incompatible.nodes];
     const asked = new Map(others.map((node) => [node, extras]));
-    for (const [, member] of listed) {
+    for (const [, member] of named) {
       asked.set(
         member,
-        member === id ? writeGroupChoices(listed, true) : extras,
+        member === id ? writeGroupChoices(named, true) : extras,
       );
     }
     return asked;

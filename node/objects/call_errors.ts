@@ -112,9 +112,10 @@ function whyNoTable(
 /** Says why no owner of the key has answered. */
 function whyNoAnswer(
   { node, isMissing }: WaitingCall,
-  { entry, others, lack }: Situation,
+  { entry, others, lack, absent }: Situation,
 ): string {
-  const hint = "and have not lost their disks";
+  const start = absent.length > 0 ? `; start ${listed(absent)}` : "";
+  const hint = `and have not lost their disks${start}`;
   if (others !== "") return withoutObjects(others);
   if (lack !== null) return missingServers(lack);
   if (!entry || entry.owner === "") {
@@ -127,11 +128,11 @@ function whyNoAnswer(
   if (node === "") {
     return `node "${owner}" owns the key, but cannot execute the call; check that most hosts with its copies run, ${hint}`;
   }
-  const why =
-    `node "${node}" has not answered: the method still runs there, perhaps as it calls \`exclusive\` inside \`exclusive\``;
+  const runs =
+    "the method still runs there, perhaps as it calls `exclusive` inside `exclusive`";
   return entry.copies.every((host) => nodeOf(host) === node)
-    ? why
-    : `${why}, or most copies of the key do not answer; check that their hosts run, ${hint}`;
+    ? `node "${node}" has not answered: ${runs}`
+    : `node "${node}" has not answered: check that most hosts with copies of the key run, ${hint}. Otherwise, ${runs}`;
 }
 
 function withoutObjects(nodes: string): string {

@@ -128,7 +128,7 @@ await fails(async () => await two.join(address.slice(6))); // says: write it as 
 await fails(async () => await other.join(address)); // says: give both the same `cluster`
 await fails(async () => await readSecretFile("missing")); // says: there is no such file
 two.emit("ordr"); // says: is it a misspelling of "order"?
-await fails(async () => await two.request("none", "order")); // says: node.members has the ids
+await fails(async () => await two.request("none", "order")); // says: use an id of node.members, such as "one"
 await fails(async () => await two.request("one", "pay", {})); // says: Request "pay" to node "one" failed
 await fails(async () => await two.request("order", "tea")); // says: write call("order", …)
 await fails(() => void two.emit("order", [undefined])); // says: use null
