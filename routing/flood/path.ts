@@ -45,7 +45,7 @@ import {
   type Search,
   Searches,
   type SearchesOwner,
-} from "../ordering/waiting_payloads.ts";
+} from "../ordering/searches.ts";
 import { readId } from "../common/peer_codec.ts";
 import { type Flood, OWN_KIND, Relay, TTL } from "./relay.ts";
 import { type Hops, RouteCache } from "./route_cache.ts";

@@ -25,7 +25,7 @@ import {
   type Search,
   Searches,
   type SearchesOwner,
-} from "../ordering/waiting_payloads.ts";
+} from "../ordering/searches.ts";
 import { epochOf } from "../incarnation.ts";
 import type { Lane, NodeId, RouterContext } from "../types.ts";
 

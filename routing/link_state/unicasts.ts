@@ -115,7 +115,7 @@ export class Unicasts {
       this.#options.links.forward(next, writeRouted(head, content), lane);
   }
 
-  /** Forwards a routed packet, unless its path ends here. Returns true if it does. */
+  /** Returns true if the path of a packet ends at this node. Otherwise, forwards or drops the packet. */
   relay(from: NodeId, routed: Routed, packet: Uint8Array, lane: Lane): boolean {
     const { context: { self }, links, counters } = this.#options;
     const { path } = routed;

@@ -31,7 +31,7 @@ export const WANTED = 1;
 const SYNC_HEAD = 11;
 
 /** The state of a member list, which pings and their answers carry. */
-export interface SyncState {
+interface SyncState {
   readonly flags: number;
   readonly digest: number;
 }

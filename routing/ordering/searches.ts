@@ -13,7 +13,7 @@ const MAX_QUEUE = 256;
 const MAX_BYTES = 4 * 1024 * 1024;
 
 /** A payload that waits for a route. */
-export interface WaitingPayload {
+interface WaitingPayload {
   readonly stamp: Stamp;
   readonly payload: Uint8Array;
 }
