@@ -73,7 +73,7 @@ export interface RateLimit {
    */
   take(key: string, count?: number): Promise<RateLimitResult>;
   /**
-   * Gives back the count that was taken last, such as for a request that failed. You need not await it.
+   * Gives back `count` calls, by default 1, such as for a request that failed. You need not await it.
    *
    * @throws {RangeError} If the count is no whole number from 0.
    */

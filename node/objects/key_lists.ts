@@ -29,8 +29,8 @@ export interface KeyListsContext {
   readonly exchange: Exchange;
   readonly table: SharedTable;
   readonly owned: ReadonlyMap<number, OwnedPartition>;
-  /** Name of the class. */
   readonly owners: Owners;
+  /** Name of the class. */
   readonly title: string;
   /** Time without an answer after which a list fails, in ms. */
   readonly timeout: number;
