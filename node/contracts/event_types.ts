@@ -86,7 +86,7 @@ export type DataOf<E extends object, K extends EventName<E>> = E[K] extends
 
 /** The data of a member that is no method. The text is what the compiler reports. */
 export type NoMethod<K extends string> =
-  `${K} is no method: write ${K}(data: Type): void`;
+  `"${K}" is no method: write ${K}(data: Type): void`;
 
 /** The data of an event as handlers get it. */
 export type ReceivedOf<E extends object, K extends EventName<E>> = E[K] extends
@@ -112,9 +112,6 @@ export type DataArgs<E extends object, K extends EventName<E>, Options> =
 export type ReturnOf<E extends object, K extends EventName<E>> = E[K] extends
   CheckedEvent<unknown, unknown, infer Returned, unknown>
   ? Returned | Promise<Returned>
-  // A member that is certainly no method, such as that of `{ news: string }`.
-  : E[K] extends string | number | boolean | bigint | object & { call?: never }
-    ? NoMethod<K>
   : [ReplyOf<E, K>] extends [void] ? unknown
   : ReplyOf<E, K> | Promise<ReplyOf<E, K>>;
 

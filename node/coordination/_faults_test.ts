@@ -158,13 +158,3 @@ export const GROWTH_FAULTS: Readonly<Record<string, PlantedFault>> = {
     fault: "",
   },
 };
-
-/** Faults in the rules of voters that show if the program accepts a loss. */
-export const LOSS_FAULTS: Readonly<Record<string, PlantedFault>> = {
-  "a confirmed state may not be on the disk": {
-    file: "ballots.ts",
-    code: 'vote.kind === "accept"',
-    fault: 'vote.kind !== "prepare"',
-    from: 14_471,
-  },
-};

@@ -106,6 +106,41 @@ export class Ballots {
     return promise;
   }
 
+  /**
+   * Asks for promises, also if most disks are lost. Resolves to the newest state among the answers, or to
+   * `null` if a voter that may have its disk has not promised.
+   */
+  async newestLeft(
+    voters: Configuration,
+    place: number,
+  ): Promise<{ readonly state: Uint8Array | null } | null> {
+    const ballot = this.next(place);
+    const vote = {
+      kind: "prepare",
+      ballot,
+      state: null,
+      configuration: voters,
+    } as const;
+    const answers = await Promise.all(
+      voters.seats.map(({ id, uid }) =>
+        id === this.#voter.id
+          ? this.#voter.vote({ ...vote, uid })
+          : this.#askOther(id, { ...vote, uid })
+      ),
+    );
+    let newest: { ballot: number; state: Uint8Array | null } = {
+      ballot: -1,
+      state: null,
+    };
+    let isComplete = true;
+    for (const answer of answers) {
+      if (answer?.kind === "above") this.skipTo(answer.promised);
+      if (answer?.kind !== "ok") isComplete &&= answer?.kind === "none";
+      else if (answer.ballot > newest.ballot) newest = answer;
+    }
+    return isComplete ? newest : null;
+  }
+
   /** Sends a vote to a node. Resolves to `null` if there is no answer in time. */
   async #askOther(id: string, vote: Vote): Promise<VoteAnswer | null> {
     const bytes = encodeVote(vote);

@@ -129,7 +129,7 @@ export class Home {
 
   /**
    * Makes this node the only voter, as most voters of a configuration have lost their disks. Changes that
-   * it has missed are lost.
+   * only these had are lost.
    */
   outlive(configuration: Configuration): void {
     this.#outlived = configuration;
@@ -325,11 +325,14 @@ export class Home {
   }
 
   /** Replaces the voters by this one. The lost disks never vote again, so no majority can contradict it. */
-  async #goOnAlone({ n, founded }: Configuration): Promise<boolean> {
-    this.#outlived = null;
-    const { id, uid, accepted, configuration: own } = this.#voter;
-    if ((own?.n ?? 0) > n) return true;
-    const last = accepted.state && decodeState(accepted.state);
+  async #goOnAlone(voters: Configuration): Promise<boolean> {
+    const { n, founded } = voters;
+    const left = await this.#ballots.newestLeft(voters, Math.max(0, this.place))
+      .finally(() => this.#outlived = null);
+    const { id, uid, configuration: own } = this.#voter;
+    // The next step of this voter checks again.
+    if (left === null || (own?.n ?? 0) > n) return true;
+    const last = left.state && decodeState(left.state);
     const table = last ? Table.of(last.table) : new Table(founded);
     table.renew(Math.floor(1_000 * this.#context.wallClock()));
     // The last state may name the next configuration.
@@ -340,7 +343,7 @@ export class Home {
     this.#context.warn(
       `most voters have lost their votes, so node "${id}" ${
         last
-          ? "goes on with its own data: the last changes may be lost"
+          ? "goes on with what is left: the last changes may be lost"
           : "begins again without any data"
       }`,
     );

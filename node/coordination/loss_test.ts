@@ -2,16 +2,20 @@
 import { assert, assertEquals, assertRejects, fail } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
 import { Disk } from "../sim/_disk.ts";
+import { memoryStorage } from "../storage/memory.ts";
 import {
   decodeHelloAnswer,
   encodeHello,
   encodeOrderAnswer,
+  encodeVoteAnswer,
 } from "../wire/voter_messages.ts";
 import { MachineRun, passTime } from "./_machine_test.ts";
 import { importMutant, type Mutation } from "./_mutant_test.ts";
 import type { VoterParts } from "./_voters_test.ts";
+import { Ballots } from "./ballots.ts";
 import { newCounts } from "./counters.ts";
 import { CoordinationError } from "./errors.ts";
+import { Voter } from "./voter.ts";
 import { VoterRegisters } from "./voters.ts";
 import type { MessageKind, MessageResult } from "./voters_context.ts";
 
@@ -183,6 +187,26 @@ Deno.test("voters that accept a loss decide together again, however many have lo
 Deno.test("a voter that begins again does not decide beside those that it has given votes", () =>
   loseWhileGrowing({ VoterRegisters }));
 
+Deno.test("five voters go on with the newest state of the two disks that are left", async () => {
+  const cluster = new Cluster({ VoterRegisters }, 1);
+  const voters = [...THREE, "d", "e"];
+  for (const id of voters) cluster.start(id, voters);
+  await cluster.pass(FOUNDING);
+  cluster.delayOf = (from, to) => from === "a" || to === "a" ? null : 1;
+  const registers = cluster.registersOf("b");
+  const value = new Uint8Array([7]);
+  const change = registers.read("key")
+    .then(({ version }) => registers.change("key", version, value));
+  await Promise.all([change, cluster.pass(20_000)]);
+  for (const id of voters.slice(2)) cluster.kill(id);
+  cluster.delayOf = () => 1;
+  for (const id of voters.slice(2)) cluster.start(id, voters);
+  await cluster.checkHealed(voters);
+  const read = cluster.registersOf("e").read("key");
+  await cluster.pass(5_000);
+  assertEquals((await read).value, value);
+});
+
 Deno.test("voters that accept no loss wait, and name the option", async () => {
   const cluster = new Cluster({ VoterRegisters }, 1);
   cluster.acceptsLoss = false;
@@ -217,6 +241,24 @@ Deno.test("a change is unsure if its home is, also at the first attempt", async 
   await registers.close();
 });
 
+Deno.test("a voter that only confirms a state has no old copy if it forgets that state", async () => {
+  const table = await memoryStorage().open({ cluster: "test", name: "one" });
+  const answer = encodeVoteAnswer({ kind: "ok", ballot: 8, state: null });
+  const ballots = new Ballots(await Voter.open(table, "a", "1", () => 0), {
+    ...{ id: "a", voters: THREE, orderTimeout: 300, counters: newCounts() },
+    ...{ clock: new VirtualClock(), wallClock: () => 1, random: () => 0 },
+    ...{ openTable: () => fail(), others: () => THREE, warn: () => {} },
+    send: () => Promise.resolve(answer),
+  });
+  const seat = { id: "b", uid: "2" };
+  const voters = { n: 1, founded: 1, seats: [seat] };
+  const forgotten = { kind: "ok", ballot: 0, state: null, seat } as const;
+  for (const kind of ["confirm", "accept"] as const) {
+    await ballots.ask(voters, { kind, ballot: 8, state: null });
+    assertEquals(ballots.isOutdated(forgotten), kind === "accept");
+  }
+});
+
 /** Planted faults, each with the scenario that finds it. */
 const FAULTS: Readonly<
   Record<string, Mutation & { run(parts: VoterParts): Promise<void> }>
@@ -241,8 +283,8 @@ const FAULTS: Readonly<
   },
   "a voter whose place another disk has got begins again": {
     file: "own_vote.ts",
-    code: "!failure && this.#voter?.isReplaced === true",
-    fault: "false",
+    code: "this.#voter?.isReplaced;",
+    fault: "false;",
     run: search,
   },
 };

@@ -8,10 +8,10 @@
  * - The disks of all voters are empty. Then the one with the first id founds the configuration.
  *
  * If most disks are lost, no majority can give their places away. With `acceptsLoss`, the first voter
- * that still has its disk then becomes the only voter, and gives votes to the others. If all disks are lost,
+ * that still has its disk then becomes the only voter, with the newest state that is left. It gives votes to the others. If all disks are lost,
  * the voter with the first id becomes the only one, without data.
  *
- * A voter whose place another disk has got deletes its votes, and begins again with an empty disk.
+ * With `acceptsLoss`, a voter whose place another disk has got deletes its votes, and begins again with an empty disk.
  */
 import type { Nap } from "../_nap.ts";
 import { setBounded } from "../_bounded.ts";
@@ -146,16 +146,20 @@ export class OwnVote {
     return this.#context.id === this.#context.voters[0];
   }
 
-  /** `true` if most voters seem to have lost their disks, as they wish for a vote with another uid. */
+  /** `true` if most voters seem to have lost their disks. */
   get areMostLost(): boolean {
+    return 2 * this.#lost > (this.configuration?.seats.length ?? 0);
+  }
+
+  /** Number of voters that seem to have lost their disks, as they wish for a vote with another uid. */
+  get #lost(): number {
     const oldest = this.#context.clock.now() - LOSS_TIMEOUT;
     const seats = this.configuration?.seats ?? [];
-    const lost = seats.filter(({ id, uid }) => {
+    return seats.filter(({ id, uid }) => {
       if (id === this.#context.id) return this.hasLostDisk;
       const wish = this.#wishes.get(id);
       return wish && wish.seat.uid !== uid && wish.at > oldest;
-    });
-    return 2 * lost.length > seats.length;
+    }).length;
   }
 
   /**
@@ -168,8 +172,14 @@ export class OwnVote {
       this.#context.counters.storageErrors++;
       this.#context.warn(`cannot vote: ${failure.message}`);
     }
-    const isReplaced = !failure && this.#voter?.isReplaced === true;
-    if (isReplaced) await this.#voter?.clear();
+    const isReplaced = !failure && this.#context.acceptsLoss &&
+      this.#voter?.isReplaced;
+    if (isReplaced) {
+      this.#context.warn(
+        `node "${this.#context.id}" deletes its old votes, and gets new ones: the other voters have gone on without them`,
+      );
+      await this.#voter?.clear();
+    }
     if (this.#voter === null || failure || isReplaced) await this.#open();
     const voter = this.#voter;
     if (voter === null) return null;
@@ -179,9 +189,10 @@ export class OwnVote {
     }
     if (voter.configuration === null) await this.#findConfiguration(voter);
     const { configuration: known } = this;
-    if (known && this.areMostLost && await this.#recover(voter, known)) {
-      return null;
-    }
+    // Another voter may have gone on alone, although this one counts fewer lost disks.
+    const isInDoubt = this.areMostLost ||
+      this.#context.acceptsLoss && this.home !== null && this.#lost > 0;
+    if (known && isInDoubt && await this.#recover(voter, known)) return null;
     if (this.isReady) {
       if (voter.configuration?.seats.length !== 1) return null;
       await this.#grow(voter);
@@ -211,13 +222,25 @@ export class OwnVote {
     // A late copy may be of a founding whose only disk was lost.
     const isKnown = vote.kind !== "copy" ||
       vote.configuration.founded === this.#known?.founded;
-    const answer = isKnown && await voter?.vote(vote).catch((error) => {
-      // `step` reports it and opens the storage again.
-      if (error === voter.failure) return null;
-      throw error;
-    });
-    if (voter?.isReplaced) this.#nap.wake();
+    const answer = isKnown && voter &&
+      await this.#vote(voter, vote).catch((error) => {
+        // `step` reports it and opens the storage again.
+        if (error === voter.failure) return null;
+        throw error;
+      });
     return answer || { kind: "none" };
+  }
+
+  async #vote(voter: Voter, vote: Vote): Promise<VoteAnswer> {
+    const { uid, kind, configuration } = vote;
+    // A late order of an earlier run of this node may have given its place away.
+    const mayBeReplaced = this.#context.acceptsLoss && uid !== voter.uid &&
+      kind !== "copy" && configuration.founded === voter.configuration?.founded;
+    if (mayBeReplaced) {
+      await voter.adopt(configuration);
+      if (voter.isReplaced) this.#nap.wake();
+    }
+    return await voter.vote(vote);
   }
 
   /** Answers a node that looks for the configuration. */
@@ -384,7 +407,7 @@ export class OwnVote {
       warn(
         seats.length === 1
           ? `the votes of ${lost}, the only voter, are lost, but other nodes have seen some: stop all nodes to begin again`
-          : `most voters have lost their votes: ${lost}. Put their files back. To go on with what is left, which may lack the last changes, start all nodes once with \`acceptLoss: true\``,
+          : `most voters have lost their votes: ${lost}. If you have their files, put them back. To go on with what is left, which may lack the last changes, start all nodes once with \`acceptLoss: true\``,
       );
       return true;
     }

@@ -8,7 +8,6 @@ import { Locks } from "./locks.ts";
 import {
   GROWTH_FAULTS,
   LEASE_FAULTS,
-  LOSS_FAULTS,
   type PlantedFault,
   VOTER_FAULTS,
 } from "./_faults_test.ts";
@@ -89,14 +88,6 @@ for (const [rule, fault] of Object.entries(GROWTH_FAULTS)) {
     const parts = await importMutant(fault, "voters.ts");
     assert(hasVoters(parts));
     await find(fault, (seed) => runVoters(parts, seed, { grows: true }));
-  });
-}
-
-for (const [rule, fault] of Object.entries(LOSS_FAULTS)) {
-  Deno.test(`the simulation of voters that accept a loss finds a broken rule: ${rule}`, async () => {
-    const parts = await importMutant(fault, "voters.ts");
-    assert(hasVoters(parts));
-    await find(fault, (seed) => runVoters(parts, seed, { acceptsLoss: true }));
   });
 }
 

@@ -238,12 +238,7 @@ export class Voter {
   /** Answers once the vote is on the disk. */
   async vote(vote: Vote): Promise<VoteAnswer> {
     const { kind, uid, configuration, ballot } = vote;
-    if (uid !== this.uid) {
-      // A late order of an earlier run of this node may have given its place away.
-      const isOwn = configuration.founded === this.#configuration?.founded;
-      if (isOwn && kind !== "copy") await this.adopt(configuration);
-      return { kind: "none" };
-    }
+    if (uid !== this.uid) return { kind: "none" };
     if (kind === "copy") return await this.#keep(vote);
     if (this.#copyFor(configuration)) await this.adopt(configuration);
     const own = this.#configuration;
