@@ -57,11 +57,14 @@ Deno.test("drain() handles the events that the node has sent to itself", async (
   await using world = virtualWorld();
   const { node } = world.add("ada");
   const seen: unknown[] = [];
-  node.on("news", (text) => seen.push(text));
+  node.on("news", (text) => {
+    seen.push(text);
+    if (text === "second") node.send("ada", "news", "third");
+  });
   await node.emit("news", "first", { self: true });
   node.send("ada", "news", "second");
   assertEquals(await passFor(world.clock, node.drain()), true);
-  assertEquals(seen, ["first", "second"]);
+  assertEquals(seen, ["first", "second", "third"]);
 });
 
 Deno.test("drain() waits until loops over events have handled them", async () => {

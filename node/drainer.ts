@@ -57,7 +57,7 @@ export interface DrainerOptions {
   };
   /** These hold the events that the node has sent to itself. */
   readonly batcher: { readonly flushed: Promise<void> | null };
-  readonly loopback: { readonly handled: Promise<void> | null };
+  readonly loopback: { readonly isEmpty: boolean };
   readonly router: Router;
   readonly queues: QueueGroups;
 }
@@ -119,8 +119,6 @@ export class Drainer {
     if (prefix === "") deliveries.leave();
     const echo = deliveries.echo(router.nodes);
     await settledWithin(clock, echo, ECHO_SHARE * timeout);
-    await this.#options.batcher.flushed;
-    await this.#options.loopback.handled;
     const until = async (isDone: () => boolean): Promise<void> => {
       while (!isDone() && !signal.aborted && clock.now() < end) {
         await new Promise<void>((resolve) =>
@@ -132,8 +130,9 @@ export class Drainer {
     const graceEnd = start + GRACE * timeout;
     // The work of a behaviour may need its events. Those of the program are no part of it.
     const isNeeded = (): boolean => prefix !== "" && behaviours.busy(prefix);
+    const { batcher, loopback } = this.#options;
     await until(() =>
-      !this.#isBusy(prefix) ||
+      !this.#isBusy(prefix) && batcher.flushed === null && loopback.isEmpty ||
       clock.now() >= graceEnd && !dispatcher.busy(prefix, start) && !isNeeded()
     );
     // Clients may never stop, so their requests are refused from now on.

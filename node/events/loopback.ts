@@ -1,6 +1,5 @@
 /** Events that a node sends to itself. */
 import type { Clock } from "@devts/routing";
-import { nextTurn } from "../_turns.ts";
 import type { Batch } from "../wire/batch.ts";
 import type { QueueLimits } from "../network/link.ts";
 
@@ -41,9 +40,9 @@ export class Loopback {
     return this.#room.promise;
   }
 
-  /** Resolves once the batches that wait have reached their handlers, or is `null` if none waits. */
-  get handled(): Promise<void> | null {
-    return this.#queued === 0 ? null : nextTurn(this.#clock);
+  /** Returns true if no batch waits for its handlers. */
+  get isEmpty(): boolean {
+    return this.#queued === 0;
   }
 
   /**
