@@ -62,18 +62,16 @@ function noMethods(node: Node<{ news: string }>): void {
   const expected: "news is no method: write news(data: Type): void" =
     null as never as DataOf<{ news: string }, "news">;
   node.emit("news", expected);
-  // @ts-expect-error: also a program that only receives gets the message
   node.on("news", (text) => text.length);
 }
 
-/** Never called. Members that may be methods take any handler. */
+/** Never called. Programs that only receive compile, as with 0.2.0. */
 function maybeMethods(
   node: Node<{ order: { id: string }; any: unknown; maybe?(): void }>,
 ): void {
-  // @ts-expect-error: an object is no method
-  node.on("order", () => {});
+  node.on("order", ({ id }) => id.length);
   node.on("any", () => {});
-  node.on("maybe", () => {});
+  node.on("maybe", (count: number) => count);
 }
 
 /** Never called. Only the marked lines must fail to compile. */

@@ -86,11 +86,15 @@ export type DataOf<E extends object, K extends EventName<E>> = E[K] extends
 
 /** The data of a member that is no method. The text is what the compiler reports. */
 export type NoMethod<K extends string> =
-  `"${K}" is no method: write ${K}(data: Type): void`;
+  `${K} is no method: write ${K}(data: Type): void`;
 
-/** The data of an event as handlers get it. */
+/** The data of an event as handlers get it. They can also handle a member that is no method, as in 0.2.0. */
 export type ReceivedOf<E extends object, K extends EventName<E>> = E[K] extends
-  CheckedEvent<unknown, infer Taken, unknown, unknown> ? Taken : DataOf<E, K>;
+  CheckedEvent<unknown, infer Taken, unknown, unknown> ? Taken
+  : E[K] extends (...args: never) => unknown ? DataOf<E, K>
+  : E[K] extends string | number | boolean | bigint | object & { call?: never }
+    ? E[K]
+  : never;
 
 /** The reply to an event: the result of its method, awaited. */
 export type ReplyOf<E extends object, K extends EventName<E>> = E[K] extends
