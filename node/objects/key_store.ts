@@ -273,7 +273,9 @@ export function explainFrozen(error: unknown): void {
 
 /** Hides the methods that change a `Map` or a `Set`, as `Object.freeze` does not stop them. */
 const READ_ONLY: PropertyDescriptorMap = Object.fromEntries(
-  ["set", "add", "delete", "clear"].map((name) => [name, {
+  ["set", "add", "delete", "clear", "getOrInsert", "getOrInsertComputed"].map((
+    name,
+  ) => [name, {
     value(): never {
       throw new TypeError(
         `Cannot call ${name}(): the object is not extensible`,
