@@ -1,14 +1,14 @@
 /**
  * The changes that leave an owner for the hosts with copies. Those of a turn of the event loop travel
  * together, so each host stores and answers them at once, and most of their callers get replies in the
- * same moment. Until most hosts have answered, further changes wait, for up to 2 ms. So the more changes
+ * same moment. Until most hosts have answered, further changes wait, for up to 10 ms. So the more changes
  * there are, the more share a message and a commit, and a single one waits for nothing.
  */
 import type { Clock } from "@devts/routing";
 import type { Answer, CopyHost, SentChange } from "./copy.ts";
 
-/** Maximum time for which changes wait until the hosts have answered, in ms. */
-const MAX_WAIT = 2;
+/** Maximum time for which changes wait until the hosts have answered, in ms. A commit of a busy host fits in it. */
+const MAX_WAIT = 10;
 /** Maximum length of the changes that travel together to a host, in bytes. */
 const FULL = 65_536;
 

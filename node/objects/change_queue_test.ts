@@ -74,15 +74,15 @@ Deno.test("a change leaves at once, and later ones wait until most hosts have an
   assertEquals(owner.stored.length, 15);
 });
 
-Deno.test("changes wait for 2 ms if the hosts need longer", async () => {
+Deno.test("changes wait for 10 ms if the hosts need longer", async () => {
   const owner = new Owner([30, 30, 30]);
   owner.write("k1");
   await pass(owner.clock, 1);
   owner.write("k2");
   await pass(owner.clock, 1);
   owner.write("k3");
-  await pass(owner.clock, 40);
-  assertEquals(owner.sent, [[0, "k1"], [3, "k2", "k3"]]);
+  await pass(owner.clock, 50);
+  assertEquals(owner.sent, [[0, "k1"], [11, "k2", "k3"]]);
 });
 
 Deno.test("a change whose host fails has no answer", async () => {
