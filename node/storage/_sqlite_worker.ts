@@ -82,6 +82,13 @@ interface Statements {
   readonly range: StatementSync;
 }
 
+/** The prepared statements that each commit runs. */
+interface CommitStatements {
+  readonly begin: StatementSync;
+  readonly commit: StatementSync;
+  readonly freePages: StatementSync;
+}
+
 /** URL of this module, or of the whole program if it is bundled into one file. */
 export const workerUrl: string = import.meta.url;
 /** Name by which this module recognizes that it runs in the worker of `sqlite()`. */
@@ -105,6 +112,7 @@ export class SqliteDatabase {
   /** The absolute path of the file; `null` if it is in memory, or named by a URL. */
   #file: string | null = null;
   readonly #tables = new Map<string, Statements>();
+  #commitStatements: CommitStatements | null = null;
 
   /** Executes a request. Never rejects: a failure is an answer, too. */
   async answer(question: Question): Promise<Answer> {
@@ -144,6 +152,7 @@ export class SqliteDatabase {
         this.#database?.close();
         this.#database = null;
         this.#tables.clear();
+        this.#commitStatements = null;
         return null;
     }
   }
@@ -179,15 +188,20 @@ export class SqliteDatabase {
 
   #commit(batches: readonly Batch[]): null {
     const database = this.#opened();
+    const statements = this.#commitStatements ??= {
+      begin: database.prepare("BEGIN IMMEDIATE"),
+      commit: database.prepare("COMMIT"),
+      freePages: database.prepare("PRAGMA freelist_count"),
+    };
     try {
-      this.#transact(database, batches);
+      this.#transact(statements, batches);
     } catch (error) {
       if (failureOf(error) !== "full") throw error;
       // A checkpoint empties the log, which frees space.
       database.exec("PRAGMA wal_checkpoint(TRUNCATE)");
-      this.#transact(database, batches);
+      this.#transact(statements, batches);
     }
-    shrink(database);
+    shrink(database, Number(statements.freePages.get()?.freelist_count ?? 0));
     // The system lets a program write to a deleted file, and drops it at the end.
     if (this.#file !== null && isMissing(this.#file)) {
       throw new Refusal("io", "it was deleted; restart this program");
@@ -195,13 +209,17 @@ export class SqliteDatabase {
     return null;
   }
 
-  #transact(database: DatabaseSync, batches: readonly Batch[]): void {
-    database.exec("BEGIN IMMEDIATE");
+  #transact(
+    { begin, commit }: CommitStatements,
+    batches: readonly Batch[],
+  ): void {
+    const database = this.#opened();
+    begin.run();
     try {
       for (const { name, rows } of batches) {
         apply(this.#statementsOf(name), rows);
       }
-      database.exec("COMMIT");
+      commit.run();
     } catch (error) {
       // SQLite rolls back by itself if the disk is full.
       if (database.isTransaction) database.exec("ROLLBACK");
@@ -335,9 +353,12 @@ function initialize(opened: DatabaseSync): void {
   `);
 }
 
-/** Returns space to the system if more than half of a file is free. */
-function shrink(database: DatabaseSync): void {
-  const free = pragma(database, "freelist_count");
+/**
+ * Returns space to the system if more than half of a file is free.
+ *
+ * @param free Number of free pages.
+ */
+function shrink(database: DatabaseSync, free: number): void {
   if (free < FREE_PAGES || 2 * free < pragma(database, "page_count")) return;
   try {
     // `exec` would remove a single page.
