@@ -16,9 +16,10 @@ const WRITER = new URL(
   "../../node/objects/_write_keys_test.ts",
   import.meta.url,
 );
-/** Time after the start in which nodes compile their code, and time of the measurement, in ms. */
+/** Time after the start in which nodes compile their code, in ms. */
 const WARM_UP = 30_000;
-const DURATION = 20_000;
+/** Time of the measurement, in ms. It is long, as V8 shrinks an idle heap once, which takes up to 0.2 s. */
+const DURATION = 60_000;
 
 /** Costs of keys that nobody uses. */
 export const idleKeys: readonly Scenario[] = [10_000, 100_000, 1_000_000].map((
