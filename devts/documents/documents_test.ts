@@ -366,6 +366,73 @@ Deno.test(
   },
 );
 
+/** Starts a server that does not call `connect`. `sent` has the first socket, after a message with a presence. */
+function serveLater(): AsyncDisposable & {
+  readonly port: number;
+  readonly sent: Promise<WebSocket>;
+} {
+  const { promise, resolve } = Promise.withResolvers<WebSocket>();
+  const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
+  const server = Deno.serve(options, (request) => {
+    const { socket, response } = Deno.upgradeWebSocket(request);
+    socket.onmessage = ({ data }) => {
+      if (new Uint8Array(data)[0] === 1) resolve(socket);
+    };
+    return response;
+  });
+  return {
+    ...{ port: server.addr.port, sent: promise },
+    [Symbol.asyncDispose]: () => server.shutdown(),
+  };
+}
+
+Deno.test(
+  "documents() serves a client whose first messages have arrived before connect()",
+  options,
+  async () => {
+    await withServers(async ([one], texts) => {
+      await using ada = new Editor(one, "late");
+      await using eve = new Editor(one, "late");
+      ada.text.insert(0, "hello");
+      await eve.until(() => `${eve.text}` === "hello");
+
+      await using later = serveLater();
+      await using bob = new Editor(later.port, "late");
+      bob.doc.getText("title").insert(0, "greeting");
+      bob.provider.awareness.setLocalState({ name: "bob" });
+      texts.connect("late", await later.sent);
+      await bob.until(() => `${bob.text}` === "hello");
+      await ada.until(() => ada.doc.getText("title").length > 0);
+      assertEquals(`${ada.doc.getText("title")}`, "greeting");
+      assert(bob.provider.synced);
+      const { meta } = ada.provider.awareness;
+      await ada.until(() => meta.has(bob.doc.clientID));
+      // The number of times that he has sent a new presence
+      assertEquals(meta.get(bob.doc.clientID)?.clock, 1);
+    });
+  },
+);
+
+Deno.test("documents().connect() loads no document for a client that has left", async () => {
+  await withServers(async (_, texts) => {
+    await texts.ready;
+    await using later = serveLater();
+    const client = new WebSocket(`ws://127.0.0.1:${later.port}`);
+    client.onopen = () => client.send(new Uint8Array([1]));
+    const socket = await later.sent;
+    const closed = [client, socket].map((one) =>
+      new Promise((resolve) => one.onclose = resolve)
+    );
+    client.close();
+    await Promise.all(closed);
+
+    const listeners: string[] = [];
+    socket.addEventListener = (type: string) => void listeners.push(type);
+    texts.connect("left", socket);
+    assertEquals(listeners, []);
+  });
+});
+
 Deno.test("documents().connect() says what to pass", async () => {
   await using node = createNode({ cluster: "test", id: "a", logLevel: "none" });
   const texts = node.use("texts", documents({ registers, storage }));

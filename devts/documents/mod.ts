@@ -40,8 +40,9 @@ export interface Documents {
   /** Resolves once there are enough servers to store documents. */
   readonly ready: Promise<void>;
   /**
-   * Serves the WebSocket of a client that edits a document, at any server. Check before whether the
-   * user may do that.
+   * Serves the WebSocket of a client that edits a document, at any server. First check whether the
+   * user may do that. You can await the check: a client that is still connected then sends its earlier
+   * edits again.
    *
    * @param name Name of the document, with 1 to 1,024 characters. A client with another one is disconnected.
    */
@@ -115,6 +116,8 @@ class NodeDocuments implements Documents {
       Error.captureStackTrace?.(error, NodeDocuments.prototype.connect);
       throw error;
     }
+    // A client that has left while its rights were checked would keep the document in memory.
+    if (socket.readyState > 1) return;
     // The name comes from the client, whose mistakes must not end the server.
     if (!isKey(name)) {
       const reason = "The name needs 1 to 1024 characters";

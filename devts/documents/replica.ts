@@ -23,6 +23,7 @@ import {
 } from "y-protocols/awareness";
 import {
   messageYjsSyncStep1,
+  messageYjsSyncStep2,
   writeSyncStep1,
   writeSyncStep2,
   writeUpdate,
@@ -100,6 +101,8 @@ export class Replica implements Disposable {
   readonly #awareness = new Awareness(this.#doc);
   /** The sockets, each with the ids of the clients whose presence it has sent. */
   readonly #sockets = new Map<ClientSocket, Set<number>>();
+  /** The sockets whose clients have got their missing updates. */
+  readonly #synced = new WeakSet<ClientSocket>();
   readonly #watch: Disposable;
   /** Resolves once the copy has what the owner had. */
   readonly #loaded = Promise.withResolvers<void>();
@@ -283,10 +286,16 @@ export class Replica implements Disposable {
       const type = readVarUint(decoder);
       const content = readVarUint8Array(decoder);
       if (type === messageYjsSyncStep1) {
-        this.#send(socket, SYNC, (encoder) => {
-          writeSyncStep2(encoder, this.#doc, content);
-        });
+        this.#sync(socket, content);
       } else {
+        // A client asks before it answers. Its question is lost if the server awaits something before `connect`.
+        const isQuestionLost = type === messageYjsSyncStep2 &&
+          !this.#synced.has(socket);
+        if (isQuestionLost) {
+          this.#sync(socket);
+          // Its presence has left with the question.
+          this.#send(socket, QUERY_AWARENESS, () => {});
+        }
         decodeUpdate(content); // throws before a part of it is applied
         this.#received = content;
         applyUpdate(this.#doc, content, socket);
@@ -300,6 +309,14 @@ export class Replica implements Disposable {
       const update = readVarUint8Array(decoder);
       applyAwarenessUpdate(this.#awareness, update, socket);
     } else if (kind === QUERY_AWARENESS) this.#sendPresence(socket);
+  }
+
+  /** Sends a client its missing updates, or the whole document if its state vector is unknown. */
+  #sync(socket: ClientSocket, state?: Uint8Array): void {
+    this.#synced.add(socket);
+    this.#send(socket, SYNC, (encoder) => {
+      writeSyncStep2(encoder, this.#doc, state);
+    });
   }
 
   readonly #onPresence = (
