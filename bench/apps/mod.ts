@@ -73,8 +73,8 @@ const NOTES =
 - \`CPU µs\` is the CPU time of all servers for each operation, with Redis and without the clients.
   \`MiB\` is their memory.
 - Every figure is the median of ${REPETITIONS} turns. The systems take turns, after a warm-up.
-- **The chat, sessions, limits and documents** cost devts more than Redis: a change travels to the server that
-  owns it, and to the copies on two others. Redis has one copy, and all servers stop with it. A request
+- **A change** can cost devts more than Redis: it travels to the server that
+  owns its key, and to the copies on two others. Redis has one copy, and all servers stop with it. A request
   that changes a session reads it first. That takes up to eight messages between servers, and two commands
   of Redis.
 - A server has 64 calls open at the same time. One server adds the jobs, and all three do up to 10
