@@ -52,7 +52,7 @@ export function changesBetween(
 /**
  * Returns an object with these changes. A place that others have deleted stays deleted. If another
  * request has added a different value, all that was added beside it replaces what is there, so that
- * parts of two users never mix.
+ * the additions of two logins do not mix.
  */
 export function applyChanges(before: Json, changes: readonly Change[]): Json {
   const replaced = new Set(
