@@ -11,6 +11,8 @@ export interface Browser extends AsyncDisposable {
   readonly ended: Promise<never>;
   /** Runs an expression in the page until its value is true. */
   until(expression: string): Promise<void>;
+  /** Returns a picture of the whole page, as a PNG. */
+  picture(): Promise<Uint8Array>;
 }
 
 /** Returns the path of Chromium; null if it is not installed. */
@@ -18,10 +20,15 @@ export function findChromium(): string | null {
   return PATHS.find((path) => isFile(path)) ?? null;
 }
 
-/** Opens a page in a new browser with an empty profile. */
+/**
+ * Opens a page in a new browser with an empty profile.
+ *
+ * @param flags Further flags of Chromium.
+ */
 export async function openPage(
   chromium: string,
   url: string,
+  flags: readonly string[] = [],
 ): Promise<Browser> {
   const profile = await Deno.makeTempDir({ prefix: "devts_page_" });
   const child = new Deno.Command(chromium, {
@@ -36,6 +43,7 @@ export async function openPage(
       "--no-first-run",
       "--remote-debugging-port=0",
       `--user-data-dir=${profile}`,
+      ...flags,
       url,
     ],
     stdin: "null",
@@ -50,6 +58,7 @@ export async function openPage(
   return {
     ended,
     until: (expression) => Promise.race([until(profile, expression), ended]),
+    picture: () => Promise.race([picture(profile), ended]),
     async [Symbol.asyncDispose]() {
       killQuietly(child);
       await child.status;
@@ -78,6 +87,18 @@ async function until(profile: string, expression: string): Promise<void> {
   const closed = new Promise((resolve) => socket.onclose = resolve);
   socket.close();
   await closed;
+}
+
+async function picture(profile: string): Promise<Uint8Array> {
+  const socket = new WebSocket(await addressOfPage(profile));
+  const { promise, resolve, reject } = Promise.withResolvers<string>();
+  const method = "Page.captureScreenshot";
+  const params = { captureBeyondViewport: true };
+  socket.onopen = () => socket.send(JSON.stringify({ id: 1, method, params }));
+  socket.onmessage = ({ data }) => resolve(data);
+  socket.onerror = reject;
+  const answer = await promise.finally(() => socket.close());
+  return Uint8Array.fromBase64(JSON.parse(answer).result.data);
 }
 
 async function addressOfPage(profile: string): Promise<string> {

@@ -1,8 +1,8 @@
 // deno-lint-ignore-file no-console -- prints its result
 
 /**
- * `deno run -A tools/live_page.ts` takes the picture `docs/live-page.png` of a small, busy cluster.
- * It needs `chromium` on the `PATH`.
+ * `deno run -A examples/_live_page.ts` takes the picture `docs/live-page.png` of a small, busy cluster.
+ * It needs Chromium.
  *
  * @module
  */
@@ -13,7 +13,8 @@ import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { map } from "@devts/devts/state";
 import { memoryStorage } from "@devts/devts/storage";
-import { ROOT } from "./members.ts";
+import { setTimeout as pause } from "node:timers/promises";
+import { findChromium, openPage } from "./_chromium.ts";
 
 const PICTURE = "docs/live-page.png";
 const VOTERS = ["app-0", "app-1", "app-2"];
@@ -28,9 +29,6 @@ class Room extends KeyedObject {
     this.store.append("line/", line);
   }
 }
-
-const pause = (ms: number): Promise<void> =>
-  new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Starts a server of a shop. */
 async function serve(id: string, ...others: string[]) {
@@ -55,39 +53,14 @@ async function serve(id: string, ...others: string[]) {
 
 /** Returns a picture of a whole page, as a PNG. */
 async function pictureOf(url: string): Promise<Uint8Array> {
-  await using stack = new AsyncDisposableStack();
-  const profile = await Deno.makeTempDir();
-  stack.defer(() => Deno.remove(profile, { recursive: true }));
-  const chromium = new Deno.Command("chromium", {
-    args: [
-      ...["--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars"],
-      ...["--disable-background-networking", "--disable-component-update"],
-      ...["--remote-debugging-port=0", `--user-data-dir=${profile}`],
-      ...[`--window-size=${WIDTH},800`, url],
-    ],
-    stderr: "piped",
-  }).spawn();
-  // Its child processes write to the profile until they end.
-  const ended = chromium.output();
-  stack.defer(async () => {
-    chromium.kill();
-    await ended;
-  });
+  const chromium = findChromium();
+  if (chromium === null) {
+    throw new Error("Cannot take the picture: install Chromium");
+  }
+  const flags = ["--hide-scrollbars", `--window-size=${WIDTH},800`];
+  await using browser = await openPage(chromium, url, flags);
   await pause(MEASURING);
-  const [port] = (await Deno.readTextFile(`${profile}/DevToolsActivePort`))
-    .split("\n");
-  const targets: readonly Record<string, string>[] =
-    await (await fetch(`http://127.0.0.1:${port}/json`)).json();
-  const page = targets.find(({ type }) => type === "page");
-  const socket = new WebSocket(page?.webSocketDebuggerUrl ?? "");
-  stack.defer(() => socket.close());
-  const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const method = "Page.captureScreenshot";
-  const params = { captureBeyondViewport: true };
-  socket.onopen = () => socket.send(JSON.stringify({ id: 1, method, params }));
-  socket.onmessage = ({ data }) => resolve(data);
-  socket.onerror = reject;
-  return Uint8Array.fromBase64(JSON.parse(await promise).result.data);
+  return await browser.picture();
 }
 
 const first = await serve("app-0");
@@ -116,7 +89,7 @@ const server = Deno.serve(options, (request) => {
   return first.page(new Request(request.url, { headers }));
 });
 const picture = await pictureOf(`http://127.0.0.1:${server.addr.port}/`);
-await Deno.writeFile(new URL(PICTURE, ROOT), picture);
+await Deno.writeFile(new URL(`../${PICTURE}`, import.meta.url), picture);
 console.log(PICTURE);
 isBusy = false;
 await Promise.all([...work, server.shutdown()]);
