@@ -4,6 +4,7 @@
  *
  * @module
  */
+export { carriesBytes } from "../wire/carried_bytes.ts";
 export type { CallOptions } from "./calls.ts";
 export type { KeySize, NameOf, ObjectCounters } from "./counters.ts";
 export * from "./errors.ts";

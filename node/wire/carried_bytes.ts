@@ -5,7 +5,7 @@ import type { Codec } from "@devts/protocol";
 export type Wire = Uint8Array | string;
 
 /** Returns true if a codec carries bytes. */
-function carriesBytes(codec: Codec): boolean {
+export function carriesBytes(codec: Codec): boolean {
   try {
     return codec.decode(codec.encode(new Uint8Array(1))) instanceof Uint8Array;
   } catch {
