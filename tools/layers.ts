@@ -12,6 +12,7 @@ import {
   resolve,
   type Violation,
 } from "./import_graph.ts";
+import { filesUnder } from "./members.ts";
 import { lineAt, type Scan, scan } from "./scan.ts";
 
 export type { Violation } from "./import_graph.ts";
@@ -103,8 +104,10 @@ interface Source {
 export async function checkTree(
   root: URL,
 ): Promise<{ files: readonly string[]; violations: readonly Violation[] }> {
-  const files: string[] = [];
-  await list(root, "", files);
+  const files = await Array.fromAsync(
+    filesUnder(root, ".ts"),
+    ({ pathname }) => pathname.slice(root.pathname.length),
+  );
   const modules = new Map<string, Scan>();
   for (const file of files.sort()) {
     modules.set(file, scan(await Deno.readTextFile(new URL(file, root))));
@@ -155,16 +158,6 @@ export function checkModules(
 /** Returns a violation as a line of text: `file:line: rule`. */
 export function format({ file, line, rule }: Violation): string {
   return `${file}:${line}: ${rule}`;
-}
-
-async function list(root: URL, folder: string, files: string[]): Promise<void> {
-  for await (
-    const { name, isDirectory } of Deno.readDir(new URL(folder, root))
-  ) {
-    if (/^(?:\.|node_modules$|dist$)/.test(name)) continue;
-    if (isDirectory) await list(root, `${folder}${name}/`, files);
-    else if (name.endsWith(".ts")) files.push(folder + name);
-  }
 }
 
 function brokenByImport(

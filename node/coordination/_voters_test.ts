@@ -24,6 +24,11 @@ export interface VoterParts {
   readonly VoterRegisters: typeof VoterRegisters;
 }
 
+/** Returns true for a module with voters, such as one with a planted fault. */
+export function hasVoters(module: object): module is VoterParts {
+  return "VoterRegisters" in module;
+}
+
 interface Machine {
   run: MachineRun;
   disk: Disk;

@@ -11,7 +11,7 @@ import {
 } from "../wire/voter_messages.ts";
 import { MachineRun, passTime } from "./_machine_test.ts";
 import { importMutant, type Mutation } from "./_mutant_test.ts";
-import type { VoterParts } from "./_voters_test.ts";
+import { hasVoters, type VoterParts } from "./_voters_test.ts";
 import { Ballots } from "./ballots.ts";
 import { newCounts } from "./counters.ts";
 import { CoordinationError } from "./errors.ts";
@@ -107,7 +107,7 @@ class Cluster {
     const seats = await Promise.all(voters.map((id) => this.seatsOf(id)));
     assertEquals(seats, voters.map(() => seats[0]), text);
     assertEquals(seats[0]?.length, voters.length, text);
-    // With so many voters away, a decision needs all others.
+    // Only a bare majority is left, so a decision needs each of its votes.
     const count = Math.floor(voters.length / 2);
     for (const id of voters.slice(0, count)) this.kill(id);
     const read = this.registersOf(voters.at(-1) ?? "").read("key");
@@ -299,8 +299,4 @@ for (const [rule, { run, ...fault }] of Object.entries(FAULTS)) {
     assert(hasVoters(parts));
     await assertRejects(() => run(parts), Error, "Values are not equal");
   });
-}
-
-function hasVoters(module: object): module is VoterParts {
-  return "VoterRegisters" in module;
 }

@@ -13,7 +13,7 @@ import {
 } from "./_faults_test.ts";
 import { importMutant } from "./_mutant_test.ts";
 import { type LeaseParts, runLeases } from "./_leases_test.ts";
-import { runVoters, type VoterParts } from "./_voters_test.ts";
+import { hasVoters, runVoters } from "./_voters_test.ts";
 import { VoterRegisters } from "./voters.ts";
 
 /** The first seed, and the number of seeds if `SEEDS` does not say it. */
@@ -93,8 +93,4 @@ for (const [rule, fault] of Object.entries(GROWTH_FAULTS)) {
 
 function hasLocks(module: object): module is LeaseParts {
   return "Locks" in module && "CoordinationError" in module;
-}
-
-function hasVoters(module: object): module is VoterParts {
-  return "VoterRegisters" in module;
 }
