@@ -180,7 +180,7 @@ export class Contestant implements AsyncDisposable {
     this.#count = count ?? fitting(this.#last.rate ?? 1, duration);
   }
 
-  /** Sends the messages of one turn: by default as many as the warm-up has found. */
+  /** Sends `count` messages as one turn. The default is the number of the last turn or the warm-up. */
   async takeTurn(count: number = this.#count): Promise<void> {
     this.#count = count;
     this.#last = await this.#run();

@@ -76,14 +76,14 @@ export interface ClientSocket {
   ): void;
 }
 
-/** What happened to the awareness of a document. */
+/** A change of the awareness of a document. */
 interface AwarenessChange {
   readonly added: number[];
   readonly updated: number[];
   readonly removed: number[];
 }
 
-/** What a {@linkcode Replica} needs. */
+/** Options of a {@linkcode Replica}. */
 export interface ReplicaContext {
   readonly name: string;
   readonly documents: Objects<Document>;
@@ -203,7 +203,7 @@ export class Replica implements Disposable {
     this.#owner.present(update).catch(() => {});
   }
 
-  /** Reads what the owner has stored, and with `isNew` returns to it what it lacks. */
+  /** Reads the stored updates from the owner. With `isNew`, also sends the owner its missing updates. */
   #read(isNew: boolean): void {
     this.#reading = this.#reading.then(async () => {
       try {

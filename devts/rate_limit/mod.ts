@@ -65,7 +65,7 @@ export interface RateLimit {
   /** Resolves once there are enough nodes to hold the counts. */
   readonly ready: Promise<void>;
   /**
-   * Takes from the limit of a user, or of any other text. What is not allowed does not count.
+   * Takes from the limit of a user, or of any other text. A refused call does not count.
    *
    * @param count The number to take; 0 only looks.
    * @throws {RangeError} If the count is no whole number from 0 to the limit.
@@ -129,7 +129,7 @@ export function rateLimit(options: RateLimitOptions): Behaviour<RateLimit> {
     const counts = scope.use(
       "counts",
       objects(countClass(rule, now), {
-        // Servers that start again have lost what was in their memory.
+        // Servers that start again have lost the counts in their memory.
         acceptLoss: options.storage === undefined,
         ...options,
         storage,
@@ -239,7 +239,7 @@ function checkRule(
 }
 
 /**
- * Returns the fields of an HTTP response that tell a client its limit: `RateLimit-Limit`,
+ * Returns the fields of an HTTP response that report a limit to the client: `RateLimit-Limit`,
  * `RateLimit-Remaining`, `RateLimit-Reset` and, if it has to wait, `Retry-After`.
  */
 export function rateLimitHeaders(

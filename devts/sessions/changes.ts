@@ -51,8 +51,8 @@ export function changesBetween(
 
 /**
  * Returns an object with these changes. A place that others have deleted stays deleted. If another
- * request has added a different value, all that was added beside it replaces what is there, so that
- * the additions of two logins do not mix.
+ * request has added the same field with a different value, the new fields beside it replace the stored
+ * ones. So the additions of two logins do not mix.
  */
 export function applyChanges(before: Json, changes: readonly Change[]): Json {
   const replaced = new Set(

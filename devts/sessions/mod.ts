@@ -126,7 +126,7 @@ export function sessions(options: ObjectsOptions): Behaviour<Sessions> {
           checkTtl(ttl);
           const isFirst = !hasTtl;
           hasTtl = true;
-          // A later one may be what is left of a time.
+          // A later `ttl` may be short on purpose: the remaining time of a session.
           if (isFirst && ttl > 0 && ttl < MIN_TTL) {
             warnWithLine(
               scope.logger,

@@ -8,10 +8,12 @@
  * - The disks of all voters are empty. Then the one with the first id founds the configuration.
  *
  * If most disks are lost, no majority can give their places away. With `acceptsLoss`, the first voter
- * that still has its disk then becomes the only voter, with the newest state that is left. It gives votes to the others. If all disks are lost,
- * the voter with the first id becomes the only one, without data.
+ * that still has its disk then becomes the only voter, with the newest remaining state. It gives
+ * votes to the others. If all disks are lost, the voter with the first id becomes the only one,
+ * without data.
  *
- * With `acceptsLoss`, a voter whose place another disk has got deletes its votes, and begins again with an empty disk.
+ * With `acceptsLoss`, a voter deletes its votes if another disk has got its place. It then begins
+ * again with an empty disk.
  */
 import type { Nap } from "../_nap.ts";
 import { setBounded } from "../_bounded.ts";

@@ -12,7 +12,7 @@ import { nodeOf } from "./table.ts";
 /** Time without an answer after which an owner is asked whether it runs, in ms. */
 export const SUSPECT_AFTER = 700;
 
-/** What {@linkcode Owners} needs. */
+/** Options of {@linkcode Owners}. */
 export interface OwnersContext {
   readonly scope: Scope<ExchangeEvents>;
   readonly exchange: Exchange;
