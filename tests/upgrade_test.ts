@@ -242,6 +242,43 @@ Deno.test({
   },
 });
 
+Deno.test({
+  name:
+    "a node of 0.2.0 with another clock that opens a map late keeps entries",
+  ignore,
+  async fn() {
+    const root = await unpackReleased("769d301");
+    assert(root !== null);
+    const nodes = [
+      new NodeProcess({ id: "slow" }),
+      new NodeProcess({ id: "old", ahead: 40_000 }, { root }),
+      new NodeProcess({ id: "writer" }),
+    ] as const;
+    try {
+      const [slow, old, writer] = nodes;
+      const address = await slow.listen();
+      for (const node of [old, writer]) {
+        await node.listen();
+        await node.order("join", address);
+      }
+      for (const node of nodes) await node.order("members", 2);
+      await writer.order("sync", "codes");
+      // The old node pulls from "slow" first. Until that answers, it does not pull from the writer.
+      slow.signal("SIGSTOP");
+      await old.order("sized", "codes", 0);
+      await writer.order("request", "old", "met");
+      await writer.order("setFor", "codes", "ann", 1, 35_000);
+      slow.signal("SIGCONT");
+      await old.order("sync", "codes");
+      assertEquals(await old.order("get", "codes", "ann"), 1);
+      assertEquals([old.log, writer.log], ["", ""]);
+    } finally {
+      for (const node of nodes) await node[Symbol.asyncDispose]();
+      await Deno.remove(root, { recursive: true });
+    }
+  },
+});
+
 for (const isReleased of [true, false]) {
   const name = `a ${
     isReleased ? "released" : "current"

@@ -3,6 +3,9 @@
  * or a transfer makes up for it.
  *
  * - `delta`: new writes of the sender.
+ * - `expiring`: a delta with times at which entries expire, by the clock of the sender. Version 0.2
+ *   would take them as times of its own clock. Its nodes have no handler for this name. Once such a
+ *   node has pulled, the sender knows its clock, and sends it a `delta` with converted times.
  * - `held`: acknowledges the writes of the receiver up to a sequence number.
  * - `hold`: asks for `held`.
  *
@@ -27,6 +30,7 @@ import { Packer, unpack, type Wire } from "../wire/carried_bytes.ts";
 /** The events of replicated state. */
 export interface StateEvents {
   delta(bytes: Wire): void;
+  expiring(bytes: Wire): void;
   held(bytes: Wire): void;
   hold(bytes: Wire): void;
   pull(bytes: Wire): Wire;
@@ -37,7 +41,7 @@ export interface StateEvents {
 }
 
 /** A message without an answer. */
-export type Notice = "delta" | "held" | "hold";
+export type Notice = "delta" | "expiring" | "held" | "hold";
 /** A message with an answer. */
 export type Question = "pull" | "hashes" | "buckets";
 

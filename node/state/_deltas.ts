@@ -69,7 +69,9 @@ export class Deltas {
 
   constructor(options: DeltasOptions) {
     this.#options = options;
-    options.channel.on("delta", (from, bytes) => this.#receive(from, bytes));
+    for (const name of ["delta", "expiring"] as const) {
+      options.channel.on(name, (from, bytes) => this.#receive(from, bytes));
+    }
   }
 
   /** Resolves once the next write may follow. `null`: it need not wait. */
@@ -159,26 +161,31 @@ export class Deltas {
     this.#room = room;
   }
 
-  /** Sends a delta to the nodes that can read it, and accept messages of its size. */
+  /**
+   * Sends a delta to the nodes that accept messages of its size. Versions up to 0.2 ignore
+   * `expiring`, so each node of 0.2 gets a copy with the times of its own clock.
+   */
   #sendToFitting(delta: Uint8Array): Promise<unknown> {
     const { channel, progress, scope } = this.#options;
     const isExpiring = hasFlag(delta, EXPIRING);
     if (delta.length <= SMALL_MESSAGE && !isExpiring) {
       return channel.broadcast("delta", delta);
     }
-    const ids = [...scope.members.keys()];
-    const fitting = ids.filter((id) =>
-      delta.length <= progress.maxValueOf(id) + DELTA_ROOM &&
-      (!isExpiring || progress.readsExpiry(id))
+    const name = isExpiring ? "expiring" : "delta";
+    const fitting = [...scope.members.keys()].filter((id) =>
+      delta.length <= progress.maxValueOf(id) + DELTA_ROOM
     );
-    const delays = fitting.map((id) => isExpiring ? progress.leadOf(id) : 0);
-    const isForAll = fitting.length === ids.length &&
-      delays.every((by) => by === 0);
-    if (isForAll) return channel.broadcast("delta", delta);
-    return Promise.all(fitting.map((id, i) => {
-      const by = delays[i] ?? 0;
-      return channel.send(id, "delta", by === 0 ? delta : postponed(delta, by));
-    }));
+    const isForAll = fitting.length === scope.members.size;
+    const sent = isForAll ? [channel.broadcast(name, delta)] : [];
+    for (const id of fitting) {
+      if (isExpiring && progress.needsConversion(id)) {
+        const copy = postponed(delta, progress.leadOf(id));
+        sent.push(channel.send(id, "delta", copy));
+      } else if (!isForAll && (!isExpiring || progress.convertsTimes(id))) {
+        sent.push(channel.send(id, name, delta));
+      }
+    }
+    return Promise.all(sent);
   }
 
   #receive(from: string, bytes: Uint8Array): void {

@@ -7,10 +7,11 @@ export class PeerProgress {
   readonly #seqs = new Map<string, KeyMap<number>>();
   /** Maximum size of a value that each member accepts, in bytes. */
   readonly #maxValues = new Map<string, number>();
-  /** The members that can read when entries expire. */
-  readonly #expiring = new Set<string>();
-  /** For each member that takes these times as its own time of day, its lead over this node. */
-  readonly #leads = new Map<string, number>();
+  /**
+   * The members that have reported that they read when entries expire. The value is `null` if the
+   * member converts these times to its own clock. Otherwise it is the lead of its clock, in ms.
+   */
+  readonly #leads = new Map<string, number | null>();
   /** The members that do not use this state. */
   readonly #outside = new Set<string>();
   /** The members that are still fetching this state. */
@@ -30,28 +31,25 @@ export class PeerProgress {
   /**
    * Handles the report of a member.
    *
-   * @param lead Time by which its clock is ahead, in ms; 0 if it converts the times of messages.
+   * @param lead Time by which its clock is ahead, in ms; `null` if it converts times itself.
    */
   update(
     id: string,
     { flags, spans }: Head,
-    maxValue = this.#defaultMaxValue,
-    lead = 0,
+    maxValue: number | undefined,
+    lead: number | null,
   ): void {
     this.#outside.delete(id);
     if ((flags & PARTIAL) === 0) this.#behind.delete(id);
-    if (lead === 0) this.#leads.delete(id);
-    else this.#leads.set(id, lead);
-    if ((flags & EXPIRING) !== 0) this.#expiring.add(id);
+    if ((flags & EXPIRING) !== 0) this.#leads.set(id, lead);
     this.#seqs.set(id, new KeyMap(spans.map(({ id, to }) => [id, to])));
-    this.#maxValues.set(id, maxValue);
+    this.#maxValues.set(id, maxValue ?? this.#defaultMaxValue);
   }
 
   /** Forgets a member that has left. */
   forget(id: string): void {
     this.#seqs.delete(id);
     this.#maxValues.delete(id);
-    this.#expiring.delete(id);
     this.#leads.delete(id);
     this.#outside.delete(id);
     this.#behind.delete(id);
@@ -82,9 +80,14 @@ export class PeerProgress {
     return !this.#behind.has(id) && !this.#outside.has(id);
   }
 
-  /** Returns true if a member can read when entries expire, or does not use this state. */
-  readsExpiry(id: string): boolean {
-    return this.#expiring.has(id) || this.#outside.has(id);
+  /** Returns true if a member has reported that it converts times to its own clock. */
+  convertsTimes(id: string): boolean {
+    return this.#leads.get(id) === null;
+  }
+
+  /** Returns true if a member has reported that it reads times, but does not convert them. */
+  needsConversion(id: string): boolean {
+    return typeof this.#leads.get(id) === "number";
   }
 
   /** Returns the number of ms to add to the times at which entries expire at a member. */

@@ -84,10 +84,10 @@ export class QuestionHandler {
     if (channel.isOther(this.#asking, kind)) {
       return writeOtherKind(channel.kind);
     }
-    const lead = convertsTimes ? 0 : -expiryClock.aheadOf(head.wallClock);
+    const lead = convertsTimes ? null : -expiryClock.aheadOf(head.wallClock);
     progress.update(this.#asking, head, limit, lead);
     const maxValue = progress.maxValueOf(this.#asking);
-    store.server.postponedBy = lead;
+    store.server.postponedBy = lead ?? 0;
     const answer = store.server.answerPull(head, this.#isWhole, maxValue);
     // The node fetches all entries, and acknowledges nothing meanwhile.
     if (hasFlag(answer, SCAN)) quorum.goOnWithout(this.#asking);

@@ -94,9 +94,15 @@ function agreed(): Coordination {
   throw new TypeError('"coordinate" has to come first');
 }
 
-/** Resolves once a condition is true. Checks it every 10 ms. */
+/** Resolves once a condition is true. Checks it every 10 ms, and rejects after 3 minutes. */
 async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 10));
+  const end = performance.now() + 180_000;
+  while (!condition()) {
+    if (performance.now() > end) {
+      throw new Error(`Node "${node.id}" waited in vain for ${condition}`);
+    }
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  }
 }
 
 /** Orders by verb. */
@@ -293,9 +299,10 @@ const ORDERS: Readonly<Record<string, (args: Args) => unknown>> = {
   /** Waits until a counter has a value. */
   reached: (args) =>
     until(() => counterOf(args.text(0)).value === args.number(1)),
+  /** Waits until this node has asked all members for the entries of a map. */
+  sync: (args) => mapOf(args.text(0)).sync(),
   /** Waits until a map holds this number of entries. */
   sized: (args) => until(() => mapOf(args.text(0)).size === args.number(1)),
-
   /** Waits until a key of a map has a value. */
   holds: (args) =>
     until(() => mapOf(args.text(0)).get(args.text(1)) === args.at(2)),
