@@ -342,9 +342,10 @@ Deno.test("A node runs timers and reads its links while a program awaits each of
   await toldAll(cluster.nodes);
   const timer = setInterval(() => bob.emit("flat", { id: 0, text: "" }), 1);
   // Nobody handles the first events. Between the others, the program computes for a moment.
-  for (const [count, computing] of [[100_000, 0], [10_000, 0.1]] as const) {
+  // The counts are upper limits: a node should read its links after about 100 ms.
+  for (const [count, computing] of [[10_000_000, 0], [10_000, 0.1]] as const) {
     heard = 0;
-    for (let i = 0; i < count; i++) {
+    for (let i = 0; i < count && heard === 0; i++) {
       const end = performance.now() + computing;
       while (performance.now() < end);
       if (computing === 0) await ada.emit("nobody");

@@ -659,6 +659,18 @@ Deno.test("Batcher.pause waits for the next turn of the event loop after much da
   }
 });
 
+Deno.test("Batcher.pause also waits after few events, if the event loop has not turned for 100 ms", async () => {
+  const { clock, batcher, add } = setUp();
+  for (let i = 0; i < 99; i++, clock.time++) add(i);
+  assertEquals(batcher.pause, null);
+  // The batcher reads the clock after every 32 events.
+  for (let i = 0; i < 33; i++, clock.time++) add(i);
+  const { pause } = batcher;
+  assert(pause !== null && !await isSettled(pause));
+  clock.turn();
+  await pause;
+});
+
 Deno.test("Batcher releases large slabs when it has been idle", () => {
   const slabs: Slab[] = [];
   const { clock, add } = setUp({
