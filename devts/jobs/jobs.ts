@@ -213,7 +213,7 @@ class NodeJobs<T, R> implements Jobs<T, R> {
     if (isAdded) return id;
     throw new JobError(
       id,
-      `${what}the queue is full; add workers, or raise maxJobs`,
+      `${what}the queue is full: the jobs that have not ended have reached maxJobs, or 256 MiB of data; add workers, raise maxJobs, or pass less data`,
     );
   }
 

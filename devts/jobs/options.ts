@@ -11,8 +11,8 @@ import type {
 
 /** Maximum length of an id, a key and the name of a schedule, in characters. */
 const MAX_TEXT = 200;
-/** Maximum length of all ended jobs in a state, in bytes. */
-const MAX_KEPT = 256 * 2 ** 20;
+/** Maximum length of the open jobs, of those that are done, and of the failed ones, in bytes. */
+const MAX_BYTES = 256 * 2 ** 20;
 const TIMES = new Set(["backoff", "lease", "keep", "keepFailed"]);
 
 /** The names of all options of `jobs()`. */
@@ -45,7 +45,7 @@ export function rulesOf(options: JobsOptions): QueueRules {
   const { keep = 3_600_000, keepFailed = 604_800_000 } = options;
   const rules = {
     ...{ concurrency, perKey, attempts, backoff, lease, maxJobs, keep },
-    ...{ keepFailed, maxKept: MAX_KEPT },
+    ...{ keepFailed, maxBytes: MAX_BYTES },
   };
   for (const [name, value] of Object.entries(rules)) {
     // A result has to be there for those who wait for it.

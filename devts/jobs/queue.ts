@@ -97,7 +97,7 @@ export class Queue extends KeyedObject<QueueEvent> {
     },
   ): boolean {
     if (this.#jobs.get(id)) return true;
-    if (this.#jobs.size >= this.#rules.maxJobs) return false;
+    if (!this.#jobs.hasRoomFor(data.length)) return false;
     const added = this.#context.wallClock();
     this.#jobs.set(id, {
       ...{ state: "waiting", number: this.#jobs.nextNumber(), priority, key },

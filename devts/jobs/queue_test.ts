@@ -136,7 +136,7 @@ Deno.test("a queue deletes old jobs: after a time, above a number, and above a l
     [{}, 4_000, [0, 3]],
     [{}, 6_000, [0, 0]],
     [{ maxJobs: 2 }, 0, [2, 2]],
-    [{ maxKept: 7 }, 0, [3, 1]],
+    [{ maxBytes: 7 }, 0, [3, 1]],
   ] as const;
   for (const [limits, time, left] of cases) {
     await withQueue({ ...rules, ...limits }, async (queue, pass) => {
@@ -155,3 +155,16 @@ Deno.test("a queue deletes old jobs: after a time, above a number, and above a l
     });
   }
 });
+
+Deno.test("a queue refuses jobs while the data of its open ones takes too many bytes", () =>
+  withQueue({ maxBytes: 10 }, async (queue) => {
+    const add = (id: string) => queue.add(id, new Uint8Array(4), JOB);
+    assertEquals([await add("1"), await add("2")], [true, true]);
+    const [first, second] = await queue.exchange(OTHER, [], 2);
+    assertEquals(await add("3"), false);
+    await queue.exchange(OTHER, [failureOf(first)], 0);
+    assertEquals(await add("3"), false, "the job waits for its next attempt");
+    const { id = "", added = 0 } = second ?? {};
+    await queue.exchange(OTHER, [{ id, added, result: DATA }], 0);
+    assertEquals([await add("3"), await add("4")], [true, false]);
+  }));

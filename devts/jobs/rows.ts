@@ -100,6 +100,6 @@ export interface QueueRules {
   readonly keep: number;
   readonly keepFailed: number;
   readonly maxJobs: number;
-  /** Maximum length of the data and results of jobs that are done, and of failed ones, in bytes. */
-  readonly maxKept: number;
+  /** Maximum length of data and results in bytes, for each of these: open, done and failed jobs. */
+  readonly maxBytes: number;
 }

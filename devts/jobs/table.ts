@@ -23,6 +23,9 @@ export class JobTable {
   };
   /** Length of the jobs that have ended, in bytes. */
   readonly #lengths = { waiting: 0, done: 0, failed: 0 };
+  /** Length of the data of each job that has not ended, and their sum, in bytes. */
+  readonly #openLengths = new Map<string, number>();
+  #openLength = 0;
   #last = 0;
 
   /** Reads the stored jobs. `now` returns a time in ms. */
@@ -42,15 +45,18 @@ export class JobTable {
     for (const [row, job] of jobs) {
       const id = row.slice(JOB.length);
       const worker = workerOf.get(id);
+      this.#measure(id, job);
       if (worker === undefined) this.#enter(id, job);
       else this.#run(id, job, worker);
     }
     this.workers.takeChanges();
   }
 
-  /** Number of jobs that have not ended. */
-  get size(): number {
-    return this.#numbers.waiting.size + this.#numbers.running.size;
+  /** Returns true if the limits allow another job with data of this length, in bytes. */
+  hasRoomFor(length: number): boolean {
+    const { maxJobs, maxBytes } = this.#rules;
+    return this.#openLengths.size < maxJobs &&
+      this.#openLength + length <= maxBytes;
   }
 
   /** Returns true if another job may run. */
@@ -92,10 +98,11 @@ export class JobTable {
     // Only the length of ended jobs counts. To read a row copies its data.
     const { done, failed } = this.#numbers;
     const before = done.has(id) || failed.has(id) ? this.get(id) : undefined;
+    this.#store.set(JOB + id, job);
+    this.#measure(id, job);
     if (before) this.#lengths[before.state] -= lengthOf(before);
     for (const numbers of Object.values(this.#numbers)) numbers.delete(id);
     if (this.workers.delete(id)) this.line.end(job.key);
-    this.#store.set(JOB + id, job);
     this.#enter(id, job);
   }
 
@@ -139,11 +146,11 @@ export class JobTable {
    * which the next one ended, or `Infinity`.
    */
   forget(state: "done" | "failed", before: number): number {
-    const { maxJobs, maxKept } = this.#rules;
+    const { maxJobs, maxBytes } = this.#rules;
     const numbers = this.#numbers[state];
     for (const id of numbers.keys()) {
       const job = this.get(id);
-      const isFull = numbers.size > maxJobs || this.#lengths[state] > maxKept;
+      const isFull = numbers.size > maxJobs || this.#lengths[state] > maxBytes;
       if (job && job.ended > before && !isFull) return job.ended;
       if (job) this.#lengths[state] -= lengthOf(job);
       numbers.delete(id);
@@ -158,6 +165,13 @@ export class JobTable {
       if (ids.length > 0) this.#store.set(WORKER + worker, ids);
       else this.#store.delete(WORKER + worker);
     }
+  }
+
+  #measure(id: string, { state, data }: JobRow): void {
+    this.#openLength -= this.#openLengths.get(id) ?? 0;
+    if (state !== "waiting") return void this.#openLengths.delete(id);
+    this.#openLengths.set(id, data?.length ?? 0);
+    this.#openLength += data?.length ?? 0;
   }
 
   #enter(id: string, job: JobRow): void {

@@ -22,7 +22,6 @@ import {
 import type {
   Alarm,
   Answer,
-  Change,
   CopyHost,
   Head,
   KeyData,
@@ -45,6 +44,8 @@ import {
   partOf,
   rowPrefix,
 } from "./copy_rows.ts";
+import { MAX_DATA } from "./key_store.ts";
+import { StagedChanges } from "./staged_changes.ts";
 
 /** Number of rows in memory after which the next ones wait for a turn of the event loop. */
 const MAX_IN_TURN = 256;
@@ -52,8 +53,8 @@ const MAX_IN_TURN = 256;
 const MAX_HEADS = 65_536;
 /** Interval at which a disk that cannot be read is reported, in ms. */
 const REPORT = 60_000;
-/** Maximum length of the pieces that wait for the last one, in bytes. */
-const MAX_STAGED = 268_435_456;
+/** Limits for incomplete changes. `first` exceeds `MAX_DATA`, as a key also stores results of calls. */
+const MAX_STAGED = { first: 2 * MAX_DATA, others: 268_435_456 };
 
 const OK = { ok: true } as const;
 const NO_BYTES = new Uint8Array(0);
@@ -76,14 +77,6 @@ interface Promised {
   changes: number;
   /** `true` if there may be alarms on the disk. */
   hasAlarms: boolean;
-}
-
-/** The pieces of a change that have arrived. */
-interface Staged {
-  readonly version: Version;
-  readonly rows: Row[];
-  pieces: number;
-  size: number;
 }
 
 /** All data of some keys, and where the next page begins; `null` if there is none. */
@@ -124,8 +117,7 @@ export class Copies implements CopyHost {
   /** Keys whose heads are read together, in this turn of the event loop. */
   #wanted: string[] = [];
   #reading: Promise<ReadonlyMap<string, Head>> | null = null;
-  readonly #staged = new Map<string, Staged>();
-  #stagedSize = 0;
+  readonly #staged: StagedChanges;
   /** Keys whose rows are being replaced. */
   readonly #replacing = new Map<string, Promise<unknown>>();
   #waiting: StoredRow[] = [];
@@ -146,6 +138,7 @@ export class Copies implements CopyHost {
     this.#isInMemory = context.table instanceof MemoryTable;
     this.uid = uid;
     this.#started = context.clock.now();
+    this.#staged = new StagedChanges(context, MAX_STAGED);
   }
 
   /** Opens the copies on a disk. */
@@ -424,7 +417,7 @@ export class Copies implements CopyHost {
       isStored = await this.#store(rows);
     } else {
       const isNext = from === null || completes(from, head, term);
-      const all = isNext ? this.#collect(id, change) : "behind";
+      const all = isNext ? this.#staged.add(id, change) : "behind";
       if (all === "behind") {
         await this.#store(rows);
         return "behind";
@@ -711,45 +704,6 @@ export class Copies implements CopyHost {
       this.#heads.delete(oldest);
       return;
     }
-  }
-
-  /** Returns all rows of a change, or `null` if pieces are missing. */
-  #collect(
-    id: string,
-    { head, rows, piece, isLast }: Change,
-  ): readonly Row[] | null | "behind" {
-    if (piece === 0 && isLast) return rows;
-    const size = rows.reduce((sum, [, value]) => sum + (value?.length ?? 0), 0);
-    let staged = this.#staged.get(id);
-    if (piece === 0) {
-      this.#unstage(id);
-      staged = { version: head.version, rows: [], pieces: 0, size: 0 };
-      this.#staged.set(id, staged);
-    }
-    if (!staged || compareVersions(staged.version, head.version) !== 0) {
-      return "behind";
-    }
-    // The owner sends a piece again if the answer is late.
-    if (staged.pieces === piece + 1) return null;
-    if (staged.pieces !== piece) return "behind";
-    staged.pieces++;
-    staged.size += size;
-    this.#stagedSize += size;
-    for (const row of rows) staged.rows.push(row);
-    if (isLast) {
-      this.#unstage(id);
-      return staged.rows;
-    }
-    for (const oldest of this.#staged.keys()) {
-      if (this.#stagedSize <= MAX_STAGED) break;
-      this.#unstage(oldest);
-    }
-    return null;
-  }
-
-  #unstage(id: string): void {
-    this.#stagedSize -= this.#staged.get(id)?.size ?? 0;
-    this.#staged.delete(id);
   }
 
   /** Applies a change in memory, and adds the rows to store. */

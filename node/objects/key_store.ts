@@ -33,7 +33,7 @@ export interface Store {
    * parameter: in generic code, write `set<unknown>(…)`.
    *
    * @throws {TypeError} If the value is `undefined`, or cannot be encoded.
-   * @throws {RangeError} If the value is too long.
+   * @throws {RangeError} If the value is too long, or all rows would take more than 1 GiB.
    */
   set<T>(name: string, value: Sendable<T, "value">): void;
   /** Deletes a row. Returns false if there was none. */
@@ -50,6 +50,9 @@ export interface Store {
 
 /** First character of the names of data among all rows of a key. */
 export const DATA = "d";
+
+/** Maximum length of all data of a key, in bytes. A copy gets all of it in one change. */
+export const MAX_DATA = 1_073_741_824;
 
 /** The object of a key, as its store uses it. */
 export interface StoredObject {
@@ -132,6 +135,9 @@ export class KeyStore implements Store {
         `Cannot store "${name}" of ${this.#object.title}: the row takes ${bytes.length} bytes, and the limit is ${maxRow}; split it into several rows, or raise limits.maxMessage of all nodes`,
       );
     }
+    if (this.size + sizeOf(name, bytes) > MAX_DATA) {
+      this.#checkRoom(name, bytes);
+    }
     if (!this.#object.change()) return;
     const isPrimitive = typeof value !== "object" || value === null;
     const state = isPrimitive ? "decoded" : "encoded";
@@ -170,6 +176,17 @@ export class KeyStore implements Store {
   clear(): void {
     for (const name of [...this.#rows.keys()]) this.delete(name);
     this.#object.setAlarm(null);
+  }
+
+  /** @throws {RangeError} If a new or longer row would take the data above its limit. */
+  #checkRoom(name: string, bytes: Uint8Array): void {
+    const before = this.#rows.get(name);
+    const freed = before ? sizeOf(name, before.bytes) : 0;
+    const growth = sizeOf(name, bytes) - freed;
+    if (growth <= 0 || this.size + growth <= MAX_DATA) return;
+    throw new RangeError(
+      `Cannot store "${name}" of ${this.#object.title}: all its rows would take more than 1 GiB; delete rows, or divide the data among several keys`,
+    );
   }
 
   #put(name: string, row: StoredValue): void {
