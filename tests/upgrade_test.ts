@@ -4,8 +4,11 @@ import { NodeProcess, type NodeSettings } from "./harness/process.ts";
 import { unpackReleased } from "./harness/released.ts";
 
 const released = await unpackReleased();
+const version2 = await unpackReleased("769d301");
 globalThis.addEventListener("unload", () => {
-  if (released !== null) Deno.removeSync(released, { recursive: true });
+  for (const folder of [released, version2]) {
+    if (folder !== null) Deno.removeSync(folder, { recursive: true });
+  }
 });
 const ignore = released === null;
 const SECRET = "A".repeat(43);
@@ -17,7 +20,7 @@ async function mixed(
   released: readonly [boolean, boolean, boolean],
 ): Promise<readonly [NodeProcess, NodeProcess, NodeProcess]> {
   const start = (id: string, isReleased: boolean) =>
-    new NodeProcess({ ...settings, id }, isReleased ? { root: root() } : {});
+    new NodeProcess({ ...settings, id }, isReleased ? { root: rootOf() } : {});
   const nodes = [
     start("a", released[0]),
     start("b", released[1]),
@@ -32,9 +35,9 @@ async function mixed(
   return nodes;
 }
 
-function root(): URL {
-  if (released === null) throw new Error("The released version is missing");
-  return released;
+function rootOf(folder: URL | null = released): URL {
+  if (folder === null) throw new Error("The released version is missing");
+  return folder;
 }
 
 for (const router of ROUTERS) {
@@ -126,8 +129,7 @@ Deno.test({
   name: "bounded counters keep their limit while a node joins others of 0.2.0",
   ignore,
   async fn() {
-    const root = await unpackReleased("769d301");
-    assert(root !== null);
+    const root = rootOf(version2);
     for (const list of ["a,b,c", "a,b,c,d"]) {
       // The last node either replaces one of the others, or is an additional one.
       const ids = list.split(",");
@@ -160,7 +162,6 @@ Deno.test({
         for (const node of nodes) await node[Symbol.asyncDispose]();
       }
     }
-    await Deno.remove(root, { recursive: true });
   },
 });
 
@@ -168,8 +169,7 @@ Deno.test({
   name: "nodes of 0.2.0 keep entries that others touch, until one deletes them",
   ignore,
   async fn() {
-    const root = await unpackReleased("769d301");
-    assert(root !== null);
+    const root = rootOf(version2);
     const nodes = [
       new NodeProcess({ id: "a" }),
       new NodeProcess({ id: "old" }, { root }),
@@ -202,7 +202,6 @@ Deno.test({
       assertEquals(new Set(hashes).size, 1);
     } finally {
       for (const node of nodes) await node[Symbol.asyncDispose]();
-      await Deno.remove(root, { recursive: true });
     }
   },
 });
@@ -211,8 +210,7 @@ Deno.test({
   name: "entries live for their ttl beside a node of 0.2.0 with another clock",
   ignore,
   async fn() {
-    const root = await unpackReleased("769d301");
-    assert(root !== null);
+    const root = rootOf(version2);
     const nodes = [
       new NodeProcess({ id: "a" }),
       new NodeProcess({ id: "b" }),
@@ -237,7 +235,6 @@ Deno.test({
       }
     } finally {
       for (const node of nodes) await node[Symbol.asyncDispose]();
-      await Deno.remove(root, { recursive: true });
     }
   },
 });
@@ -247,8 +244,7 @@ Deno.test({
     "a node of 0.2.0 with another clock that opens a map late keeps entries",
   ignore,
   async fn() {
-    const root = await unpackReleased("769d301");
-    assert(root !== null);
+    const root = rootOf(version2);
     const nodes = [
       new NodeProcess({ id: "slow" }),
       new NodeProcess({ id: "old", ahead: 40_000 }, { root }),
@@ -274,7 +270,6 @@ Deno.test({
       assertEquals([old.log, writer.log], ["", ""]);
     } finally {
       for (const node of nodes) await node[Symbol.asyncDispose]();
-      await Deno.remove(root, { recursive: true });
     }
   },
 });

@@ -21,11 +21,10 @@ export class JobTable {
     done: new Map(),
     failed: new Map(),
   };
-  /** Length of the jobs that have ended, in bytes. */
-  readonly #lengths = { waiting: 0, done: 0, failed: 0 };
-  /** Length of the data of each job that has not ended, and their sum, in bytes. */
-  readonly #openLengths = new Map<string, number>();
-  #openLength = 0;
+  /** Length of each job, in bytes. To read it from the row would copy the data. */
+  readonly #lengths = new Map<string, number>();
+  /** Sum of these lengths by state. Running jobs count as waiting, as in their rows. */
+  readonly #totals = { waiting: 0, done: 0, failed: 0 };
   #last = 0;
 
   /** Reads the stored jobs. `now` returns a time in ms. */
@@ -45,7 +44,7 @@ export class JobTable {
     for (const [row, job] of jobs) {
       const id = row.slice(JOB.length);
       const worker = workerOf.get(id);
-      this.#measure(id, job);
+      this.#addLength(id, job);
       if (worker === undefined) this.#enter(id, job);
       else this.#run(id, job, worker);
     }
@@ -55,8 +54,8 @@ export class JobTable {
   /** Returns true if the limits allow another job with data of this length, in bytes. */
   hasRoomFor(length: number): boolean {
     const { maxJobs, maxBytes } = this.#rules;
-    return this.#openLengths.size < maxJobs &&
-      this.#openLength + length <= maxBytes;
+    return this.count("waiting") + this.count("running") < maxJobs &&
+      this.#totals.waiting + length <= maxBytes;
   }
 
   /** Returns true if another job may run. */
@@ -95,12 +94,9 @@ export class JobTable {
 
   /** Stores a job that does not run, or no longer. */
   set(id: string, job: JobRow): void {
-    // Only the length of ended jobs counts. To read a row copies its data.
-    const { done, failed } = this.#numbers;
-    const before = done.has(id) || failed.has(id) ? this.get(id) : undefined;
     this.#store.set(JOB + id, job);
-    this.#measure(id, job);
-    if (before) this.#lengths[before.state] -= lengthOf(before);
+    this.#removeLength(id);
+    this.#addLength(id, job);
     for (const numbers of Object.values(this.#numbers)) numbers.delete(id);
     if (this.workers.delete(id)) this.line.end(job.key);
     this.#enter(id, job);
@@ -150,9 +146,9 @@ export class JobTable {
     const numbers = this.#numbers[state];
     for (const id of numbers.keys()) {
       const job = this.get(id);
-      const isFull = numbers.size > maxJobs || this.#lengths[state] > maxBytes;
+      const isFull = numbers.size > maxJobs || this.#totals[state] > maxBytes;
       if (job && job.ended > before && !isFull) return job.ended;
-      if (job) this.#lengths[state] -= lengthOf(job);
+      this.#removeLength(id);
       numbers.delete(id);
       this.#store.delete(JOB + id);
     }
@@ -167,16 +163,22 @@ export class JobTable {
     }
   }
 
-  #measure(id: string, { state, data }: JobRow): void {
-    this.#openLength -= this.#openLengths.get(id) ?? 0;
-    if (state !== "waiting") return void this.#openLengths.delete(id);
-    this.#openLengths.set(id, data?.length ?? 0);
-    this.#openLength += data?.length ?? 0;
+  #addLength(id: string, job: JobRow): void {
+    const length = lengthOf(job);
+    this.#lengths.set(id, length);
+    this.#totals[job.state] += length;
+  }
+
+  /** Call it while `#numbers` still has the job in its former state. */
+  #removeLength(id: string): void {
+    const { done, failed } = this.#numbers;
+    const state = done.has(id) ? "done" : failed.has(id) ? "failed" : "waiting";
+    this.#totals[state] -= this.#lengths.get(id) ?? 0;
+    this.#lengths.delete(id);
   }
 
   #enter(id: string, job: JobRow): void {
     this.#numbers[job.state].set(id, job.number);
-    this.#lengths[job.state] += lengthOf(job);
     if (job.state === "waiting") this.line.add(id, job);
   }
 
@@ -188,8 +190,8 @@ export class JobTable {
   }
 }
 
-/** Returns the length of a job that has ended, in bytes. */
-function lengthOf({ data, result, error, ended }: JobRow): number {
-  if (ended === 0) return 0;
+/** Returns the length of a job, in bytes. Until the job has ended, only its data counts. */
+function lengthOf({ state, data, result, error }: JobRow): number {
+  if (state === "waiting") return data?.length ?? 0;
   return (data?.length ?? 0) + (result?.length ?? 0) + error.length;
 }

@@ -4,7 +4,7 @@ import type { Row } from "./copy.ts";
 import type { Sendable } from "./sendable.ts";
 import type { WriteNumbers } from "./write_numbers.ts";
 
-/** Which rows {@linkcode Store.list} and {@linkcode Store.entries} return. */
+/** Selects the rows that {@linkcode Store.list} and {@linkcode Store.entries} return. */
 export interface RowRange {
   /** Returns at most this number of rows, from the beginning. */
   readonly first?: number | undefined;
@@ -63,7 +63,7 @@ export interface StoredObject {
   setAlarm(at: null): void;
 }
 
-/** What a {@linkcode KeyStore} needs. */
+/** Options of a {@linkcode KeyStore}. */
 export interface KeyStoreContext {
   readonly codec: Codec;
   /** Maximum length of a row, in bytes. */
@@ -135,9 +135,7 @@ export class KeyStore implements Store {
         `Cannot store "${name}" of ${this.#object.title}: the row takes ${bytes.length} bytes, and the limit is ${maxRow}; split it into several rows, or raise limits.maxMessage of all nodes`,
       );
     }
-    if (this.size + sizeOf(name, bytes) > MAX_DATA) {
-      this.#checkRoom(name, bytes);
-    }
+    this.#checkRoom(name, bytes);
     if (!this.#object.change()) return;
     const isPrimitive = typeof value !== "object" || value === null;
     const state = isPrimitive ? "decoded" : "encoded";
