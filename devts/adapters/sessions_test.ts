@@ -218,6 +218,7 @@ Deno.test("sessions() ends a session that nobody uses", () =>
     while (performance.now() < begin + 400) {
       assertEquals(await all.get("one"), { user: "ada" });
     }
+    // Each read renews the session, so the pause between two reads exceeds its ttl.
     do await new Promise((resolve) => setTimeout(resolve, 250)); while (
       await all.get("one") !== null
     );

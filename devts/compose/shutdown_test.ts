@@ -10,6 +10,7 @@ const WORKING = `
   exitOnSignal(createNode(options));
   node.on("work", async () => {
     console.log("working");
+    // The work lasts beyond the signal, so that a program that ends early cuts it off.
     await new Promise((resolve) => setTimeout(resolve, 300));
     console.log("done");
   });
@@ -224,6 +225,7 @@ const LINKED = `
   if (order === "after") exitOnSignal(node, { timeout: 60_000 });
   node.on("work", async () => {
     console.log("working");
+    // The work lasts beyond the signal, so that a program that ends early cuts it off.
     await new Promise((resolve) => setTimeout(resolve, 300));
     return "done";
   });

@@ -31,7 +31,7 @@ export type { RateLimitResult, RateLimitRule } from "./types.ts";
 /** Options of {@linkcode rateLimit}. Pass the same ones on all nodes. */
 export interface RateLimitOptions extends ObjectsOptions, RateLimitRule {
   /**
-   * Where this node stores its copies. In memory, the counts survive the loss of any one server, and
+   * Storage for the copies on this node. In memory, the counts survive the loss of any one server, and
    * are gone when all end.
    *
    * @default {memoryStorage()}

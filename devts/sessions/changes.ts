@@ -1,5 +1,5 @@
 /**
- * What a request has changed in a session. Requests of one user run at the same time, each with its
+ * The changes of a request to a session. Requests of one user run at the same time, each with its
  * own copy of the session. So a request stores only its changes, and not the whole copy.
  */
 

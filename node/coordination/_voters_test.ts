@@ -171,7 +171,7 @@ export async function runVoters(
     );
   }
 
-  /** Empties a disk, unless so many are being restored that no majority would be left. */
+  /** Empties a disk, unless half of the voters or more would then be restoring theirs. */
   function loseDisk(id: number): void {
     const seated = machines.slice(0, voters.length);
     const lost = seated.filter(({ isRestoring }) => isRestoring).length;

@@ -134,7 +134,7 @@ export class OwnVote {
 
   /**
    * The voters whose data this node uses, if it was started with none of them; otherwise empty. With data
-   * of its own, it would contradict them later. What they had in memory is gone with them.
+   * of its own, it would contradict them later. Data that they held in memory is gone with them.
    */
   get others(): readonly string[] {
     const { voters, acceptsLoss } = this.#context;

@@ -85,7 +85,7 @@ interface KeyPage {
   readonly end: string | null;
 }
 
-/** What a {@linkcode Copies} needs. */
+/** Options of {@linkcode Copies}. */
 export interface CopiesContext {
   readonly clock: Clock;
   readonly random: () => number;
@@ -625,8 +625,8 @@ export class Copies implements CopyHost {
   }
 
   /**
-   * Returns why a question about the data is refused; `undefined` if it is not. What is not on the
-   * disk yet may be lost, so nobody may see it.
+   * Returns why a question about the data is refused; `undefined` if it is not. Rows that are not on
+   * the disk yet may be lost, so nobody may see them.
    */
   async #readRefusal(
     term: Term,
@@ -796,7 +796,7 @@ export class Copies implements CopyHost {
       const { signal, onFailure } = this.#context;
       if (!this.#isFailing && !signal.aborted) onFailure?.(error, "store");
       this.#isFailing = true;
-      // What is in memory may not be on the disk.
+      // The state in memory may differ from that on the disk.
       this.#heads.clear();
       for (const promised of this.#promises.values()) promised.stored = 0;
       return false;

@@ -14,7 +14,7 @@ const STALLED_AFTER = 10_000;
 /** Time without a piece after which a change is always dropped, in ms. */
 const ABANDONED_AFTER = 120_000;
 
-/** What {@linkcode StagedChanges} needs. */
+/** Options of {@linkcode StagedChanges}. */
 interface StagedContext {
   readonly clock: Clock;
   readonly signal: AbortSignal;
