@@ -15,7 +15,9 @@ const WORK: Work = {
 function fake(wrong: number): Peer {
   const program = new URL("_fake_program.ts", import.meta.url);
   return {
-    ...{ name: "fake", kinds: [], requests: true },
+    name: "fake",
+    kinds: [],
+    requests: true,
     versions: () => Promise.resolve({}),
     start(processes) {
       const spawn = () =>
@@ -37,7 +39,9 @@ Deno.test("comparisonTable() shows each ratio with its interval", () => {
   const around = (mean: number) => ({ mean, low: 0.9, high: 1.2 });
   const table = comparisonTable("769d301", [{
     work: WORK,
-    ...{ all: around(1), publisher: around(1.1), subscribers: around(0.95) },
+    all: around(1),
+    publisher: around(1.1),
+    subscribers: around(0.95),
   }]);
   assertEquals(
     table.split("\n").at(-1),

@@ -14,7 +14,7 @@ import { sqlite } from "@devts/devts/storage/sqlite";
 // @ts-types="@types/express-session"
 import session from "express-session";
 import { Hono } from "hono";
-import { expressApp, honoApp } from "./_session_apps_test.ts";
+import { expressApp, honoApp } from "./_session_apps.ts";
 
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const voters = ["1", "2", "3"];

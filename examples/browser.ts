@@ -29,8 +29,8 @@ import {
   nodeArguments,
   portOf,
   type Usage,
-} from "./_arguments.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { interrupted, run } from "./lib/program.ts";
 import type { PageEvents } from "./browser_page.ts";
 
 const HOSTNAME = "127.0.0.1";

@@ -22,9 +22,9 @@ import {
   NODE_OPTIONS,
   nodeArguments,
   type Usage,
-} from "./_arguments.ts";
-import { linesOf } from "./_lines.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { linesOf } from "./lib/lines.ts";
+import { interrupted, run } from "./lib/program.ts";
 
 /** The events of a chat. */
 export interface ChatEvents {

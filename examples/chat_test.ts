@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
-import { start } from "./_process.ts";
-import { greet, meet, silent } from "./_support_test.ts";
+import { start } from "./lib/process.ts";
+import { greet, meet, silent } from "./_support.ts";
 import { chat, type ChatEvents } from "./chat.ts";
 
 Deno.test("chat() prints the lines of others with their names", async () => {

@@ -20,8 +20,8 @@ import {
   nodeArguments,
   portOf,
   type Usage,
-} from "./_arguments.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { interrupted, run } from "./lib/program.ts";
 import { textOf, type Value, value } from "./value_node.ts";
 import { replaceFile, valueWriter } from "./value_writer.ts";
 import { serve, type Store, store, webApp, type WebEvents } from "./web.ts";

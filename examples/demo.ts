@@ -11,9 +11,9 @@
  */
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Arguments, Usage } from "./_arguments.ts";
-import { type Process, start } from "./_process.ts";
-import { interrupted, run } from "./_program.ts";
+import type { Arguments, Usage } from "./lib/arguments.ts";
+import { type Process, start } from "./lib/process.ts";
+import { interrupted, run } from "./lib/program.ts";
 
 /** Time limit for all steps together, in ms. */
 const DEADLINE = 60_000;

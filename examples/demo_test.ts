@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { start } from "./_process.ts";
+import { start } from "./lib/process.ts";
 
 Deno.test("demo.ts completes all steps", async () => {
   await using demo = start("demo.ts", []);

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { relative } from "node:path";
-import { type Process, start } from "./_process.ts";
+import { type Process, start } from "./lib/process.ts";
 
 const ROOT = new URL("../", import.meta.url);
 const PAGES = await Promise.all(

@@ -11,10 +11,10 @@
 import process from "node:process";
 import { createNode } from "@devts/devts";
 import { log, type ReplicatedLog } from "@devts/devts/state";
-import { type Arguments, nodeArguments, type Usage } from "./_arguments.ts";
+import { type Arguments, nodeArguments, type Usage } from "./lib/arguments.ts";
 import { CHAT_USAGE } from "./chat.ts";
-import { linesOf } from "./_lines.ts";
-import { interrupted, run } from "./_program.ts";
+import { linesOf } from "./lib/lines.ts";
+import { interrupted, run } from "./lib/program.ts";
 
 /** A line of the chat. */
 export interface Line {

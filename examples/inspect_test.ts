@@ -3,7 +3,7 @@ import { inspect } from "@devts/devts/inspect";
 import { memory } from "@devts/devts/transport/memory";
 import { assert, assertStringIncludes } from "@std/assert";
 import { findChromium } from "./_chromium.ts";
-import { meet, silent } from "./_support_test.ts";
+import { meet, silent } from "./_support.ts";
 
 const chromium = findChromium();
 

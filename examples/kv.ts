@@ -37,9 +37,9 @@ import {
   portOf,
   type Usage,
   UsageError,
-} from "./_arguments.ts";
-import { dataOption, storageIn } from "./_data.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { dataOption, storageIn } from "./lib/data.ts";
+import { interrupted, run } from "./lib/program.ts";
 import { serve } from "./web.ts";
 
 /** Maximum length of a value, in bytes. */

@@ -4,9 +4,9 @@ import { map, type ReplicatedMap } from "@devts/devts/state";
 import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
 import { kvApp } from "./kv.ts";
-import { linesOf } from "./_lines.ts";
-import { type Process, start } from "./_process.ts";
-import { meet, silent } from "./_support_test.ts";
+import { linesOf } from "./lib/lines.ts";
+import { type Process, start } from "./lib/process.ts";
+import { meet, silent } from "./_support.ts";
 
 interface Server extends AsyncDisposable {
   readonly node: Node;

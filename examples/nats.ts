@@ -20,8 +20,8 @@ import {
   nodeArguments,
   portOf,
   type Usage,
-} from "./_arguments.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { interrupted, run } from "./lib/program.ts";
 import { serve, store, webApp, type WebEvents } from "./web.ts";
 
 const { id, cluster } = NODE_OPTIONS;

@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createNode, JoinError, type Node } from "@devts/devts";
 import { natsRouter } from "@devts/devts/routing/nats";
-import { linesOf } from "./_lines.ts";
-import { start } from "./_process.ts";
-import { isMember, silent } from "./_support_test.ts";
+import { linesOf } from "./lib/lines.ts";
+import { start } from "./lib/process.ts";
+import { isMember, silent } from "./_support.ts";
 import { store, webApp, type WebEvents } from "./web.ts";
 
 /** The path of `nats-server`. Debian installs it in a directory that may not be in `PATH`. */

@@ -15,8 +15,8 @@ import { contract } from "@devts/devts";
 import type { Codec } from "@devts/devts/protocol";
 import { checkData } from "@devts/devts/protocol/data";
 import { decode, encode } from "cborg";
-import type { Arguments, Usage } from "./_arguments.ts";
-import { run } from "./_program.ts";
+import type { Arguments, Usage } from "./lib/arguments.ts";
+import { run } from "./lib/program.ts";
 import { CHAT_USAGE, runChat } from "./chat.ts";
 
 /** Creates the codec: a name, a function that encodes a value, and one that decodes it. */

@@ -16,8 +16,8 @@ import {
   wrapConnection,
   wrapTransport,
 } from "@devts/devts/transport";
-import type { Arguments, Usage } from "./_arguments.ts";
-import { run } from "./_program.ts";
+import type { Arguments, Usage } from "./lib/arguments.ts";
+import { run } from "./lib/program.ts";
 import { CHAT_USAGE, runChat } from "./chat.ts";
 
 /** Length of a checksum, in bytes. */

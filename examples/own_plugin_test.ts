@@ -7,8 +7,8 @@ import {
   wrapTransport,
 } from "@devts/devts/transport";
 import { memory } from "@devts/devts/transport/memory";
-import { start } from "./_process.ts";
-import { greet } from "./_support_test.ts";
+import { start } from "./lib/process.ts";
+import { greet } from "./_support.ts";
 import { checksummed, persistent } from "./own_plugin.ts";
 
 async function accept(listener: Listener): Promise<Connection> {

@@ -21,8 +21,8 @@ import {
   type RouterContext,
   type RouterFactory,
 } from "@devts/devts/routing";
-import type { Arguments, Usage } from "./_arguments.ts";
-import { run } from "./_program.ts";
+import type { Arguments, Usage } from "./lib/arguments.ts";
+import { run } from "./lib/program.ts";
 import { CHAT_USAGE, runChat } from "./chat.ts";
 
 /** Interval between the beacons of a node, in ms. */

@@ -30,8 +30,8 @@ import {
   SubjectAlternativeNameExtension,
   X509CertificateGenerator,
 } from "@peculiar/x509";
-import type { Arguments, Usage } from "./_arguments.ts";
-import { run } from "./_program.ts";
+import type { Arguments, Usage } from "./lib/arguments.ts";
+import { run } from "./lib/program.ts";
 import { CHAT_USAGE, runChat } from "./chat.ts";
 
 /** The name in the certificate. All nodes share it, so it is not the name of a host. */

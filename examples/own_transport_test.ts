@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { ConnectionError } from "@devts/devts/transport";
 import { testTransport } from "@devts/devts/transport/testing";
-import { start } from "./_process.ts";
-import { greet } from "./_support_test.ts";
+import { start } from "./lib/process.ts";
+import { greet } from "./_support.ts";
 import { certificateIn, createCertificate, stcp } from "./own_transport.ts";
 
 const ADDRESS = "stcp://127.0.0.1:0";

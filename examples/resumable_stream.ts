@@ -22,8 +22,8 @@ import {
   nodeArguments,
   portOf,
   type Usage,
-} from "./_arguments.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { interrupted, run } from "./lib/program.ts";
 import { serve } from "./web.ts";
 
 /** Writes an answer of 200 words in 10 s. Put your model here. */

@@ -24,7 +24,7 @@ import {
 } from "@devts/routing";
 import { systemClock } from "@devts/routing/clock";
 import { mapRouter } from "@devts/routing/map";
-import { linesOf } from "./_lines.ts";
+import { linesOf } from "./lib/lines.ts";
 
 const LANES: readonly Lane[] = ["control", "data"];
 /** Length of a frame's header, in bytes: the length of the content, and the lane. */

@@ -4,7 +4,7 @@
  */
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { type Process, start } from "./_process.ts";
+import { type Process, start } from "./lib/process.ts";
 
 const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 /** The examples that import only devts and Hono. The others use its subpaths in the same way. */
@@ -31,9 +31,13 @@ async function project(): Promise<string> {
   }).output();
   assertEquals(code, 0, new TextDecoder().decode(stderr));
   const examples = new URL(".", import.meta.url);
-  for await (const { name } of Deno.readDir(examples)) {
-    if (!name.endsWith(".ts") || name.endsWith("_test.ts")) continue;
-    await Deno.copyFile(new URL(name, examples), `${folder}/${name}`);
+  await Deno.mkdir(`${folder}/lib`);
+  for (const path of ["./", "lib/"]) {
+    for await (const { name } of Deno.readDir(new URL(path, examples))) {
+      if (!name.endsWith(".ts") || name.endsWith("_test.ts")) continue;
+      const file = path + name;
+      await Deno.copyFile(new URL(file, examples), `${folder}/${file}`);
+    }
   }
   return folder;
 }

@@ -22,8 +22,8 @@ import {
   nodeArguments,
   portOf,
   type Usage,
-} from "./_arguments.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { interrupted, run } from "./lib/program.ts";
 
 /** Creates a chat server with rooms. Call it before the node joins the cluster. */
 export function chatServer(node: Node): Server {

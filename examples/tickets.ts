@@ -23,8 +23,8 @@ import {
   nodeArguments,
   type Usage,
   UsageError,
-} from "./_arguments.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { interrupted, run } from "./lib/program.ts";
 
 /** The nodes that vote. */
 const VOTERS = ["a", "b", "c"];

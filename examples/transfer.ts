@@ -17,8 +17,8 @@ import {
   nodeArguments,
   type Usage,
   UsageError,
-} from "./_arguments.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { interrupted, run } from "./lib/program.ts";
 
 /** The first message of the sender. */
 export interface Offer {

@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { createNode, StreamError } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
-import { start } from "./_process.ts";
-import { meet, silent } from "./_support_test.ts";
+import { start } from "./lib/process.ts";
+import { meet, silent } from "./_support.ts";
 import { sendFile, takeFiles, type TransferEvents } from "./transfer.ts";
 
 /** Creates a file in which each byte depends on its position. */

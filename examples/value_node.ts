@@ -18,9 +18,9 @@ import {
   nodeArguments,
   type Usage,
   UsageError,
-} from "./_arguments.ts";
-import { dataOption, storageIn, storedIn } from "./_data.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { dataOption, storageIn, storedIn } from "./lib/data.ts";
+import { interrupted, run } from "./lib/program.ts";
 
 /** A replicated value that MessagePack can encode. The last write in the cluster wins. */
 export type Value = ReplicatedRegister<unknown>;

@@ -2,8 +2,8 @@ import { assert, assertEquals } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
-import { start } from "./_process.ts";
-import { meet, silent } from "./_support_test.ts";
+import { start } from "./lib/process.ts";
+import { meet, silent } from "./_support.ts";
 import { textOf, type Value, value } from "./value_node.ts";
 
 interface Valued extends AsyncDisposable {

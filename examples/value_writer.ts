@@ -15,8 +15,8 @@ import {
   NODE_OPTIONS,
   nodeArguments,
   type Usage,
-} from "./_arguments.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { interrupted, run } from "./lib/program.ts";
 import { textOf, type Value, value } from "./value_node.ts";
 
 /** Maximum number of values that wait to be written. The oldest ones are dropped. */

@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
-import { start } from "./_process.ts";
-import { isMember, silent } from "./_support_test.ts";
+import { start } from "./lib/process.ts";
+import { isMember, silent } from "./_support.ts";
 import { value } from "./value_node.ts";
 import { replaceFile, valueWriter } from "./value_writer.ts";
 

@@ -29,9 +29,9 @@ import {
   nodeArguments,
   portOf,
   type Usage,
-} from "./_arguments.ts";
-import { dataOption, storageIn, storedIn } from "./_data.ts";
-import { interrupted, run } from "./_program.ts";
+} from "./lib/arguments.ts";
+import { dataOption, storageIn, storedIn } from "./lib/data.ts";
+import { interrupted, run } from "./lib/program.ts";
 
 /** The events of web nodes. The parameter is the data, and the result is the reply. */
 export interface WebEvents {

@@ -1,6 +1,6 @@
 import type { Codec, Protocol } from "@devts/protocol";
 import type { Clock, NodeId } from "@devts/routing";
-import { CallSites, see, stackOf, thrownAt } from "./_call_sites.ts";
+import { CallSites, see, stackOf, thrownAt } from "./common/call_sites.ts";
 import { warnOfUnknown } from "./behaviours/option_names.ts";
 import { Diagnostics } from "./diagnostics.ts";
 import { JoinError, reasonOf } from "./errors.ts";
@@ -10,8 +10,8 @@ import {
   noLimitHits,
   withDefaults,
 } from "./limits.ts";
-import { LogLimiter } from "./_log_limiter.ts";
-import { LoopMonitor } from "./_loop_monitor.ts";
+import { LogLimiter } from "./common/log_limiter.ts";
+import { LoopMonitor } from "./common/loop_monitor.ts";
 import { FRAMING_ROOM } from "./wire/framer.ts";
 import type { NodeParts } from "./types.ts";
 import {
@@ -19,7 +19,7 @@ import {
   rejectAtCaller,
   type ReportText,
   WatchedPromise,
-} from "./_watched_promise.ts";
+} from "./common/watched_promise.ts";
 
 /** Time in which a program awaits a call whose result it needs, in ms. */
 const AWAITED_WITHIN = 1_000;

@@ -1,8 +1,8 @@
 import type { Clock } from "@devts/routing";
-import { callBack, Callbacks } from "./_callbacks.ts";
+import { callBack, Callbacks } from "./common/callbacks.ts";
 import { describeThrown, reasonOf } from "./errors.ts";
-import { LogLimiter } from "./_log_limiter.ts";
-import { PauseWatch } from "./_pause_detector.ts";
+import { LogLimiter } from "./common/log_limiter.ts";
+import { PauseWatch } from "./common/pause_detector.ts";
 import type {
   LogEntry,
   Logger,

@@ -8,7 +8,9 @@ function diagnosed() {
   const lines: string[] = [];
   const ignore = (): void => {};
   const log = {
-    ...{ debug: ignore, info: ignore, error: ignore },
+    debug: ignore,
+    info: ignore,
+    error: ignore,
     warn: (line: string) => lines.push(line),
   };
   const diagnostics = new Diagnostics("a", log, clock);

@@ -7,7 +7,7 @@
 import type { Clock, NodeId, Router } from "@devts/routing";
 import type { NodeContext } from "./context.ts";
 import type { QueueGroups } from "./interest/queue_groups.ts";
-import { checkTime } from "./_options.ts";
+import { checkTime } from "./common/options.ts";
 import type { DrainOptions } from "./types.ts";
 
 /** Default time limit for unfinished work, in ms. */

@@ -1,5 +1,5 @@
 /** Errors of a node, and functions that find out what an error means. */
-import { isProgram, placeOf, shortenCauses } from "./_call_sites.ts";
+import { isProgram, placeOf, shortenCauses } from "./common/call_sites.ts";
 import type { DeliveryOutcome, ThrownError } from "./types.ts";
 
 export type { DeliveryFailure, ThrownError } from "./types.ts";

@@ -16,7 +16,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { eventually, Log } from "./_support_test.ts";
+import { eventually, Log } from "./tests/_support.ts";
 import { coordination, memoryRegisters } from "./coordination/mod.ts";
 import { KeyedObject, objects } from "./objects/mod.ts";
 import { map } from "./state/map.ts";

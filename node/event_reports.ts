@@ -1,6 +1,6 @@
 import type { NodeId } from "@devts/routing";
 import type { NodeContext } from "./context.ts";
-import { isOfProgram, see } from "./_call_sites.ts";
+import { isOfProgram, see } from "./common/call_sites.ts";
 import { describeThrown, reasonOf } from "./errors.ts";
 import type { DeadLetters } from "./events/dead_letters.ts";
 import type { Handlers } from "./events/handlers.ts";
@@ -58,7 +58,9 @@ export class EventReports {
     const message = `refused "${name}" of node "${from}": ${why}`;
     const error = new TypeError(message);
     this.#context.diagnostics.fault("contract", error, message, {
-      ...{ peer: from, event: name, reason: why },
+      peer: from,
+      event: name,
+      reason: why,
     });
   }
 
@@ -83,7 +85,8 @@ export class EventReports {
     const message =
       `a handler of "${name}" still runs 30 s after an event of node "${from}"`;
     this.#context.diagnostics.fault("handler", new Error(message), message, {
-      ...{ peer: from, event: name },
+      peer: from,
+      event: name,
     });
   }
 

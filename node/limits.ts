@@ -1,6 +1,6 @@
 import type { StallLimits } from "@devts/transport";
-import { optionOf } from "./_former_names.ts";
-import { quoted } from "./_options.ts";
+import { optionOf } from "./common/former_names.ts";
+import { quoted } from "./common/options.ts";
 
 /**
  * Limits for connections, in particular those of unauthenticated peers. Limits per address

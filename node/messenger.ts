@@ -53,8 +53,8 @@ import type {
   SystemEventName,
   SystemEvents,
 } from "./types.ts";
-import { checkHandler, checkTime, quoted } from "./_options.ts";
-import { nextTurn } from "./_turns.ts";
+import { checkHandler, checkTime, quoted } from "./common/options.ts";
+import { nextTurn } from "./common/turns.ts";
 
 /** Maximum number of names in a report that are checked for typing mistakes. */
 const MAX_HINTS = 20;
@@ -269,7 +269,9 @@ export class Messenger implements ScopeHost {
         ? null
         : this.#services.interest.table.similar(name);
       events.push({
-        ...{ name, sent, handlers: handlers.size },
+        name,
+        sent,
+        handlers: handlers.size,
         ...similar !== null && { similar },
       });
     }
@@ -411,7 +413,11 @@ export class Messenger implements ScopeHost {
       CONTRACT_EXCHANGE,
       (scope) =>
         new ContractExchange({
-          ...{ contract, scope, links, recipients, diagnostics },
+          contract,
+          scope,
+          links,
+          recipients,
+          diagnostics,
         }),
     );
   }
@@ -520,24 +526,45 @@ export class Messenger implements ScopeHost {
 }
 
 const HANDLER_OPTIONS: OptionNames<HandlerOptions> = {
-  ...{ group: true, strategy: true, key: true, reuseBytes: true },
+  group: true,
+  strategy: true,
+  key: true,
+  reuseBytes: true,
 };
 const EVENTS_OPTIONS: OptionNames<EventsOptions & HandlerOptions> = {
   ...HANDLER_OPTIONS,
-  ...{ limit: true, overflow: true, signal: true },
+  limit: true,
+  overflow: true,
+  signal: true,
 };
 const STREAM_OPTIONS: OptionNames<OpenStreamOptions> = {
-  ...{ timeout: true, signal: true },
+  timeout: true,
+  signal: true,
 };
 const READY_OPTIONS: OptionNames<ReadyOptions> = {
-  ...{ members: true, handles: true, timeout: true, signal: true },
+  members: true,
+  handles: true,
+  timeout: true,
+  signal: true,
 };
 
 const SYSTEM_EVENTS: OptionNames<SystemEvents> = {
-  ...{ ready: true, join: true, leave: true, update: true, missed: true },
-  ...{ deadLetter: true, slowLink: true, duplicateId: true },
-  ...{ contractMismatch: true, resume: true, error: true, close: true },
-  ...{ gap: true, conflict: true, incompatible: true }, // deprecated
+  ready: true,
+  join: true,
+  leave: true,
+  update: true,
+  missed: true,
+  deadLetter: true,
+  slowLink: true,
+  duplicateId: true,
+  contractMismatch: true,
+  resume: true,
+  error: true,
+  close: true,
+  // Deprecated names.
+  gap: true,
+  conflict: true,
+  incompatible: true,
 };
 
 function checkGroup(

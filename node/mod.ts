@@ -24,13 +24,6 @@
  * @module
  */
 export type { Behavior, Behaviour, Scope } from "./behaviours/scope.ts";
-export {
-  type OptionNames,
-  optionsError,
-  warnOfOptions,
-  warnOfUnknown,
-  warnWithLine,
-} from "./behaviours/option_names.ts";
 export type { Incompatibility } from "./contracts/compatibility.ts";
 export {
   type CheckedBy,
@@ -49,7 +42,6 @@ export {
   ClosedError,
   ContractError,
   DeliveryError,
-  describeThrown,
   JoinError,
   ReadyError,
   RequestError,
@@ -80,7 +72,7 @@ export type {
   StandardSchema,
 } from "./contracts/schema.ts";
 export type { Security } from "./network/security.ts";
-export { loggerOf, Node, nodeReport } from "./node.ts";
+export { Node, nodeReport } from "./node.ts";
 export type { EventReport, NodeReport, StateReport } from "./report.ts";
 export type {
   ConnectionLimits,
@@ -92,3 +84,24 @@ export type {
 } from "./limits.ts";
 export type { Stream } from "./streams/stream.ts";
 export type * from "./types.ts";
+
+export {
+  /** @deprecated Internal to devts; applications do not need it. */
+  type OptionNames,
+  /** @deprecated Internal to devts; applications do not need it. */
+  optionsError,
+  /** @deprecated Internal to devts; applications do not need it. */
+  warnOfOptions,
+  /** @deprecated Internal to devts; applications do not need it. */
+  warnOfUnknown,
+  /** @deprecated Internal to devts; applications do not need it. */
+  warnWithLine,
+} from "./behaviours/option_names.ts";
+export {
+  /** @deprecated Internal to devts; applications do not need it. */
+  describeThrown,
+} from "./errors.ts";
+export {
+  /** @deprecated Internal to devts; applications do not need it. */
+  loggerOf,
+} from "./node.ts";

@@ -8,7 +8,7 @@ import { Messenger } from "./messenger.ts";
 import { type OptionNames, warnOfUnknown } from "./behaviours/option_names.ts";
 import type { Behaviour } from "./behaviours/scope.ts";
 import type { ContractValidator } from "./contracts/validator.ts";
-import { CallSite, isOfProgram } from "./_call_sites.ts";
+import { CallSite, isOfProgram } from "./common/call_sites.ts";
 import { atCall, ClosedError } from "./errors.ts";
 import type { Explanation } from "./network/explain.ts";
 import { drainTime } from "./drainer.ts";

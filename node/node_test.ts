@@ -11,8 +11,8 @@ import { heartbeat } from "@devts/routing/heartbeat";
 import { peerRouter } from "@devts/routing/peer";
 import { json } from "@devts/protocol/json";
 import { RequestError } from "./errors.ts";
-import { pass, passFor, passUntil, START, turn } from "./_support_test.ts";
-import { pair, tally, virtualWorld } from "./_world_test.ts";
+import { pass, passFor, passUntil, START, turn } from "./tests/_support.ts";
+import { pair, tally, virtualWorld } from "./tests/_world.ts";
 
 interface Events {
   say(text: string): void;

@@ -3,7 +3,7 @@ import { ReadyError, reasonOf } from "./errors.ts";
 import type { RecipientSelector } from "./interest/recipients.ts";
 import type { Members } from "./network/members.ts";
 import type { ReadyOptions } from "./types.ts";
-import { checkTime, quoted } from "./_options.ts";
+import { checkTime, quoted } from "./common/options.ts";
 
 /** Default time limit, in ms. */
 const TIMEOUT = 30_000;

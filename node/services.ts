@@ -97,35 +97,97 @@ export class Services {
     const loopback = new Loopback(clock, limits, network);
     this.readiness = new Readiness({ context, members, recipients });
     const backpressure = new Backpressure({
-      ...{ router, linking: network.linking, protocol: context.protocol },
-      ...{ loopback, batcher },
+      router,
+      linking: network.linking,
+      protocol: context.protocol,
+      loopback,
+      batcher,
     });
     const replies = new Replies({
-      ...{ context, batcher, requests, validator, targets, handlers },
+      context,
+      batcher,
+      requests,
+      validator,
+      targets,
+      handlers,
     });
     const deliveries = this.deliveries = new DeliveryService({
-      ...{ context, batcher, recipients, peers, targets, localPeer },
-      ...{ validator, reports, deadLetters, members, requests },
+      context,
+      batcher,
+      recipients,
+      peers,
+      targets,
+      localPeer,
+      validator,
+      reports,
+      deadLetters,
+      members,
+      requests,
     });
     const dispatcher = this.dispatcher = this.#makeDispatcher(replies);
     deliveries.reader = dispatcher;
     const streams = this.streams = this.#makeStreams();
     this.#egress = new Egress({
-      ...{ context, router, links, framer, loopback, backpressure, requests },
-      ...{ losses, deadLetters, replies, deliveries, streams },
+      context,
+      router,
+      links,
+      framer,
+      loopback,
+      backpressure,
+      requests,
+      losses,
+      deadLetters,
+      replies,
+      deliveries,
+      streams,
     });
     this.publisher = new Publisher({
-      ...{ context, links, targets, topics, validator, middleware, recipients },
-      ...{ handlers, batcher, backpressure, requests, deliveries, interest },
-      ...{ behaviours, reports, peers, members, dispatcher },
+      context,
+      links,
+      targets,
+      topics,
+      validator,
+      middleware,
+      recipients,
+      handlers,
+      batcher,
+      backpressure,
+      requests,
+      deliveries,
+      interest,
+      behaviours,
+      reports,
+      peers,
+      members,
+      dispatcher,
     });
     this.drainer = new Drainer({
-      ...{ context, interest, streams, requests, feeds, behaviours, router },
-      ...{ queues, batcher, loopback, deliveries, dispatcher },
+      context,
+      interest,
+      streams,
+      requests,
+      feeds,
+      behaviours,
+      router,
+      queues,
+      batcher,
+      loopback,
+      deliveries,
+      dispatcher,
     });
     network.run({
-      ...{ dispatcher, streams, interest, requests, deliveries, deadLetters },
-      ...{ losses, replies, backpressure, reports, recipients, targets },
+      dispatcher,
+      streams,
+      interest,
+      requests,
+      deliveries,
+      deadLetters,
+      losses,
+      replies,
+      backpressure,
+      reports,
+      recipients,
+      targets,
     });
   }
 
@@ -135,7 +197,10 @@ export class Services {
     const { id, clock, random, limits, limitHits } = context;
     const { localPeer, router } = network;
     return new Interest({
-      ...{ id, clock, random, limitHits },
+      id,
+      clock,
+      random,
+      limitHits,
       limit: limits.subscriptions,
       incarnation: () => localPeer.peer.incarnation,
       nodes: () => router.nodes,
@@ -153,7 +218,9 @@ export class Services {
     const { id, random } = this.#context;
     const { peers, queueing } = this.#network;
     return new RecipientSelector({
-      ...{ id, random, peers },
+      id,
+      random,
+      peers,
       interest: this.interest,
       queues: () => queueing !== null,
       isObservable: (name) => !this.#behaviours.owns(name),
@@ -165,7 +232,8 @@ export class Services {
   #makeRequests(): Requests {
     const { clock, limits, limitHits } = this.#context;
     return new Requests({
-      ...{ clock, limitHits },
+      clock,
+      limitHits,
       limit: limits.requests,
       perPeer: limits.requestsPerPeer,
       maxBytes: limits.outboxTotal,
@@ -195,7 +263,10 @@ export class Services {
     const { id, clock, random, counts } = this.#context;
     const { localPeer, router } = network;
     return new LossDetector({
-      ...{ id, clock, random, counts },
+      id,
+      clock,
+      random,
+      counts,
       isDirect: isDirect(router),
       incarnationOf: (id) => network.incarnationOf(id),
       isSameRun: (one, other) => localPeer.isSameRun(one, other),
@@ -211,8 +282,16 @@ export class Services {
     const { id, codec, clock, signal, limits, limitHits } = this.#context;
     const { deliveries, handlers, observers, reports, targets } = this;
     return new Dispatcher({
-      ...{ id, codec, clock, signal, limitHits },
-      ...{ handlers, observers, reports, replies, deliveries },
+      id,
+      codec,
+      clock,
+      signal,
+      limitHits,
+      handlers,
+      observers,
+      reports,
+      replies,
+      deliveries,
       validator: this.validator,
       deduplicator: deliveries.deduplicator,
       running: limits.running,
@@ -226,8 +305,15 @@ export class Services {
     const { limits, limitHits, counts, callSites, reportText } = context;
     const { router } = this.#network;
     return new Streams({
-      ...{ clock, random, codec, headroom, signal, limitHits, counts },
-      ...{ callSites, reportText },
+      clock,
+      random,
+      codec,
+      headroom,
+      signal,
+      limitHits,
+      counts,
+      callSites,
+      reportText,
       streams: limits.streams,
       longest: limits.streamMessage,
       ship: (to, message, slab, lane) =>

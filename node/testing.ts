@@ -13,13 +13,13 @@ export type {
   Operation,
   OperationKind,
   OperationOutcome,
-} from "./sim/_history.ts";
+} from "./sim/history.ts";
 export {
   findContradiction,
   linearizable,
   type SequentialModel,
   type TimedCall,
-} from "./sim/_linearizable.ts";
+} from "./sim/linearizable.ts";
 export {
   checkHistory,
   converges,
@@ -27,16 +27,16 @@ export {
   monotonicReads,
   noLostWrites,
   readYourWrites,
-} from "./sim/_oracles.ts";
-export { simulatedParts } from "./sim/_parts.ts";
+} from "./sim/oracles.ts";
+export { simulatedParts } from "./sim/parts.ts";
 export {
   simulate,
   type SimulateOptions,
   simulateStore,
   type StoreFailure,
   type StoreReport,
-} from "./sim/_run.ts";
-export type { Program, StoreScenario } from "./sim/_scenario.ts";
+} from "./sim/run.ts";
+export type { Program, StoreScenario } from "./sim/scenario.ts";
 export type {
   Action,
   Ask,
@@ -44,4 +44,4 @@ export type {
   FaultKind,
   ScriptStep,
   Trouble,
-} from "./sim/_script.ts";
+} from "./sim/script.ts";

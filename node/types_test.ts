@@ -14,8 +14,8 @@ import type {
   StreamName,
   StreamTypes,
 } from "./types.ts";
-import { passFor } from "./_support_test.ts";
-import { virtualWorld } from "./_world_test.ts";
+import { passFor } from "./tests/_support.ts";
+import { virtualWorld } from "./tests/_world.ts";
 
 interface Chat {
   say(text: string): void;

@@ -26,7 +26,7 @@ import {
   type ConnectionRole,
   wrapTransport,
 } from "@devts/transport";
-import { hostOf, isNumeric, Ranges } from "./_ranges.ts";
+import { hostOf, isNumeric, Ranges } from "./ranges.ts";
 import type { Plugin } from "./types.ts";
 
 /** Options of {@linkcode allow}. */

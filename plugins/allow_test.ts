@@ -6,7 +6,7 @@ import {
 } from "@devts/transport";
 import { memory } from "@devts/transport/memory";
 import { tcp } from "@devts/transport/tcp";
-import { accept, FakeNetwork } from "./_support_test.ts";
+import { accept, FakeNetwork } from "./_support.ts";
 import { allow, deny } from "./allow.ts";
 import { withPlugins } from "./with_plugins.ts";
 

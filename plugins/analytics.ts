@@ -25,7 +25,7 @@ import {
   wrapConnection,
   wrapTransport,
 } from "@devts/transport";
-import { machineClock } from "./_clock.ts";
+import { machineClock } from "./clock.ts";
 import type { LinkPlugin, Plugin, PluginClock } from "./types.ts";
 
 /** Maximum number of peers with counters of their own. */

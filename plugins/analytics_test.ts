@@ -7,7 +7,7 @@ import {
 } from "@devts/transport";
 import { tcp } from "@devts/transport/tcp";
 import { memory } from "@devts/transport/memory";
-import { TestClock } from "./_support_test.ts";
+import { TestClock } from "./_support.ts";
 import { analytics, ratesBetween } from "./analytics.ts";
 import { withPlugins } from "./with_plugins.ts";
 

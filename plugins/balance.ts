@@ -29,7 +29,7 @@ import {
   type Transport,
   wrapTransport,
 } from "@devts/transport";
-import { machineClock } from "./_clock.ts";
+import { machineClock } from "./clock.ts";
 import type { Plugin, PluginClock } from "./types.ts";
 
 /** Order in which addresses are tried. */

@@ -4,7 +4,7 @@ import {
   type Transport,
   wrapTransport,
 } from "@devts/transport";
-import { FakeNetwork, pass, TestClock, turn } from "./_support_test.ts";
+import { FakeNetwork, pass, TestClock, turn } from "./_support.ts";
 import { balance, type BalanceOptions } from "./balance.ts";
 import { withPlugins } from "./with_plugins.ts";
 

@@ -6,7 +6,7 @@ import {
 } from "@devts/transport";
 import { memory, MemoryNetwork } from "@devts/transport/memory";
 import fc from "fast-check";
-import { pairOver, turn } from "./_support_test.ts";
+import { pairOver, turn } from "./_support.ts";
 import { compress } from "./compress.ts";
 
 const KIB = 1_024;

@@ -28,7 +28,7 @@ import {
   wrapConnection,
   wrapTransport,
 } from "@devts/transport";
-import { machineClock, wait } from "./_clock.ts";
+import { machineClock, wait } from "./clock.ts";
 import type { Plugin, PluginClock } from "./types.ts";
 
 /** The faults to inject. */

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { ConnectionError } from "@devts/transport";
 import { memory } from "@devts/transport/memory";
-import { accept, pairOver, pass, TestClock, turn } from "./_support_test.ts";
+import { accept, pairOver, pass, TestClock, turn } from "./_support.ts";
 import { type FaultOptions, faults } from "./faults.ts";
 import { withPlugins } from "./with_plugins.ts";
 

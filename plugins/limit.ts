@@ -5,7 +5,7 @@
  */
 
 import { wrapConnection } from "@devts/transport";
-import { machineClock, wait } from "./_clock.ts";
+import { machineClock, wait } from "./clock.ts";
 import type { LinkPlugin, PluginClock } from "./types.ts";
 
 /** Limits for one direction. */

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { memory } from "@devts/transport/memory";
-import { pairOver, pass, TestClock, turn } from "./_support_test.ts";
+import { pairOver, pass, TestClock, turn } from "./_support.ts";
 import { limit, type LimitOptions } from "./limit.ts";
 
 async function setUp(options: Omit<LimitOptions, "clock">) {

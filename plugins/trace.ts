@@ -5,7 +5,7 @@
  */
 
 import { isInPlace, wrapConnection } from "@devts/transport";
-import { machineClock } from "./_clock.ts";
+import { machineClock } from "./clock.ts";
 import type { LinkPlugin, PluginClock } from "./types.ts";
 
 /** Options of {@linkcode trace}. */

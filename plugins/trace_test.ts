@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { isInPlace } from "@devts/transport";
 import { memory } from "@devts/transport/memory";
 import { tcp } from "@devts/transport/tcp";
-import { accept, pairOver, TestClock } from "./_support_test.ts";
+import { accept, pairOver, TestClock } from "./_support.ts";
 import { trace } from "./trace.ts";
 
 Deno.test("trace() writes a line for each message", async () => {

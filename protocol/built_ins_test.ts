@@ -53,8 +53,10 @@ for (const [name, codec] of Object.entries(codecs)) {
     const code = `({ a: 1, nested: { list: [1, "x", null] },
       at: new Date(5), all: new Map([[1, new Set([2])]]) })`;
     assertEquals(codec.decode(codec.encode(vm.runInNewContext(code))), {
-      ...{ a: 1, nested: { list: [1, "x", null] } },
-      ...{ at: new Date(5), all: new Map([[1, new Set([2])]]) },
+      a: 1,
+      nested: { list: [1, "x", null] },
+      at: new Date(5),
+      all: new Map([[1, new Set([2])]]),
     });
     if (name === "json") return;
     const bytes = vm.runInNewContext("new Uint8Array([1, 2])");

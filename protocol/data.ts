@@ -16,8 +16,8 @@
  *
  * @module
  */
-import { isRecord } from "./_built_ins.ts";
-import { findHollow } from "./_hollow.ts";
+import { isRecord } from "./built_ins.ts";
+import { findHollow } from "./hollow.ts";
 import { DEFAULT_LIMITS } from "./scan.ts";
 
 /** Returns the reason for which a scalar cannot be encoded, or `null`. */

@@ -31,19 +31,19 @@ import {
   KEY_SIZE,
   signFor,
   toBase64,
-} from "./_crypto.ts";
-import { type Grant, readGrant, signGrant } from "./_grant.ts";
-import { parseKeyText } from "./_key_text.ts";
+} from "./crypto.ts";
+import { type Grant, readGrant, signGrant } from "./grant.ts";
+import { parseKeyText } from "./key_text.ts";
 
-export { encodePublicKey, keyText, parseKey } from "./_key_text.ts";
-export { type Grant, readGrant } from "./_grant.ts";
+export { encodePublicKey, keyText, parseKey } from "./key_text.ts";
+export { type Grant, readGrant } from "./grant.ts";
 export {
   Belief,
   type Believed,
   type KeyWithRights,
   type TrustOptions,
   type Verdict,
-} from "./_trust.ts";
+} from "./trust.ts";
 
 const NOTHING: Bytes = new Uint8Array(0);
 /** Prefix of an Ed25519 seed in PKCS #8 (RFC 8410). */

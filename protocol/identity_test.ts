@@ -5,7 +5,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { isSignature } from "./_crypto.ts";
+import { isSignature } from "./crypto.ts";
 import {
   Belief,
   createIdentity,
@@ -59,7 +59,11 @@ Deno.test("grant() signs rights, and refuses what nodes would not accept", async
   const { identity: { key } } = await createIdentity();
   const rights = { emit: ["chat.*"], handle: ["chat.said"] };
   const good: Grant = {
-    ...{ cluster: "demo", key, from: NOW, until: NOW + 1, rights },
+    cluster: "demo",
+    key,
+    from: NOW,
+    until: NOW + 1,
+    rights,
   };
   assertEquals(readGrant(await grant(authority, good)), good);
   const bad: readonly (readonly [Partial<Grant>, string])[] = [
@@ -109,7 +113,10 @@ Deno.test("Belief refuses bytes that are no key", async () => {
   for (const key of [new Uint8Array(32), new Uint8Array(31).fill(9)]) {
     assertEquals(
       await belief.judge({
-        ...{ key, grant: new Uint8Array(0), cluster: "demo", now: NOW },
+        key,
+        grant: new Uint8Array(0),
+        cluster: "demo",
+        now: NOW,
       }),
       { fault: "its key is not a valid Ed25519 public key" },
     );

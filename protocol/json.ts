@@ -13,10 +13,10 @@
  * @module
  */
 
-import { fromPlain } from "./_built_ins.ts";
-import { checkedData } from "./_checked_data.ts";
+import { fromPlain } from "./built_ins.ts";
+import { checkedData } from "./checked_data.ts";
 import { findFault } from "./data.ts";
-import { findHollow } from "./_hollow.ts";
+import { findHollow } from "./hollow.ts";
 import { DEFAULT_LIMITS } from "./scan.ts";
 import type { Codec } from "./types.ts";
 

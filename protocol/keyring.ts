@@ -28,7 +28,7 @@ import {
   isHmac,
   toBase64,
   utf8,
-} from "./_crypto.ts";
+} from "./crypto.ts";
 import { encodeSecret, parseSecret, type Secret } from "./secret.ts";
 
 export type { Secret };

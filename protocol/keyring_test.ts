@@ -6,7 +6,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { isSafeKey, isSignature } from "./_crypto.ts";
+import { isSafeKey, isSignature } from "./crypto.ts";
 import { createIdentity, parseIdentity, parseKey, sign } from "./identity.ts";
 import { Keyring } from "./keyring.ts";
 import {

@@ -20,9 +20,9 @@ import {
   encode as encodeValue,
   type ValueType,
 } from "@std/msgpack";
-import { fromPlain } from "./_built_ins.ts";
-import { checkedData } from "./_checked_data.ts";
-import { judge, view } from "./_msgpack.ts";
+import { fromPlain } from "./built_ins.ts";
+import { checkedData } from "./checked_data.ts";
+import { judge, view } from "./msgpack_rules.ts";
 import { scan } from "./scan.ts";
 import type { Codec } from "./types.ts";
 

@@ -15,13 +15,13 @@
  * @module
  */
 
-import { checkedData } from "./_checked_data.ts";
+import { checkedData } from "./checked_data.ts";
 import { findFault } from "./data.ts";
-import { read } from "./_decode.ts";
-import { byteHeaderSize, write, writeBytes } from "./_encode.ts";
-import { isFlat, readFlat, textAt } from "./_flat.ts";
-import { judge, view } from "./_msgpack.ts";
-import { shortTextAt } from "./_short_text.ts";
+import { read } from "./decode.ts";
+import { byteHeaderSize, write, writeBytes } from "./encode.ts";
+import { isFlat, readFlat, textAt } from "./flat.ts";
+import { judge, view } from "./msgpack_rules.ts";
+import { shortTextAt } from "./short_text.ts";
 import { scan } from "./scan.ts";
 import type { BufferCodec, ViewCount } from "./types.ts";
 

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import * as fc from "fast-check";
 import { Packr } from "msgpackr/pack";
 import { Buffer } from "node:buffer";
-import { plainData } from "./_plain_data.ts";
+import { plainData } from "./suites/plain_data.ts";
 import { msgpack } from "./msgpack.ts";
 import { msgpackr } from "./msgpackr.ts";
 import { testCodec, testMessagePack, vectors } from "./testing.ts";

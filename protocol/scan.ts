@@ -14,8 +14,8 @@
  * @module
  */
 
-import { isFlat, scalarSizes, SPECIAL } from "./_flat.ts";
-import { findHollow } from "./_hollow.ts";
+import { isFlat, scalarSizes, SPECIAL } from "./flat.ts";
+import { findHollow } from "./hollow.ts";
 
 /** Limits of {@linkcode scan}. */
 export interface ScanLimits {

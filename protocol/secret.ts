@@ -11,8 +11,8 @@
  *
  * @module
  */
-import { KEY_SIZE, toBase64, utf8 } from "./_crypto.ts";
-import { parseKeyText } from "./_key_text.ts";
+import { KEY_SIZE, toBase64, utf8 } from "./crypto.ts";
+import { parseKeyText } from "./key_text.ts";
 
 /** Parameters for passphrases: the second recommended option of RFC 9106 §4. */
 const ARGON2 = { name: "Argon2id", memory: 65536, passes: 3, parallelism: 1 };

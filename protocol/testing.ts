@@ -30,13 +30,17 @@ import {
   assertThrows,
 } from "@std/assert";
 import * as fc from "fast-check";
-import { plainData, type ValueKind } from "./_plain_data.ts";
-import { hostileVectors, vectors } from "./_vectors.ts";
+import { plainData, type ValueKind } from "./suites/plain_data.ts";
+import { hostileVectors, vectors } from "./suites/vectors.ts";
 import type { BufferCodec, Codec } from "./types.ts";
 
 export type { ValueKind };
-export { hostileVectors, type Vector, vectors } from "./_vectors.ts";
-export { attackHandshake, type AttackReport, type Victims } from "./_attack.ts";
+export { hostileVectors, type Vector, vectors } from "./suites/vectors.ts";
+export {
+  attackHandshake,
+  type AttackReport,
+  type Victims,
+} from "./suites/attack.ts";
 
 /** Options of {@linkcode testCodec}. */
 export interface CodecSetup {

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
-import { plainData } from "./_plain_data.ts";
+import { plainData } from "./suites/plain_data.ts";
 import { hostileVectors, vectors } from "./testing.ts";
 
 Deno.test("vectors and hostileVectors have unique names and whole bytes", () => {

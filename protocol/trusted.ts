@@ -18,22 +18,22 @@
  * The messages are those of `@devts/protocol/v1`, with more entries in their maps: `keys`
  * has the ids of the secrets that an end knows (8 bytes each), `key` its Ed25519 public
  * key, and `grant` the grant of an authority for that key. The last 32 bytes of a hello
- * are its `mac`. `_handshake.ts` and `_proofs.ts` describe the proofs.
+ * are its `mac`. `handshake.ts` and `proofs.ts` describe the proofs.
  *
  * The steps of the handshake are exported too. They do no I/O, so they can be used
  * without a channel, and attacked in tests.
  *
  * @module
  */
-import { follow, random } from "./_follow.ts";
+import { follow, random } from "./follow.ts";
 import {
   accept,
   dial,
   SILENCE,
   type TrustedSide,
   type TrustedStep,
-} from "./_handshake.ts";
-import type { Trust } from "./_proofs.ts";
+} from "./handshake.ts";
+import type { Trust } from "./proofs.ts";
 import type { Belief, Identity } from "./identity.ts";
 import type { Keyring, SecretKey } from "./keyring.ts";
 import { type Channel, type Protocol, ProtocolError } from "./types.ts";
@@ -46,8 +46,8 @@ export type {
   TrustedReceive,
   TrustedSide,
   TrustedStep,
-} from "./_handshake.ts";
-export type { Trust } from "./_proofs.ts";
+} from "./handshake.ts";
+export type { Trust } from "./proofs.ts";
 
 /** Options of {@linkcode trusted}. At least one of the first three is required. */
 export interface TrustedOptions {

@@ -5,13 +5,13 @@ import {
   assertMatch,
   assertRejects,
 } from "@std/assert";
-import { attackHandshake } from "./_attack.ts";
-import { concat, introduction, seeded } from "./_fixtures_test.ts";
-import { MESSAGE_LIMIT } from "./_messages.ts";
+import { attackHandshake } from "./suites/attack.ts";
+import { concat, introduction, seeded } from "./_fixtures.ts";
+import { MESSAGE_LIMIT } from "./messages.ts";
 import { Belief, createIdentity, encodePublicKey, grant } from "./identity.ts";
 import { Keyring } from "./keyring.ts";
 import { createSecret } from "./secret.ts";
-import { writeRefusal } from "./_refusal.ts";
+import { writeRefusal } from "./refusal.ts";
 import {
   acceptTrusted,
   dialTrusted,
@@ -334,14 +334,20 @@ Deno.test("trusted() refuses a grant that was changed or belongs to another key"
   const granted = await grant(authority, { ...term, key: identity.key });
   const belief = new Belief({ authorities: [encodePublicKey(authority.key)] });
   const stolen = await belief.judge({
-    ...{ key: thief.key, grant: granted, cluster: "demo", now: NOW },
+    key: thief.key,
+    grant: granted,
+    cluster: "demo",
+    now: NOW,
   });
   assertEquals(stolen, { fault: "its grant is for another key" });
   for (let bit = 0; bit < 8 * granted.length; bit += 7) {
     const changed = granted.slice();
     changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ 1 << (bit & 7);
     const verdict = await belief.judge({
-      ...{ key: identity.key, grant: changed, cluster: "demo", now: NOW },
+      key: identity.key,
+      grant: changed,
+      cluster: "demo",
+      now: NOW,
     });
     assert("fault" in verdict, `bit ${bit}`);
   }

@@ -102,9 +102,9 @@ import {
   readGoodbye,
   readHeader,
   writeHeader,
-} from "./_frames.ts";
-import { follow, random } from "./_follow.ts";
-import { accept, dial } from "./_handshake.ts";
+} from "./frames.ts";
+import { follow, random } from "./follow.ts";
+import { accept, dial } from "./handshake.ts";
 import type {
   Channel,
   Introduced,

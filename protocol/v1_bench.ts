@@ -4,8 +4,8 @@ import {
   introduction,
   receiving,
   sent,
-} from "./_fixtures_test.ts";
-import { accept, dial } from "./_handshake.ts";
+} from "./_fixtures.ts";
+import { accept, dial } from "./handshake.ts";
 import { v1 } from "./v1.ts";
 
 const protocol = v1();

@@ -5,15 +5,9 @@ import {
   assertRejects,
   assertStrictEquals,
 } from "@std/assert";
-import {
-  concat,
-  fields,
-  hello,
-  introduction,
-  welcome,
-} from "./_fixtures_test.ts";
-import { readHello, writeFinish, writeProof } from "./_messages.ts";
-import { writeRefusal } from "./_refusal.ts";
+import { concat, fields, hello, introduction, welcome } from "./_fixtures.ts";
+import { readHello, writeFinish, writeProof } from "./messages.ts";
+import { writeRefusal } from "./refusal.ts";
 import {
   type Channel,
   type IntroduceOptions,

@@ -29,7 +29,7 @@
  * @module
  */
 
-import { compare, type Frame, layOut, type Point } from "./_picture_layout.ts";
+import { compare, type Frame, layOut, type Point } from "./picture_layout.ts";
 import type {
   NodeState,
   Topology,

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { seededRandom } from "./common/random.ts";
-import { layOut } from "./_picture_layout.ts";
+import { layOut } from "./picture_layout.ts";
 import { topologySvg } from "./picture.ts";
 import type {
   LinkState,

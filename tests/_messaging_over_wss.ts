@@ -9,7 +9,7 @@
  */
 import type { Node } from "@devts/devts";
 import { websocket, webSocketListener } from "@devts/transport/websocket";
-import { type Events, MESSAGING, trio } from "./_messaging_suite_test.ts";
+import { type Events, MESSAGING, trio } from "./_messaging_suite.ts";
 
 const [folder = "."] = Deno.args;
 const cert = await Deno.readTextFile(`${folder}/cert.pem`);

@@ -1,6 +1,6 @@
 /**
  * Programs that use the former names of types and functions still compile and work. Tests of
- * former methods, options and events are in `node/former_names_test.ts`.
+ * former methods, options and events are in `node/tests/former_names_test.ts`.
  */
 import { assertStrictEquals } from "@std/assert";
 import type * as state from "@devts/node/state";

@@ -15,8 +15,8 @@ import {
 import { systemClock } from "@devts/routing/clock";
 import { connectToNats, parseServers } from "@devts/routing/nats";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
-import { SERVER } from "../routing/nats/_nats_server_test.ts";
-import { JetStreamServers } from "./harness/_jetstream_test.ts";
+import { SERVER } from "../routing/nats/_nats_server.ts";
+import { JetStreamServers } from "./harness/_jetstream.ts";
 import { rounds } from "./harness/seeds.ts";
 
 const ignore = SERVER === undefined;

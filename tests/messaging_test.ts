@@ -12,9 +12,9 @@ import { memory } from "@devts/transport/memory";
 import { quic } from "@devts/transport/quic";
 import { tls } from "@devts/transport/tls";
 import { websocket } from "@devts/transport/websocket";
-import { listening, MESSAGING, trio } from "./_messaging_suite_test.ts";
-import { NatsServer, SERVER } from "../routing/nats/_nats_server_test.ts";
-import { createCertificate } from "../transport/_certificate_test.ts";
+import { listening, MESSAGING, trio } from "./_messaging_suite.ts";
+import { NatsServer, SERVER } from "../routing/nats/_nats_server.ts";
+import { createCertificate } from "../transport/_certificate.ts";
 
 const { cert, key } = await createCertificate("node.internal");
 const trusting = { cert, key, caCerts: [cert] };

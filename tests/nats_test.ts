@@ -2,7 +2,7 @@
 import { createNode, type Node } from "@devts/devts";
 import { natsRouter } from "@devts/routing/nats";
 import { seededRandom } from "@devts/routing/testing";
-import { NatsServer, SERVER } from "../routing/nats/_nats_server_test.ts";
+import { NatsServer, SERVER } from "../routing/nats/_nats_server.ts";
 import { FROM, rounds } from "./harness/seeds.ts";
 import {
   anyCall,

@@ -1,10 +1,6 @@
 /** Objects in processes that are killed, stopped, cut off, restarted, and lose their disks. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import {
-  HOSTS,
-  ObjectsCluster,
-  pause,
-} from "./harness/_objects_cluster_test.ts";
+import { HOSTS, ObjectsCluster, pause } from "./harness/_objects_cluster.ts";
 import { rounds } from "./harness/seeds.ts";
 
 const KEYS = 20;

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { createIdentityFile, signIdentity } from "@devts/devts/identity";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
-import { NatsServer, SERVER } from "../routing/nats/_nats_server_test.ts";
+import { NatsServer, SERVER } from "../routing/nats/_nats_server.ts";
 import { ROOT } from "../tools/members.ts";
 import { FEATURES } from "./permissions/features.ts";
 

@@ -17,7 +17,7 @@ import { faults } from "@devts/plugins/faults";
 import { limit } from "@devts/plugins/limit";
 import { trace } from "@devts/plugins/trace";
 import type { LinkPlugin, Plugin } from "@devts/plugins";
-import { Changes, reportingCloses } from "./_support_test.ts";
+import { Changes, reportingCloses } from "./_support.ts";
 
 interface Events {
   echo(value: unknown): unknown;

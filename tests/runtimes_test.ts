@@ -36,7 +36,10 @@ Deno.test({
     const folder = await Deno.makeTempDir();
     const secret = encodeSecret(createSecret());
     await using node = createNode({
-      ...{ cluster: "mixed", id: "deno", secret, logLevel: "none" },
+      cluster: "mixed",
+      id: "deno",
+      secret,
+      logLevel: "none",
     });
     node.on("hello", (name) => `deno greets ${name}`);
     const entries = node.use("entries", map<string>());
@@ -176,7 +179,8 @@ Deno.test({
 /** Runs a command to its end. Shows its output if it fails. */
 async function run(cwd: string, name: string, args: string[]): Promise<void> {
   const { success, stdout, stderr } = await new Deno.Command(name, {
-    ...{ args, cwd },
+    args,
+    cwd,
   }).output();
   const decoder = new TextDecoder();
   assertEquals(success, true, decoder.decode(stdout) + decoder.decode(stderr));

@@ -64,7 +64,9 @@ for (const [name, serve] of Object.entries(WAYS)) {
     const note = (line: string): void => void lines.push(line);
     const logger = { debug: note, info: note, warn: note, error: note };
     const { port, close } = await serve({
-      ...{ cluster: "test", transport: websocket(), logger },
+      cluster: "test",
+      transport: websocket(),
+      logger,
     });
     const own = `http://127.0.0.1:${port}`;
     assertEquals(await statusFor(port, ELSEWHERE), "403");

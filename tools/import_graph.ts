@@ -103,7 +103,7 @@ function contains(folder: string, other: string): boolean {
   return folder === "" || `${other}/`.startsWith(`${folder}/`);
 }
 
-/** Returns the private files that only tests, `testing.ts` and each other import. */
+/** Returns the files of test suites and simulations that only tests, `testing.ts` and each other import. */
 export function partsOfTesting(
   modules: ReadonlyMap<string, Scan>,
 ): ReadonlySet<string> {
@@ -117,7 +117,7 @@ export function partsOfTesting(
   }
   const parts = new Set(
     [...importers.keys()].filter((path) =>
-      /(?:^|\/)(?:_|suites\/)[^/]+$/.test(path)
+      /(?:^node\/sim|\/suites)\/[^/]+$/.test(path)
     ),
   );
   // Removing a file may also remove those that it imports, so this repeats until nothing changes.
@@ -125,12 +125,22 @@ export function partsOfTesting(
     size = parts.size;
     for (const part of parts) {
       const isPart = (importers.get(part) ?? []).every((path) =>
-        path.endsWith("_test.ts") || isTesting(path) || parts.has(path)
+        isTest(path) || isTesting(path) || parts.has(path)
       );
       if (!isPart) parts.delete(part);
     }
   }
   return parts;
+}
+
+/** Returns true for `_name.ts`, which supports tests and is not published. */
+export function isSupport(path: string): boolean {
+  return /(?:^|\/)_[^/]+\.ts$/.test(path);
+}
+
+/** Returns true for a test, or a file that supports tests. */
+export function isTest(path: string): boolean {
+  return path.endsWith("_test.ts") || isSupport(path);
 }
 
 /** Returns true for `testing.ts`, which exports tests for other packages. */

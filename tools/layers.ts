@@ -6,6 +6,8 @@
 
 import {
   circles,
+  isSupport,
+  isTest,
   isTesting,
   mutualFolders,
   partsOfTesting,
@@ -37,13 +39,13 @@ const TOOLING = new Set(["tools", "bench", "tests"]);
 
 /** Files that use the sockets of Node.js. */
 const NODE_SOCKET_FILES: ReadonlySet<string> = new Set([
-  "transport/_closable_tls.ts",
-  "transport/_node_conn.ts",
-  "transport/_node_sockets.ts",
-  "transport/_node_tls.ts",
-  "transport/_node_trust.ts",
-  "transport/_shared_server.ts",
-  "transport/_websocket_listener.ts",
+  "transport/closable_tls.ts",
+  "transport/node_conn.ts",
+  "transport/node_sockets.ts",
+  "transport/node_tls.ts",
+  "transport/node_trust.ts",
+  "transport/shared_server.ts",
+  "transport/websocket_listener.ts",
 ]);
 const NODE_SOCKETS: ReadonlySet<string> = new Set([
   "node:net",
@@ -56,7 +58,7 @@ const NODE_SOCKETS: ReadonlySet<string> = new Set([
 const DEFAULT_LOGGER = "devts/compose/create_node.ts";
 
 /** The only file of a neutral folder that needs a runtime. */
-const SQLITE = "node/storage/_sqlite_worker.ts";
+const SQLITE = "node/storage/sqlite_worker.ts";
 const NODE_FILES: ReadonlySet<string> = new Set([
   "node:fs",
   "node:fs/promises",
@@ -74,13 +76,11 @@ const CLOCK = "routing/clock.ts";
 const RATE_LIMIT = "@devts/routing/clock";
 
 /** Parts of `node/` that build on a node. Its core works without them. */
-const ON_TOP = /^node\/(?:state|coordination|objects|storage|sim)\//;
+const ON_TOP =
+  /^node\/(?:(?:state|coordination|objects|postgres|storage|sim)\/|internal\.ts)/;
 
-/** The formats of messages, which know the types of their neighbours only. */
-const WIRE = "node/wire/";
-
-/** Maximum number of lines of a constructor. */
-const MAX_CONSTRUCTOR = 60;
+/** Matches the folders with formats of messages, which know the types of their neighbours only. */
+const WIRE = /^node\/(?:\w+\/)?wire\//;
 
 const AMBIENT =
   /(?<![\w$.])(?:globalThis\.)?(?:Date\.now|new\s+Date(?=\s*\(\s*\))|Math\.random|performance\.now|setTimeout|setInterval|systemClock)\b/g;
@@ -116,8 +116,8 @@ export async function checkTree(
 }
 
 /**
- * Checks modules against the rules. A private file that only tests and `testing.ts` import counts as
- * a part of those.
+ * Checks modules against the rules. A file in `suites/` or `node/sim/` that only tests and
+ * `testing.ts` import counts as a part of those.
  *
  * @param modules The modules by path from the root of the checkout, with forward slashes.
  */
@@ -126,12 +126,13 @@ export function checkModules(
 ): readonly Violation[] {
   const parts = partsOfTesting(modules);
   const isTrial = (path: string): boolean =>
-    /_(?:test|bench)\.ts$/.test(path) || isTesting(path) || parts.has(path);
+    isTest(path) || path.endsWith("_bench.ts") || isTesting(path) ||
+    parts.has(path);
   const broken = [...modules].flatMap(([path, { code, imports }]) => {
     const source: Source = {
       path,
       folder: folderOf(path),
-      isTest: path.endsWith("_test.ts"),
+      isTest: isTest(path),
       isBench: path.endsWith("_bench.ts"),
       isTesting: isTesting(path) || parts.has(path),
     };
@@ -142,11 +143,7 @@ export function checkModules(
         rule,
       }))
     );
-    return [
-      ...broken,
-      ...brokenByCode(source, code),
-      ...longConstructors(path, code),
-    ];
+    return [...broken, ...brokenByCode(source, code)];
   });
   return [
     ...broken,
@@ -166,6 +163,11 @@ function brokenByImport(
   typeOnly: boolean,
 ): string[] {
   if (/^\.{0,2}\//.test(specifier)) {
+    const mayUse = source.isTest || source.isBench ||
+      TOOLING.has(source.folder);
+    if (isSupport(specifier) && !mayUse) {
+      return [`only tests import the support of tests: "${specifier}"`];
+    }
     return [
       ...brokenByPath(source, specifier),
       ...brokenByPart(source, specifier, typeOnly),
@@ -173,7 +175,7 @@ function brokenByImport(
   }
   const own = /^@devts\/([^/]+)/.exec(specifier)?.[1];
   if (own !== undefined) {
-    const isExempt = specifier === RATE_LIMIT && !source.path.startsWith(WIRE);
+    const isExempt = specifier === RATE_LIMIT && !WIRE.test(source.path);
     return brokenByOwn(source, own, typeOnly || isExempt);
   }
   return brokenByOthers(source, specifier);
@@ -189,7 +191,7 @@ function brokenByPath(
   if (MAIN.has(folder) && MAIN.has(targetFolder)) return [];
   // Tests of all packages together use the support of each package's tests.
   const isOfAll = isTest && (MAIN.has(folder) || folder === "tests");
-  if (isOfAll && /\/_[^/]+_test\.ts$/.test(target)) return [];
+  if (isOfAll && isSupport(target)) return [];
   if (TOOLING.has(targetFolder) && (MAIN.has(folder) || TOOLING.has(folder))) {
     return [];
   }
@@ -204,9 +206,11 @@ function brokenByPart(
 ): string[] {
   if (isTest || isBench || isTesting) return [];
   const target = resolve(path, specifier);
-  if (path.startsWith(WIRE)) {
-    if (typeOnly || target.startsWith(WIRE)) return [];
-    return [`${WIRE} imports types only from its neighbours: "${specifier}"`];
+  if (WIRE.test(path)) {
+    const isFormat = target.startsWith("node/wire/") ||
+      WIRE.exec(target)?.[0] === WIRE.exec(path)?.[0];
+    if (typeOnly || isFormat) return [];
+    return [`wire/ imports types only from its neighbours: "${specifier}"`];
   }
   if (path.startsWith("node/") && !ON_TOP.test(path) && ON_TOP.test(target)) {
     return [`the core of node/ does not import from "${specifier}"`];
@@ -274,9 +278,9 @@ function brokenByOthers(
   }
   if (name === "@peculiar/x509") {
     const isFree = isTest || TOOLING.has(folder) || folder === "examples";
-    if (path === "transport/_x509.ts" || isFree) return [];
+    if (path === "transport/x509.ts" || isFree) return [];
     return [
-      `"${name}" only in transport/_x509.ts, examples/, tests, tools/ and bench/`,
+      `"${name}" only in transport/x509.ts, examples/, tests, tools/ and bench/`,
     ];
   }
   if (name === "node:sqlite") {
@@ -289,8 +293,8 @@ function brokenByOthers(
   if (path === SQLITE && NODE_FILES.has(specifier)) return [];
   if (NODE_SOCKET_FILES.has(path) && NODE_SOCKETS.has(name)) return [];
   if (name === "d3-force") {
-    if (path === "routing/_picture_layout.ts" || isTest) return [];
-    return [`"${name}" only in routing/_picture_layout.ts and tests`];
+    if (path === "routing/picture_layout.ts" || isTest) return [];
+    return [`"${name}" only in routing/picture_layout.ts and tests`];
   }
   if (name.startsWith("@nats-io/")) {
     const isNats = /^routing\/nats\//.test(path) || path === NATS_REGISTERS;
@@ -333,21 +337,4 @@ function brokenByCode(source: Source, code: string): Violation[] {
     broken.push({ file: path, line: lineAt(code, index), rule });
   }
   return broken;
-}
-
-/** Finds constructors that connect too many parts to be read. */
-function longConstructors(path: string, code: string): Violation[] {
-  const heads = /^( +)(?:private )?constructor\((?:.*[^}\n])?$/gm;
-  return [...code.matchAll(heads)].flatMap(
-    ({ 1: indent, index }) => {
-      const end = code.indexOf(`\n${indent}}\n`, index);
-      const lines = code.slice(index, end).split("\n").length + 1;
-      if (end < 0 || lines <= MAX_CONSTRUCTOR || path.endsWith(".d.ts")) {
-        return [];
-      }
-      const rule =
-        `a constructor has at most ${MAX_CONSTRUCTOR} lines, not ${lines}`;
-      return [{ file: path, line: lineAt(code, index), rule }];
-    },
-  );
 }

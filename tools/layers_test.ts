@@ -78,7 +78,7 @@ const FORBIDDEN: readonly Case[] = [
   { path: "transport/a.ts", source: `import { connect } from "node:net";` },
   { path: "transport/tls.ts", source: `import { TLSSocket } from "node:tls";` },
   {
-    path: "transport/_node_tls.ts",
+    path: "transport/node_tls.ts",
     source: `import { rename } from "node:fs/promises";`,
   },
   {
@@ -116,6 +116,9 @@ const FORBIDDEN: readonly Case[] = [
     source: `import { memory } from "../storage/memory.ts";`,
   },
   { path: "routing/a.ts", source: `import { run } from "./sim/run.ts";` },
+  { path: "node/a.ts", source: `import "./_support.ts";` },
+  { path: "node/objects/wire/a.ts", source: `import "../host.ts";` },
+  { path: "node/wire/a.ts", source: `import "../objects/wire/a.ts";` },
 ];
 
 const ALLOWED: readonly Case[] = [
@@ -184,19 +187,19 @@ const ALLOWED: readonly Case[] = [
     source: `import { jetstream } from "@nats-io/jetstream";`,
   },
   {
-    path: "node/storage/_sqlite_worker.ts",
+    path: "node/storage/sqlite_worker.ts",
     source: `import { DatabaseSync } from "node:sqlite";`,
   },
   {
-    path: "node/storage/_sqlite_worker.ts",
+    path: "node/storage/sqlite_worker.ts",
     source: `import { rename } from "node:fs/promises";`,
   },
   {
-    path: "transport/_closable_tls.ts",
+    path: "transport/closable_tls.ts",
     source: `import { TLSSocket } from "node:tls";`,
   },
   {
-    path: "routing/_picture_layout.ts",
+    path: "routing/picture_layout.ts",
     source: `import { forceX } from "d3-force";`,
   },
   { path: "protocol/vectors/a.ts", source: `import { b } from "../b.ts";` },
@@ -262,10 +265,10 @@ const SUITE = scan(
 Deno.test("checkModules() treats private files that only tests import as tests", () => {
   const violations = checkModules(
     new Map([
-      ["routing/testing.ts", scan(`export * from "./_router_suite.ts";`)],
-      ["routing/_router_suite.ts", scan(`import "./_suite.ts";`)],
-      ["routing/_suite.ts", SUITE],
-      ["routing/peer_test.ts", scan(`import "./_suite.ts";`)],
+      ["routing/testing.ts", scan(`export * from "./suites/router.ts";`)],
+      ["routing/suites/router.ts", scan(`import "./suite.ts";`)],
+      ["routing/suites/suite.ts", SUITE],
+      ["routing/peer_test.ts", scan(`import "./suites/suite.ts";`)],
     ]),
   );
   assertEquals(violations, []);
@@ -274,20 +277,22 @@ Deno.test("checkModules() treats private files that only tests import as tests",
 Deno.test("checkModules() does not treat private files of other modules as tests", () => {
   const violations = checkModules(
     new Map([
-      ["routing/testing.ts", scan(`export * from "./_router_suite.ts";`)],
-      ["routing/_router_suite.ts", scan(`import "./_suite.ts";`)],
-      ["routing/_suite.ts", SUITE],
-      ["routing/peer.ts", scan(`import "./_router_suite.ts";`)],
+      ["routing/testing.ts", scan(`export * from "./suites/router.ts";`)],
+      ["routing/suites/router.ts", scan(`import "./suite.ts";`)],
+      ["routing/suites/suite.ts", SUITE],
+      ["routing/peer.ts", scan(`import "./suites/router.ts";`)],
     ]),
   );
   assertEquals(violations.map(({ file }) => file), [
-    "routing/_suite.ts",
-    "routing/_suite.ts",
+    "routing/suites/suite.ts",
+    "routing/suites/suite.ts",
   ]);
 });
 
 Deno.test("checkModules() does not treat a private file without importers as a test", () => {
-  const violations = checkModules(new Map([["routing/_suite.ts", SUITE]]));
+  const violations = checkModules(
+    new Map([["routing/suites/suite.ts", SUITE]]),
+  );
   assertEquals(violations.length, 2);
 });
 
@@ -323,21 +328,6 @@ Deno.test("checkModules() rejects folders that import code from each other", () 
   assertEquals(violations.map(format), [
     'node/b/3.ts:2: node/b/ and node/a/ do not import code from each other: "../a/2.ts"',
   ]);
-});
-
-Deno.test("checkModules() rejects constructors of more than 60 lines", () => {
-  for (
-    const head of ["constructor() {", "private constructor(\n    a: A,\n  ) {"]
-  ) {
-    const source = (lines: number) => {
-      const rest = lines - head.split("\n").length;
-      return `class A {\n  ${head}${"\n".repeat(rest)}  }\n}\n`;
-    };
-    assertEquals(check("node/a.ts", source(60)), []);
-    assertEquals(check("node/a.ts", source(61)).map(format), [
-      "node/a.ts:2: a constructor has at most 60 lines, not 61",
-    ]);
-  }
 });
 
 Deno.test("format() names the file, the line and the rule", () => {

@@ -77,7 +77,7 @@ Deno.test("filesWithTests() finds tests and programs, and skips other files", as
       "deep/b_test.ts": 'testStorage("b", make);',
       "deep/c.ts": "/**\n * ```ts\n * run();\n * ```\n */",
       "d.md": "```ts\nrun();\n```",
-      "_support_test.ts": "export const run = () => {};",
+      "_support.ts": "export const run = () => {};",
       "testing.ts": 'Deno.test("a", run);',
       "ignored.md": "```ts ignore\nrun();\n```",
       "dist/d.md": "```ts\nrun();\n```",

@@ -41,7 +41,7 @@ import {
   publicKey,
   SKEW,
   trustedCertificate,
-} from "./_x509.ts";
+} from "./x509.ts";
 import {
   type Certificates,
   type Credentials,

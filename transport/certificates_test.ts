@@ -21,7 +21,9 @@ function bySecret(
 ): Credentials {
   const secrets = bytes.map(secretOf);
   return secretCredentials({
-    ...{ id, cluster, secrets: () => Promise.resolve(secrets) },
+    id,
+    cluster,
+    secrets: () => Promise.resolve(secrets),
   });
 }
 
@@ -200,7 +202,10 @@ Deno.test("keyCredentials() trust listed keys, each only for its own node", asyn
   const thief = node("one", two.keys);
   assert(!await reaches(node("two", two.keys), thief, "one"));
   const outsider = keyCredentials({
-    ...{ id: "two", keys: (await keysOf()).keys, believed, authorities: [] },
+    id: "two",
+    keys: (await keysOf()).keys,
+    believed,
+    authorities: [],
   });
   assert(!await reaches(node("one", one.keys), outsider));
 });
@@ -214,17 +219,19 @@ Deno.test("keyCredentials() trust nodes that an authority signed, each only for 
   ) => {
     const { keys, key } = await keysOf();
     const certificate = await nodeCertificate({
-      ...{ id, key, authority: by.keys, authorityKey: by.key },
-      ...{ from: now - DAY, until },
+      id,
+      key,
+      authority: by.keys,
+      authorityKey: by.key,
+      from: now - DAY,
+      until,
     });
     return keyCredentials({
-      ...{
-        id: as,
-        keys,
-        certificate,
-        believed: [],
-        authorities: [authority.key],
-      },
+      id: as,
+      keys,
+      certificate,
+      believed: [],
+      authorities: [authority.key],
     });
   };
   const one = await node("one");

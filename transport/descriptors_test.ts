@@ -1,6 +1,6 @@
 /** Tests that listeners recover after the process has run out of file descriptors. */
 import { assertEquals } from "@std/assert";
-import { createCertificate } from "./_certificate_test.ts";
+import { createCertificate } from "./_certificate.ts";
 import { tcp } from "./tcp.ts";
 import { tls } from "./tls.ts";
 import type { Transport } from "./types.ts";

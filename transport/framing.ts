@@ -43,12 +43,12 @@ import {
   closedToSend,
   messagesOf,
   tooLongToSend,
-} from "./_connection.ts";
-import type { ByteStream } from "./_byte_stream.ts";
-import { GOODBYE, HEADER, LENGTH_PREFIX } from "./_frame_header.ts";
-import { FrameReader } from "./_frame_reader.ts";
-import { FrameWriter } from "./_frame_writer.ts";
-import { handled, rejected } from "./_promise.ts";
+} from "./connection.ts";
+import type { ByteStream } from "./byte_stream.ts";
+import { GOODBYE, HEADER, LENGTH_PREFIX } from "./frame_header.ts";
+import { FrameReader } from "./frame_reader.ts";
+import { FrameWriter } from "./frame_writer.ts";
+import { handled, rejected } from "./promise.ts";
 import {
   type Address,
   ConnectionError,
@@ -59,7 +59,7 @@ import {
   type ReceiveOptions,
 } from "./types.ts";
 
-export type { ByteStream } from "./_byte_stream.ts";
+export type { ByteStream } from "./byte_stream.ts";
 
 /** Limits of a framed connection. */
 export interface FrameLimits {

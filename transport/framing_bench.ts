@@ -2,7 +2,7 @@
 // MiB from one end to the other. The functions are `async` because `Deno.bench` does not
 // await a promise that another function returns.
 
-import { byteStream, writeAll } from "./_socket_stream.ts";
+import { byteStream, writeAll } from "./socket_stream.ts";
 import { frame } from "./framing.ts";
 
 const TOTAL = 64 * 1024 * 1024;

@@ -14,7 +14,7 @@ import {
   REMOTE,
   TestStream,
   ticks,
-} from "./_test_stream_test.ts";
+} from "./_test_stream.ts";
 import { frame } from "./framing.ts";
 import { ConnectionError } from "./types.ts";
 

@@ -29,8 +29,8 @@ import {
   messagesOf,
   tooLongToReceive,
   tooLongToSend,
-} from "./_connection.ts";
-import { handled, handledResolvers, rejected } from "./_promise.ts";
+} from "./connection.ts";
+import { handled, handledResolvers, rejected } from "./promise.ts";
 import {
   type Address,
   type Connection,

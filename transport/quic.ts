@@ -24,24 +24,24 @@
  * @module
  */
 
-import { type HostPort, parseHostPort, withPort } from "./_address.ts";
-import { DEFAULT_MAX_MESSAGE } from "./_frame_header.ts";
+import { type HostPort, parseHostPort, withPort } from "./address.ts";
+import { DEFAULT_MAX_MESSAGE } from "./frame_header.ts";
 import {
   byCertificates,
   byCredentials,
   type Encryption,
-} from "./_encryption.ts";
-import { hostToDial, resolveHost } from "./_hosts.ts";
+} from "./encryption.ts";
+import { hostToDial, resolveHost } from "./hosts.ts";
 import {
   anyAddressFor,
   connectionOf,
   QuicEndpoint,
   type QuicEndpointContext,
   SCHEME,
-} from "./_quic_endpoint.ts";
-import { QuicSession } from "./_quic_session.ts";
-import type { QuicStream } from "./_quic_stream.ts";
-import { connectionError, toDial } from "./_sockets.ts";
+} from "./quic_endpoint.ts";
+import { QuicSession } from "./quic_session.ts";
+import type { QuicStream } from "./quic_stream.ts";
+import { connectionError, toDial } from "./sockets.ts";
 import type {
   CertificateOptions,
   Credentials,

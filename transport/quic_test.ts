@@ -9,7 +9,7 @@ import {
   Authority,
   createCertificate,
   NodeCredentials,
-} from "./_certificate_test.ts";
+} from "./_certificate.ts";
 import { quic, type QuicOptions } from "./quic.ts";
 import { testTransport } from "./testing.ts";
 import {

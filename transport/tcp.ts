@@ -21,14 +21,14 @@
  * @module
  */
 
-import { acceptFrom } from "./_accept.ts";
-import { parseHostPort, withPort } from "./_address.ts";
-import { byteStream } from "./_socket_stream.ts";
-import { byCredentials } from "./_encryption.ts";
-import { DEFAULT_MAX_MESSAGE } from "./_frame_header.ts";
-import { resolveHost } from "./_hosts.ts";
-import { sockets } from "./_runtime_sockets.ts";
-import type { TcpConn, TcpListening } from "./_socket_types.ts";
+import { acceptFrom } from "./accept.ts";
+import { parseHostPort, withPort } from "./address.ts";
+import { byteStream } from "./socket_stream.ts";
+import { byCredentials } from "./encryption.ts";
+import { DEFAULT_MAX_MESSAGE } from "./frame_header.ts";
+import { resolveHost } from "./hosts.ts";
+import { sockets } from "./runtime_sockets.ts";
+import type { TcpConn, TcpListening } from "./socket_types.ts";
 import {
   addressOf,
   connectionError,
@@ -36,8 +36,8 @@ import {
   disableNagle,
   endsOf,
   toDial,
-} from "./_sockets.ts";
-import { TlsTransport } from "./_tls.ts";
+} from "./sockets.ts";
+import { TlsTransport } from "./tls_transport.ts";
 import type { Credentials, SecurableTransport } from "./credentials.ts";
 import { frame, type FrameLimits, type FrameOptions } from "./framing.ts";
 import type {

@@ -16,10 +16,10 @@
  * @module
  */
 
-import { CONNECTION_FACTS } from "./_connection_suite.ts";
-import { IN_PLACE_FACTS } from "./_in_place_suite.ts";
-import type { Facts } from "./_suite.ts";
-import { TRANSPORT_FACTS } from "./_transport_suite.ts";
+import { CONNECTION_FACTS } from "./suites/connection_suite.ts";
+import { IN_PLACE_FACTS } from "./suites/in_place_suite.ts";
+import type { Facts } from "./suites/suite.ts";
+import { TRANSPORT_FACTS } from "./suites/transport_suite.ts";
 import type { Transport } from "./types.ts";
 
 const FACTS: Facts = {

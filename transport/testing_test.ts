@@ -1,5 +1,5 @@
 import { assertRejects, assertThrows } from "@std/assert";
-import { CONNECTION_FACTS } from "./_connection_suite.ts";
+import { CONNECTION_FACTS } from "./suites/connection_suite.ts";
 import { memory } from "./memory.ts";
 import { testTransport } from "./testing.ts";
 import { type Connection, ConnectionError, type Transport } from "./types.ts";

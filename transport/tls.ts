@@ -22,8 +22,8 @@
  * @module
  */
 
-import { byCertificates, byCredentials } from "./_encryption.ts";
-import { TlsTransport } from "./_tls.ts";
+import { byCertificates, byCredentials } from "./encryption.ts";
+import { TlsTransport } from "./tls_transport.ts";
 import type {
   CertificateOptions,
   Credentials,

@@ -8,7 +8,7 @@ import {
   Authority,
   createCertificate,
   NodeCredentials,
-} from "./_certificate_test.ts";
+} from "./_certificate.ts";
 import { combine } from "./combine.ts";
 import { type Credentials, isSecurable } from "./credentials.ts";
 import { memory } from "./memory.ts";

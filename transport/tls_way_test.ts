@@ -13,7 +13,7 @@ import {
   Authority,
   createCertificate,
   NodeCredentials,
-} from "./_certificate_test.ts";
+} from "./_certificate.ts";
 import { tcp } from "./tcp.ts";
 import { tls } from "./tls.ts";
 import {
@@ -173,7 +173,8 @@ async function connectByWay(transport: Transport): Promise<Ends> {
   const accepted = await accepting;
   assertEquals(await accepted.receive(), Uint8Array.of(1));
   return {
-    ...{ dialled, accepted },
+    dialled,
+    accepted,
     damage: () => isDamaging = true,
     cut: () => sockets.forEach((socket) => socket.end()),
     [Symbol.asyncDispose]: async () => {

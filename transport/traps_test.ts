@@ -4,8 +4,8 @@
  * what can be simplified.
  */
 import { assert, assertRejects } from "@std/assert";
-import { createCertificate } from "./_certificate_test.ts";
-import { writeAll } from "./_socket_stream.ts";
+import { createCertificate } from "./_certificate.ts";
+import { writeAll } from "./socket_stream.ts";
 
 const NAME = "node.internal";
 const ALPN = ["devts/1"];
@@ -30,7 +30,7 @@ function testTrap(
 
 testTrap(
   "with more than 128 busy sockets, some are never read",
-  "_fair_sockets.ts can be deleted",
+  "fair_sockets.ts can be deleted",
   async () => {
     const [pairs, rounds] = [300, 20];
     const listener = Deno.listen({ hostname: HOST, port: 0 });
@@ -70,7 +70,7 @@ testTrap(
 
 testTrap(
   "reading a property of Deno.QuicIncoming consumes it",
-  "_quic_endpoint.ts can read the address before it accepts a session",
+  "quic_endpoint.ts can read the address before it accepts a session",
   async () => {
     using server = listenQuic();
     const dialling = settled(dialQuic(server.port));
@@ -88,7 +88,7 @@ testTrap(
 
 testTrap(
   "Deno.QuicListener.accept() rejects if the handshake of one client fails",
-  "_quic_endpoint.ts can iterate over the listener",
+  "quic_endpoint.ts can iterate over the listener",
   async () => {
     using server = listenQuic();
     const accepting = settled(server.listener.accept());
@@ -115,7 +115,7 @@ testTrap(
 
 testTrap(
   "the first listener of a Deno.QuicEndpoint waits forever once it is stopped",
-  "_quic_endpoint.ts can stop the listener of a port that refuses connections",
+  "quic_endpoint.ts can stop the listener of a port that refuses connections",
   async () => {
     using server = listenQuic();
     const pending = server.listener.incoming().then(() => true, () => true);
@@ -146,7 +146,7 @@ testTrap(
 
 testTrap(
   "the handshake of a Deno.QuicConn that was accepted early resolves if it fails",
-  "_quic_endpoint.ts can report that rejection, instead of the lack of streams",
+  "quic_endpoint.ts can report that rejection, instead of the lack of streams",
   async () => {
     using server = listenQuic();
     const dialling = settled(dialQuic(server.port, { caCerts: [] }));
@@ -238,7 +238,7 @@ testTrap(
 
 testTrap(
   "a connection of Deno.listenTls() uses Nagle's algorithm, which cannot be disabled",
-  "_tls_handshake.ts can disable it, as tcp.ts does; then update the documentation of tls()",
+  "tls_handshake.ts can disable it, as tcp.ts does; then update the documentation of tls()",
   async () => {
     const { dialled, accepted } = await tlsPair();
     const can = "setNoDelay" in accepted;
@@ -250,7 +250,7 @@ testTrap(
 
 testTrap(
   "closing a Deno.TlsConn during its handshake leaves its socket open",
-  "_closable_tls.ts can be removed; then update the documentation of tls()",
+  "closable_tls.ts can be removed; then update the documentation of tls()",
   async () => {
     using listener = listenTls();
     const silent = await Deno.connect({ port: listener.addr.port });
@@ -278,7 +278,7 @@ testTrap(
 
 testTrap(
   "Deno.startTls() accepts no signal",
-  "_tls.ts can pass its signal on",
+  "tls_transport.ts can pass its signal on",
   async () => {
     using silent = Deno.listen({ hostname: HOST, port: 0 });
     const socket = await Deno.connect({ port: silent.addr.port });

@@ -34,12 +34,12 @@
  * @module
  */
 
-import { DialLine } from "./_dial_line.ts";
-import { openWebSocket } from "./_dial_websocket.ts";
-import { hasSockets, sockets } from "./_runtime_sockets.ts";
-import { WebSocketConnection } from "./_websocket_connection.ts";
-import { PROTOCOL, UpgradingListener } from "./_websocket_listener.ts";
-import type { WebSocketListener } from "./_websocket_types.ts";
+import { DialLine } from "./dial_line.ts";
+import { openWebSocket } from "./dial_websocket.ts";
+import { hasSockets, sockets } from "./runtime_sockets.ts";
+import { WebSocketConnection } from "./websocket_connection.ts";
+import { PROTOCOL, UpgradingListener } from "./websocket_listener.ts";
+import type { WebSocketListener } from "./websocket_types.ts";
 import {
   type Address,
   type Connection,
@@ -54,7 +54,7 @@ export type {
   NodeRequest,
   RemoteAddress,
   WebSocketListener,
-} from "./_websocket_types.ts";
+} from "./websocket_types.ts";
 
 /** Options of {@linkcode websocket} and {@linkcode webSocketListener}. */
 export interface WebSocketOptions {
@@ -185,7 +185,7 @@ class WebSocketTransport implements Transport {
     const { protocol, hostname, port } = parse(address);
     // With TLS, the runtime can connect only to the host of the address.
     if (typeof Deno === "undefined" || protocol !== "ws:") return [];
-    const { resolveHost } = await import("./_hosts.ts");
+    const { resolveHost } = await import("./hosts.ts");
     return await resolveHost({
       hostname: hostname.replace(/^\[|\]$/g, ""),
       port: Number(port || 80),
@@ -228,7 +228,7 @@ async function serve(
       `Cannot listen on "${addressOf(where.port)}": a browser cannot listen`,
     );
   }
-  const { SocketServer } = await import("./_websocket_server.ts");
+  const { SocketServer } = await import("./websocket_server.ts");
   try {
     const { listen } = await sockets();
     const port = await listen(where);

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { createCertificate } from "./_certificate_test.ts";
-import { writeAll } from "./_socket_stream.ts";
+import { createCertificate } from "./_certificate.ts";
+import { writeAll } from "./socket_stream.ts";
 import { testTransport } from "./testing.ts";
 import {
   type Connection,

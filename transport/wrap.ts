@@ -1,5 +1,5 @@
 /** Wraps transports and connections, with some methods replaced: the basis of plugins. */
-import { messagesOf } from "./_connection.ts";
+import { messagesOf } from "./connection.ts";
 import {
   type Credentials,
   isSecurable,

@@ -72,7 +72,9 @@ export function readRuns(folder: string, count: number): JobRuns {
   const entries = lines.map((line): Entry => {
     const [time, server = "", what = "", job] = line.split(" ");
     return {
-      ...{ time: Number(time), server, what },
+      time: Number(time),
+      server,
+      what,
       job: job === undefined ? null : Number(job),
     };
   });

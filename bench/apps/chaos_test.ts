@@ -28,6 +28,8 @@ Deno.test("the log says why jobs began again", async () => {
   const text = lines.map((line, time) => `${time} ${line}\n`).join("");
   writeFileSync(`${folder}/log`, text);
   assertEquals(readRuns(folder, 3).reasons, {
-    ...{ "killed after the end": 1, killed: 1, "it lived": 1 },
+    "killed after the end": 1,
+    killed: 1,
+    "it lived": 1,
   });
 });

@@ -49,8 +49,10 @@ export const startDevts: Start = async (stack, app, isDurable) => {
   const addresses = IDS.map(() => `tcp://127.0.0.1:${freePort()}`);
   const programs = IDS.map((id) => stack.use(startPeer("apps_devts.ts", id)));
   return await open(programs, [], (i) => ({
-    ...{ app, voters: IDS.join(" ") },
-    ...{ address: addresses[i] ?? "", addresses: addresses.join(" ") },
+    app,
+    voters: IDS.join(" "),
+    address: addresses[i] ?? "",
+    addresses: addresses.join(" "),
     file: isDurable ? `${folder}/${i}.db` : "",
   }));
 };
@@ -71,7 +73,10 @@ export async function install(): Promise<void> {
   }`;
   const { success } = await new Deno.Command("npm", {
     args: ["run", "prepare"],
-    ...{ cwd: ROOT, env: { PATH: path }, stdout: "null", stderr: "inherit" },
+    cwd: ROOT,
+    env: { PATH: path },
+    stdout: "null",
+    stderr: "inherit",
   }).output();
   if (!success) {
     throw new Error('Cannot build the package: "npm run prepare" failed');

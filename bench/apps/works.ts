@@ -34,52 +34,45 @@ export interface Work {
 
 const APPS: readonly Omit<Work, "isDurable">[] = [
   {
-    ...{
-      app: "chat",
-      unit: "lines",
-      other: "a list and a channel",
-      warmUp: 24_000,
-    },
+    app: "chat",
+    unit: "lines",
+    other: "a list and a channel",
+    warmUp: 24_000,
     name: "A chat of 64 rooms with history, until all 9 visitors have a line",
   },
   {
-    ...{ app: "jobs", unit: "jobs", other: "BullMQ", warmUp: 16_000 },
+    app: "jobs",
+    unit: "jobs",
+    other: "BullMQ",
+    warmUp: 16_000,
     name: "Short jobs, until the last one is done",
   },
   {
-    ...{
-      app: "limits",
-      unit: "calls",
-      other: "rate-limit-redis",
-      warmUp: 200_000,
-    },
+    app: "limits",
+    unit: "calls",
+    other: "rate-limit-redis",
+    warmUp: 200_000,
     name: "Rate limits of 1,000 users",
   },
   {
-    ...{
-      app: "sessions",
-      unit: "requests",
-      other: "connect-redis",
-      warmUp: 24_000,
-    },
+    app: "sessions",
+    unit: "requests",
+    other: "connect-redis",
+    warmUp: 24_000,
     name: "Requests that change a session, with Express",
   },
   {
-    ...{
-      app: "visits",
-      unit: "requests",
-      other: "connect-redis",
-      warmUp: 24_000,
-    },
+    app: "visits",
+    unit: "requests",
+    other: "connect-redis",
+    warmUp: 24_000,
     name: "Requests that only read a session, with Express",
   },
   {
-    ...{
-      app: "documents",
-      unit: "keystrokes",
-      other: "Hocuspocus",
-      warmUp: 10_000,
-    },
+    app: "documents",
+    unit: "keystrokes",
+    other: "Hocuspocus",
+    warmUp: 10_000,
     name: "Keystrokes in 1,000 documents, until other editors have them",
   },
 ];
@@ -153,7 +146,8 @@ const RUNS: Readonly<Record<App, Prepare>> = {
   jobs: ({ programs }) =>
     Promise.resolve(async (count) => {
       const answer = await programs[0]?.ask("jobs", {
-        ...{ count, inFlight: IN_FLIGHT },
+        count,
+        inFlight: IN_FLIGHT,
       });
       return answer?.number("time") ?? NaN;
     }),

@@ -13,7 +13,7 @@ const HOSTS = ["a", "b", "c"];
 const PROGRAM = new URL("./idle_keys_node.ts", import.meta.url);
 /** Writes keys into the file of a stopped node. */
 const WRITER = new URL(
-  "../../node/objects/_write_keys_test.ts",
+  "../../node/objects/tests/_write_keys.ts",
   import.meta.url,
 );
 /** Time after the start in which nodes compile their code, in ms. */

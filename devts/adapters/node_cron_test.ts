@@ -8,7 +8,7 @@ import {
   devtsCoordinator,
 } from "@devts/devts/adapters/node-cron";
 import { coordination, memoryRegisters } from "@devts/node/coordination";
-import { eventually } from "../../node/_support_test.ts";
+import { eventually } from "../../node/tests/_support.ts";
 
 const silent: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 

@@ -90,8 +90,11 @@ Deno.test("rateLimitStore() lets no response wait until a request is given back"
   withLimit(async (requests) => {
     const giveBack = (): Promise<void> => new Promise(() => {});
     const store = rateLimitStore({
-      ...{ rule: requests.rule, counters: requests.counters },
-      ...{ ready: requests.ready, take: requests.take, reset: requests.reset },
+      rule: requests.rule,
+      counters: requests.counters,
+      ready: requests.ready,
+      take: requests.take,
+      reset: requests.reset,
       giveBack,
     });
     const app = new Hono();

@@ -18,7 +18,7 @@
 import { type Behaviour, RequestError, type Scope } from "@devts/node";
 import { map, type ReplicatedMap } from "@devts/node/state";
 import { pause } from "@devts/routing/clock";
-import { Outbox } from "./_outbox.ts";
+import { Outbox } from "./outbox.ts";
 
 /** The methods of a Redis client that `resumable-stream` calls to publish. */
 export interface StreamPublisher {

@@ -6,7 +6,7 @@ import { memoryRegisters } from "@devts/node/coordination";
 import { memoryStorage } from "@devts/node/storage";
 // @ts-types="@types/express-session"
 import session from "express-session";
-import { expressApp, honoApp } from "../../examples/_session_apps_test.ts";
+import { expressApp, honoApp } from "../../examples/_session_apps.ts";
 import { type Sessions, sessions } from "../sessions/mod.ts";
 import { expressSessionStore } from "./express_session.ts";
 import { honoSessionStore } from "./hono_sessions.ts";

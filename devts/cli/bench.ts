@@ -1,8 +1,8 @@
 // deno-lint-ignore-file no-console -- writes for a person
 /** Runs the command `bench`: announces the messages, sends them, and prints the results. */
 import type { Node } from "@devts/node";
-import type { NodeBench } from "../inspect/_speed.ts";
-import { inspectorOf } from "../inspect/_cluster.ts";
+import type { NodeBench } from "../inspect/speed.ts";
+import { inspectorOf } from "../inspect/cluster.ts";
 import type { Arguments } from "./arguments.ts";
 import { printJson, printTable, showProgress } from "./output.ts";
 
@@ -30,7 +30,10 @@ export async function runBench(
 Their name is "inspect/bench": in programs, only handlers of ">" and "*" get them.`,
   );
   const nodes = await inspectorOf(node).bench({
-    ...{ ids, rate, size, seconds },
+    ids,
+    rate,
+    size,
+    seconds,
     progress: (part) => showProgress("measures", part),
   });
   showProgress("measures", 1);

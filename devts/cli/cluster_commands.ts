@@ -17,8 +17,8 @@ import { runBench } from "./bench.ts";
 import { joinCluster } from "./cluster_session.ts";
 import { readValue, writeMap } from "./map_file.ts";
 import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
-import { type ClusterView, inspectorOf } from "../inspect/_cluster.ts";
-import { servePage } from "../inspect/_server.ts";
+import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
+import { servePage } from "../inspect/server.ts";
 import { readText } from "../compose/key_files.ts";
 
 /** A node in the cluster, and the arguments of a command. */
@@ -212,7 +212,9 @@ async function objects({ node, isJson }: Session): Promise<void> {
   const { nodes } = await inspectorOf(node).read();
   const all = nodes.flatMap(({ id, view }) =>
     (view?.objects ?? []).map(({ name, ...rest }) => ({
-      ...{ name, node: id, ...rest },
+      name,
+      node: id,
+      ...rest,
     }))
   );
   if (all.length === 0) printUninspected("objects");

@@ -13,7 +13,7 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import { readIdentityFile } from "../compose/identity.ts";
-import { type Result, run } from "./_run_test.ts";
+import { type Result, run } from "./_run.ts";
 
 const CLI = new URL("mod.ts", import.meta.url).href;
 const CONFIG = new URL("../../deno.json", import.meta.url).pathname;
@@ -341,7 +341,9 @@ Deno.test("`bench` measures the nodes that are inspected", async () => {
 Deno.test("commands say why they fail, and what to do", async () => {
   await using node = await listening("one");
   await using encrypted = createNode({
-    ...{ cluster: "demo", logLevel: "none", secret: createSecret() },
+    cluster: "demo",
+    logLevel: "none",
+    secret: createSecret(),
   });
   await encrypted.listen("tcp://127.0.0.1:0");
   const folder = await Deno.makeTempDir();
@@ -380,7 +382,8 @@ Deno.test("commands join with a key that an authority has signed", async () => {
     return [file, grant] as const;
   };
   await using node = createNode({
-    ...{ cluster: "demo", logLevel: "none" },
+    cluster: "demo",
+    logLevel: "none",
     identity: await readIdentityFile(...await signed("node")),
     trust: { authorities: [trusted] },
   });

@@ -187,7 +187,10 @@ async function signKey(
   const rights = { emit: namesIn(emit), handle: namesIn(handle) };
   console.log(
     await signIdentity(await readIdentityFile(path), {
-      ...{ cluster, key, from: now - DAY, until },
+      cluster,
+      key,
+      from: now - DAY,
+      until,
       ...(isGuest ? { rights } : {}),
     }),
   );

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { readIdentityFile } from "../compose/identity.ts";
-import { type Result, run } from "./_run_test.ts";
+import { type Result, run } from "./_run.ts";
 
 const CLI = new URL("mod.ts", import.meta.url).href;
 const CONFIG = new URL("../../deno.json", import.meta.url).pathname;

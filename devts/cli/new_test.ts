@@ -1,7 +1,7 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { once } from "node:events";
 import type { Server } from "node:http";
-import { run } from "./_run_test.ts";
+import { run } from "./_run.ts";
 
 const ROOT = new URL("../../", import.meta.url).pathname;
 

@@ -1,16 +1,18 @@
 /** The options of a node, and the parts that it gets for them. */
+import type {
+  Contract,
+  Logger,
+  Middleware,
+  NodeLimits,
+  NodeParts,
+  Security,
+  SlowLink,
+} from "@devts/node";
 import {
-  type Contract,
-  type Logger,
-  type Middleware,
-  type NodeLimits,
-  type NodeParts,
   type OptionNames,
-  type Security,
-  type SlowLink,
   warnOfUnknown,
   warnWithLine,
-} from "@devts/node";
+} from "@devts/node/internal";
 import {
   type LinkPlugin,
   type Plugin,
@@ -248,12 +250,29 @@ function refuseUncalled({ transport, codec, protocol }: NodeOptions): void {
 
 /** The names of all options of {@linkcode createNode}. */
 export const OPTIONS: OptionNames<NodeOptions> = {
-  ...{ cluster: true, id: true, transport: true, plugins: true },
-  ...{ linkPlugins: true, protocol: true, codec: true, router: true },
-  ...{ membership: true, logger: true, logLevel: true, logFormat: true },
-  ...{ advertise: true, insecure: true, secret: true, identity: true },
-  ...{ trust: true, plaintext: true, meta: true, limits: true },
-  ...{ slowLink: true, contract: true, middleware: true },
+  cluster: true,
+  id: true,
+  transport: true,
+  plugins: true,
+  linkPlugins: true,
+  protocol: true,
+  codec: true,
+  router: true,
+  membership: true,
+  logger: true,
+  logLevel: true,
+  logFormat: true,
+  advertise: true,
+  insecure: true,
+  secret: true,
+  identity: true,
+  trust: true,
+  plaintext: true,
+  meta: true,
+  limits: true,
+  slowLink: true,
+  contract: true,
+  middleware: true,
 };
 
 /** Logs a warning for options that have no effect. */
@@ -382,7 +401,9 @@ function protection(
   const { cluster, plaintext = false } = options;
   return protect(
     {
-      ...{ cluster, id, plaintext },
+      cluster,
+      id,
+      plaintext,
       ...(secret !== undefined && { secret }),
       ...(identity && { identity }),
       ...(trust && { trust }),

@@ -5,8 +5,8 @@ import {
   type Logger,
   Node,
   type NodeParts,
-  optionsError,
 } from "@devts/node";
+import { optionsError } from "@devts/node/internal";
 import { tcp } from "@devts/transport/tcp";
 import { compose, type NodeOptions, OPTIONS } from "./compose.ts";
 import { textLine, textLogger } from "./logging.ts";

@@ -138,7 +138,10 @@ async function certificateOf(
 ): Promise<string> {
   const { nodeCertificate } = await import("@devts/transport/certificates");
   return await nodeCertificate({
-    ...{ id: await nodeIdOf(key), key, from, until },
+    id: await nodeIdOf(key),
+    key,
+    from,
+    until,
     authority: authority.keys,
     authorityKey: authority.key,
   });

@@ -160,7 +160,10 @@ Deno.test("readIdentityFile() names the file of a grant for another key", () =>
     const [from, until] = [Date.now(), Date.now() + DAY];
     const { key } = authority;
     const text = await signIdentity(authority, {
-      ...{ cluster: "demo", key, from, until },
+      cluster: "demo",
+      key,
+      from,
+      until,
     });
     await Deno.writeTextFile(granted, text);
     const error = await assertRejects(
@@ -178,12 +181,10 @@ Deno.test("nodes with keys of one authority can join, except revoked ones", () =
       const path = `${folder}/${name}.json`;
       const { key } = await createIdentityFile(path);
       const text = await signIdentity(authority, {
-        ...{
-          cluster: "demo",
-          key,
-          from: Date.now() - DAY,
-          until: Date.now() + DAY,
-        },
+        cluster: "demo",
+        key,
+        from: Date.now() - DAY,
+        until: Date.now() + DAY,
       });
       await Deno.writeTextFile(`${path}.grant`, text);
       return { identity: await readIdentityFile(path, `${path}.grant`) };

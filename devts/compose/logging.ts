@@ -52,7 +52,11 @@ export function loggerFor(
   const write = ({ level, message, fields }: LogEntry): void => {
     const time = new Date();
     print(JSON.stringify({
-      ...{ time, level, cluster, node: id, message },
+      time,
+      level,
+      cluster,
+      node: id,
+      message,
       ...fields,
     }));
   };

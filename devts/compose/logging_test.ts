@@ -45,7 +45,9 @@ Deno.test("a logger that throws or rejects does not stop the node", async () => 
     const texts = { debug: fail, info: fail, warn: reject, error: reject };
     for (const logger of [texts, { ...texts, logEntry: reject }]) {
       await using node = createNode({
-        ...{ cluster: "demo", transport: memory(), logger },
+        cluster: "demo",
+        transport: memory(),
+        logger,
         ...level && { logLevel: level },
       });
       await node.listen("memory://one");
@@ -87,12 +89,18 @@ Deno.test("a logger can receive the fields of each line", async () => {
     throw new Error("The entry replaces this call");
   };
   const logger = {
-    ...{ debug: ignore, info: ignore, warn: ignore, error: ignore },
+    debug: ignore,
+    info: ignore,
+    warn: ignore,
+    error: ignore,
     logEntry: (entry: LogEntry) => entries.push(entry),
   };
   const options = { cluster: "demo", transport: memory() };
   await using one = createNode({
-    ...{ ...options, id: "one", logger, logLevel: "info" },
+    ...options,
+    id: "one",
+    logger,
+    logLevel: "info",
   });
   one.on("work", () => {
     throw new Error("no disk");
@@ -125,7 +133,11 @@ Deno.test("a level also applies to a logger of the program", async () => {
   const transport = memory();
   for (const logLevel of ["info", "warn", "none"] as const) {
     await using node = createNode({
-      ...{ cluster: "demo", id: logLevel, transport, logger, logLevel },
+      cluster: "demo",
+      id: logLevel,
+      transport,
+      logger,
+      logLevel,
     });
     await node.listen("memory://one");
   }

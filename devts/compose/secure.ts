@@ -135,7 +135,9 @@ async function credentialsOf(
   const { keyCredentials, secretCredentials } = await certificates();
   if (identity !== undefined && trust !== undefined) {
     return keyCredentials({
-      ...{ id, keys: identity.keys, ...await trustedKeysOf(trust) },
+      id,
+      keys: identity.keys,
+      ...await trustedKeysOf(trust),
       ...(identity.certificate && { certificate: identity.certificate }),
     });
   }
@@ -146,7 +148,8 @@ async function credentialsOf(
     );
   }
   return secretCredentials({
-    ...{ id, cluster },
+    id,
+    cluster,
     onChange: (callback) => keyring.onChange(callback),
     secrets: async () =>
       (await keyring.secretKeys()).map(({ secret }) => secret),

@@ -35,7 +35,7 @@ import {
   RequestError,
 } from "../../mod.ts";
 import { createNode as createPageNode } from "./browser.ts";
-import { Changes, reportingCloses } from "../../tests/_support_test.ts";
+import { Changes, reportingCloses } from "../../tests/_support.ts";
 
 interface Events {
   say(text: string): void;
@@ -237,7 +237,9 @@ Deno.test("createNode({ identity }) names its own expired grant if it is refused
   const identity = await signed(a, now + 1e9);
   await using one = nodeWith({ transport, identity, trust }).node;
   const late = nodeWith({
-    ...{ transport, trust, identity: await signed(b, now) },
+    transport,
+    trust,
+    identity: await signed(b, now),
   });
   await using _late = late.node;
   assertEquals(await late.node.join(await one.listen("memory://one")), 0);

@@ -2,22 +2,20 @@
  * Lets a program end in order when the operating system asks it to stop. Signals belong to the
  * whole process, so all nodes of a program share the listener.
  */
+import { ClosedError, type DrainOptions, type Node } from "@devts/node";
 import {
-  ClosedError,
-  type DrainOptions,
   loggerOf,
-  type Node,
   type OptionNames,
   optionsError,
   warnOfUnknown,
-} from "@devts/node";
+} from "@devts/node/internal";
 import {
   endConnections,
   endWebServers,
   pause,
   stopWebServers,
   watchWebServers,
-} from "./_web_servers.ts";
+} from "./web_servers.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 /** Time within which a second signal counts as the same request, in ms. */
@@ -99,7 +97,9 @@ export function exitOnSignal<E extends object>(
   warnOfUnknown(loggerOf(node), options, OPTIONS);
   watchWebServers();
   const leaving: Leaving = {
-    ...{ node, timeout, before },
+    node,
+    timeout,
+    before,
     drain: (timeout) => node.drain({ timeout }),
   };
   if (nodes.size === 0) listen();

@@ -171,7 +171,9 @@ Deno.test("a copy that cannot read its document ends, so that clients get anothe
   });
   const forgotten = Promise.withResolvers<void>();
   using _ = new Replica({
-    ...{ name: "notes", documents: failing, warn() {} },
+    name: "notes",
+    documents: failing,
+    warn() {},
     forget: forgotten.resolve,
   });
   await forgotten.promise;
@@ -381,7 +383,8 @@ function serveLater(): AsyncDisposable & {
     return response;
   });
   return {
-    ...{ port: server.addr.port, sent: promise },
+    port: server.addr.port,
+    sent: promise,
     [Symbol.asyncDispose]: () => server.shutdown(),
   };
 }

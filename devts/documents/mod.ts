@@ -6,23 +6,21 @@
  *
  * @module
  */
+import type { Behaviour, Scope } from "@devts/node";
+import { optionsError, warnOfOptions } from "@devts/node/internal";
 import {
-  type Behaviour,
-  optionsError,
-  type Scope,
-  warnOfOptions,
-} from "@devts/node";
-import {
-  checkObjectsOptions,
-  isKey,
   type ObjectCounters,
   type Objects,
   objects,
-  OBJECTS_OPTIONS,
   type ObjectsOptions,
 } from "@devts/node/objects";
+import {
+  checkObjectsOptions,
+  isKey,
+  OBJECTS_OPTIONS,
+} from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
-import { requireBytes } from "../_codec.ts";
+import { requireBytes } from "../codec.ts";
 import { Document } from "./document.ts";
 import { type ClientSocket, Replica } from "./replica.ts";
 
@@ -150,7 +148,8 @@ class NodeDocuments implements Documents {
 
   #open(name: string): Replica {
     const replica = new Replica({
-      ...{ name, documents: this.#documents },
+      name,
+      documents: this.#documents,
       warn: (message) => this.#scope.logger.warn(message),
       forget: () => this.#forget(name, replica),
     });

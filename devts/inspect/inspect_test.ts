@@ -14,10 +14,10 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { passFor, passUntil } from "../../node/_support_test.ts";
-import { virtualWorld } from "../../node/_world_test.ts";
-import { servePage } from "./_server.ts";
-import { viewOf } from "./_view.ts";
+import { passFor, passUntil } from "../../node/tests/_support.ts";
+import { virtualWorld } from "../../node/tests/_world.ts";
+import { servePage } from "./server.ts";
+import { viewOf } from "./view.ts";
 
 const CREDENTIAL = "a credential of a test";
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
@@ -103,7 +103,11 @@ Deno.test("with a credential, the page can start failed jobs again", async () =>
   const [{ name, counts, failed: [job] }] = cluster.queues;
   assertEquals([name, job.id], ["mails", "order/7"]);
   assertEquals(counts, {
-    ...{ waiting: 0, running: 0, done: 0, failed: 1, ended: 1 },
+    waiting: 0,
+    running: 0,
+    done: 0,
+    failed: 1,
+    ended: 1,
   });
   assertMatch(job.error, /^no paper\n +at .*inspect_test.ts:\d+:/);
 

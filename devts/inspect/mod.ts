@@ -19,21 +19,23 @@
  */
 import {
   explanationText,
-  loggerOf,
   type Node,
   type NodeReport,
   nodeReport,
+} from "@devts/node";
+import {
+  loggerOf,
   type OptionNames,
   warnOfUnknown,
-} from "@devts/node";
+} from "@devts/node/internal";
 import { isLeaving } from "../compose/shutdown.ts";
-import { type ConnectionInfo, guardOf } from "./_access.ts";
-import { inspectorOf } from "./_cluster.ts";
-import { metricsOf } from "./_metrics.ts";
-import { pageResponse } from "./_page.ts";
-import { retryJob } from "./_queues.ts";
+import { type ConnectionInfo, guardOf } from "./access.ts";
+import { inspectorOf } from "./cluster.ts";
+import { metricsOf } from "./metrics.ts";
+import { pageResponse } from "./page.ts";
+import { retryJob } from "./queues.ts";
 
-export type { ConnectionInfo } from "./_access.ts";
+export type { ConnectionInfo } from "./access.ts";
 
 /** Options of {@linkcode inspect}. */
 export interface InspectOptions {

@@ -1,20 +1,26 @@
 /** Tests of the program of the live page, without a browser. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import type { ClusterView } from "./_cluster.ts";
+import type { ClusterView } from "./cluster.ts";
 import type {
   PageCanvas,
   PageDocument,
   PageElement,
   PagePointer,
-} from "./_dom.ts";
-import { PAGE_SCRIPT, type PageWindow } from "./_page_script.ts";
+} from "./dom.ts";
+import { PAGE_SCRIPT, type PageWindow } from "./page_script.ts";
 
 type NodeEntry = ClusterView["nodes"][number];
 type View = NonNullable<NodeEntry["view"]>;
 
 const QUIET: View = {
-  ...{ state: "ready", uptime: 60_000, running: 0 },
-  ...{ counters: {}, lost: [], events: [], states: [], warnings: [] },
+  state: "ready",
+  uptime: 60_000,
+  running: 0,
+  counters: {},
+  lost: [],
+  events: [],
+  states: [],
+  warnings: [],
   objects: [],
 };
 
@@ -93,14 +99,22 @@ Deno.test("the page shows queues, failed jobs and the owners of objects", async 
   const page = new Page();
   // Old jobs are deleted as fast as new ones end.
   const counts = (ended: number) => ({
-    ...{ waiting: 7, running: 2, done: 10, failed: 1, ended },
+    waiting: 7,
+    running: 2,
+    done: 10,
+    failed: 1,
+    ended,
   });
   const failed = [{ id: "order 7", error: "Error: no paper" }];
   const objects = [
     {
-      ...{ name: "rooms", partitions: 128, owned: 90 },
-      ...{ ownerless: 3, blocked: 2 },
-      ...{ objects: 12, waiting: 4 },
+      name: "rooms",
+      partitions: 128,
+      owned: 90,
+      ownerless: 3,
+      blocked: 2,
+      objects: 12,
+      waiting: 4,
       largest: [["lobby", 2_048], ["cellar", 9]] as const,
     },
   ];
@@ -251,8 +265,11 @@ class Element implements PageCanvas {
     const { fills, texts } = this;
     fills.length = texts.length = 0;
     return {
-      ...{ fillStyle: "", strokeStyle: "", font: "" },
-      ...{ textAlign: "", textBaseline: "" },
+      fillStyle: "",
+      strokeStyle: "",
+      font: "",
+      textAlign: "",
+      textBaseline: "",
       scale() {},
       clearRect() {},
       strokeRect() {},
@@ -311,7 +328,8 @@ class Page {
   async show(view: PageView): Promise<void> {
     const cluster = { cluster: "test", self: "ada", ...view };
     await this.#answer({
-      ...{ ok: true, status: 200 },
+      ok: true,
+      status: 200,
       json: () => Promise.resolve(cluster),
     });
     assertEquals(this.#find("status").className, "", this.text("status"));

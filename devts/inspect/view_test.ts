@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { readView } from "./_view.ts";
+import { readView } from "./view.ts";
 
 Deno.test("readView() returns null for what is no JSON", () => {
   assertEquals(readView({ state: "ready" }), null);
@@ -10,18 +10,14 @@ Deno.test("readView() replaces wrong values, and limits lists and texts", () => 
   const entry = { id: 7, why: "refused", name: "cart", hash: null };
   const long = { ...entry, why: "w".repeat(100_000) };
   const view = readView(JSON.stringify({
-    ...{
-      state: ["ready"],
-      uptime: "1",
-      running: 2,
-      counters: 3,
-      links: [null],
-    },
-    ...{
-      lost: [long, ...new Array(5_000).fill(entry)],
-      events: {},
-      states: [entry, 1],
-    },
+    state: ["ready"],
+    uptime: "1",
+    running: 2,
+    counters: 3,
+    links: [null],
+    lost: [long, ...new Array(5_000).fill(entry)],
+    events: {},
+    states: [entry, 1],
   }));
   assert(view !== null);
   const { state, uptime, running, links, lost, events, states } = view;

@@ -78,7 +78,8 @@ for (
 ) {
   Deno.test(`all servers of ${voters} stop, ${lag} ms apart, once ${worker} has done its job`, async () => {
     const { drained, result, time } = await stop([...voters], {
-      ...{ worker, lag },
+      worker,
+      lag,
     });
     assertEquals(drained.filter((isDone) => !isDone), []);
     assertEquals(result, "sent");

@@ -1,21 +1,19 @@
 /** The behaviour `jobs()`: adds jobs to a queue, and does them. */
+import type { Behaviour, Scope } from "@devts/node";
 import {
-  type Behaviour,
   optionsError,
-  type Scope,
   warnOfOptions,
   warnOfUnknown,
   warnWithLine,
-} from "@devts/node";
+} from "@devts/node/internal";
 import {
-  checkObjectsOptions,
   type ObjectCounters,
   type Objects,
-  singleObject,
   TimeoutError,
 } from "@devts/node/objects";
-import { requireBytes } from "../_codec.ts";
-import { addQueue } from "./_queues.ts";
+import { checkObjectsOptions, singleObject } from "@devts/node/internal";
+import { requireBytes } from "../codec.ts";
+import { addQueue } from "./queues.ts";
 import {
   ADD_OPTIONS,
   checkNumber,
@@ -140,7 +138,9 @@ class NodeJobs<T, R> implements Jobs<T, R> {
     this.#endedProcesses = new EndedProcesses(scope, this.#run);
     const maxLength = this.#payloads.max;
     const Class = queueClass({
-      ...{ rules, maxLength, wallClock: scope.wallClock },
+      rules,
+      maxLength,
+      wallClock: scope.wallClock,
       now: () => scope.clock.now(),
       endedProcesses: this.#endedProcesses,
     });
@@ -231,9 +231,13 @@ class NodeJobs<T, R> implements Jobs<T, R> {
     const name = JSON.stringify(parts);
     this.#openResults.listen();
     const worker = new Worker({
-      ...{ name, handler, scope: this.#scope },
-      ...{ lease: this.#rules.lease, attempts: this.#rules.attempts },
-      ...{ payloads: this.#payloads, openResults: this.#openResults },
+      name,
+      handler,
+      scope: this.#scope,
+      lease: this.#rules.lease,
+      attempts: this.#rules.attempts,
+      payloads: this.#payloads,
+      openResults: this.#openResults,
       handlerSite: new Error("its handler is that of work()"),
       endedProcesses: this.#endedProcesses,
       queues: this.#queues,

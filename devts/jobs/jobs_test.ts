@@ -13,8 +13,8 @@ import { memoryStorage } from "@devts/node/storage";
 import { simulatedParts } from "@devts/node/testing";
 import { memory } from "@devts/transport/memory";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
-import { eventually, Log, turns } from "../../node/_support_test.ts";
-import { Cluster } from "./_cluster_test.ts";
+import { eventually, Log, turns } from "../../node/tests/_support.ts";
+import { Cluster } from "./_cluster.ts";
 import {
   JobError,
   type JobHandler,
@@ -53,7 +53,10 @@ Deno.test("jobs() does each job once, and keeps its result", () =>
     ]);
     assertEquals(done.sort(), [1, 2, 3]);
     assertEquals(await queue.counts(), {
-      ...{ waiting: 0, running: 0, done: 3, failed: 0 },
+      waiting: 0,
+      running: 0,
+      done: 3,
+      failed: 0,
     });
     assertEquals((await queue.get(ids[0] ?? ""))?.result, 2);
   }));

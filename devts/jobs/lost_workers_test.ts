@@ -8,8 +8,8 @@ import {
 import {
   importMutant,
   type Mutation,
-} from "../../node/coordination/_mutant_test.ts";
-import { Cluster } from "./_cluster_test.ts";
+} from "../../node/coordination/tests/_mutant.ts";
+import { Cluster } from "./_cluster.ts";
 import { jobs } from "./mod.ts";
 
 /** Checks that a further worker gets the result of a lost one, and does not do the job again. */

@@ -1,6 +1,6 @@
 /** Checks the options of `jobs()` and of its methods. */
-import type { OptionNames } from "@devts/node";
-import { OBJECTS_OPTIONS } from "@devts/node/objects";
+import type { OptionNames } from "@devts/node/internal";
+import { OBJECTS_OPTIONS } from "@devts/node/internal";
 import type { JobState, QueueRules } from "./rows.ts";
 import type {
   AddOptions,
@@ -17,17 +17,28 @@ const TIMES = new Set(["backoff", "lease", "keep", "keepFailed"]);
 
 /** The names of all options of `jobs()`. */
 export const OPTIONS: OptionNames<JobsOptions> = {
-  ...{ concurrency: true, perKey: true, attempts: true, backoff: true },
-  ...{ lease: true, keep: true, keepFailed: true, maxJobs: true },
+  concurrency: true,
+  perKey: true,
+  attempts: true,
+  backoff: true,
+  lease: true,
+  keep: true,
+  keepFailed: true,
+  maxJobs: true,
   ...OBJECTS_OPTIONS,
 };
 
 export const ADD_OPTIONS: OptionNames<AddOptions> = {
-  ...{ id: true, delay: true, priority: true, key: true },
+  id: true,
+  delay: true,
+  priority: true,
+  key: true,
 };
 
 export const SCHEDULE_OPTIONS: OptionNames<ScheduleOptions<unknown>> = {
-  ...{ data: true, timeZone: true, missed: true },
+  data: true,
+  timeZone: true,
+  missed: true,
 };
 
 export const RESULT_OPTIONS = { signal: true };
@@ -44,8 +55,15 @@ export function rulesOf(options: JobsOptions): QueueRules {
   const { backoff = 1_000, lease = 30_000, maxJobs = 100_000 } = options;
   const { keep = 3_600_000, keepFailed = 604_800_000 } = options;
   const rules = {
-    ...{ concurrency, perKey, attempts, backoff, lease, maxJobs, keep },
-    ...{ keepFailed, maxBytes: MAX_BYTES },
+    concurrency,
+    perKey,
+    attempts,
+    backoff,
+    lease,
+    maxJobs,
+    keep,
+    keepFailed,
+    maxBytes: MAX_BYTES,
   };
   for (const [name, value] of Object.entries(rules)) {
     // A result has to be there for those who wait for it.
@@ -61,7 +79,10 @@ export function rulesOf(options: JobsOptions): QueueRules {
 }
 
 const STATES: OptionNames<Record<JobState, unknown>> = {
-  ...{ waiting: true, running: true, done: true, failed: true },
+  waiting: true,
+  running: true,
+  done: true,
+  failed: true,
 };
 
 /** @throws {TypeError} If a program in JavaScript passes something else than a state. */

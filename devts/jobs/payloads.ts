@@ -57,7 +57,11 @@ export function jobOf<T, R>(
 ): Job<T, R> {
   const { error, attempts, added, ended, data, result } = job;
   return {
-    ...{ id, state, error, added, ended },
+    id,
+    state,
+    error,
+    added,
+    ended,
     attempts: attempts + Number(state === "running"),
     data: decode(payloads, data),
     result: decode(payloads, result),

@@ -100,9 +100,18 @@ export class Queue extends KeyedObject<QueueEvent> {
     if (!this.#jobs.hasRoomFor(data.length)) return false;
     const added = this.#context.wallClock();
     this.#jobs.set(id, {
-      ...{ state: "waiting", number: this.#jobs.nextNumber(), priority, key },
-      ...{ due: delay > 0 ? added + delay : 0, added, ended: 0, data },
-      ...{ attempts: 0, losses: 0, result: null, error: "" },
+      state: "waiting",
+      number: this.#jobs.nextNumber(),
+      priority,
+      key,
+      due: delay > 0 ? added + delay : 0,
+      added,
+      ended: 0,
+      data,
+      attempts: 0,
+      losses: 0,
+      result: null,
+      error: "",
     });
     this.#settle();
     return true;
@@ -253,8 +262,10 @@ export class Queue extends KeyedObject<QueueEvent> {
   counts(): Record<JobState, number> {
     const count = (state: JobState): number => this.#jobs.count(state);
     return {
-      ...{ waiting: count("waiting"), running: count("running") },
-      ...{ done: count("done"), failed: count("failed") },
+      waiting: count("waiting"),
+      running: count("running"),
+      done: count("done"),
+      failed: count("failed"),
     };
   }
 

@@ -1,5 +1,6 @@
 /** One run of a job: calls the handler, and returns how it has ended. */
-import { describeThrown, type Scope } from "@devts/node";
+import type { Scope } from "@devts/node";
+import { describeThrown } from "@devts/node/internal";
 import type { OpenResults } from "./open_results.ts";
 import type { Payloads } from "./payloads.ts";
 import type { End, Task } from "./rows.ts";
@@ -60,7 +61,9 @@ export class Run {
     const { signal } = this.#abort;
     let usesSignal = false;
     const context: JobContext = {
-      ...{ id, key, attempt },
+      id,
+      key,
+      attempt,
       get signal() {
         usesSignal = true;
         return signal;

@@ -15,14 +15,22 @@ Deno.test("jobs() does all jobs that were added, whatever fails", async () => {
     const adding = new WeakMap<object, number>();
     let looks = 0;
     const report = await simulateStore<Jobs<string, string>>({
-      ...{ nodes: 5, seed, operations: 80, shrinkRuns: 0, settle: 120_000 },
+      nodes: 5,
+      seed,
+      operations: 80,
+      shrinkRuns: 0,
+      settle: 120_000,
     }, {
       start({ createNode, storage, parts: { clock, random } }) {
         const queue = createNode().use(
           "queue",
           jobs<string, string>({
-            ...{ registers, storage, copies: 3, perKey: 2 },
-            ...{ lease: 10_000, attempts: 20 },
+            registers,
+            storage,
+            copies: 3,
+            perKey: 2,
+            lease: 10_000,
+            attempts: 20,
           }),
         );
         queue.work(async (name) => {

@@ -79,7 +79,8 @@ export class Count extends KeyedObject {
     const isAllowed = used + count <= limit;
     if (isAllowed && count > 0) this.#add(count, limit - used - count, now);
     return {
-      ...{ isAllowed, limit },
+      isAllowed,
+      limit,
       remaining: limit - used - (isAllowed ? count : 0),
       resetAfter: this.#endOf(this.#parts.at(-1), now) - now,
       retryAfter: isAllowed

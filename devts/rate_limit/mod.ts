@@ -3,24 +3,23 @@
  *
  * @module
  */
+import type { Behaviour } from "@devts/node";
 import {
-  type Behaviour,
   type OptionNames,
   optionsError,
   warnOfOptions,
   warnWithLine,
-} from "@devts/node";
+} from "@devts/node/internal";
 import { memoryRegisters } from "@devts/node/coordination";
 import {
-  checkObjectsOptions,
   type ObjectCounters,
   type Objects,
   objects,
-  OBJECTS_OPTIONS,
   type ObjectsOptions,
   type Remote,
   TimeoutError,
 } from "@devts/node/objects";
+import { checkObjectsOptions, OBJECTS_OPTIONS } from "@devts/node/internal";
 import { memoryStorage, type Storage } from "@devts/node/storage";
 import { type Count, countClass } from "./count.ts";
 import { Outage } from "./outage.ts";
@@ -52,7 +51,9 @@ export interface RateLimitOptions extends ObjectsOptions, RateLimitRule {
 }
 
 const OPTIONS: OptionNames<RateLimitOptions> = {
-  ...{ limit: true, window: true, aloneLimit: true },
+  limit: true,
+  window: true,
+  aloneLimit: true,
   ...OBJECTS_OPTIONS,
 };
 

@@ -11,7 +11,7 @@ import {
 import {
   importMutant,
   type Mutation,
-} from "../../node/coordination/_mutant_test.ts";
+} from "../../node/coordination/tests/_mutant.ts";
 import { FROM, rounds } from "../../tests/harness/seeds.ts";
 import { type RateLimit, rateLimit } from "./mod.ts";
 

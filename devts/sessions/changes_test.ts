@@ -22,12 +22,15 @@ Deno.test("two logins at the same time do not mix two users", () => {
 
 Deno.test("two logins at the same time do not mix two users whose fields are side by side", () => {
   const fields = (id: string, role: string): Json => ({
-    ...{ id, roles: [role], rights: { [role]: true } },
+    id,
+    roles: [role],
+    rights: { [role]: true },
   });
   const [ada, eve] = [fields("ada", "admin"), fields("eve", "guest")];
   const cart = { tea: 1 };
   assertEquals(afterBoth({ cart }, { cart, ...ada }, { cart, ...eve }), {
-    ...{ cart, ...eve },
+    cart,
+    ...eve,
   });
   const [one, two] = [ada, eve].map((auth) => ({ cart, auth }));
   assertEquals(afterBoth({ cart, auth: {} }, one ?? {}, two ?? {}), two);
@@ -45,8 +48,10 @@ Deno.test("a cart that two requests add has the articles of both", () => {
   const two = { cart: { milk: { count: 2 }, list: ["milk"], city: "Oslo" } };
   assertEquals(afterBoth({}, one, two), {
     cart: {
-      ...{ tea: { count: 1 }, milk: { count: 2 } },
-      ...{ list: ["tea", "milk"], city: "Oslo" },
+      tea: { count: 1 },
+      milk: { count: 2 },
+      list: ["tea", "milk"],
+      city: "Oslo",
     },
   });
 });

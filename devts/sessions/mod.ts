@@ -5,22 +5,24 @@
  *
  * @module
  */
+import type { Behaviour } from "@devts/node";
 import {
-  type Behaviour,
   optionsError,
   warnOfOptions,
   warnWithLine,
-} from "@devts/node";
+} from "@devts/node/internal";
 import {
-  checkObjectsOptions,
-  isKey,
   KeyedObject,
   type ObjectClass,
   type ObjectCounters,
-  OBJECTS_OPTIONS,
   type ObjectsOptions,
-  secretObjects,
 } from "@devts/node/objects";
+import {
+  checkObjectsOptions,
+  isKey,
+  OBJECTS_OPTIONS,
+  secretObjects,
+} from "@devts/node/internal";
 import {
   applyChanges,
   type Change,

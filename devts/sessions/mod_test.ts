@@ -84,8 +84,11 @@ Deno.test("change() of a session stores all data that create() does", async () =
   const options = { registers: memoryRegisters(), storage: memoryStorage() };
   const all = node.use("all", sessions(options));
   const dataOf = (n: number) => ({
-    ...{ seen: new Date(n), cart: new Map([["tea", n]]), roles: new Set([n]) },
-    ...{ bytes: new Uint8Array([n]), id: 2n ** 60n + BigInt(n) },
+    seen: new Date(n),
+    cart: new Map([["tea", n]]),
+    roles: new Set([n]),
+    bytes: new Uint8Array([n]),
+    id: 2n ** 60n + BigInt(n),
   });
   await all.create("ada", { ...dataOf(1), user: "ada" }, 3_600_000);
   const before = await all.get("ada") ?? {};

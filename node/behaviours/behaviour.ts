@@ -4,23 +4,20 @@
  */
 import type { Codec } from "@devts/protocol";
 import type { Clock } from "@devts/routing";
-import { CallSite } from "../_call_sites.ts";
-import { quoted } from "../_options.ts";
+import type { CallSite } from "../common/call_sites.ts";
+import { quoted } from "../common/options.ts";
 import { warnWithLine } from "./option_names.ts";
-import {
-  type OpenCall,
-  openCall,
-  type ReportText,
-} from "../_watched_promise.ts";
+import { type OpenCall, openCall } from "../common/watched_promise.ts";
 import type { NodeContext } from "../context.ts";
 import { drainTime, settledWithin } from "../drainer.ts";
-import { describeThrown, reasonOf } from "../errors.ts";
+import { reasonOf } from "../errors.ts";
 import type { Feed } from "../events/feed.ts";
 import type { Gathering } from "../events/gathering.ts";
 import type { Stream } from "../streams/stream.ts";
 import type { StreamHandler } from "../streams/streams.ts";
 import { BackgroundWork } from "./background_work.ts";
 import type { Behaviour, Scope } from "./scope.ts";
+import { INTERNALS, type ScopeInternals } from "./scope_internals.ts";
 import type {
   DeliverOptions,
   DeliveryOutcome,
@@ -98,78 +95,6 @@ export interface ScopeHost {
   neverAwait(name: string): void;
   /** Returns the other nodes that are known not to handle events with this name. */
   nodesWithout(name: string): ReadonlySet<string>;
-}
-
-/** `drain` does not wait for requests of a behaviour with this name. */
-export function neverAwait(scope: object, name: string): void {
-  if (scope instanceof BehaviourScope) scope.neverAwait(name);
-}
-
-/** Returns the other nodes that are known not to handle an event of a behaviour. */
-export function nodesWithout(
-  scope: object,
-  name: string,
-): ReadonlySet<string> {
-  return scope instanceof BehaviourScope ? scope.nodesWithout(name) : new Set();
-}
-
-/** Reports a pause of the process at once, instead of up to 1 s later. */
-export function checkPause(scope: object): void {
-  if (scope instanceof BehaviourScope) scope.checkPause();
-}
-
-/**
- * Begins a call of the program, which `fail` can reject.
- *
- * @param calledAt The line of the call, or `null` if it is unknown.
- */
-export function beginCall<T>(
-  scope: object,
-  calledAt: string | null,
-): OpenCall<T> {
-  const call = openCall<T>(calledAt);
-  if (scope instanceof BehaviourScope) {
-    call.promise.reportText = scope.reportText;
-  }
-  return call;
-}
-
-/**
- * Rejects a call of the program. The error is counted, and logged as a warning if the program does not
- * await the call.
- *
- * @param isOwn `true` if the error was created for this call, so that its stack may be changed.
- */
-export function fail<T>(
-  scope: object,
-  call: OpenCall<T>,
-  error: unknown,
-  isOwn: boolean,
-): void {
-  if (scope instanceof BehaviourScope) scope.fail(call, error, isOwn);
-  else call.reject(error);
-}
-
-/** Reports that a callback of the program has failed. The log also has the lines of the program. */
-export function callbackFailed(
-  scope: Pick<Scope, "fault">,
-  what: string,
-  error: unknown,
-): void {
-  const message = `${what}: ${reasonOf(error)}`;
-  if (scope instanceof BehaviourScope) {
-    scope.fault(error, message, `${what}: ${describeThrown(error)}`);
-  } else scope.fault(error, message);
-}
-
-/** Returns the lines of the program that make the calls with a name of a behaviour. */
-export function callsOf(scope: object, name: string): CallSite {
-  return scope instanceof BehaviourScope ? scope.callsOf(name) : new CallSite();
-}
-
-/** Returns the background work of a behaviour, for which `drain` waits. */
-export function workOf(scope: object): BackgroundWork {
-  return scope instanceof BehaviourScope ? scope.work : new BackgroundWork();
 }
 
 /** A behaviour, or a set of them, with cleanups. */
@@ -331,7 +256,9 @@ export class Behaviours extends Closable {
 }
 
 /** The scope of one behaviour. */
-class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
+class BehaviourScope extends Closable
+  implements Record<keyof Scope, unknown>, ScopeInternals {
+  readonly [INTERNALS]: ScopeInternals = this;
   readonly name: string;
   readonly generation: number;
   readonly work = new BackgroundWork();
@@ -562,8 +489,10 @@ class BehaviourScope extends Closable implements Record<keyof Scope, unknown> {
     this.#context.fail(call, error, isOwn);
   }
 
-  get reportText(): ReportText {
-    return this.#context.reportText;
+  beginCall<T>(calledAt: string | null): OpenCall<T> {
+    const call = openCall<T>(calledAt);
+    call.promise.reportText = this.#context.reportText;
+    return call;
   }
 
   callsOf(name: string): CallSite {

@@ -8,8 +8,8 @@ import {
 import type { Behaviour, Scope } from "./scope.ts";
 import { ClosedError } from "../errors.ts";
 import { Node } from "../node.ts";
-import { pass, passFor } from "../_support_test.ts";
-import { pair, virtualWorld } from "../_world_test.ts";
+import { pass, passFor } from "../tests/_support.ts";
+import { pair, virtualWorld } from "../tests/_world.ts";
 
 interface Tally {
   add(count: number): void;

@@ -4,8 +4,8 @@
  */
 import { atCall, reasonOf } from "../errors.ts";
 import { isMisspelling } from "../interest/misspelling.ts";
-import { CallSite, see } from "../_call_sites.ts";
-import { quoted } from "../_options.ts";
+import { CallSite, see } from "../common/call_sites.ts";
+import { quoted } from "../common/options.ts";
 import type { Logger } from "../types.ts";
 
 /** The names of all options of a function. Those of the type are complete. */

@@ -2,9 +2,9 @@
  * The time in which a program is updated server by server, and only the first ones have a new behaviour.
  * The next server gets it after a health check of this one has succeeded. So this one must not wait for it.
  */
-import { Nap } from "../_nap.ts";
-import { listed } from "../_options.ts";
-import { nodesWithout } from "./behaviour.ts";
+import { Nap } from "../common/nap.ts";
+import { listed } from "../common/options.ts";
+import { internalsOf } from "./scope_internals.ts";
 import type { Scope } from "./scope.ts";
 
 /** Interval at which a node looks for others without the behaviour, in ms. */
@@ -28,7 +28,7 @@ export interface Needed {
 
 /** Returns those of the needed nodes that run without the behaviour, each in quotation marks. */
 export function withoutIt(scope: AnyScope, { event, ids }: Needed): string {
-  const others = [...nodesWithout(scope, event)]
+  const others = [...internalsOf(scope).nodesWithout(event)]
     .filter((id) => ids?.includes(id) !== false);
   return listed(others.sort());
 }

@@ -15,13 +15,13 @@ import {
   StreamError,
 } from "../errors.ts";
 import type { NodeParts } from "../types.ts";
-import { pass, passFor, START } from "../_support_test.ts";
+import { pass, passFor, START } from "../tests/_support.ts";
 import {
   incarnationsFrom,
   type Tested,
   virtualWorld,
   type World,
-} from "../_world_test.ts";
+} from "../tests/_world.ts";
 
 /** Starts two nodes with different versions of a contract, and connects them. */
 async function versions<E extends object, F extends object>(

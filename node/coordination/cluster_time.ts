@@ -3,7 +3,7 @@
  * and uses that of most nodes if its own clock is wrong.
  */
 import type { Clock } from "@devts/routing";
-import { PeerClocks } from "../state/_peer_clocks.ts";
+import { PeerClocks } from "../state/peer_clocks.ts";
 
 /** Time for which a comparison is valid, in ms. */
 const VALID = 60_000;

@@ -1,7 +1,7 @@
 /** The behaviour that a node uses: locks, leaders, jobs and values on top of registers. */
 import { pause } from "@devts/routing/clock";
 import type { BackgroundWork } from "../behaviours/background_work.ts";
-import { workOf } from "../behaviours/behaviour.ts";
+import { internalsOf } from "../behaviours/scope_internals.ts";
 import {
   type OptionNames,
   optionsError,
@@ -24,10 +24,10 @@ import { PREFIX } from "./keys.ts";
 import { type Lease, type Lock, Locks } from "./locks.ts";
 import { memoryRegisters } from "./memory.ts";
 import { type MemoryEvents, noticeOtherMemories } from "./other_memories.ts";
-import { canDecide } from "./own_vote.ts";
+import { canDecide } from "./paxos/own_vote.ts";
 import type { OwnRegisters, Registers } from "./registers.ts";
 import { Room, withRoom } from "./room.ts";
-import { type VoterEvents, voterRegisters } from "./scope_voters.ts";
+import { type VoterEvents, voterRegisters } from "./paxos/scope_voters.ts";
 import type {
   AddOptions,
   Coordination,
@@ -44,7 +44,7 @@ import {
   checkStorage,
   quoted,
   UNDEFINED_VOTERS,
-} from "../_options.ts";
+} from "../common/options.ts";
 
 /** The messages between the behaviours of nodes. */
 interface CoordinationEvents extends VoterEvents, MemoryEvents {
@@ -69,7 +69,10 @@ const CLEAN_INTERVAL = 3_600_000;
 const MAX_CLEAN_INTERVAL = 86_400_000;
 
 const OPTIONS: OptionNames<CoordinationOptions> = {
-  ...{ voters: true, storage: true, acceptLoss: true, registers: true },
+  voters: true,
+  storage: true,
+  acceptLoss: true,
+  registers: true,
   ttl: true,
 };
 const LOCK_OPTIONS: OptionNames<LockOptions> = { signal: true };
@@ -213,7 +216,7 @@ class NodeCoordination implements Coordination {
     this.counters = counters;
     this.own = own;
     this.#scope = scope;
-    const background = this.#background = workOf(scope);
+    const background = this.#background = internalsOf(scope).work;
     const room = new Room(clock, registers, [
       () => this.#locks.clean(),
       () => this.#jobs.forgetOldest(),

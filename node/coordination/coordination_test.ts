@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { isSettled, pass, passFor } from "../_support_test.ts";
-import { pair, virtualWorld, type World } from "../_world_test.ts";
+import { isSettled, pass, passFor } from "../tests/_support.ts";
+import { pair, virtualWorld, type World } from "../tests/_world.ts";
 import { coordination } from "./coordination.ts";
 import { CoordinationError } from "./errors.ts";
 import type { Lease } from "./locks.ts";

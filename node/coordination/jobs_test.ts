@@ -5,8 +5,8 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
 import { BackgroundWork } from "../behaviours/background_work.ts";
-import { Log, pass, passFor, turns } from "../_support_test.ts";
-import { virtualWorld } from "../_world_test.ts";
+import { Log, pass, passFor, turns } from "../tests/_support.ts";
+import { virtualWorld } from "../tests/_world.ts";
 import { ClusterTime } from "./cluster_time.ts";
 import { coordination } from "./coordination.ts";
 import { newCounts } from "./counters.ts";
@@ -113,7 +113,12 @@ function jobsAt(registers = memoryRegisters()) {
   const records = new Values(registers, msgpackr(), "j/", counters);
   const { signal } = new AbortController();
   const jobs = new Jobs({
-    ...{ registers, clock, locks, records, counters, logger: new Log() },
+    registers,
+    clock,
+    locks,
+    records,
+    counters,
+    logger: new Log(),
     background: new BackgroundWork(),
     scope: { signal, draining: signal },
     closedError: () => new CoordinationError("closed", "It is closed"),

@@ -1,5 +1,5 @@
 import type { Clock } from "@devts/routing";
-import { PauseDetector } from "../_pause_detector.ts";
+import { PauseDetector } from "../common/pause_detector.ts";
 
 /** Counts time, also while the machine sleeps. Read it at short intervals. */
 export class LeaseClock {

@@ -6,7 +6,7 @@
  * If the result of a change is lost, the node deletes the key until it is certain that the lock
  * does not name its session.
  */
-import { setBounded } from "../_bounded.ts";
+import { setBounded } from "../common/bounded.ts";
 import { CoordinationError, type CoordinationFailure } from "./errors.ts";
 import { forEachOf } from "./for_each_of.ts";
 import { KeyedQueue } from "./keyed_queue.ts";

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import { VirtualClock } from "@devts/routing/testing";
 import { newCounts } from "./counters.ts";
 import { checkedSignal, Locks } from "./locks.ts";
-import { pass, passFor } from "../_support_test.ts";
+import { pass, passFor } from "../tests/_support.ts";
 import { memoryRegisters } from "./memory.ts";
 import type { Registers } from "./registers.ts";
 

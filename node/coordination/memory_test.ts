@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
-import { pass, passFor } from "../_support_test.ts";
-import { virtualWorld } from "../_world_test.ts";
-import { RegisterHistory } from "./_history.ts";
+import { pass, passFor } from "../tests/_support.ts";
+import { virtualWorld } from "../tests/_world.ts";
+import { RegisterHistory } from "./suites/history.ts";
 import { coordination } from "./coordination.ts";
 import { memoryRegisters } from "./memory.ts";
 import type { ChangeResult, Register, Registers } from "./registers.ts";

@@ -1,6 +1,6 @@
 /** Notices servers that do not agree, as each has its own `memoryRegisters()`. */
 import { pause } from "@devts/routing/clock";
-import { CallSite, see } from "../_call_sites.ts";
+import { CallSite, see } from "../common/call_sites.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { areInMemory } from "./memory.ts";
 import type { Registers } from "./registers.ts";

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "@devts/routing";
 import type { Logger } from "../types.ts";
-import { quoted } from "../_options.ts";
+import { quoted } from "../common/options.ts";
 import { CoordinationError } from "./errors.ts";
 
 /** The value of a key at one moment. */

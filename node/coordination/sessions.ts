@@ -11,7 +11,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
-import { setBounded } from "../_bounded.ts";
+import { setBounded } from "../common/bounded.ts";
 import { getU32, putU32 } from "../wire/numbers.ts";
 import type { Counts } from "./counters.ts";
 import { CoordinationError } from "./errors.ts";

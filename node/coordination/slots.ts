@@ -8,9 +8,9 @@
  * the node reads the slot and tries again. The table recognizes changes that were made before.
  */
 import { pause } from "@devts/routing/clock";
-import { hashText } from "../_hash.ts";
+import { hashText } from "../common/hash.ts";
 import { Reader, Writer } from "../wire/bytes.ts";
-import { readTable, writeTable } from "../wire/register_table.ts";
+import { readTable, writeTable } from "./wire/register_table.ts";
 import { CoordinationError } from "./errors.ts";
 import {
   type ChangeResult,

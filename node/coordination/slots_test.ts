@@ -1,9 +1,9 @@
 /** Registers in slots of a store that is slow, loses answers and returns old contents. */
 import { assert, assertEquals } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
-import { pass, passFor } from "../_support_test.ts";
-import { RegisterHistory } from "./_history.ts";
-import { importMutant, type Mutation } from "./_mutant_test.ts";
+import { pass, passFor } from "../tests/_support.ts";
+import { RegisterHistory } from "./suites/history.ts";
+import { importMutant, type Mutation } from "./tests/_mutant.ts";
 import { CoordinationError } from "./errors.ts";
 import { SlotRegisters, type SlotStore, type StoredSlot } from "./slots.ts";
 

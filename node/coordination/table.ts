@@ -3,7 +3,7 @@
  * key must not have changed, so it can be made only once, however often it is sent.
  */
 import { CoordinationError } from "./errors.ts";
-import type { TableContents } from "../wire/register_table.ts";
+import type { TableContents } from "./wire/register_table.ts";
 import { isOfLocks } from "./keys.ts";
 import {
   byteLengthOf,
@@ -96,8 +96,11 @@ export class Table {
   /** The contents, until the next change. */
   get contents(): TableContents {
     return {
-      ...{ version: this.#version, forgotten: this.#forgotten },
-      ...{ tags: this.#tags, deleted: this.#deleted, keys: this.#keys },
+      version: this.#version,
+      forgotten: this.#forgotten,
+      tags: this.#tags,
+      deleted: this.#deleted,
+      keys: this.#keys,
     };
   }
 

@@ -20,11 +20,11 @@
  * @module
  */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { RegisterHistory } from "./_history.ts";
+import { RegisterHistory } from "./suites/history.ts";
 import { CoordinationError } from "./errors.ts";
 import type { Registers } from "./registers.ts";
 
-export { type RegisterCall, RegisterHistory } from "./_history.ts";
+export { type RegisterCall, RegisterHistory } from "./suites/history.ts";
 
 /** Registers under test. */
 export interface RegistersUnderTest {

@@ -2,18 +2,18 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import type { Clock } from "@devts/routing";
 import { systemClock } from "@devts/routing/clock";
 import { VirtualClock } from "@devts/routing/testing";
-import { pass, passFor, passUntil } from "../_support_test.ts";
+import { pass, passFor, passUntil } from "../tests/_support.ts";
 import { memoryStorage } from "../storage/memory.ts";
 import type { Storage } from "../storage/types.ts";
-import { virtualWorld, type World } from "../_world_test.ts";
+import { virtualWorld, type World } from "../tests/_world.ts";
 import { coordination } from "./coordination.ts";
 import { newCounts } from "./counters.ts";
 import { CoordinationError } from "./errors.ts";
 import type { Registers } from "./registers.ts";
 import { type RegistersUnderTest, testRegisters } from "./testing.ts";
 import type { Coordination } from "./types.ts";
-import { VoterRegisters } from "./voters.ts";
-import type { MessageResult } from "./voters_context.ts";
+import { VoterRegisters } from "./paxos/voters.ts";
+import type { MessageResult } from "./paxos/voters_context.ts";
 
 const VOTERS = ["n0", "n1", "n2"];
 /** Time of day at which nodes in virtual time start. */

@@ -10,7 +10,7 @@
  * deliveries that are handled at once costs one acknowledgement.
  */
 import type { NodeId } from "@devts/routing";
-import { setBounded } from "../_bounded.ts";
+import { setBounded } from "../common/bounded.ts";
 import {
   type Code,
   type DeliveryId,

@@ -35,7 +35,7 @@ import { DeliveryError, type DeliveryFailure, reasonOf } from "../errors.ts";
 import { readErrorFields } from "../wire/error_fields.ts";
 import { joinExtras } from "../wire/extras.ts";
 import type { Choice } from "../interest/groups.ts";
-import { Fifo } from "../_fifo.ts";
+import { Fifo } from "../common/fifo.ts";
 import type {
   RecipientSelector,
   Targets,

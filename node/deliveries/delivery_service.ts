@@ -3,7 +3,7 @@
  * announces it here, and the others echo that, so that it knows when they have stopped sending.
  */
 import type { LeaveReason, NodeId } from "@devts/routing";
-import { optionOf } from "../_former_names.ts";
+import { optionOf } from "../common/former_names.ts";
 import { isAcks } from "./acks.ts";
 import type { Topic, TopicRecipients } from "../interest/recipients.ts";
 import { DELIVERY_ACK } from "../wire/batch.ts";
@@ -30,7 +30,7 @@ import type { Requests } from "../events/requests.ts";
 import type { Members } from "../network/members.ts";
 import type { Service } from "../service.ts";
 import type { Acks, DeliverOptions, DeliveryOutcome } from "../types.ts";
-import { checkTime, quoted } from "../_options.ts";
+import { checkTime, quoted } from "../common/options.ts";
 
 const TIMEOUT = 30_000;
 const ACK_TIMEOUT = 10_000;

@@ -19,7 +19,7 @@
 import type { Codec } from "@devts/protocol";
 import type { Clock, NodeId } from "@devts/routing";
 import { ServerLimitError } from "../errors.ts";
-import { Fifo } from "../_fifo.ts";
+import { Fifo } from "../common/fifo.ts";
 import { SlabPool } from "../wire/slab.ts";
 import {
   type Batch,

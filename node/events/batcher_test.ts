@@ -20,7 +20,7 @@ import { Batcher, type BatcherOptions } from "./batcher.ts";
 import { ALL_OTHERS, type Target, THIS_NODE } from "./target.ts";
 import { writeExtras } from "../wire/extras.ts";
 import type { Slab } from "../wire/slab.ts";
-import { isSettled, turn } from "../_support_test.ts";
+import { isSettled, turn } from "../tests/_support.ts";
 
 const codec = msgpackr();
 const HEADROOM = 4;

@@ -5,7 +5,7 @@
  */
 import type { Codec, ViewCount } from "@devts/protocol";
 import type { Clock, NodeId } from "@devts/routing";
-import { isThenable } from "../_callbacks.ts";
+import { isThenable } from "../common/callbacks.ts";
 import { type BatchVisitor, NO_REQUEST, readBatch } from "../wire/batch.ts";
 import {
   EVERY_GROUP,
@@ -20,8 +20,8 @@ import {
   readDelivery,
   UNHANDLED,
 } from "../wire/delivery_messages.ts";
-import { IdMap } from "../_id_map.ts";
-import { NotifyingPromise } from "../_watched_promise.ts";
+import { IdMap } from "../common/id_map.ts";
+import { NotifyingPromise } from "../common/watched_promise.ts";
 import { reasonOf } from "../errors.ts";
 import { readErrorFields, writeErrorFields } from "../wire/error_fields.ts";
 import {

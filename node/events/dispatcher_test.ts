@@ -19,7 +19,7 @@ import { Dispatcher } from "./dispatcher.ts";
 import { noLimitHits } from "../limits.ts";
 import { Deduplicator } from "../deliveries/deduplicator.ts";
 import type { Handler } from "../types.ts";
-import { isSettled, pass, turn } from "../_support_test.ts";
+import { isSettled, pass, turn } from "../tests/_support.ts";
 
 /** A call of the dispatcher's owner. */
 type Call = readonly unknown[];

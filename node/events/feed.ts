@@ -4,14 +4,14 @@
  * A slow loop does not pause the nodes that send: their requests and streams use the same link.
  * Instead, the queue has room for bursts, and drops events above its limits.
  */
-import { Fifo } from "../_fifo.ts";
+import { Fifo } from "../common/fifo.ts";
 import type {
   Handler,
   HandlerContext,
   OverflowPolicy,
   ReceivedEvent,
 } from "../types.ts";
-import { quoted } from "../_options.ts";
+import { quoted } from "../common/options.ts";
 
 /** Number of events that are queued without a `limit`, whatever their size. */
 const MIN_EVENTS = 1_024;

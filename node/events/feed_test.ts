@@ -6,8 +6,8 @@ import {
 } from "@std/assert";
 import { DeliveryError } from "../errors.ts";
 import { EventFeed, type FeedOptions } from "./feed.ts";
-import { isSettled, pass, passFor, turn } from "../_support_test.ts";
-import { pair, virtualWorld, type World } from "../_world_test.ts";
+import { isSettled, pass, passFor, turn } from "../tests/_support.ts";
+import { pair, virtualWorld, type World } from "../tests/_world.ts";
 import type { Handler, HandlerContext } from "../types.ts";
 
 const options: FeedOptions = {

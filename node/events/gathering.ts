@@ -1,6 +1,6 @@
 /** A request to many nodes, whose replies arrive one after the other. */
 import type { Clock } from "@devts/routing";
-import { optionOf } from "../_former_names.ts";
+import { optionOf } from "../common/former_names.ts";
 import { RequestError } from "../errors.ts";
 import type {
   GatheredReply,

@@ -2,8 +2,8 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { DeliveryError, RequestError, type ThrownError } from "../errors.ts";
 import type { Gathering } from "./gathering.ts";
 import type { Node } from "../node.ts";
-import { pass, passFor } from "../_support_test.ts";
-import { pair, virtualWorld, type World } from "../_world_test.ts";
+import { pass, passFor } from "../tests/_support.ts";
+import { pair, virtualWorld, type World } from "../tests/_world.ts";
 
 interface Events {
   price(of: string): number;

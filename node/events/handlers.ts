@@ -105,7 +105,13 @@ export class Handlers {
     const pattern = Pattern.of(name);
     const order = this.#count++;
     const entry = {
-      ...{ name, pattern, handler, group, reusesBytes, addedAt, order },
+      name,
+      pattern,
+      handler,
+      group,
+      reusesBytes,
+      addedAt,
+      order,
     };
     if (entry.pattern) this.#patterns.add(entry);
     else {

@@ -12,7 +12,7 @@
  */
 import type { Clock, LeaveReason, NodeId, Peer } from "@devts/routing";
 import type { Service } from "../service.ts";
-import { setBounded } from "../_bounded.ts";
+import { setBounded } from "../common/bounded.ts";
 import {
   readLossMessage,
   type SentMessage,
@@ -202,8 +202,14 @@ export class LossDetector implements Service {
 
   #addSent(id: NodeId, incarnation: number): Sent {
     const sent = {
-      ...{ incarnation, count: 0, before: this.#toAll, endedAt: -1 },
-      ...{ lost: 0, by: -1, reported: NaN, repeats: 0 },
+      incarnation,
+      count: 0,
+      before: this.#toAll,
+      endedAt: -1,
+      lost: 0,
+      by: -1,
+      reported: NaN,
+      repeats: 0,
     };
     setBounded(this.#sent, id, sent, MAX_NODES);
     return sent;

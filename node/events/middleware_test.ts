@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { RequestError } from "../errors.ts";
 import type { Middleware } from "./middleware.ts";
-import { pair, virtualWorld } from "../_world_test.ts";
-import { pass, passFor } from "../_support_test.ts";
+import { pair, virtualWorld } from "../tests/_world.ts";
+import { pass, passFor } from "../tests/_support.ts";
 
 /** Returns middleware that records when events enter and leave it. */
 function noted(name: string, notes: string[]): Middleware {

@@ -49,7 +49,7 @@ import type {
   RequestManyOptions,
   RequestOptions,
 } from "../types.ts";
-import { checkTime, quoted } from "../_options.ts";
+import { checkTime, quoted } from "../common/options.ts";
 
 const REQUEST_TIMEOUT = 10_000;
 const COPY = writeExtras([[EXTRA_COPY, new Uint8Array(0)]]);
@@ -57,19 +57,28 @@ const COPY = writeExtras([[EXTRA_COPY, new Uint8Array(0)]]);
 const NO_OPTIONS = {};
 const EMIT_OPTIONS: OptionNames<EmitOptions> = { self: true, key: true };
 const REQUEST_OPTIONS: OptionNames<RequestOptions> = {
-  ...{ timeout: true, signal: true },
+  timeout: true,
+  signal: true,
 };
 const CALL_OPTIONS: OptionNames<CallOptions> = {
   ...REQUEST_OPTIONS,
   key: true,
 };
 const DELIVER_OPTIONS: OptionNames<DeliverOptions> = {
-  ...{ to: true, acks: true, timeout: true, ackTimeout: true },
-  ...{ patience: true, signal: true, key: true },
+  to: true,
+  acks: true,
+  timeout: true,
+  ackTimeout: true,
+  patience: true,
+  signal: true,
+  key: true,
 };
 const REQUEST_MANY_OPTIONS: OptionNames<RequestManyOptions> = {
   ...CALL_OPTIONS,
-  ...{ to: true, count: true, idleTimeout: true, quiet: true },
+  to: true,
+  count: true,
+  idleTimeout: true,
+  quiet: true,
 };
 
 /** Options of a {@linkcode Publisher}. */
@@ -191,7 +200,9 @@ export class Publisher implements RequestSender {
       ? AbortSignal.abort(closedError("request", name))
       : null;
     return new Gatherer(this, {
-      ...{ name, data, nodes: asked },
+      name,
+      data,
+      nodes: asked,
       isNamed: to !== undefined,
       clock: this.#options.context.clock,
       options: closed === null ? options : { ...options, signal: closed },

@@ -1,7 +1,7 @@
 /** Replies to requests: those that this node sends, and those that it receives. */
 import type { NodeId } from "@devts/routing";
 import { ERROR_REPLY, repliesIn, REPLY, requestsIn } from "../wire/batch.ts";
-import { see } from "../_call_sites.ts";
+import { see } from "../common/call_sites.ts";
 import { RequestError, type ThrownError, whyNotReturned } from "../errors.ts";
 import { writeErrorFields } from "../wire/error_fields.ts";
 import { EXTRA_ERROR, writeExtras } from "../wire/extras.ts";

@@ -5,8 +5,8 @@
  * serves all deadlines. It is set for the earliest one and not moved when that request ends.
  */
 import type { Clock, NodeId } from "@devts/routing";
-import { IdMap } from "../_id_map.ts";
-import { type OpenCall, openCall } from "../_watched_promise.ts";
+import { IdMap } from "../common/id_map.ts";
+import { type OpenCall, openCall } from "../common/watched_promise.ts";
 import { RequestError } from "../errors.ts";
 import type { LimitHits } from "../limits.ts";
 import type { Service } from "../service.ts";

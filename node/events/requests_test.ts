@@ -3,7 +3,7 @@ import { VirtualClock } from "@devts/routing/testing";
 import { RequestError } from "../errors.ts";
 import { noLimitHits } from "../limits.ts";
 import { Requests, type RequestTarget } from "./requests.ts";
-import { isSettled, turn } from "../_support_test.ts";
+import { isSettled, turn } from "../tests/_support.ts";
 
 function setUp(limit = 10, perPeer = limit) {
   const clock = new VirtualClock();

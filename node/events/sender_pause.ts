@@ -3,7 +3,7 @@
  * keep the event loop from turning, and the node from reading.
  */
 import type { Clock } from "@devts/routing";
-import { afterInput } from "../_turns.ts";
+import { afterInput } from "../common/turns.ts";
 
 // Number of bytes that may leave in one turn of the event loop. An event costs `EVENT_COST` bytes on
 // top of its size.

@@ -1,5 +1,5 @@
 import type { NodeId } from "@devts/routing";
-import { fnv, mix } from "../_hash.ts";
+import { fnv, mix } from "../common/hash.ts";
 import type { Group } from "./interest_table.ts";
 
 /** Maximum number of groups for which the round-robin position is stored. */

@@ -4,8 +4,13 @@ import { v1 } from "@devts/protocol/v1";
 import { peerRouter } from "@devts/routing/peer";
 import { wrapConnection } from "@devts/transport";
 import { ReadyError } from "../errors.ts";
-import { isSettled, pass, passFor } from "../_support_test.ts";
-import { pair, type Tested, virtualWorld, type World } from "../_world_test.ts";
+import { isSettled, pass, passFor } from "../tests/_support.ts";
+import {
+  pair,
+  type Tested,
+  virtualWorld,
+  type World,
+} from "../tests/_world.ts";
 import type { AnyEvents, NodeParts } from "../types.ts";
 import { PAYLOAD_EVENTS, PAYLOAD_INTEREST } from "../wire/payload_kinds.ts";
 

@@ -6,7 +6,7 @@
  * name, and lets groups choose one member for each event.
  */
 import type { NodeId, Router } from "@devts/routing";
-import { listed } from "../_options.ts";
+import { listed } from "../common/options.ts";
 import type { Answerer } from "../events/caller.ts";
 import {
   CHOSEN_BY_NETWORK,

@@ -11,7 +11,7 @@ import type {
   NodeId,
   Peer,
 } from "@devts/routing";
-import { type CallSites, see } from "../_call_sites.ts";
+import { type CallSites, see } from "../common/call_sites.ts";
 import { settledWithin } from "../drainer.ts";
 import {
   ClosedError,

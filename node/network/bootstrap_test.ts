@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { passFor, peer } from "../_support_test.ts";
-import { Surroundings } from "./_surroundings_test.ts";
+import { passFor, peer } from "../tests/_support.ts";
+import { Surroundings } from "./_surroundings.ts";
 import { Bootstrap } from "./bootstrap.ts";
 
 Deno.test("Bootstrap forgets unreachable nodes that no member reports any more", () => {

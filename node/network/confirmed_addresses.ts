@@ -1,6 +1,6 @@
 import type { Address } from "@devts/transport";
 import type { NodeId, Peer } from "@devts/routing";
-import { setBounded } from "../_bounded.ts";
+import { setBounded } from "../common/bounded.ts";
 import { sourceOf } from "./address.ts";
 
 /** Maximum number of nodes that are remembered. The one confirmed longest ago is evicted. */

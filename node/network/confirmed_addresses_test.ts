@@ -7,8 +7,8 @@ import {
 } from "@devts/transport";
 import { memory } from "@devts/transport/memory";
 import { ConfirmedAddresses } from "./confirmed_addresses.ts";
-import { eventually, pass, passFor, peer, turn } from "../_support_test.ts";
-import { virtualWorld } from "../_world_test.ts";
+import { eventually, pass, passFor, peer, turn } from "../tests/_support.ts";
+import { virtualWorld } from "../tests/_world.ts";
 
 /** Creates the addresses of a node with a link from 10.0.0.7. It answers at `answering`. */
 function setUp(answering: readonly Address[]) {

@@ -1,6 +1,6 @@
 import type { Clock } from "@devts/routing";
 import { TokenBucket } from "@devts/routing/clock";
-import { setBounded } from "../_bounded.ts";
+import { setBounded } from "../common/bounded.ts";
 import { sourceOf } from "./address.ts";
 import type { LimitHits, NodeLimits } from "../limits.ts";
 

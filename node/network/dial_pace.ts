@@ -1,6 +1,6 @@
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
-import { Fifo } from "../_fifo.ts";
+import { Fifo } from "../common/fifo.ts";
 import type { LimitHits, NodeLimits } from "../limits.ts";
 
 /** Number of members that are dialled at the same time before any has answered. */

@@ -3,7 +3,7 @@ import { VirtualClock, VirtualNetwork } from "@devts/routing/testing";
 import { noLimitHits, withDefaults } from "../limits.ts";
 import { Node } from "../node.ts";
 import { simulatedParts } from "../testing.ts";
-import { SleepingClock, turn } from "../_support_test.ts";
+import { SleepingClock, turn } from "../tests/_support.ts";
 import { DialPace } from "./dial_pace.ts";
 
 const NODES = 16;

@@ -24,7 +24,7 @@ import {
 } from "../errors.ts";
 import type { Diagnostics } from "../diagnostics.ts";
 import type { LimitHits, NodeLimits } from "../limits.ts";
-import type { LoopMonitor } from "../_loop_monitor.ts";
+import type { LoopMonitor } from "../common/loop_monitor.ts";
 import { isSameHost, scopeOfRemote } from "./address.ts";
 import { ConfirmedAddresses } from "./confirmed_addresses.ts";
 import { DialLimiter } from "./dial_limiter.ts";

@@ -16,7 +16,7 @@ import type {
   TopologyNode,
   TopologyRouter,
 } from "@devts/routing";
-import type { PeerHistory, PeerProblem } from "./_peer_history.ts";
+import type { PeerHistory, PeerProblem } from "./peer_history.ts";
 import type { Link } from "./link.ts";
 import type { Links } from "./links.ts";
 

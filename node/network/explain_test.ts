@@ -2,9 +2,9 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { peerRouter } from "@devts/routing/peer";
 import type { Router } from "@devts/routing";
 import { explanationText } from "./explain.ts";
-import { ROUTERS, row } from "../_row_test.ts";
-import { pass, passFor, passUntil } from "../_support_test.ts";
-import { pair, virtualWorld } from "../_world_test.ts";
+import { ROUTERS, row } from "../tests/_row.ts";
+import { pass, passFor, passUntil } from "../tests/_support.ts";
+import { pair, virtualWorld } from "../tests/_world.ts";
 
 Deno.test("explain() names the link to a neighbour", async () => {
   await using world = virtualWorld();

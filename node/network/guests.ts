@@ -236,7 +236,8 @@ export class GuestFilter {
       counts.forbidden++;
       const why = fault(id, read);
       diagnostics.warnSometimes(`dropped a packet of guest "${id}": ${why}`, {
-        ...{ peer: id, reason: why },
+        peer: id,
+        reason: why,
       });
       return [];
     }
@@ -278,7 +279,9 @@ export class GuestFilter {
     const what = name === "" ? "that" : `"${name}"${hintFor(names, name)}`;
     const why = `guest "${id}" has no right to ${what}`;
     diagnostics.warnSometimes(`dropped a message: ${why}`, {
-      ...{ peer: id, event: name, reason: why },
+      peer: id,
+      event: name,
+      reason: why,
     });
     if (to === this.#context.id) this.#answer(id, permitted, why);
     else if (to !== null) this.#answerFor(to, id, permitted, why);
@@ -321,7 +324,8 @@ export class GuestFilter {
     const hint = dropped === 0 ? "" : hintFor(handle, name);
     if (hint !== "") {
       diagnostics.warnSometimes(`guest "${id}" is not sent "${name}"${hint}`, {
-        ...{ peer: id, event: name },
+        peer: id,
+        event: name,
       });
     }
     for (const request of requests) replies.forbidden(id, request, NO_RIGHT);

@@ -15,13 +15,13 @@ import { hopRouter } from "@devts/routing/hop";
 import { peerRouter } from "@devts/routing/peer";
 import { swim } from "@devts/routing/swim";
 import { seededRandom, withLinks } from "@devts/routing/testing";
-import { type Events, ROUTERS, row } from "../_row_test.ts";
-import { pass, passFor, passUntil, START } from "../_support_test.ts";
+import { type Events, ROUTERS, row } from "../tests/_row.ts";
+import { pass, passFor, passUntil, START } from "../tests/_support.ts";
 import { DeliveryError, RequestError } from "../errors.ts";
 import { writeRefusal, writeWelcome } from "../wire/guest_messages.ts";
 import type { Node } from "../node.ts";
 import type { NodeParts } from "../types.ts";
-import { type Tested, virtualWorld, type World } from "../_world_test.ts";
+import { type Tested, virtualWorld, type World } from "../tests/_world.ts";
 
 const RIGHTS: Rights = { emit: ["say", "add"], handle: ["say", "add"] };
 /** As long as the ids of members, so that a packet can be changed to name one of them. */
@@ -432,7 +432,10 @@ Deno.test("a node ignores guest messages of members", async () => {
   cyd.node.on("add", (numbers) => numbers.length);
   await pass(world.clock, 2_000);
   const refusal = writeRefusal({
-    ...{ to: "cyd", why: "made up", deliveries: [], stream: null },
+    to: "cyd",
+    why: "made up",
+    deliveries: [],
+    stream: null,
     requests: Array.from({ length: 100 }, (_, i) => i),
   });
   // A refusal without a welcome is ignored, and so is a message of a node without a link.
@@ -479,7 +482,8 @@ Deno.test("guests that come back leave some links for members", async () => {
   const protocol = protocolWithGuest();
   let connections = 0;
   const { node } = world.add("ada", {
-    ...{ protocol, limits: { links: 8 } },
+    protocol,
+    limits: { links: 8 },
     transport: wrapTransport(memory(network), {
       // Local addresses have no limits.
       connection: (connection) =>

@@ -4,7 +4,7 @@ import type { Clock } from "@devts/routing";
 import { settledWithin } from "../drainer.ts";
 import { isMalformed, isTlsMismatch, isTooLong, reasonOf } from "../errors.ts";
 import type { LimitHits, NodeLimits } from "../limits.ts";
-import type { LoopMonitor } from "../_loop_monitor.ts";
+import type { LoopMonitor } from "../common/loop_monitor.ts";
 import { expiryOf } from "./own_grant.ts";
 import { plaintextReason, type SecurityPolicy } from "./security.ts";
 

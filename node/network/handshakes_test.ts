@@ -9,8 +9,13 @@ import { incarnationAt } from "@devts/routing";
 import { VirtualClock } from "@devts/routing/testing";
 import { Handshakes } from "./handshakes.ts";
 import { noLimitHits, withDefaults } from "../limits.ts";
-import { LoopMonitor } from "../_loop_monitor.ts";
-import { FakeConnection, pass, SleepingClock, turn } from "../_support_test.ts";
+import { LoopMonitor } from "../common/loop_monitor.ts";
+import {
+  FakeConnection,
+  pass,
+  SleepingClock,
+  turn,
+} from "../tests/_support.ts";
 
 function setUp() {
   const lines: string[] = [];
@@ -47,8 +52,14 @@ function setUp() {
     });
   const blockLoop = (time: number): void => clock.sleep(time);
   return {
-    ...{ clock: virtual, blockLoop, lines, limitHits },
-    ...{ connection, faults, handshakes, start },
+    clock: virtual,
+    blockLoop,
+    lines,
+    limitHits,
+    connection,
+    faults,
+    handshakes,
+    start,
   };
 }
 

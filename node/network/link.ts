@@ -23,8 +23,8 @@ import type {
 } from "@devts/transport";
 import type { FrameKind, Protocol, Proven } from "@devts/protocol";
 import type { Clock, Lane, LinkState, Peer } from "@devts/routing";
-import { nextTurn } from "../_turns.ts";
-import { Fifo } from "../_fifo.ts";
+import { nextTurn } from "../common/turns.ts";
+import { Fifo } from "../common/fifo.ts";
 import { isTimeout, isTooLong, isViolation, reasonOf } from "../errors.ts";
 import { Frame } from "../wire/framer.ts";
 import type { LimitHits, NodeLimits } from "../limits.ts";

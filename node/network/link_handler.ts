@@ -12,7 +12,7 @@ import type { Backpressure } from "../events/backpressure.ts";
 import type { DeadLetters } from "../events/dead_letters.ts";
 import type { LossDetector } from "../events/loss_detector.ts";
 import type { Streams } from "../streams/streams.ts";
-import type { PeerHistory } from "./_peer_history.ts";
+import type { PeerHistory } from "./peer_history.ts";
 import { type Bootstrap, candidatesOf } from "./bootstrap.ts";
 import type { Dialer, DialerOwner } from "./dialer.ts";
 import type { GuestFilter } from "./guests.ts";
@@ -178,7 +178,8 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
     const message =
       `a message to node "${link.peer.id}" was lost: ${error.message}`;
     this.#context.diagnostics.fault("link", error, message, {
-      ...{ peer: link.peer.id, reason: error.message },
+      peer: link.peer.id,
+      reason: error.message,
     });
   }
 
@@ -207,7 +208,8 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
   unreachable(id: NodeId, reason: string, isMisplaced: boolean): void {
     const { bootstrap, history, members, membership } = this.#parts;
     this.#context.diagnostics.debug(`cannot reach "${id}": ${reason}`, {
-      ...{ peer: id, reason },
+      peer: id,
+      reason,
     });
     history.failed(id, `cannot be dialled: ${reason}`);
     this.#changed({ type: "unreachable", id, reason });

@@ -18,7 +18,7 @@ import {
   pass,
   peer,
   turn,
-} from "../_support_test.ts";
+} from "../tests/_support.ts";
 import type { SlowLinkPolicy } from "../types.ts";
 
 const protocol = v1();

@@ -18,7 +18,7 @@ import type {
 import type { Clock, NodeId, Peer } from "@devts/routing";
 import { isViolation, reasonOf } from "../errors.ts";
 import type { Diagnostics } from "../diagnostics.ts";
-import type { LoopMonitor } from "../_loop_monitor.ts";
+import type { LoopMonitor } from "../common/loop_monitor.ts";
 import type { LimitHits, NodeLimits } from "../limits.ts";
 import type { SlowLink } from "../types.ts";
 import { isSameHost, scopeOfRemote } from "./address.ts";

@@ -121,7 +121,8 @@ export class Listeners {
         reasonOf(error)
       }`;
       diagnostics.fault("listener", error, message, {
-        ...{ address: listener.address, reason: reasonOf(error) },
+        address: listener.address,
+        reason: reasonOf(error),
       });
     }
     if (this.#closed) return;

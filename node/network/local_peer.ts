@@ -1,7 +1,7 @@
 import type { Address, Connection, Transport } from "@devts/transport";
 import type { Codec, Introduction } from "@devts/protocol";
 import type { Peer } from "@devts/routing";
-import { quoted } from "../_options.ts";
+import { quoted } from "../common/options.ts";
 import { plainAddress, scopeOf, scopeOfRemote } from "./address.ts";
 import { MAX_ADDRESSES, OwnAddresses } from "./own_addresses.ts";
 import { reasonOf } from "../errors.ts";

@@ -1,6 +1,6 @@
 import type { MemberEvent, NodeId, Peer, Router } from "@devts/routing";
 import type { LocalPeer } from "./local_peer.ts";
-import type { PeerHistory } from "./_peer_history.ts";
+import type { PeerHistory } from "./peer_history.ts";
 import type { Peers } from "./peers.ts";
 import type { NodeContext } from "../context.ts";
 import type { Member } from "../types.ts";
@@ -99,7 +99,9 @@ export class Members {
     if (this.#isMuted) return;
     if (event.type !== "leave") return diagnostics.fire("update", member);
     diagnostics.info(`"${id}" is gone: ${event.reason} (${this.#size})`, {
-      ...{ peer: id, reason: event.reason, nodes: this.#members.size + 1 },
+      peer: id,
+      reason: event.reason,
+      nodes: this.#members.size + 1,
     });
     diagnostics.fire("leave", { member, reason: event.reason });
   }
@@ -181,7 +183,8 @@ export class Members {
     // Handlers of the event may send to the node.
     this.#options.peers.refresh();
     diagnostics.info(`"${id}" joined (${this.#size})`, {
-      ...{ peer: id, nodes: this.#members.size + 1 },
+      peer: id,
+      nodes: this.#members.size + 1,
       ...member.addresses.length > 0 &&
         { address: member.addresses.join(" ") },
     });

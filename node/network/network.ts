@@ -26,7 +26,7 @@ import type {
   RouterContext,
   WithCounters,
 } from "@devts/routing";
-import { makeLayer } from "../_options.ts";
+import { makeLayer } from "../common/options.ts";
 import type { NodeContext } from "../context.ts";
 import { settledWithin } from "../drainer.ts";
 import { JoinError, reasonOf } from "../errors.ts";
@@ -36,7 +36,7 @@ import type { Replies } from "../events/replies.ts";
 import type { RecipientSelector, Targets } from "../interest/recipients.ts";
 import { stallLimits } from "../limits.ts";
 import type { NodeParts } from "../types.ts";
-import { PeerHistory } from "./_peer_history.ts";
+import { PeerHistory } from "./peer_history.ts";
 import { type AddressScope, scopeOfRemote } from "./address.ts";
 import { Bootstrap, candidatesOf } from "./bootstrap.ts";
 import { Dialer } from "./dialer.ts";
@@ -129,22 +129,45 @@ export class Network {
     this.framer = new Framer(protocol);
     const handler = this.#handler = new LinkHandler(context);
     const links = this.links = new Links(handler, {
-      ...{ id, clock, wallClock, protocol, limits, limitHits, loop },
-      ...{ diagnostics, policy, localPeer },
+      id,
+      clock,
+      wallClock,
+      protocol,
+      limits,
+      limitHits,
+      loop,
+      diagnostics,
+      policy,
+      localPeer,
       wrap: parts.link,
       slowLink: parts.slowLink ?? "drop-newest",
     });
     this.#dialer = new Dialer(handler, {
-      ...{ transport, clock, random, limits, limitHits, loop, diagnostics },
-      ...{ policy, links, router },
+      transport,
+      clock,
+      random,
+      limits,
+      limitHits,
+      loop,
+      diagnostics,
+      policy,
+      links,
+      router,
     });
     this.#listeners = new Listeners(handler, {
-      ...{ transport, policy, diagnostics, links },
+      transport,
+      policy,
+      diagnostics,
+      links,
       error: parts.connectionError ?? ((message) => new Error(message)),
     });
     const bootstrap = this.#bootstrap = this.#makeBootstrap(parts);
     this.members = new Members({
-      ...{ context, history, router, localPeer, peers },
+      context,
+      history,
+      router,
+      localPeer,
+      peers,
     });
     const membership = this.#membership = makeLayer(
       "membership",
@@ -152,10 +175,18 @@ export class Network {
       this.#membershipContext(),
     );
     this.explainer = new Explainer({
-      ...{ self: id, clock, history, router, membership, links, bootstrap },
+      self: id,
+      clock,
+      history,
+      router,
+      membership,
+      links,
+      bootstrap,
     });
     this.#ownGrant = new OwnGrant({
-      ...{ validity: security?.grant, clock, wallClock },
+      validity: security?.grant,
+      clock,
+      wallClock,
       warn: (line) => diagnostics.warn(line),
     });
     security?.onRefused?.((reason) => handler.refused(reason));
@@ -173,21 +204,55 @@ export class Network {
     const { dispatcher, interest, recipients, requests, targets } = services;
     const { replies, deliveries, streams, losses, deadLetters } = services;
     const guests = this.#guests = new GuestFilter({
-      ...{ context, router, membership, links, replies, deliveries, streams },
+      context,
+      router,
+      membership,
+      links,
+      replies,
+      deliveries,
+      streams,
     });
     const callbacks = this.#callbacks = new RouterCallbacks({
-      ...{ context, router, membership, links, framer, guests, members },
-      ...{ bootstrap, history, services },
+      context,
+      router,
+      membership,
+      links,
+      framer,
+      guests,
+      members,
+      bootstrap,
+      history,
+      services,
       exact: this.policy.security?.exact ?? false,
     });
     const ingress = new Ingress({
-      ...{ context, router, membership, links, framer, guests, callbacks },
-      ...{ dispatcher, losses },
+      context,
+      router,
+      membership,
+      links,
+      framer,
+      guests,
+      callbacks,
+      dispatcher,
+      losses,
     });
     this.#handler.run({
-      ...{ localPeer, router, membership, history, peers, members, bootstrap },
-      ...{ dialer: this.#dialer, links, guests, ingress, deadLetters },
-      ...{ backpressure: services.backpressure, deliveries, losses, streams },
+      localPeer,
+      router,
+      membership,
+      history,
+      peers,
+      members,
+      bootstrap,
+      dialer: this.#dialer,
+      links,
+      guests,
+      ingress,
+      deadLetters,
+      backpressure: services.backpressure,
+      deliveries,
+      losses,
+      streams,
     });
     peers.run([
       ...[losses, dispatcher, interest, recipients, targets],

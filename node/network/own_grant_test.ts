@@ -2,8 +2,8 @@ import { assertEquals } from "@std/assert";
 import { VirtualClock } from "@devts/routing/testing";
 import { wrapTransport } from "@devts/transport";
 import { memory } from "@devts/transport/memory";
-import { pass, passFor } from "../_support_test.ts";
-import { virtualWorld } from "../_world_test.ts";
+import { pass, passFor } from "../tests/_support.ts";
+import { virtualWorld } from "../tests/_world.ts";
 import { OwnGrant } from "./own_grant.ts";
 
 const DAY = 86_400_000;
@@ -75,7 +75,10 @@ Deno.test("a node that is closed while it joins does not watch its grant", async
           : transport.connect(address, options),
     }),
     security: {
-      ...{ encrypted: [], plaintext: true, exact: false, keyring: null },
+      encrypted: [],
+      plaintext: true,
+      exact: false,
+      keyring: null,
       grant: { from: 0, until: DAY },
     },
   });

@@ -36,7 +36,10 @@ const tokensOfRights = new WeakMap<
 >();
 const NOTHING = new Uint8Array(0);
 const NOTHING_DROPPED = {
-  ...{ dropped: 0, name: "", requests: [], deliveries: [] },
+  dropped: 0,
+  name: "",
+  requests: [],
+  deliveries: [],
   stream: null,
 };
 const encoder = new TextEncoder();

@@ -15,7 +15,7 @@ import type { LossDetector } from "../events/loss_detector.ts";
 import type { Requests } from "../events/requests.ts";
 import type { Interest } from "../interest/interest.ts";
 import type { Streams } from "../streams/streams.ts";
-import type { PeerHistory } from "./_peer_history.ts";
+import type { PeerHistory } from "./peer_history.ts";
 import type { Bootstrap } from "./bootstrap.ts";
 import type { Framer } from "../wire/framer.ts";
 import { readMembership } from "../wire/membership_messages.ts";
@@ -192,7 +192,8 @@ export class RouterCallbacks {
     const why = `node "${lastHop}" could not forward it: ${reason}`;
     this.#options.history.failed(to, `a packet was lost: ${why}`);
     diagnostics.debug(`a packet to node "${to}" was lost: ${why}`, {
-      ...{ peer: to, reason },
+      peer: to,
+      reason,
     });
     if (head[0] !== PAYLOAD_EVENTS) return;
     const { deadLetters, deliveries, requests } = this.#options.services;

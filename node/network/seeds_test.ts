@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { pass, passFor } from "../_support_test.ts";
-import { FAILED, Surroundings } from "./_surroundings_test.ts";
+import { pass, passFor } from "../tests/_support.ts";
+import { FAILED, Surroundings } from "./_surroundings.ts";
 import type { DialResult } from "./dialer.ts";
 import { Seeds } from "./seeds.ts";
 

@@ -1,6 +1,6 @@
 /** The base of the classes that users write. */
 import { atCall } from "../errors.ts";
-import type { Store } from "./key_store.ts";
+import type { Store } from "./owner/key_store.ts";
 
 /** What an object gets from the node that owns it. */
 export interface ObjectContext {

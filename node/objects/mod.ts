@@ -4,19 +4,35 @@
  *
  * @module
  */
-export { carriesBytes } from "../wire/carried_bytes.ts";
-export type { CallOptions } from "./calls.ts";
-export type { KeySize, NameOf, ObjectCounters } from "./counters.ts";
+export type { CallOptions } from "./client/calls.ts";
+export type { KeySize, ObjectCounters } from "./counters.ts";
 export * from "./errors.ts";
-export { isKey, type RowRange, type Store } from "./key_store.ts";
+export { type RowRange, type Store } from "./owner/key_store.ts";
 export { KeyedObject, type ObjectClass } from "./keyed_object.ts";
-export {
-  checkObjectsOptions,
-  objects,
-  OBJECTS_OPTIONS,
-  secretObjects,
-  singleObject,
-} from "./objects.ts";
+export { objects } from "./objects.ts";
 export type * from "./sendable.ts";
 export type * from "./types.ts";
-export type { WatchHandler } from "./watches.ts";
+export type { WatchHandler } from "./client/watches.ts";
+
+export {
+  /** @deprecated Internal to devts; applications do not need it. */
+  carriesBytes,
+} from "../wire/carried_bytes.ts";
+export {
+  /** @deprecated Internal to devts; applications do not need it. */
+  type NameOf,
+} from "./counters.ts";
+export {
+  /** @deprecated Internal to devts; applications do not need it. */
+  isKey,
+} from "./owner/key_store.ts";
+export {
+  /** @deprecated Internal to devts; applications do not need it. */
+  checkObjectsOptions,
+  /** @deprecated Internal to devts; applications do not need it. */
+  OBJECTS_OPTIONS,
+  /** @deprecated Internal to devts; applications do not need it. */
+  secretObjects,
+  /** @deprecated Internal to devts; applications do not need it. */
+  singleObject,
+} from "./objects.ts";

@@ -7,7 +7,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
-import { eventually, Log, turn } from "../_support_test.ts";
+import { eventually, Log, turn } from "../tests/_support.ts";
 import { coordination, memoryRegisters } from "../coordination/mod.ts";
 import { memoryStorage, type Storage } from "../storage/mod.ts";
 import {

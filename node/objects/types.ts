@@ -2,11 +2,11 @@
 import type { Coordination } from "../coordination/types.ts";
 import type { Registers, RegistersFactory } from "../coordination/registers.ts";
 import type { Storage } from "../storage/types.ts";
-import type { CallOptions } from "./calls.ts";
+import type { CallOptions } from "./client/calls.ts";
 import type { KeySize, ObjectCounters } from "./counters.ts";
 import type { KeyedObject } from "./keyed_object.ts";
 import type { Sendable, SendableArguments } from "./sendable.ts";
-import type { WatchHandler } from "./watches.ts";
+import type { WatchHandler } from "./client/watches.ts";
 
 /** Options of {@linkcode objects}. Pass one of `voters`, `registers` and `coordination`. */
 export interface ObjectsOptions {

@@ -1,8 +1,8 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
-import { HistoryError } from "./_oracles.ts";
-import { findContradiction, linearizable } from "./_linearizable.ts";
-import type { Operation, OperationKind, OperationOutcome } from "./_history.ts";
+import { HistoryError } from "./oracles.ts";
+import { findContradiction, linearizable } from "./linearizable.ts";
+import type { Operation, OperationKind, OperationOutcome } from "./history.ts";
 
 function operation(
   kind: OperationKind,

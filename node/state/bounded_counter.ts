@@ -10,9 +10,9 @@ import type { OptionNames } from "../behaviours/option_names.ts";
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
 import { atCall } from "../errors.ts";
 import { settledWithin } from "../drainer.ts";
-import { quoted } from "../_options.ts";
-import { Replicated } from "./_replicated.ts";
-import { Claims, GIFT_TIMEOUT } from "./_claims.ts";
+import { quoted } from "../common/options.ts";
+import { Replicated } from "./replicated.ts";
+import { Claims, GIFT_TIMEOUT } from "./counter/claims.ts";
 import {
   type Holdings,
   isAmount,
@@ -23,9 +23,9 @@ import {
   Shares,
   UNUSED,
   valueOfRow,
-} from "./_shares.ts";
-import { shown, STATE_OPTIONS, WRITE_OPTIONS } from "./_validation.ts";
-import { SETTLED } from "./_write_gate.ts";
+} from "./counter/shares.ts";
+import { shown, STATE_OPTIONS, WRITE_OPTIONS } from "./validation.ts";
+import { SETTLED } from "./replication/write_gate.ts";
 import type { ReplicatedState, StateOptions, WriteOptions } from "./types.ts";
 
 /** Maximum number of times that `take` asks the other nodes in vain. */
@@ -125,7 +125,8 @@ export function boundedCounters(
 
 const OPTIONS: OptionNames<BoundedCounterOptions> = {
   ...STATE_OPTIONS,
-  ...{ limit: true, ttl: true },
+  limit: true,
+  ttl: true,
 };
 
 class SharedAmounts extends Replicated implements BoundedCounters {

@@ -1,8 +1,8 @@
 /** Counters of which all nodes together take no more than there is. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { nextIncarnation } from "@devts/routing";
-import { pass, passFor, START } from "../_support_test.ts";
-import { virtualWorld, type World } from "../_world_test.ts";
+import { pass, passFor, START } from "../tests/_support.ts";
+import { virtualWorld, type World } from "../tests/_world.ts";
 import { memoryStorage } from "../storage/memory.ts";
 import {
   type BoundedCounterOptions,

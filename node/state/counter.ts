@@ -1,16 +1,16 @@
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
 import { atCall } from "../errors.ts";
-import { CounterCompaction, ownCount } from "./_counter_compaction.ts";
-import { checkWatcher, Replicated } from "./_replicated.ts";
+import { CounterCompaction, ownCount } from "./counter/counter_compaction.ts";
+import { checkWatcher, Replicated } from "./replicated.ts";
 import {
   countedOn,
   CounterSum,
   CounterValue,
   entryOf,
-} from "./_counter_value.ts";
-import { WRITE_OPTIONS } from "./_validation.ts";
+} from "./counter/counter_value.ts";
+import { WRITE_OPTIONS } from "./validation.ts";
 import type { ReplicatedState, StateOptions, WriteOptions } from "./types.ts";
-import { quoted } from "../_options.ts";
+import { quoted } from "../common/options.ts";
 
 /** A number that all nodes can add to. No addition is lost. */
 export interface ReplicatedCounter extends ReplicatedState {

@@ -1,15 +1,15 @@
 /** Counters on nodes that leave and restart. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { heartbeat } from "@devts/routing/heartbeat";
-import { pass, passFor, SleepingClock, START } from "../_support_test.ts";
+import { pass, passFor, SleepingClock, START } from "../tests/_support.ts";
 import {
   incarnationsFrom,
   type Tested,
   virtualWorld,
   type World,
-} from "../_world_test.ts";
+} from "../tests/_world.ts";
 import { memoryStorage } from "../storage/memory.ts";
-import { Replicated } from "./_replicated.ts";
+import { Replicated } from "./replicated.ts";
 import { counter, type ReplicatedCounter, upDownCounter } from "./counter.ts";
 import type { StateOptions } from "./types.ts";
 

@@ -7,30 +7,25 @@
  */
 import type { OptionNames } from "../behaviours/option_names.ts";
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
-import { setBounded } from "../_bounded.ts";
+import { setBounded } from "../common/bounded.ts";
 import { atCall } from "../errors.ts";
-import { quoted } from "../_options.ts";
+import { quoted } from "../common/options.ts";
 import {
   CounterCompaction,
   type CounterRows,
   ownCount,
-} from "./_counter_compaction.ts";
+} from "./counter/counter_compaction.ts";
 import {
   countedOn,
   CounterSum,
   CounterValue,
   entryOf,
   ZERO,
-} from "./_counter_value.ts";
-import { KeyMap, toMapKey } from "./_key_map.ts";
-import { KeyOrder } from "./_key_order.ts";
-import { checkWatcher, Replicated } from "./_replicated.ts";
-import {
-  expiryOf,
-  shown,
-  STATE_OPTIONS,
-  WRITE_OPTIONS,
-} from "./_validation.ts";
+} from "./counter/counter_value.ts";
+import { KeyMap, toMapKey } from "./store/key_map.ts";
+import { KeyOrder } from "./store/key_order.ts";
+import { checkWatcher, Replicated } from "./replicated.ts";
+import { expiryOf, shown, STATE_OPTIONS, WRITE_OPTIONS } from "./validation.ts";
 import type { ReplicatedState, StateOptions, WriteOptions } from "./types.ts";
 
 /** Separates the key of a counter from the name of an entry, which never contains it. */

@@ -1,9 +1,9 @@
 /** Counters by key. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { pass, passFor } from "../_support_test.ts";
-import { virtualWorld, type World } from "../_world_test.ts";
+import { pass, passFor } from "../tests/_support.ts";
+import { virtualWorld, type World } from "../tests/_world.ts";
 import { memoryStorage } from "../storage/memory.ts";
-import { Replicated } from "./_replicated.ts";
+import { Replicated } from "./replicated.ts";
 import {
   counters,
   type CountersOptions,

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { virtualWorld } from "../_world_test.ts";
+import { virtualWorld } from "../tests/_world.ts";
 import { hybridClock } from "./clock.ts";
 import { compareStamps, HybridClock, type Stamp } from "./hlc.ts";
 

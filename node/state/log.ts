@@ -11,22 +11,22 @@
 import type { OptionNames } from "../behaviours/option_names.ts";
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
 import { atCall } from "../errors.ts";
-import { EarlyWrites } from "./_early_writes.ts";
-import { EXPIRED_AGE } from "./_entries.ts";
-import { KeyOrder } from "./_key_order.ts";
-import { LateIds } from "./_late_ids.ts";
-import { LogIds } from "./_log_ids.ts";
-import { lastOf, type ReadableLog, Reader } from "./_log_reader.ts";
-import { LogSize } from "./_log_size.ts";
-import type { LogEntry, LogReader } from "./_log_types.ts";
-import { Replicated } from "./_replicated.ts";
-import { RequestIds } from "./_request_ids.ts";
-import { byTime } from "./_time_order.ts";
-import { explained, STATE_OPTIONS, WRITE_OPTIONS } from "./_validation.ts";
-import { SETTLED } from "./_write_gate.ts";
+import { EarlyWrites } from "./store/early_writes.ts";
+import { EXPIRED_AGE } from "./store/entries.ts";
+import { KeyOrder } from "./store/key_order.ts";
+import { LateIds } from "./log/late_ids.ts";
+import { LogIds } from "./log/log_ids.ts";
+import { lastOf, type ReadableLog, Reader } from "./log/log_reader.ts";
+import { LogSize } from "./log/log_size.ts";
+import type { LogEntry, LogReader } from "./log/log_types.ts";
+import { Replicated } from "./replicated.ts";
+import { RequestIds } from "./log/request_ids.ts";
+import { byTime } from "./store/time_order.ts";
+import { explained, STATE_OPTIONS, WRITE_OPTIONS } from "./validation.ts";
+import { SETTLED } from "./replication/write_gate.ts";
 import type { ReplicatedState, StateOptions, WriteOptions } from "./types.ts";
 
-export type { LogEntry, LogReader } from "./_log_types.ts";
+export type { LogEntry, LogReader } from "./log/log_types.ts";
 
 /** Share of its limits by which a log grows before its oldest entries are removed. */
 const SURPLUS = 1 / 16;
@@ -148,7 +148,9 @@ export function log<T>(options: LogOptions = {}): Behaviour<ReplicatedLog<T>> {
 
 const LOG_OPTIONS: OptionNames<LogOptions> = {
   ...STATE_OPTIONS,
-  ...{ maxEntries: true, maxSize: true, maxAge: true },
+  maxEntries: true,
+  maxSize: true,
+  maxAge: true,
 };
 const APPEND_OPTIONS: OptionNames<AppendOptions> = {
   ...WRITE_OPTIONS,

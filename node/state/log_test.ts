@@ -1,10 +1,10 @@
 /** Logs, their readers and their limits. */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { pass, passFor, passUntil } from "../_support_test.ts";
-import { virtualWorld, type World } from "../_world_test.ts";
+import { pass, passFor, passUntil } from "../tests/_support.ts";
+import { virtualWorld, type World } from "../tests/_world.ts";
 import { memoryStorage } from "../storage/memory.ts";
 import { TrimmedError } from "./errors.ts";
-import { Replicated } from "./_replicated.ts";
+import { Replicated } from "./replicated.ts";
 import { log, type LogOptions, type ReplicatedLog } from "./log.ts";
 
 interface Started {

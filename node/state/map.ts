@@ -1,21 +1,21 @@
 import { type OptionNames, warnWithLine } from "../behaviours/option_names.ts";
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
 import { atCall } from "../errors.ts";
-import { ChangeFeed } from "./_change_feed.ts";
-import type { Changed } from "./_entries.ts";
-import { toMapKey } from "./_key_map.ts";
-import { KeyOrder } from "./_key_order.ts";
-import type { LiveValues } from "./_live_values.ts";
-import { checkWatcher, Replicated } from "./_replicated.ts";
-import type { Store } from "./_store.ts";
+import { ChangeFeed } from "./watch/change_feed.ts";
+import type { Changed } from "./store/entries.ts";
+import { toMapKey } from "./store/key_map.ts";
+import { KeyOrder } from "./store/key_order.ts";
+import type { LiveValues } from "./store/live_values.ts";
+import { checkWatcher, Replicated } from "./replicated.ts";
+import type { Store } from "./store/store.ts";
 import {
   callOfMap,
   expiryOf,
   explained,
   shown,
   WRITE_OPTIONS,
-} from "./_validation.ts";
-import type { WatchedKeys } from "./_watchers.ts";
+} from "./validation.ts";
+import type { WatchedKeys } from "./watch/watchers.ts";
 import { WriteError } from "./errors.ts";
 import type {
   DeleteOptions,
@@ -202,12 +202,16 @@ const DELETE_OPTIONS: OptionNames<DeleteOptions> = {
 };
 const SET_OPTIONS: OptionNames<SetOptions> = {
   ...DELETE_OPTIONS,
-  ...{ ttl: true, expires: true },
+  ttl: true,
+  expires: true,
 };
 const TOUCH_OPTIONS: OptionNames<TouchOptions> = { ttl: true };
 const ENTRIES_OPTIONS: OptionNames<EntriesOptions> = { prefix: true };
 const WATCH_OPTIONS: OptionNames<ResumeOptions> = {
-  ...{ key: true, prefix: true, since: true, reset: true },
+  key: true,
+  prefix: true,
+  since: true,
+  reset: true,
 };
 
 const callOfSet = (key: string): string => callOfMap(key, false);

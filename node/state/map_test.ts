@@ -6,19 +6,19 @@ import {
   passUntil,
   SleepingClock,
   START,
-} from "../_support_test.ts";
+} from "../tests/_support.ts";
 import {
   delayed,
   incarnationsFrom,
   type Tested,
   virtualWorld,
   type World,
-} from "../_world_test.ts";
+} from "../tests/_world.ts";
 import { memory } from "@devts/transport/memory";
 import { counter } from "./counter.ts";
 import { memoryStorage } from "../storage/memory.ts";
 import { WriteError } from "./errors.ts";
-import { Replicated } from "./_replicated.ts";
+import { Replicated } from "./replicated.ts";
 import { map, type MapChange, type ReplicatedMap } from "./map.ts";
 import type { NodeParts } from "../types.ts";
 import type { StateOptions } from "./types.ts";

@@ -1,9 +1,9 @@
-import { callbackFailed } from "../behaviours/behaviour.ts";
+import { callbackFailed } from "../behaviours/scope_internals.ts";
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
-import { setBounded } from "../_bounded.ts";
-import { callBack, Callbacks } from "../_callbacks.ts";
+import { setBounded } from "../common/bounded.ts";
+import { callBack, Callbacks } from "../common/callbacks.ts";
 import { atCall } from "../errors.ts";
-import { checkWatcher, Replicated } from "./_replicated.ts";
+import { checkWatcher, Replicated } from "./replicated.ts";
 
 /** A change of the status of a node. */
 export interface PresenceChange<S> {

@@ -1,8 +1,8 @@
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
 import { atCall } from "../errors.ts";
-import { Dots } from "./_dots.ts";
-import { checkWatcher, Replicated } from "./_replicated.ts";
-import { WRITE_OPTIONS } from "./_validation.ts";
+import { Dots } from "./dots.ts";
+import { checkWatcher, Replicated } from "./replicated.ts";
+import { WRITE_OPTIONS } from "./validation.ts";
 import type { ReplicatedState, StateOptions, WriteOptions } from "./types.ts";
 
 /** The one key of a register. */

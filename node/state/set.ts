@@ -1,8 +1,8 @@
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
 import { atCall } from "../errors.ts";
-import { shown, WRITE_OPTIONS } from "./_validation.ts";
-import { Dots, elementOf } from "./_dots.ts";
-import { Replicated } from "./_replicated.ts";
+import { shown, WRITE_OPTIONS } from "./validation.ts";
+import { Dots, elementOf } from "./dots.ts";
+import { Replicated } from "./replicated.ts";
 import type { ReplicatedState, StateOptions, WriteOptions } from "./types.ts";
 
 const ADDED = true;

@@ -1,4 +1,4 @@
-import { SortedRows } from "./_sorted_rows.ts";
+import { SortedRows } from "./sorted_rows.ts";
 import {
   type Storage,
   StorageError,

@@ -3,11 +3,11 @@
  *
  * @module
  */
-import { CallSite, see } from "../_call_sites.ts";
-import { WatchedPromise } from "../_watched_promise.ts";
+import { CallSite, see } from "../common/call_sites.ts";
+import { WatchedPromise } from "../common/watched_promise.ts";
 import { reasonOf } from "../errors.ts";
-import { CommitQueue } from "./_commit_queue.ts";
-import { packRows, unpackRows } from "./_packed.ts";
+import { CommitQueue } from "./commit_queue.ts";
+import { packRows, unpackRows } from "./packed.ts";
 import {
   type Answer,
   type Batch,
@@ -17,7 +17,7 @@ import {
   SqliteDatabase,
   WORKER_NAME,
   workerUrl,
-} from "./_sqlite_worker.ts";
+} from "./sqlite_worker.ts";
 import {
   type Storage,
   StorageError,

@@ -435,7 +435,7 @@ Deno.test("sqlite() shares a file with the same path, and opens it again while i
 
 Deno.test("sqlite() works in a bundled program", async () => {
   await using dir = await folder();
-  const program = new URL("./_bundled_test.ts", import.meta.url).pathname;
+  const program = new URL("./_bundled.ts", import.meta.url).pathname;
   const bundle = `${dir.path}/bundle.js`;
   const run = async (...args: string[]): Promise<string> => {
     const { success, stdout, stderr } = await new Deno.Command(

@@ -11,8 +11,8 @@ import { assert, assertEquals } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
 import { incarnationAt } from "@devts/routing";
 import { systemClock } from "@devts/routing/clock";
-import { Log } from "../_support_test.ts";
-import { incarnationsFrom, World } from "../_world_test.ts";
+import { Log } from "../tests/_support.ts";
+import { incarnationsFrom, World } from "../tests/_world.ts";
 import { coordination } from "../coordination/mod.ts";
 import {
   boundedCounters,

@@ -18,7 +18,7 @@
  *
  * @module
  */
-import { FACTS, type StorageUnderTest } from "./_storage_suite.ts";
+import { FACTS, type StorageUnderTest } from "./suites/storage_suite.ts";
 
 export type { StorageUnderTest };
 

@@ -1,6 +1,6 @@
 import { AssertionError, assertRejects } from "@std/assert";
-import { CommitQueue } from "./_commit_queue.ts";
-import { FACTS } from "./_storage_suite.ts";
+import { CommitQueue } from "./commit_queue.ts";
+import { FACTS } from "./suites/storage_suite.ts";
 import { memoryStorage } from "./memory.ts";
 import { type StorageUnderTest, testStorage } from "./testing.ts";
 import { StorageError, type StoredRow, type StoredTable } from "./types.ts";

@@ -6,9 +6,9 @@
  * has ended after both. A failure, a reset or missing answers end it at any time.
  * `../wire/stream_frames.ts` describes the frames.
  */
-import { type OpenCall, openCall } from "../_watched_promise.ts";
+import { type OpenCall, openCall } from "../common/watched_promise.ts";
 import type { BufferCodec, Codec } from "@devts/protocol";
-import { Fifo } from "../_fifo.ts";
+import { Fifo } from "../common/fifo.ts";
 import { isBufferCodec } from "../wire/bytes.ts";
 import { reasonOf, StreamError, type StreamFailure } from "../errors.ts";
 import type { Slab } from "../wire/slab.ts";

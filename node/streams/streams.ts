@@ -8,16 +8,16 @@
  *   further stream. Messages that are longer than the window of their stream share the maximum
  *   length of one message. Those that a `receive` waits for share the same again.
  */
-import type { CallSites } from "../_call_sites.ts";
+import type { CallSites } from "../common/call_sites.ts";
 import {
   type OpenCall,
   openCall,
   type ReportText,
-} from "../_watched_promise.ts";
+} from "../common/watched_promise.ts";
 import type { Codec } from "@devts/protocol";
 import type { Clock, LeaveReason, NodeId } from "@devts/routing";
-import { setBounded } from "../_bounded.ts";
-import { Fifo } from "../_fifo.ts";
+import { setBounded } from "../common/bounded.ts";
+import { Fifo } from "../common/fifo.ts";
 import { reasonOf, StreamError, type StreamFailure } from "../errors.ts";
 import { NO_HEADERS } from "../wire/extras.ts";
 import type { LimitHits } from "../limits.ts";

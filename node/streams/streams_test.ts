@@ -4,8 +4,8 @@ import { NodeUnreachableError } from "@devts/routing";
 import { StreamError, type StreamFailure } from "../errors.ts";
 import type { Stream } from "./stream.ts";
 import type { StreamTypes } from "../types.ts";
-import { isSettled, pass, passFor } from "../_support_test.ts";
-import { pair, slowLine, virtualWorld, type World } from "../_world_test.ts";
+import { isSettled, pass, passFor } from "../tests/_support.ts";
+import { pair, slowLine, virtualWorld, type World } from "../tests/_world.ts";
 
 interface Talk {
   say(text: string): void;

@@ -2,7 +2,7 @@
  * Samples of each format, as version 0.2.0 wrote them. This version reads them as the same
  * values, and writes the same bytes.
  */
-import { sample } from "./_sample_test.ts";
+import { sample } from "./_sample.ts";
 import { json } from "@devts/protocol/json";
 import {
   BatchWriter,

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { Writer } from "../common/bytes.ts";
-import { Liar } from "./_liar_test.ts";
+import { Liar } from "./_liar.ts";
 import { type Stamp, writeStamp } from "../ordering/stamp.ts";
 import { heartbeat } from "../heartbeat.ts";
 import { epochOf, incarnationAt } from "../incarnation.ts";

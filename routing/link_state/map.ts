@@ -287,7 +287,8 @@ class LinkStateRouter implements MapRouter, InspectingRouter, CostAwareRouter {
     const resequencer = this.#resequencer = new Resequencer(context);
     const parts = { context, links, database, routingTable, counters };
     const exchange = new DatabaseExchange({
-      ...{ ...parts, maxNodes },
+      ...parts,
+      maxNodes,
       epochs: resequencer.epochs,
     });
     this.#exchange = exchange;

@@ -7,7 +7,7 @@ import {
 } from "@std/assert";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { Writer } from "../common/bytes.ts";
-import { NatsServer, SERVER } from "./_nats_server_test.ts";
+import { NatsServer, SERVER } from "./_nats_server.ts";
 import { writePeer } from "../common/peer_codec.ts";
 import { seededRandom } from "../common/random.ts";
 import { garbage } from "../suites/suite.ts";

@@ -10,7 +10,7 @@ import {
   start,
   suspect,
   WANTED,
-} from "./_swim_bench_test.ts";
+} from "./_swim_bench.ts";
 import { EncodedUpdate, GOSSIP, PING, SYNC, type Update } from "./swim_wire.ts";
 import { nextEpoch, nextIncarnation } from "../incarnation.ts";
 import { peerRouter } from "../peer.ts";

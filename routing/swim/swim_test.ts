@@ -17,7 +17,7 @@ import {
   start,
   suspect,
   WANTED,
-} from "./_swim_bench_test.ts";
+} from "./_swim_bench.ts";
 import {
   ACK,
   ALIVE,

@@ -62,13 +62,17 @@ const transport = wrapTransport(tcp(), {
     }),
 });
 const node = createNode({
-  ...{ cluster: "test", id, insecure, transport },
+  cluster: "test",
+  id,
+  insecure,
+  transport,
   logger: { debug() {}, info() {}, warn: log, error: log },
 });
 const counts = node.use(
   "counts",
   objects(Count, {
-    ...{ voters, timeout },
+    voters,
+    timeout,
     ...file ? { storage: sqlite(file) } : {},
   }),
 );

@@ -9,7 +9,9 @@ import { sqlite } from "@devts/devts/storage/sqlite";
 
 const [id = "", path = "", address = ""] = process.argv.slice(2);
 const node = createNode({
-  ...{ cluster: "mixed", id, secret: process.env["SECRET"] ?? "" },
+  cluster: "mixed",
+  id,
+  secret: process.env["SECRET"] ?? "",
   logLevel: "none",
 });
 const entries = node.use("entries", map<string>({ storage: sqlite(path) }));

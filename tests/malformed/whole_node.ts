@@ -98,7 +98,9 @@ export class AttackedNode implements AsyncDisposable {
 
   #create(id: string): Node {
     return createNode({
-      ...{ cluster: CLUSTER, id, logger: silent },
+      cluster: CLUSTER,
+      id,
+      logger: silent,
       transport: this.#samples.of(memory(this.#network)),
       // All hostile members share an address, which must not be banned.
       limits: { banAfter: 2 ** 20 },
@@ -145,7 +147,8 @@ function useAll(node: Node): (round: number) => Promise<void> {
   const states = node.use("presence", presence<unknown>("here"));
   return async (round) => {
     const value = {
-      ...{ round, list: [1, -1, 2 ** 40, 1.5, null, true] },
+      round,
+      list: [1, -1, 2 ** 40, 1.5, null, true],
       bytes: new Uint8Array(round),
     };
     await node.emit("echo", value);

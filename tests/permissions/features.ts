@@ -32,7 +32,8 @@ export const FEATURES: Readonly<
     meet("tcp://127.0.0.1:0", { secret: createSecret() }),
   "QUIC": () =>
     meet("quic://127.0.0.1:0", {
-      ...{ secret: createSecret(), transport: quic() },
+      secret: createSecret(),
+      transport: quic(),
     }),
   "WebSocket": () => meet("ws://127.0.0.1:0", { transport: websocket() }),
   "`natsRouter()`": join,

@@ -7,7 +7,7 @@
 import * as fs from "node:fs/promises";
 import { tmpdir } from "node:os";
 import process from "node:process";
-import { nodeSockets } from "../../transport/_node_sockets.ts";
+import { nodeSockets } from "../../transport/node_sockets.ts";
 
 /** Thrown if a test uses a part of `Deno` that is missing here. */
 class NeedsDeno extends Error {}

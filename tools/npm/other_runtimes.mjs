@@ -16,14 +16,14 @@ import { fileAt, resolver } from "./sources.mjs";
 /** Time limit of a file, in ms. */
 const LIMIT = 300_000;
 const FILES =
-  "{devts/adapters/*,tests/{messaging,web_pages},devts/compose/{secure,identity},transport/{_server_socket,memory,tcp,tls,tls_way,websocket,node_http,node_descriptors,framing,combine,certificates},node/{close,deliver,drain,hostile,join},node/storage/*}_test.ts";
+  "{devts/adapters/*,tests/{messaging,web_pages},devts/compose/{secure,identity},transport/{_server_socket,memory,tcp,tls,tls_way,websocket,node_http,node_descriptors,framing,combine,certificates},node/tests/{close,deliver,drain,hostile,join},node/storage/*}_test.ts";
 
 /** Makes tests import the replacement of `Deno`. */
 const standIn = {
   name: "stand-in",
   transform(code, id) {
     if (
-      !/_test\.ts$|testing\.ts$|_suite\.ts$|\/suites\/|\/harness\//.test(id)
+      !/_test\.ts$|\/_\w+\.ts$|testing\.ts$|\/suites\/|\/harness\//.test(id)
     ) return null;
     const module = JSON.stringify(fileAt("tools/npm/_stand_in.mjs"));
     return `import { Deno, DisposableStack, AsyncDisposableStack } from ${module};${code}`;
@@ -37,7 +37,7 @@ const bundle = await rolldown({
   cwd: fileAt(""),
   input: {
     _stand_in: fileAt("tools/npm/_stand_in.mjs"),
-    _sqlite_worker: fileAt("node/storage/_sqlite_worker.ts"),
+    _sqlite_worker: fileAt("node/storage/sqlite_worker.ts"),
     ...Object.fromEntries(
       paths.map((path) => [path.slice(0, -3), fileAt(path)]),
     ),

@@ -87,7 +87,9 @@ const backend: Backend = {
   },
   async documents() {
     const server = new Server({
-      ...{ port: 0, address: host, quiet: true },
+      port: 0,
+      address: host,
+      quiet: true,
       extensions: [new RedisExtension({ host, port })],
     });
     await server.listen();

@@ -135,7 +135,10 @@ function sessionApp(store: unknown): RequestListener {
   // The packages have types in some checkouts only.
   const app: WebApp = Reflect.apply(express, undefined, []);
   const options = {
-    ...{ store, secret: "bench", resave: false, saveUninitialized: false },
+    store,
+    secret: "bench",
+    resave: false,
+    saveUninitialized: false,
   };
   app.use(Reflect.apply(session, undefined, [options]));
   app.get("/", ({ session }, response) => {

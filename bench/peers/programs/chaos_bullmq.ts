@@ -12,7 +12,9 @@ import { serve } from "./role.ts";
 
 const [, , id = "", folder = "", port = ""] = process.argv;
 const connection = {
-  ...{ host: "127.0.0.1", port: Number(port), maxRetriesPerRequest: null },
+  host: "127.0.0.1",
+  port: Number(port),
+  maxRetriesPerRequest: null,
 };
 const queue = new Queue("jobs", { connection });
 const options = { attempts: 3, backoff: { type: "exponential", delay: 1_000 } };

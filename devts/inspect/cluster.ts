@@ -1,0 +1,129 @@
+/** Collects the views of all inspected nodes. */
+import type { Behaviour, Node } from "@devts/node";
+import { type Bench, type BenchEvents, benchOf } from "./speed.ts";
+import { type QueueView, readQueues } from "./queues.ts";
+import { hasFailedRecently, type NodeView, readView, viewOf } from "./view.ts";
+
+/** Time that other nodes have to send their view, in ms. */
+const TIMEOUT = 2_000;
+/** Time for which all pages get the same views, in ms. */
+const MAX_AGE = 900;
+
+/** The events between inspected nodes. */
+interface ViewEvents extends BenchEvents {
+  /** Returns the view of a node, as a JSON text. */
+  view(): string;
+}
+
+/** The views of a cluster, as the page gets them. */
+export interface ClusterView {
+  readonly cluster: string;
+  /** The id of the node that answers. */
+  readonly self: string;
+  /** The known nodes. The view is `null` if the node does not use `inspect`, or is lost. */
+  readonly nodes: readonly {
+    readonly id: string;
+    /** State of the node in the cluster, such as `"alive"`. */
+    readonly member: string;
+    /** `true` if the node uses `inspect`, but did not send its view in time. */
+    readonly isSilent: boolean;
+    readonly view: Omit<NodeView, "links"> | null;
+  }[];
+  /** Links: indexes of both ends in `nodes`, state, queued bytes, round trip in ms or -1. */
+  readonly links: readonly (readonly [
+    from: number,
+    to: number,
+    state: string,
+    queued: number,
+    roundTrip: number,
+  ])[];
+  /** The queues of jobs that the answering node uses. */
+  readonly queues?: readonly QueueView[];
+  /** `true` if the page may start failed jobs again. */
+  readonly canRetry?: boolean;
+}
+
+/** Returns the views of all inspected nodes. */
+export type ClusterReader = () => Promise<ClusterView>;
+
+/** Asks the other inspected nodes. */
+interface Inspector {
+  readonly read: ClusterReader;
+  readonly bench: Bench;
+}
+
+// A node has one behaviour, however many handlers serve it.
+const inspectors = new WeakMap<object, Inspector>();
+
+/** Returns the inspector of a node. The first call lets the node answer the others. */
+export function inspectorOf<E extends object>(node: Node<E>): Inspector {
+  const known = inspectors.get(node);
+  if (known !== undefined) return known;
+  const inspector = node.use("inspect", inspectorBehaviour(node));
+  inspectors.set(node, inspector);
+  return inspector;
+}
+
+function inspectorBehaviour<E extends object>(
+  node: Node<E>,
+): Behaviour<Inspector, ViewEvents> {
+  return (scope) => {
+    scope.on("view", () => JSON.stringify(viewOf(node)));
+    const readNow = async (): Promise<ClusterView> => {
+      const queues = readQueues(node);
+      const views = new Map<string, NodeView>();
+      const replies = scope.requestMany("view", undefined, {
+        timeout: TIMEOUT,
+      });
+      for await (const { from, data } of replies) {
+        const view = readView(data);
+        if (view !== null) views.set(from, view);
+      }
+      views.set(node.id, viewOf(node));
+      const silent = new Set(replies.missing.map((reply) => reply.node));
+      return { ...combined(node, views, silent), queues: await queues };
+    };
+    let readAt = -Infinity;
+    let last: Promise<ClusterView> | null = null;
+    const read: ClusterReader = () => {
+      const now = scope.clock.now();
+      if (last !== null && now - readAt < MAX_AGE) return last;
+      readAt = now;
+      return last = readNow();
+    };
+    return { read, bench: benchOf(scope) };
+  };
+}
+
+function combined<E extends object>(
+  node: Node<E>,
+  views: ReadonlyMap<string, NodeView>,
+  silent: ReadonlySet<string>,
+): ClusterView {
+  const nodes = node.topology().nodes
+    .filter(({ id, state }) =>
+      views.has(id) || state !== "left" &&
+        (state !== "failed" || hasFailedRecently(node, id))
+    )
+    .toSorted((a, b) => a.id < b.id ? -1 : 1)
+    .map(({ id, state }) => ({ id, member: state, all: views.get(id) }));
+  const indexes = new Map(nodes.map(({ id }, at) => [id, at]));
+  const links: ClusterView["links"][number][] = [];
+  nodes.forEach(({ all }, from) => {
+    for (const [id, state, queued, roundTrip] of all?.links ?? []) {
+      const to = indexes.get(id);
+      if (to !== undefined) links.push([from, to, state, queued, roundTrip]);
+    }
+  });
+  return {
+    cluster: node.cluster,
+    self: node.id,
+    nodes: nodes.map(({ id, member, all }) => {
+      const isSilent = silent.has(id);
+      if (all === undefined) return { id, member, isSilent, view: null };
+      const { links: _, ...view } = all;
+      return { id, member, isSilent, view };
+    }),
+    links,
+  };
+}

@@ -1,0 +1,109 @@
+import type { PageDocument, PageElement } from "./dom.ts";
+
+/** A cell of a table, or another part of a text. */
+export type PageNode = PageElement | string;
+
+/** Makes and finds the elements of the page, and writes numbers as people read them. */
+export interface PageElements {
+  /** Returns the element with an id. */
+  find(id: string): PageElement;
+  make(tag: string, className: string, ...children: PageNode[]): PageElement;
+  /** Returns the name of a node, which leads to the explanation of its route. */
+  nodeName(id: string): PageElement;
+  /** Fills an element with a table, or with a text if there are no rows. */
+  table(
+    id: string,
+    heads: readonly string[],
+    rows: readonly (readonly PageNode[])[],
+    empty: string,
+  ): void;
+  rounded(value: number): string;
+  /** Returns a number of bytes with its unit. */
+  size(bytes: number): string;
+  /** Returns a time in ms with its unit. */
+  time(ms: number): string;
+}
+
+/** @param base Address of the page. */
+export function pageElements(
+  document: PageDocument,
+  base: string,
+): PageElements {
+  function find(id: string): PageElement {
+    const element = document.getElementById(id);
+    if (element === null) throw new Error(`The page has no element "${id}"`);
+    return element;
+  }
+
+  function make(
+    tag: string,
+    className: string,
+    ...children: PageNode[]
+  ): PageElement {
+    const element = document.createElement(tag);
+    element.className = className;
+    element.append(...children);
+    return element;
+  }
+
+  /** Shortens random ids, which are long. The title has the whole id. */
+  function nodeName(id: string): PageElement {
+    const isRandom = /^[0-9a-f]{32}$/.test(id);
+    const name = make("a", "id", isRandom ? id.slice(0, 8) : id);
+    name.title = id;
+    name.href = `${base}explain/${encodeURIComponent(id)}`;
+    return name;
+  }
+
+  function rounded(value: number): string {
+    const digits = value > 0 && value < 10 ? 1 : 0;
+    return value.toLocaleString("en", { maximumFractionDigits: digits });
+  }
+
+  function size(bytes: number): string {
+    if (bytes < 1_024) return `${bytes} B`;
+    if (bytes < 1_048_576) return `${rounded(bytes / 1_024)} KB`;
+    return `${rounded(bytes / 1_048_576)} MB`;
+  }
+
+  function time(ms: number): string {
+    const seconds = Math.floor(ms / 1_000);
+    if (seconds < 60) return `${seconds} s`;
+    if (seconds < 3_600) return `${Math.floor(seconds / 60)} min`;
+    if (seconds < 86_400) return `${Math.floor(seconds / 3_600)} h`;
+    return `${Math.floor(seconds / 86_400)} d`;
+  }
+
+  function table(
+    id: string,
+    heads: readonly string[],
+    rows: readonly (readonly PageNode[])[],
+    empty: string,
+  ): void {
+    if (rows.length === 0) {
+      find(id).replaceChildren(make("p", "empty", empty));
+      return;
+    }
+    const isNumber = (text: PageNode): boolean =>
+      typeof text === "string" && /^[\d–]/.test(text);
+    const head = make(
+      "tr",
+      "",
+      ...heads.map((text, at) =>
+        make("th", isNumber(rows[0]?.[at] ?? "") ? "number" : "", text)
+      ),
+    );
+    const body = rows.map((row) =>
+      make(
+        "tr",
+        "",
+        ...row.map((cell) => make("td", isNumber(cell) ? "number" : "", cell)),
+      )
+    );
+    find(id).replaceChildren(
+      make("table", "", make("thead", "", head), make("tbody", "", ...body)),
+    );
+  }
+
+  return { find, make, nodeName, rounded, size, time, table };
+}

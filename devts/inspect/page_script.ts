@@ -1,0 +1,153 @@
+/** The program of the live page. Names and messages of users only become text nodes. */
+import type { ClusterView } from "./cluster.ts";
+import type { PageDocument } from "./dom.ts";
+import { pageElements } from "./page_elements.ts";
+import { pageHistory } from "./page_history.ts";
+import { type LinksWindow, pageLinks } from "./page_links.ts";
+import { pageNodes } from "./page_nodes.ts";
+import { pageProblems } from "./page_problems.ts";
+import { pageServices } from "./page_services.ts";
+import { pageTables } from "./page_tables.ts";
+
+/** The parts of `window` that the page uses. */
+export interface PageWindow extends LinksWindow {
+  readonly location: { readonly origin: string; readonly pathname: string };
+  readonly performance: { now(): number };
+  fetch(
+    url: string,
+    init?: { method: string; headers: Record<string, string> },
+  ): Promise<{
+    readonly ok: boolean;
+    readonly status: number;
+    json(): Promise<ClusterView>;
+  }>;
+  setTimeout(callback: () => void, delay: number): unknown;
+}
+
+/**
+ * The parts of the program. Each is a function that uses only its arguments, because the server
+ * sends its text.
+ */
+const PARTS = {
+  pageElements,
+  pageHistory,
+  pageLinks,
+  pageNodes,
+  pageProblems,
+  pageServices,
+  pageTables,
+};
+
+/** Asks the node for the state of the cluster at intervals, and shows it. */
+function runPage(
+  document: PageDocument,
+  window: PageWindow,
+  parts: typeof PARTS,
+): void {
+  // Without the name and the password that the address may have: requests refuse them.
+  const { origin, pathname } = window.location;
+  const base = origin + pathname.replace(/\/?$/, "/");
+  const elements = parts.pageElements(document, base);
+  const { find, make, nodeName, rounded, size } = elements;
+  const history = parts.pageHistory();
+  const problems = parts.pageProblems(
+    elements,
+    () => window.performance.now(),
+  );
+  const tables = parts.pageTables(elements, history);
+  const services = parts.pageServices(
+    elements,
+    () => window.performance.now(),
+    (queue, job) => {
+      const names = [queue, job].map(encodeURIComponent).join("/");
+      // Forms of other sites cannot send this header.
+      const headers = { "x-devts": "retry" };
+      window.fetch(`${base}retry/${names}`, { method: "POST", headers });
+    },
+  );
+  const showNodes = parts.pageNodes(elements, history, problems);
+  const showLinks = parts.pageLinks(elements, document, window);
+
+  function show(cluster: ClusterView): void {
+    const { nodes, links } = cluster;
+    document.title = `${cluster.cluster} – devts`;
+    find("cluster").textContent = cluster.cluster;
+    const recent = problems.recent(cluster);
+    const perSecond = showNodes(cluster, recent);
+    const found = [
+      ...problems.lost(cluster),
+      ...problems.slow(cluster),
+      ...tables.showEvents(cluster),
+      ...tables.showStates(cluster),
+      ...services.showQueues(cluster),
+      ...services.showObjects(cluster),
+      ...problems.counted(recent),
+    ].sort((a, b) => Number(b.isSevere) - Number(a.isSevere));
+    tables.showWarnings(cluster);
+    showLinks(cluster);
+    const alive =
+      nodes.filter(({ member }) => member === "alive" || member === "self")
+        .length;
+    const queued = links.reduce((sum, [, , , bytes]) => sum + bytes, 0);
+    const pairs = new Set(
+      links.map(([a, b]) => Math.min(a, b) * nodes.length + Math.max(a, b)),
+    );
+    const facts = [
+      [rounded(alive), alive === 1 ? "node" : "nodes"],
+      [rounded(pairs.size), pairs.size === 1 ? "connection" : "connections"],
+      [!history.hasRates ? "…" : rounded(perSecond), "sent per second"],
+      [size(queued), "wait to be sent"],
+    ] as const;
+    find("facts").replaceChildren(
+      ...facts.map(([value, text]) =>
+        make("div", "", make("strong", "", value), make("span", "", text))
+      ),
+    );
+    find("problems").replaceChildren(
+      ...found.length === 0
+        ? [make("li", "fine", "No problems.")]
+        : found.slice(0, 20).map(({ isSevere, parts }) =>
+          make("li", isSevere ? "severe" : "", make("span", "", ...parts))
+        ),
+    );
+    history.remember(cluster);
+  }
+
+  async function refresh(): Promise<void> {
+    let pause = 1_000;
+    if (!document.hidden) {
+      try {
+        const response = await window.fetch(`${base}cluster`);
+        if (!response.ok) throw new Error(`status ${response.status}`);
+        const cluster = await response.json();
+        // Large clusters are asked less often, once there are rates.
+        if (history.hasRates) {
+          pause = Math.max(pause, cluster.nodes.length * 20);
+        }
+        show(cluster);
+        const now = new Date().toLocaleTimeString();
+        find("status").replaceChildren(
+          "seen from ",
+          nodeName(cluster.self),
+          ` at ${now}`,
+        );
+        find("status").className = "";
+      } catch (error) {
+        find("status").textContent = `no answer: ${error}; trying again`;
+        find("status").className = "bad";
+      }
+    }
+    window.setTimeout(refresh, pause);
+  }
+
+  refresh();
+}
+
+/**
+ * The text of the program, which uses the variables `document` and `window`. Tools that compile
+ * TypeScript may put calls of a function `__name` into it.
+ */
+export const PAGE_SCRIPT: string = `const __name = (f) => f;
+(${runPage})(document, window, {
+${Object.entries(PARTS).map(([name, part]) => `${name}: ${part}`).join(",\n")}
+});`;

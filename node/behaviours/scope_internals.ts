@@ -1,0 +1,74 @@
+/** The half of a `Scope` that only the behaviours of devts use. */
+import { CallSite } from "../common/call_sites.ts";
+import { type OpenCall, openCall } from "../common/watched_promise.ts";
+import { describeThrown, reasonOf } from "../errors.ts";
+import { BackgroundWork } from "./background_work.ts";
+import type { Scope } from "./scope.ts";
+
+/** What a scope offers beyond its public type. */
+export interface ScopeInternals {
+  /** The background work of the behaviour, for which `drain` waits. */
+  readonly work: BackgroundWork;
+  /** Exempts requests with this name from `drain`: they follow each other until the end. */
+  neverAwait(name: string): void;
+  /** Returns the other nodes that are known not to handle an event. */
+  nodesWithout(name: string): ReadonlySet<string>;
+  /** Reports a pause of the process at once, instead of up to 1 s later. */
+  checkPause(): void;
+  /** Returns the lines of the application that make the calls with a name. */
+  callsOf(name: string): CallSite;
+  /**
+   * Begins a call of the application, which `fail` can reject.
+   *
+   * @param calledAt The line of the call, or `null` if it is unknown.
+   */
+  beginCall<T>(calledAt: string | null): OpenCall<T>;
+  /**
+   * Rejects a call of the application. The error is counted, and logged as a warning if the application
+   * does not await the call.
+   *
+   * @param isOwn `true` if the error was created for this call, so that its stack may be changed.
+   */
+  fail<T>(call: OpenCall<T>, error: unknown, isOwn: boolean): void;
+}
+
+/** The key under which a scope of a node has its internals. */
+export const INTERNALS: unique symbol = Symbol("internals");
+
+/** Returns the internals of a scope. A scope that no node has made, as in a test, gets inert ones. */
+export function internalsOf(scope: object): ScopeInternals {
+  return hasInternals(scope) ? scope[INTERNALS] : inertInternals();
+}
+
+/** Reports that a callback of the application has failed. The log also has the application's stack. */
+export function callbackFailed(
+  scope: {
+    fault(...args: [...Parameters<Scope["fault"]>, details?: string]): void;
+  },
+  what: string,
+  error: unknown,
+): void {
+  scope.fault(
+    error,
+    `${what}: ${reasonOf(error)}`,
+    `${what}: ${describeThrown(error)}`,
+  );
+}
+
+function hasInternals(
+  scope: object,
+): scope is { readonly [INTERNALS]: ScopeInternals } {
+  return INTERNALS in scope;
+}
+
+function inertInternals(): ScopeInternals {
+  return {
+    work: new BackgroundWork(),
+    neverAwait: () => {},
+    nodesWithout: () => new Set(),
+    checkPause: () => {},
+    callsOf: () => new CallSite(),
+    beginCall: openCall,
+    fail: (call, error) => call.reject(error),
+  };
+}

@@ -1,0 +1,542 @@
+/**
+ * Gets and keeps the vote of a node. A voter begins in one of these ways:
+ * - It finds its votes on its disk, and continues.
+ * - Its disk is empty, and another node knows the configuration, which names this node. Then it has
+ *   lost its disk, and asks the others for its former place.
+ * - Its disk is empty, and the configuration has a single voter. Then that one gives votes to
+ *   all nodes that were started with more voters, as soon as all of them ask for it.
+ * - The disks of all voters are empty. Then the one with the first id founds the configuration.
+ *
+ * If most disks are lost, no majority can give their places away. With `acceptsLoss`, the first voter
+ * that still has its disk then becomes the only voter, with the newest remaining state. It gives
+ * votes to the others. If all disks are lost, the voter with the first id becomes the only one,
+ * without data.
+ *
+ * With `acceptsLoss`, a voter deletes its votes if another disk has got its place. It then begins
+ * again with an empty disk.
+ */
+import type { Nap } from "../../common/nap.ts";
+import { setBounded } from "../../common/bounded.ts";
+import { listed } from "../../common/options.ts";
+import { MemoryTable } from "../../storage/memory.ts";
+import type { StoredTable } from "../../storage/types.ts";
+import {
+  type Configuration,
+  decodeHello,
+  decodeHelloAnswer,
+  encodeHello,
+  encodeHelloAnswer,
+  type Hello,
+  type HelloAnswer,
+  type Order,
+  type Seat,
+  type Vote,
+  type VoteAnswer,
+} from "../wire/voter_messages.ts";
+import { VOTE_TIMEOUT } from "./ballots.ts";
+import { Home } from "./home.ts";
+import { Voter } from "./voter.ts";
+import type { VotersContext } from "./voters_context.ts";
+
+/** Time for which the wish of a node to vote counts, in ms. */
+const WISH_TIMEOUT = 5_000;
+/** Time for which a wish shows a lost disk, in ms. A node wishes again only after its order has failed. */
+const LOSS_TIMEOUT = 15_000;
+/** Time after which a node reports that it still has no vote, in ms. */
+const REPORT_AFTER = 10_000;
+/** Minimum interval at which an only voter looks for another one, in ms. */
+const CHECK_INTERVAL = 5_000;
+/** Number of nodes whose wishes are remembered. */
+const MAX_WISHES = 16;
+/** The numbers of voters that can decide. */
+const COUNTS: readonly number[] = [1, 3, 5, 7];
+
+/** Returns true if these nodes can be the voters of a cluster. */
+export function canDecide(voters: readonly string[]): boolean {
+  return COUNTS.includes(voters.length) &&
+    new Set(voters).size === voters.length;
+}
+
+/** A node that wants to vote, and the voters that it expects. */
+interface Wish {
+  readonly seat: Seat;
+  readonly voters: readonly string[];
+  readonly at: number;
+}
+
+/** The vote of a node, and what the node knows of other voters. */
+export class OwnVote {
+  readonly #context: VotersContext;
+  readonly #nap: Nap;
+  #voter: Voter | null = null;
+  #home: Home | null = null;
+  #table: StoredTable | null = null;
+  /** A configuration in which this node has no vote yet. */
+  #known: Configuration | null = null;
+  /** Number of times that this node has reported an empty disk to a node that may found other voters. */
+  #blankAnswers = 0;
+  readonly #wishes = new Map<string, Wish>();
+  #checkAt = 0;
+  /** Time since which this node waits for a vote beside the only voter. */
+  #waitingSince: number | null = null;
+  /** Number of other nodes when this one last looked for another voter. */
+  #othersThen = 0;
+  /** Why this node has ended to vote; `null` if it has not. */
+  conflict: string | null = null;
+  #isClosed = false;
+  /** Time of the founding whose voters have answered this node. */
+  founded = 0;
+
+  /** `nap` is the pause while nothing is to do. It ends if the storage fails. */
+  constructor(context: VotersContext, nap: Nap) {
+    this.#context = context;
+    this.#nap = nap;
+  }
+
+  /** The newest configuration that this node knows. */
+  get configuration(): Configuration | null {
+    return this.#voter?.configuration ?? this.#known;
+  }
+
+  /** The home of this node; `null` if it has no vote. */
+  get home(): Home | null {
+    const hasVote = this.#home !== null && this.#home.place >= 0;
+    return hasVote && this.conflict === null ? this.#home : null;
+  }
+
+  /** `true` if this node has its vote, and a copy of the table. */
+  get isReady(): boolean {
+    const { configuration, accepted } = this.#voter ?? {};
+    return this.home !== null && accepted?.n === configuration?.n;
+  }
+
+  /** `true` if the cluster has other voters, which this node can use. */
+  get isLeftOut(): boolean {
+    const { id } = this.#context;
+    const seats = this.#known?.seats ?? [];
+    return this.#voter?.configuration === null && seats.length > 1 &&
+      !seats.some((seat) => seat.id === id);
+  }
+
+  /** `true` if this node has lost its disk, and waits for its former place. */
+  get hasLostDisk(): boolean {
+    const { id } = this.#context;
+    return this.#voter?.configuration === null &&
+      this.#known?.seats.some((seat) => seat.id === id) === true;
+  }
+
+  /** `true` if `step` has nothing to do, unless the storage fails. */
+  get isSettled(): boolean {
+    const { configuration, failure } = this.#voter ?? {};
+    return this.isReady && !failure && configuration?.seats.length !== 1 &&
+      !this.areMostLost;
+  }
+
+  /**
+   * The voters whose data this node uses, if it was started with none of them; otherwise empty. With data
+   * of its own, it would contradict them later. Data that they held in memory is gone with them.
+   */
+  get others(): readonly string[] {
+    const { voters, acceptsLoss } = this.#context;
+    const isFree = acceptsLoss || this.#table instanceof MemoryTable;
+    if (isFree || this.#voter === null || this.#voter.configuration) return [];
+    const ids = this.#known?.seats.map(({ id }) => id) ?? this.#voter.others;
+    return ids.some((id) => voters.includes(id)) ? [] : ids;
+  }
+
+  get #isFounder(): boolean {
+    return this.#context.id === this.#context.voters[0];
+  }
+
+  /** `true` if most voters seem to have lost their disks. */
+  get areMostLost(): boolean {
+    return 2 * this.#lost > (this.configuration?.seats.length ?? 0);
+  }
+
+  /** Number of voters that seem to have lost their disks, as they wish for a vote with another uid. */
+  get #lost(): number {
+    const oldest = this.#context.clock.now() - LOSS_TIMEOUT;
+    const seats = this.configuration?.seats ?? [];
+    return seats.filter(({ id, uid }) => {
+      if (id === this.#context.id) return this.hasLostDisk;
+      const wish = this.#wishes.get(id);
+      return wish && wish.seat.uid !== uid && wish.at > oldest;
+    }).length;
+  }
+
+  /**
+   * Makes one step towards the vote of this node, or towards more voters. Resolves to the order that
+   * the voters must execute for the next one, or to `null`.
+   */
+  async step(): Promise<Order | null> {
+    const failure = this.#voter?.failure;
+    if (failure) {
+      this.#context.counters.storageErrors++;
+      this.#context.warn(`cannot vote: ${failure.message}`);
+    }
+    const isReplaced = !failure && this.#context.acceptsLoss &&
+      this.#voter?.isReplaced;
+    if (isReplaced) {
+      this.#context.warn(
+        `node "${this.#context.id}" deletes its old votes, and gets new ones: the other voters have gone on without them`,
+      );
+      await this.#voter?.clear();
+    }
+    if (this.#voter === null || failure || isReplaced) await this.#open();
+    const voter = this.#voter;
+    if (voter === null) return null;
+    if (this.conflict !== null) {
+      this.#context.warn(this.conflict, "error");
+      return null;
+    }
+    if (voter.configuration === null) await this.#findConfiguration(voter);
+    const { configuration: known } = this;
+    // Another voter may have gone on alone, although this one counts fewer lost disks.
+    const isInDoubt = this.areMostLost ||
+      this.#context.acceptsLoss && this.home !== null && this.#lost > 0;
+    if (known && isInDoubt && await this.#recover(voter, known)) return null;
+    if (this.isReady) {
+      if (voter.configuration?.seats.length !== 1) return null;
+      await this.#grow(voter);
+      await this.#findConflict(voter);
+      return null;
+    }
+    // The first state under a configuration gives this voter its copy.
+    if (voter.configuration !== null) return { kind: "copy" };
+    const { id } = this.#context;
+    if (this.hasLostDisk) {
+      return { kind: "replace", seat: { id, uid: voter.uid } };
+    }
+    const members = new Set(this.#context.others());
+    const { others } = this;
+    if (others.length > 0 && !others.some((other) => members.has(other))) {
+      const names = listed(others);
+      this.#context.warn(
+        `node "${id}" has used the data of ${names}, and waits: start ${names}, and pass the same voters on all nodes. To begin without that data, start "${id}" with acceptLoss: true`,
+      );
+    } else if (this.#known !== null) this.#checkWish(this.#known);
+    return null;
+  }
+
+  /** Handles the vote that another node asks for. */
+  async vote(vote: Vote): Promise<VoteAnswer> {
+    const voter = this.#voter;
+    // A late copy may be of a founding whose only disk was lost.
+    const isKnown = vote.kind !== "copy" ||
+      vote.configuration.founded === this.#known?.founded;
+    const answer = isKnown && voter &&
+      await this.#vote(voter, vote).catch((error) => {
+        // `step` reports it and opens the storage again.
+        if (error === voter.failure) return null;
+        throw error;
+      });
+    return answer || { kind: "none" };
+  }
+
+  async #vote(voter: Voter, vote: Vote): Promise<VoteAnswer> {
+    const { uid, kind, configuration } = vote;
+    // A late order of an earlier run of this node may have given its place away.
+    const mayBeReplaced = this.#context.acceptsLoss && uid !== voter.uid &&
+      kind !== "copy" && configuration.founded === voter.configuration?.founded;
+    if (mayBeReplaced) {
+      await voter.adopt(configuration);
+      if (voter.isReplaced) this.#nap.wake();
+    }
+    return await voter.vote(vote);
+  }
+
+  /** Answers a node that looks for the configuration. */
+  answerHello(bytes: Uint8Array): Uint8Array {
+    const { isFounder, seat, voters = [] } = decodeHello(bytes);
+    if (seat) {
+      const wish = { seat, voters, at: this.#context.clock.now() };
+      setBounded(this.#wishes, seat.id, wish, MAX_WISHES);
+      this.#checkVoters(seat.id, voters);
+      if (this.areMostLost) this.#nap.wake();
+    }
+    const voter = this.#voter;
+    // Other nodes may remember a founding that was repeated.
+    const mayTell = voter !== null && this.conflict === null;
+    const configuration = mayTell ? this.configuration : null;
+    const isBlank = voter?.isBlank === true && configuration === null;
+    // Nodes that expect different voters can have different founders. One node must not be in both
+    // foundings.
+    const follows = isFounder && !this.#isFounder;
+    // A node that looks for lost disks may replace the voters. Earlier answers must not bring them back.
+    const isCheck = isFounder && !seat && voter?.configuration === null;
+    const mayBeReplaced = isCheck && this.#context.acceptsLoss;
+    if (isBlank && follows || mayBeReplaced) this.#blankAnswers++;
+    const showsUid = isBlank && follows || isCheck && configuration !== null;
+    return encodeHelloAnswer({
+      configuration,
+      founded: this.founded,
+      uid: showsUid ? voter.uid : "",
+      time: Math.max(0, Math.floor(this.#context.wallClock())),
+    });
+  }
+
+  /** Asks other nodes for the configuration, unless this node has a vote in one. */
+  async learn(): Promise<void> {
+    if (this.#voter?.configuration) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#askAll({ isFounder: false }, ({ configuration }) => {
+      if (configuration === null || configuration.seats.length === 1) return;
+      // The others may not be up.
+      this.#known = configuration;
+      resolve();
+    }).then(() => resolve(), () => resolve());
+    await promise;
+  }
+
+  /** Stops voting. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#home?.close();
+    await this.#table?.close();
+  }
+
+  async #open(): Promise<void> {
+    this.#home?.close();
+    this.#home = null;
+    this.#voter = null;
+    await this.#table?.close();
+    const { id, voters, clock, random, warn } = this.#context;
+    const table = await this.#context.openTable();
+    this.#table = table;
+    if (this.#isClosed) return await table.close();
+    const uid = Math.floor(random() * 2 ** 52).toString(36);
+    const now = (): number => clock.now();
+    this.#voter = await Voter.open(table, id, uid, now, this.#nap);
+    const { configuration } = this.#voter;
+    if (configuration && configuration.seats.length > voters.length) {
+      warn(
+        `more than half of the voters ${
+          namesOf(configuration)
+        } must be up, although this node was started with fewer. Voters cannot be removed: pass all of them`,
+      );
+    }
+    this.#home = new Home(this.#voter, this.#context);
+  }
+
+  /** Asks the other nodes for the configuration. If all voters are new, the first one founds it. */
+  async #findConfiguration(voter: Voter): Promise<void> {
+    const { id, voters, wallClock } = this.#context;
+    const isFounder = this.#isFounder;
+    const blankAnswers = this.#blankAnswers;
+    const seat = { id, uid: voter.uid };
+    const answers = await this.#askAll({ isFounder, seat, voters });
+    // An answer may come from a founder that has lost its disk, and has asked again since.
+    if (blankAnswers !== this.#blankAnswers) return;
+    const found = newestOf(answers);
+    if (found !== null) {
+      const hasSeat = found.seats.some(({ uid }) => uid === voter.uid);
+      if (hasSeat) await voter.adopt(found);
+      else this.#known = found;
+      if (this.others.length > 0) await voter.follow(this.others);
+      return;
+    }
+    if (!isFounder || this.others.length > 0) return;
+    const witness = [...answers].find(([, { founded }]) => founded > 0);
+    if (witness) {
+      return this.#context.warn(
+        `the votes of all voters are lost, but node "${
+          witness[0]
+        }" has seen some: stop all nodes to begin again`,
+      );
+    }
+    const seats = voters.map((id) => ({
+      id,
+      uid: id === voter.id ? voter.uid : answers.get(id)?.uid ?? "",
+    }));
+    if (seats.some(({ uid }) => uid === "")) return;
+    // Tokens begin at this time. They rise over the tokens of a lost founding, even if one clock was
+    // wrong then or is wrong now, and if there was more than one change per ms.
+    const times = [...answers.values()].map(({ time = NaN }) => time)
+      .filter((time) => time > 0);
+    const sorted = [wallClock(), ...times].sort((a, b) => a - b);
+    const median = sorted[sorted.length >>> 1] ?? 0;
+    const founded = Math.max(1, Math.floor(1_000 * median));
+    await voter.adopt({ n: 1, founded, seats });
+  }
+
+  /** Asks all nodes that may know the configuration. */
+  async #askAll(
+    hello: Hello,
+    onAnswer?: (answer: HelloAnswer) => void,
+  ): Promise<ReadonlyMap<string, HelloAnswer>> {
+    const { id, voters, others, send } = this.#context;
+    const bytes = encodeHello(hello);
+    const asked = new Set([...voters, ...others()]);
+    asked.delete(id);
+    const answers = new Map<string, HelloAnswer>();
+    await Promise.all([...asked].map(async (other) => {
+      const result = await send(other, "hello", bytes, VOTE_TIMEOUT);
+      if (typeof result === "string") return;
+      const answer = decodeHelloAnswer(result);
+      answers.set(other, answer);
+      onAnswer?.(answer);
+    }));
+    return answers;
+  }
+
+  /**
+   * Checks whether most voters have lost their disks. If so, and the program accepts the loss, the first
+   * voter with its disk becomes the only one. Resolves to true if no order can be executed now.
+   */
+  async #recover(voter: Voter, known: Configuration): Promise<boolean> {
+    const { voters, acceptsLoss, warn } = this.#context;
+    // Ask again: since its wish, a node may have got its vote back.
+    const answers = await this.#askAll({ isFounder: true });
+    const newest = newestOf(answers);
+    if (newest?.founded === known.founded && newest.n > known.n) {
+      if (voter.configuration) await voter.adopt(newest);
+      return true;
+    }
+    const uidOf = (id: string): string | undefined =>
+      id === voter.id ? voter.uid : answers.get(id)?.uid;
+    const { seats } = known;
+    const left = seats.filter(({ id, uid }) =>
+      [uid, ""].includes(uidOf(id) ?? "")
+    );
+    if (2 * left.length > seats.length) {
+      this.#wishes.clear();
+      return false;
+    }
+    if (!acceptsLoss) {
+      const lost = listed(
+        seats.filter((seat) => !left.includes(seat)).map(({ id }) => id),
+      );
+      warn(
+        seats.length === 1
+          ? `the votes of ${lost}, the only voter, are lost, but other nodes have seen some: stop all nodes to begin again`
+          : `most voters have lost their votes: ${lost}. If you have their files, put them back. To go on with what is left, which may lack the last changes, start all nodes once with \`acceptLoss: true\``,
+      );
+      return true;
+    }
+    // A node that does not answer may know a newer configuration.
+    const ids = [...voters, ...seats.map(({ id }) => id)];
+    const isHeir = (left[0] ?? seats[0])?.id === voter.id;
+    if (isHeir && ids.every((id) => uidOf(id) !== undefined)) {
+      this.#home?.outlive(known);
+    }
+    return true;
+  }
+
+  /** If this node is the only voter, gives votes to those that want to be voters beside it. */
+  async #grow(voter: Voter): Promise<void> {
+    const oldest = this.#context.clock.now() - WISH_TIMEOUT;
+    for (const { voters } of this.#wishes.values()) {
+      if (!voters.includes(voter.id) || !canDecide(voters)) continue;
+      const seats = voters.flatMap((id): Seat[] => {
+        if (id === voter.id) return [{ id, uid: voter.uid }];
+        const wish = this.#wishes.get(id);
+        const isSame = wish?.voters.join("\n") === voters.join("\n");
+        return wish && isSame && wish.at > oldest ? [wish.seat] : [];
+      });
+      if (seats.length < voters.length) continue;
+      this.#wishes.clear();
+      return void await this.#home?.grow(seats);
+    }
+  }
+
+  /**
+   * Nodes that were started apart from each other may each have begun as the only voter. Once they
+   * meet, the younger one stops, as both would give away the same locks.
+   */
+  async #findConflict({ id, uid, configuration: own }: Voter): Promise<void> {
+    const { clock, others, voters } = this.#context;
+    const now = clock.now();
+    const count = [...others()].length;
+    const isDue = now >= this.#checkAt || count > this.#othersThen;
+    this.#othersThen = count;
+    if (own?.seats.length !== 1 || !isDue) return;
+    this.#checkAt = now + CHECK_INTERVAL;
+    const answers = await this.#askAll({ isFounder: false });
+    for (const { configuration: other } of answers.values()) {
+      if (other === null || other.founded === own.founded) continue;
+      const hasOthers = other.seats.some((seat) => seat.id !== id);
+      const isOlder = other.seats.length > 1 || other.founded < own.founded;
+      if (!hasOthers || !isOlder) continue;
+      this.conflict =
+        `node "${id}" has begun as the only voter, but the cluster has the voters ${
+          namesOf(other)
+        }. Both have data of their own, so this node refuses calls. Stop all nodes, keep the storage of the side whose data counts, and move that of the other side away. Then start all with the same voters`;
+      this.#home?.close();
+      this.#context.warn(this.conflict, "error");
+      // The other side reports it, too.
+      return void await this.#askAll({
+        isFounder: false,
+        seat: { id, uid },
+        voters,
+      });
+    }
+  }
+
+  /**
+   * Reports a node that was started with other voters than this one, so that they cannot begin, or with
+   * none of those that decide.
+   */
+  #checkVoters(id: string, voters: readonly string[]): void {
+    const { configuration } = this;
+    const { voters: own } = this.#context;
+    // A single one can get others beside it.
+    const mayDiffer = configuration !== null || own.length < 2 ||
+      voters.length < 2;
+    if (!mayDiffer && voters.join("\n") !== own.join("\n")) {
+      this.#context.warn(
+        `node "${id}" has other voters: ${listed(voters)}; this node has ${
+          listed(own)
+        }. Pass the same voters on all nodes`,
+      );
+    }
+    if (this.home === null || !configuration) return;
+    if (configuration.seats.some((seat) => voters.includes(seat.id))) return;
+    this.#context.warn(
+      `node "${id}" was started with the voters ${
+        listed(voters)
+      }, but the cluster has ${
+        namesOf(configuration)
+      }. Pass the same voters on all nodes. If "${id}" has data of its own, its log says how to keep it`,
+      "error",
+    );
+  }
+
+  /** Reports why this node gets no vote beside those of the configuration. */
+  #checkWish(configuration: Configuration): void {
+    const { seats } = configuration;
+    const { id, voters, clock } = this.#context;
+    const [only] = seats;
+    if (seats.length === 1 && only && voters.includes(only.id)) {
+      const since = this.#waitingSince ??= clock.now();
+      if (clock.now() - since < REPORT_AFTER) return;
+      return this.#context.warn(
+        `node "${id}" has no vote yet: "${only.id}" decides alone until all others of ${
+          voters.join(", ")
+        } are up, and were started with these voters`,
+      );
+    }
+    this.#context.warn(
+      `node "${id}" goes on without a vote: the cluster has the voters ${
+        namesOf(configuration)
+      }. Pass these on all nodes. ` +
+        "Only a single voter can get others beside it",
+    );
+  }
+}
+
+/** Returns the newest configuration that nodes know. */
+function newestOf(
+  answers: ReadonlyMap<string, HelloAnswer>,
+): Configuration | null {
+  let newest: Configuration | null = null;
+  for (const { configuration } of answers.values()) {
+    if (configuration && configuration.n > (newest?.n ?? 0)) {
+      newest = configuration;
+    }
+  }
+  return newest;
+}
+
+function namesOf({ seats }: Configuration): string {
+  return listed(seats.map(({ id }) => id));
+}

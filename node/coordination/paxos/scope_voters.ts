@@ -1,0 +1,80 @@
+/** Connects voters to a node: requests carry their messages, and its storage keeps their votes. */
+import { see } from "../../common/call_sites.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { RequestError } from "../../errors.ts";
+import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
+import type { Storage } from "../../storage/types.ts";
+import type { Counts } from "../counters.ts";
+import { VoterRegisters } from "./voters.ts";
+import type { MessageKind } from "./voters_context.ts";
+
+/** The messages of voters, as requests between the nodes of a cluster. */
+export interface VoterEvents {
+  vote(bytes: Wire): Wire;
+  order(bytes: Wire): Wire;
+  hello(bytes: Wire): Wire;
+}
+
+const KINDS: readonly MessageKind[] = ["vote", "order", "hello"];
+
+/** Creates registers on which voters of the cluster agree. */
+export function voterRegisters(
+  scope: Scope<VoterEvents>,
+  voters: readonly string[],
+  { storage, acceptsLoss, orderTimeout, counters }: {
+    readonly storage: Storage | undefined;
+    readonly acceptsLoss: boolean;
+    readonly orderTimeout: number;
+    readonly counters: Counts;
+  },
+): VoterRegisters {
+  const { id, cluster, name, codec, clock, wallClock, random } = scope;
+  const packer = new Packer(codec);
+  if (voters.includes(id) && !storage) {
+    throw new TypeError(
+      `Cannot use "${name}" on node "${id}": it is a voter, and needs a storage, ` +
+        'such as storage: sqlite("votes.db")',
+    );
+  }
+  const usedAt = internalsOf(scope).callsOf("use").line();
+  const registers = new VoterRegisters({
+    id,
+    voters,
+    clock,
+    wallClock,
+    random,
+    acceptsLoss,
+    orderTimeout,
+    counters,
+    openTable: () =>
+      storage?.open({ cluster, name }, scope.logger) ??
+        Promise.reject(new TypeError("There is no storage")),
+    others: () => scope.members.keys(),
+    async send(to, kind, bytes, timeout) {
+      try {
+        return unpack(
+          await scope.request(to, kind, packer.pack(bytes), { timeout }),
+        );
+      } catch (error) {
+        return wasHandled(error) ? "lost" : "refused";
+      }
+    },
+    warn: (message, level = "warn") =>
+      scope.logger[level](message + see(usedAt)),
+  });
+  for (const kind of KINDS) {
+    internalsOf(scope).neverAwait(kind);
+    scope.on(
+      kind,
+      async (data) => packer.pack(await registers.receive(kind, unpack(data))),
+    );
+  }
+  return registers;
+}
+
+/** Returns false if a request that failed was certainly not handled. */
+function wasHandled(error: unknown): boolean {
+  if (!(error instanceof RequestError)) return false;
+  return !["unhandled", "invalid", "forbidden", "limit"].includes(error.reason);
+}

@@ -1,0 +1,23 @@
+/**
+ * For the other packages of devts. Applications must not import it: any release may change it.
+ *
+ * @module
+ */
+export {
+  type OptionNames,
+  optionsError,
+  warnOfOptions,
+  warnOfUnknown,
+  warnWithLine,
+} from "./behaviours/option_names.ts";
+export { describeThrown } from "./errors.ts";
+export { loggerOf } from "./node.ts";
+export { carriesBytes } from "./wire/carried_bytes.ts";
+export { isKey } from "./objects/owner/key_store.ts";
+export { type NameOf } from "./objects/counters.ts";
+export {
+  checkObjectsOptions,
+  OBJECTS_OPTIONS,
+  secretObjects,
+  singleObject,
+} from "./objects/objects.ts";

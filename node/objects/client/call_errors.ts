@@ -1,0 +1,156 @@
+/** The errors of calls that got no result, with what to do about them. */
+import { listed } from "../../common/options.ts";
+import type { Lack } from "./absences.ts";
+import { InterruptedError, ObjectError, TimeoutError } from "../errors.ts";
+import { nodeOf, type PartitionEntry } from "../placement/table.ts";
+
+/** Why nobody answers if this node knows no more. */
+export const NO_SERVER =
+  "no server is known that stores them; check that enough of them run with a `storage`";
+
+/** Describes a call: `CLASS "KEY"`, and the name of the method. */
+interface CallTitle {
+  readonly title: string;
+  readonly method: string;
+}
+
+/** Returns the error of a call that the node refuses to send. */
+export function refusedCall(
+  { title, method }: CallTitle,
+  reason: "closed" | "conflict" | "full",
+  why: string,
+): ObjectError {
+  return new ObjectError(reason, `Cannot call ${method}() of ${title}: ${why}`);
+}
+
+/** Returns the error of a call with arguments that are too long for a message. */
+export function tooLong(
+  { title, method }: CallTitle,
+  length: number,
+  limit: number,
+): RangeError {
+  return new RangeError(
+    `Cannot call ${method}() of ${title}: its arguments take ${length} bytes, and the limit is ${limit}; send less at once, or raise limits.maxMessage of all nodes`,
+  );
+}
+
+/** Returns the error of a call whose owner failed after a part of its changes was stored. */
+export function interrupted({ title, method }: CallTitle): InterruptedError {
+  return new InterruptedError(
+    `${method}() of ${title} was interrupted: its owner failed after a part of its changes was stored; check what is there before you call it again`,
+  );
+}
+
+/** Returns the error of a call that waits when its node closes. */
+export function closedMeanwhile({ title, method }: CallTitle): ObjectError {
+  return new ObjectError(
+    "closed",
+    `Call of ${method}() of ${title} got no answer: this node was closed`,
+  );
+}
+
+/** State of the servers, as a node knows it when a call gets no answer. */
+interface Situation {
+  /** This node. */
+  readonly id: string;
+  /** Why this node cannot be a host. */
+  readonly failure: string | null;
+  readonly hasTable: boolean;
+  /** The partition of the key, if this node knows a table. */
+  readonly entry: PartitionEntry | undefined;
+  /** The needed nodes that run without these objects. */
+  readonly others: string;
+  /** The missing servers if they are no minority. */
+  readonly lack: Lack | null;
+  /** The voters if this node knows them, and those that are away. */
+  readonly voters: readonly string[];
+  readonly absent: readonly string[];
+}
+
+/** Place at which a call waits. */
+interface WaitingCall {
+  /** The node that it was sent to; empty if it waits for an owner. */
+  readonly node: string;
+  /** `true` if the class of the last owner has no such method. */
+  readonly isMissing: boolean;
+}
+
+/** Returns the error of a call without an answer in time. */
+export function timedOut(
+  { title, method }: CallTitle,
+  call: WaitingCall,
+  situation: Situation,
+): TimeoutError {
+  const why = situation.hasTable
+    ? whyNoAnswer(call, situation)
+    : whyNoTable(situation);
+  return new TimeoutError(
+    `Call of ${method}() of ${title} got no answer in time: ${why}`,
+  );
+}
+
+/** Says why nobody stores the objects yet. */
+function whyNoTable(
+  { id, failure, others, lack, voters, absent }: Situation,
+): string {
+  if (failure !== null) return `this node stores no objects: ${failure}`;
+  if (others !== "") return withoutObjects(others);
+  if (lack !== null) {
+    return `${
+      missingServers(lack)
+    }, and check that \`voters\` has their ids: this node is "${id}"`;
+  }
+  if (absent.length > 0) return firstStart(voters, absent);
+  if (voters.length > 0) {
+    return `the voters ${
+      listed(voters)
+    } have not agreed on a server that stores them; check that each has the same \`voters\`, and a \`storage\` of its own, such as a file that no other one uses: their logs say what they lack`;
+  }
+  return NO_SERVER;
+}
+
+/** Says why no owner of the key has answered. */
+function whyNoAnswer(
+  { node, isMissing }: WaitingCall,
+  { entry, others, lack, absent }: Situation,
+): string {
+  const start = absent.length > 0 ? `; start ${listed(absent)}` : "";
+  const hint = `and have not lost their disks${start}`;
+  if (others !== "") return withoutObjects(others);
+  if (lack !== null) return missingServers(lack);
+  if (!entry || entry.owner === "") {
+    return `the key has no owner; check that most hosts with its copies run, ${hint}`;
+  }
+  const owner = nodeOf(entry.owner);
+  if (isMissing) {
+    return `the class of node "${owner}" has no such method; start it with this version of the program, or give the two classes different names in node.use()`;
+  }
+  if (node === "") {
+    return `node "${owner}" owns the key, but cannot execute the call; check that most hosts with its copies run, ${hint}`;
+  }
+  const runs =
+    "the method still runs there, perhaps as it calls `exclusive` inside `exclusive`";
+  return entry.copies.every((host) => nodeOf(host) === node)
+    ? `node "${node}" has not answered: ${runs}`
+    : `node "${node}" has not answered: check that most hosts with copies of the key run, ${hint}. Otherwise, ${runs}`;
+}
+
+function withoutObjects(nodes: string): string {
+  return `these nodes run without these objects: ${nodes}; start them with this version of the program`;
+}
+
+/** Says what voters wait for that have never been in the cluster together. */
+export function firstStart(
+  voters: readonly string[],
+  absent: readonly string[],
+): string {
+  return `the first start needs all ${voters.length} voters: start ${
+    listed(absent)
+  }`;
+}
+
+function missingServers({ missing }: Lack): string {
+  return `too few of the servers that decide on the key are in the cluster; start ${
+    listed(missing)
+  }`;
+}

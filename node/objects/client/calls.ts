@@ -1,0 +1,579 @@
+/**
+ * The calls of this node. Each goes to the owner of its key. If the owner fails or changes, the call is
+ * sent again with the same number, so that it takes effect once.
+ */
+import type { Clock } from "@devts/routing";
+import { pause } from "@devts/routing/clock";
+import { IdMap } from "../../common/id_map.ts";
+import type { OpenCall as Settling } from "../../common/watched_promise.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { type Needed, withoutIt } from "../../behaviours/rollout.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import type { ReceivedCall, Refused, Reply } from "../wire/call_messages.ts";
+import {
+  bytesOf,
+  type Encoded,
+  encodedIn,
+  Encoder,
+  lengthOf,
+} from "../wire/encoded_values.ts";
+import { Absences, isAway, type Lack } from "./absences.ts";
+import { CallChannel, type CallTarget } from "./call_channel.ts";
+import {
+  closedMeanwhile,
+  interrupted,
+  refusedCall,
+  timedOut,
+  tooLong,
+} from "./call_errors.ts";
+import { CallNumbers, type CallsOfKey } from "./call_numbers.ts";
+import type { NameOf, ObjectCounts } from "../counters.ts";
+import { ObjectError, type TimeoutError } from "../errors.ts";
+import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { OwnerClock } from "../replication/owner_clock.ts";
+import { type Owners, SUSPECT_AFTER } from "./owners.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
+import { decodeResult } from "../owner/replies.ts";
+import type { CallId } from "../owner/results.ts";
+import type { SharedTable } from "../placement/shared_table.ts";
+import {
+  nodeOf,
+  type PartitionEntry,
+  partitionOf,
+} from "../placement/table.ts";
+
+/** Interval at which waiting calls are checked, in ms. */
+const SWEEP = 100;
+/** Interval at which a closing node looks for calls that run, in ms. */
+const CHECK = 10;
+/** Shortest and longest pause before a call is sent again, in ms. */
+const MIN_PAUSE = 10;
+const MAX_PAUSE = 500;
+/** Part of `outageTimeout` that a call waits if the missing servers have been away for longer than all of it. */
+const WAIT_FOR_MISSING = 0.1;
+/** Maximum number of calls that wait. */
+const MAX_CALLS = 100_000;
+
+const NONE: readonly number[] = [];
+
+/** Options of a call. */
+export interface CallOptions {
+  /**
+   * Time limit of a call with all its retries, in ms.
+   *
+   * @default {30_000}
+   */
+  readonly timeout?: number;
+  /**
+   * Time limit while most servers with the key are not in the cluster, in ms. Once they have been away
+   * for longer than that, it is a tenth of it.
+   *
+   * @default {timeout}
+   */
+  readonly outageTimeout?: number;
+  /** Ends the wait: the call rejects with the reason of the signal. The method may still run. */
+  readonly signal?: AbortSignal;
+}
+
+/** Options of {@linkcode Calls}. */
+export interface CallsContext {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly exchange: Exchange;
+  readonly table: SharedTable;
+  readonly ownerClock: OwnerClock;
+  readonly counters: ObjectCounts;
+  /** Name of the class. */
+  readonly title: string;
+  readonly nameOf: NameOf;
+  readonly maxArguments: number;
+  readonly timeout: number;
+  /** The partitions that this node owns. */
+  readonly owned: ReadonlyMap<number, OwnedPartition>;
+  readonly owners: Owners;
+  readonly needed: Needed;
+}
+
+/** A call without a result. */
+interface OpenCall extends Settling<unknown> {
+  readonly number: number;
+  readonly key: string;
+  /** All calls of the key. */
+  readonly all: CallsOfKey;
+  readonly method: string;
+  args: Encoded;
+  readonly begun: number;
+  readonly until: number;
+  readonly outageTimeout: number;
+  /** Removes the listener of its signal. */
+  forget: () => void;
+  /** Cancels the next attempt. */
+  cancel: () => void;
+  attempts: number;
+  /** Names the last attempt, so that replies to earlier ones are ignored. */
+  ticket: number;
+  /** The node that it was sent to; empty while it waits for an owner. */
+  node: string;
+  /** `true` if the class of the last owner has no such method. */
+  isMissing: boolean;
+  /** The epoch that it was sent to, and when. */
+  epoch: number;
+  sentAt: number;
+}
+
+/** The calls of this node. */
+export class Calls implements CallTarget {
+  /** Why this node cannot be a host, for the errors of calls that get no answer. */
+  hostFailure: string | null = null;
+  readonly #context: CallsContext;
+  readonly #clock: Clock;
+  readonly #encoder: Encoder;
+  readonly #channel: CallChannel;
+  /** Identifies this run of the node. */
+  readonly #caller: string;
+  /** The calls without a result by their tickets. */
+  readonly #open = new IdMap<OpenCall>();
+  readonly #numbers = new CallNumbers();
+  readonly #absences: Absences;
+  /** The nodes of hosts, as texts whose hashes are known. */
+  readonly #nodes = new Map<string, string>();
+  #last = 0;
+  /** The time in this task, in ms; -1 if it was not read yet. */
+  #now = -1;
+  readonly #forgetTime = (): void => {
+    this.#now = -1;
+  };
+  #cancelSweep: (() => void) | null = null;
+  #isClosed = false;
+  /** Why this node makes no calls; `null` if it does. */
+  #refusal: string | null = null;
+
+  constructor(context: CallsContext) {
+    const { scope, exchange, table, ownerClock } = context;
+    this.#context = context;
+    this.#clock = scope.clock;
+    this.#encoder = new Encoder(scope.codec);
+    this.#absences = new Absences(scope);
+    this.#caller = Math.floor(scope.random() * 2 ** 48).toString(36);
+    this.#channel = new CallChannel(this, {
+      scope,
+      exchange,
+      table,
+      ownerClock,
+      encoder: this.#encoder,
+      caller: this.#caller,
+    });
+    scope.onSystem("leave", ({ member }) => this.repeat(member.id));
+  }
+
+  /**
+   * Calls a method of the object of a key.
+   *
+   * @param calledAt The line of the program that makes the call, if it is known.
+   */
+  call(
+    key: string,
+    method: string,
+    args: readonly unknown[],
+    options: CallOptions,
+    calledAt: string | null,
+  ): Promise<unknown> {
+    const { timeout = this.#context.timeout, signal } = options;
+    try {
+      signal?.throwIfAborted();
+      const encoded = this.#encode(key, method, args);
+      this.#context.counters.calls++;
+      const number = ++this.#last;
+      const partition = this.#partitionOf(key);
+      const own = this.#context.owned.get(partition);
+      const reply = own && !this.#numbers.has(key)
+        ? this.#callOwn(own, key, number, method, encoded, timeout)
+        : null;
+      // Most calls of objects on this node end here.
+      if (typeof reply === "object" && reply && !(reply instanceof Promise)) {
+        const value = decodeResult(this.#encoder, reply);
+        if (calledAt === null) return Promise.resolve(value);
+        // Among the first calls are those of a program that forgets to await them.
+        const call = internalsOf(this.#context.scope).beginCall(calledAt);
+        call.resolve(value);
+        return call.promise;
+      }
+      const ticket = this.#open.nextId();
+      const now = this.#time();
+      const { promise, resolve, reject } = internalsOf(this.#context.scope)
+        .beginCall<unknown>(calledAt);
+      const call: OpenCall = {
+        promise,
+        resolve,
+        reject,
+        number,
+        key,
+        all: this.#numbers.of(key),
+        method,
+        args: encoded,
+        begun: now,
+        until: now + timeout,
+        outageTimeout: options.outageTimeout ?? timeout,
+        forget: nothing,
+        cancel: nothing,
+        attempts: 0,
+        ticket,
+        node: "",
+        isMissing: false,
+        epoch: 0,
+        sentAt: 0,
+      };
+      this.#open.set(ticket, call);
+      call.all.add(number);
+      if (signal) this.#follow(signal, call);
+      if (own && reply !== null) {
+        this.#await(call, own.quorum.epoch, now, reply);
+      } else this.#send(call, now, partition);
+      if (!this.#cancelSweep && this.#open.size > 0) this.#sweepLater();
+      return promise;
+    } catch (error) {
+      const call = internalsOf(this.#context.scope).beginCall<unknown>(
+        calledAt,
+      );
+      internalsOf(this.#context.scope).fail(
+        call,
+        error,
+        error !== signal?.reason,
+      );
+      return call.promise;
+    }
+  }
+
+  execute(
+    { partition, epoch, key, id, method }: ReceivedCall,
+    args: readonly unknown[],
+    now: number,
+  ): Reply | Promise<Reply> {
+    const own = this.#context.owned.get(partition);
+    if (own?.quorum.epoch !== epoch) return "moved";
+    return own.call(key, id, method, args, now);
+  }
+
+  receive(ticket: number, from: string, reply: Reply): void {
+    const call = this.#open.get(ticket);
+    if (call?.node === from) this.#replied(call, reply);
+  }
+
+  lost(tickets: readonly number[]): void {
+    for (const ticket of tickets) {
+      const call = this.#open.get(ticket);
+      if (call) this.#replied(call, "moved");
+    }
+  }
+
+  repeat(node: string): void {
+    for (const call of this.#open.values()) {
+      if (call.node === node) this.#replied(call, "moved");
+    }
+  }
+
+  /** Sends calls again whose partitions have another owner. */
+  follow(): void {
+    this.#nodes.clear();
+    for (const call of this.#open.values()) {
+      const entry = this.#entryOf(call.key);
+      const isThere = call.node !== "" && call.epoch === entry?.epoch;
+      if (entry && entry.owner !== "" && !isThere) this.#send(call);
+    }
+  }
+
+  /** Resolves once the calls have ended that an object handles now. */
+  async ended(): Promise<void> {
+    const last = this.#last;
+    const { clock, signal } = this.#context.scope;
+    const isOpen = ({ number, node }: OpenCall): boolean =>
+      number <= last && node !== "";
+    while (!signal.aborted && this.#open.values().some(isOpen)) {
+      await pause(clock, CHECK, signal);
+    }
+  }
+
+  /** Rejects all calls, and those that follow, as the objects of this node contradict others. */
+  refuse(why: string): void {
+    this.#refusal = why;
+    for (const call of this.#open.values()) {
+      this.#reject(call, refusedCall(this.#titleOf(call), "conflict", why));
+    }
+  }
+
+  /** Rejects all calls. */
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelSweep?.();
+    for (const call of this.#open.values()) {
+      this.#reject(call, closedMeanwhile(this.#titleOf(call)));
+    }
+  }
+
+  /** Returns the time, which is read once for all calls of a task. */
+  #time(): number {
+    if (this.#now < 0) {
+      this.#now = this.#clock.now();
+      queueMicrotask(this.#forgetTime);
+    }
+    return this.#now;
+  }
+
+  #titleOf({ key, method }: Pick<OpenCall, "key" | "method">): {
+    readonly title: string;
+    readonly method: string;
+  } {
+    const { title, nameOf } = this.#context;
+    return { title: `${title} "${nameOf(key)}"`, method };
+  }
+
+  #encode(key: string, method: string, args: readonly unknown[]): Encoded {
+    const { maxArguments } = this.#context;
+    if (this.#isClosed) {
+      const title = this.#titleOf({ key, method });
+      throw refusedCall(title, "closed", "this node is closed");
+    }
+    if (this.#refusal !== null) {
+      const title = this.#titleOf({ key, method });
+      throw refusedCall(title, "conflict", this.#refusal);
+    }
+    if (this.#open.size >= MAX_CALLS) {
+      const why = `${MAX_CALLS} calls of this node wait for an answer`;
+      throw refusedCall(this.#titleOf({ key, method }), "full", why);
+    }
+    // Optional parameters at the end may be undefined, which is no data.
+    let count = args.length;
+    while (count > 0 && args[count - 1] === undefined) count--;
+    const encoded = this.#encoder.encodeList(
+      count < args.length ? args.slice(0, count) : args,
+    );
+    const length = lengthOf(encoded);
+    if (length <= maxArguments) return encoded;
+    throw tooLong(this.#titleOf({ key, method }), length, maxArguments);
+  }
+
+  #partitionOf(key: string): number {
+    const { current } = this.#context.table;
+    return current ? partitionOf(key, current.partitions.length) : NaN;
+  }
+
+  #entryOf(key: string): PartitionEntry | undefined {
+    return this.#context.table.current?.partitions[this.#partitionOf(key)];
+  }
+
+  /** Calls an object of this node, of whose key no other call waits. */
+  #callOwn(
+    own: OwnedPartition,
+    key: string,
+    number: number,
+    method: string,
+    args: Encoded,
+    timeout: number,
+  ): Reply | Promise<Reply> {
+    const caller = this.#caller;
+    const id = { caller, number, lowest: number, received: NONE, timeout };
+    return own.call(key, id, method, this.#encoder.decodeList(args));
+  }
+
+  /** Waits for the reply of an object of this node. */
+  #await(
+    call: OpenCall,
+    epoch: number,
+    now: number,
+    reply: Reply | Promise<Reply>,
+  ): void {
+    call.attempts++;
+    call.node = this.#context.scope.id;
+    call.epoch = epoch;
+    call.sentAt = now;
+    if (!(reply instanceof Promise)) return this.#replied(call, reply);
+    const { ticket } = call;
+    reply.then(
+      (reply) => {
+        if (this.#open.get(ticket) === call) this.#replied(call, reply);
+      },
+      (error) => this.#reject(call, error),
+    );
+  }
+
+  #send(
+    call: OpenCall,
+    now = this.#clock.now(),
+    partition = this.#partitionOf(call.key),
+  ): void {
+    const { table, counters, scope, owned } = this.#context;
+    const { key, method, args } = call;
+    if (call.attempts > 0) {
+      counters.retries++;
+      call.cancel();
+      this.#renew(call);
+    }
+    const entry = table.current?.partitions[partition];
+    const node = entry ? this.#nodeOf(entry.owner) : "";
+    call.node = node;
+    if (!entry || node === "") return void call.attempts++;
+    const { epoch } = entry;
+    const id = this.#idOf(call, now);
+    const here = node === scope.id ? owned.get(partition) : undefined;
+    if (here?.quorum.epoch === epoch) {
+      const list = this.#encoder.decodeList(args);
+      return this.#await(call, epoch, now, here.call(key, id, method, list));
+    }
+    call.attempts++;
+    call.epoch = epoch;
+    call.sentAt = now;
+    const sent = { partition, epoch, key, method, args, id };
+    this.#channel.send(node, call.ticket, sent);
+  }
+
+  /** Gives a call another ticket, so that replies to earlier attempts are ignored. */
+  #renew(call: OpenCall): void {
+    this.#open.delete(call.ticket);
+    call.ticket = this.#open.nextId();
+    this.#open.set(call.ticket, call);
+  }
+
+  #nodeOf(host: string): string {
+    let node = this.#nodes.get(host);
+    if (node === undefined) {
+      node = nodeOf(host);
+      this.#nodes.set(host, node);
+    }
+    return node;
+  }
+
+  #idOf({ all, number, until }: OpenCall, now: number): CallId {
+    const { lowest } = all;
+    const received = all.takeReceived();
+    const timeout = Math.max(0, Math.ceil(until - now));
+    return { caller: this.#caller, number, lowest, received, timeout };
+  }
+
+  #replied(call: OpenCall, reply: Reply): void {
+    if (typeof reply === "string") return this.#refused(call, reply);
+    this.#end(call);
+    try {
+      call.resolve(decodeResult(this.#encoder, reply));
+    } catch (error) {
+      internalsOf(this.#context.scope).fail(call, error, true);
+    }
+  }
+
+  #refused(call: OpenCall, why: Refused): void {
+    const title = this.#titleOf(call);
+    switch (why) {
+      case "interrupted":
+        return this.#reject(call, interrupted(title));
+      case "full":
+        return this.#reject(
+          call,
+          refusedCall(title, "full", "too many calls of this key wait"),
+        );
+      default: {
+        const longest = Math.min(MAX_PAUSE, MIN_PAUSE * 2 ** call.attempts);
+        const pause = longest * (0.5 + this.#context.scope.random()) +
+          (why === "missing" ? MAX_PAUSE : 0);
+        call.node = "";
+        call.isMissing = why === "missing";
+        call.cancel();
+        call.cancel = this.#clock.after(pause, () => this.#send(call));
+      }
+    }
+  }
+
+  #reject(call: OpenCall, error: unknown): void {
+    if (this.#open.get(call.ticket) !== call) return;
+    this.#end(call);
+    const isOwn = error instanceof ObjectError;
+    internalsOf(this.#context.scope).fail(call, error, isOwn);
+  }
+
+  #end({ all, number, ticket, forget, cancel }: OpenCall): void {
+    forget();
+    cancel();
+    this.#open.delete(ticket);
+    all.remove(number);
+  }
+
+  /** Ends the wait for a call if a signal aborts. */
+  #follow(signal: AbortSignal, call: OpenCall): void {
+    const abort = (): void => this.#reject(call, signal.reason);
+    signal.addEventListener("abort", abort);
+    call.forget = () => signal.removeEventListener("abort", abort);
+  }
+
+  /** Ends calls whose time is over, and asks owners that do not answer whether they run. */
+  #sweepLater(): void {
+    const { counters, table, owners } = this.#context;
+    this.#cancelSweep = this.#clock.after(SWEEP, () => {
+      this.#cancelSweep = null;
+      const now = this.#clock.now();
+      const slow = new Set<string>();
+      const isAnyAway = this.#isAnyAway();
+      for (const call of this.#open.values()) {
+        // The arguments of long calls must not keep those of short ones in memory.
+        if (lengthOf(call.args) < call.args.bytes.length) {
+          call.args = encodedIn(bytesOf(call.args));
+        }
+        const isLate = call.until <= now ||
+          isAnyAway && this.#waitsInVain(call, now);
+        if (isLate) this.#reject(call, this.#timeoutOf(call));
+        else if (call.node !== "" && now - call.sentAt > SUSPECT_AFTER) {
+          slow.add(call.node);
+        }
+      }
+      for (const node of slow) owners.suspect(node);
+      counters.waitingCalls = this.#open.size;
+      if (this.#open.size > 0 && !this.#isClosed) this.#sweepLater();
+      else if (table.current === null) table.read();
+    });
+  }
+
+  /** Returns true if a voter or a host is not in the cluster. */
+  #isAnyAway(): boolean {
+    const { table, needed, scope } = this.#context;
+    const hosts = (table.current?.hosts ?? []).map(nodeOf);
+    return [...hosts, ...needed.ids ?? []].some((id) => isAway(scope, id));
+  }
+
+  /** Returns true if a call has waited for long enough, as too few servers are in the cluster. */
+  #waitsInVain(call: OpenCall, now: number): boolean {
+    const { begun, outageTimeout } = call;
+    const short = WAIT_FOR_MISSING * outageTimeout;
+    if (now - begun < short) return false;
+    const lack = this.#lackOf(call);
+    if (lack === null) return false;
+    const isLong = now - lack.since > outageTimeout;
+    return now - begun >= (isLong ? short : outageTimeout);
+  }
+
+  /** Returns the missing voters, or else the missing servers with copies, if the key cannot be used without them. */
+  #lackOf({ key }: OpenCall): Lack | null {
+    const { copies = [], owner = "" } = this.#entryOf(key) ?? {};
+    const { needed, scope } = this.#context;
+    const lack = this.#absences.among(copies.map(nodeOf));
+    const isOwned = owner !== "" && !isAway(scope, nodeOf(owner));
+    if (lack === null && isOwned) return null;
+    return this.#absences.among(needed.ids ?? []) ?? lack;
+  }
+
+  #timeoutOf(call: OpenCall): TimeoutError {
+    const { scope, needed, table } = this.#context;
+    const entry = this.#entryOf(call.key);
+    const voters = needed.ids ?? [];
+    // Without voters, nobody knows which nodes should have the objects.
+    const isKnown = !entry && needed.ids !== undefined;
+    const others = isKnown ? withoutIt(scope, needed) : "";
+    return timedOut(this.#titleOf(call), call, {
+      id: scope.id,
+      failure: this.hostFailure,
+      entry,
+      others,
+      voters,
+      hasTable: table.current !== null,
+      lack: this.#lackOf(call),
+      absent: voters.filter((id) => isAway(scope, id)),
+    });
+  }
+}
+
+function nothing(): void {}

@@ -1,0 +1,126 @@
+/** Lists the keys of all objects: page by page, from the owner of one partition after the other. */
+import { pause } from "@devts/routing/clock";
+import { listed } from "../../common/options.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import {
+  readKeys,
+  readKeysQuestion,
+  writeKeys,
+  writeKeysQuestion,
+} from "../wire/key_messages.ts";
+import { KEYS } from "../wire/object_messages.ts";
+import { isAway } from "./absences.ts";
+import { NO_SERVER } from "./call_errors.ts";
+import { TimeoutError } from "../errors.ts";
+import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { Owners } from "./owners.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
+import type { SharedTable } from "../placement/shared_table.ts";
+import { nodeOf } from "../placement/table.ts";
+
+/** Time in which an owner must answer, in ms. */
+const TIMEOUT = 5_000;
+/** Pause before an owner is asked again, in ms. */
+const RETRY = 100;
+
+/** What {@linkcode KeyLists} needs. */
+export interface KeyListsContext {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly exchange: Exchange;
+  readonly table: SharedTable;
+  readonly owned: ReadonlyMap<number, OwnedPartition>;
+  readonly owners: Owners;
+  /** Name of the class. */
+  readonly title: string;
+  /** Time without an answer after which a list fails, in ms. */
+  readonly timeout: number;
+}
+
+/** Lists keys, also for other nodes. */
+export class KeyLists {
+  readonly #context: KeyListsContext;
+
+  constructor(context: KeyListsContext) {
+    this.#context = context;
+    context.exchange.on(KEYS, async (reader) => {
+      const { partition, start, after } = readKeysQuestion(reader);
+      const own = context.owned.get(partition);
+      const keys = await own?.keys(start, after).catch(() => null);
+      return keys ? (to) => writeKeys(to, keys) : null;
+    });
+  }
+
+  /** Iterates over all keys that begin with a text. */
+  async *all(start: string): AsyncGenerator<string> {
+    const { scope: { clock, signal }, table, title, timeout } = this.#context;
+    const end = clock.now() + timeout;
+    while (!table.current?.partitions.length) {
+      signal.throwIfAborted();
+      if (clock.now() >= end) {
+        throw new TimeoutError(
+          `Cannot list the keys of ${title}: ${NO_SERVER}`,
+        );
+      }
+      await pause(clock, RETRY, signal);
+    }
+    const { length } = table.current.partitions;
+    for (let partition = 0; partition < length; partition++) {
+      for (let after = "";;) {
+        const keys = await this.#next(partition, start, after);
+        const last = keys.at(-1);
+        if (last === undefined) break;
+        yield* keys;
+        after = last;
+      }
+    }
+  }
+
+  /** Asks for the next keys until the owner answers. */
+  async #next(
+    partition: number,
+    start: string,
+    after: string,
+  ): Promise<readonly string[]> {
+    const { scope, table, title, timeout } = this.#context;
+    const { clock, signal } = scope;
+    const end = clock.now() + timeout;
+    for (;;) {
+      signal.throwIfAborted();
+      const keys = await this.#ask(partition, start, after);
+      if (keys !== null) return keys;
+      if (clock.now() >= end) break;
+      await pause(clock, RETRY, signal);
+    }
+    const { copies = [] } = table.current?.partitions[partition] ?? {};
+    const nodes = copies.map(nodeOf);
+    const absent = nodes.filter((node) => isAway(scope, node));
+    throw new TimeoutError(
+      `Cannot list the keys of ${title}: most servers with a part of them do not answer; ${
+        absent.length > 0
+          ? `start ${listed(absent)}`
+          : `check that ${listed(nodes)} run, and have not lost their disks`
+      }`,
+    );
+  }
+
+  /** Resolves to `null` if the owner does not answer. */
+  async #ask(
+    partition: number,
+    start: string,
+    after: string,
+  ): Promise<readonly string[] | null> {
+    const { owned, table, owners, scope } = this.#context;
+    const node = nodeOf(table.current?.partitions[partition]?.owner ?? "");
+    if (node === scope.id) {
+      return await owned.get(partition)?.keys(start, after).catch(() => null) ??
+        null;
+    }
+    const answer = await owners.ask(
+      partition,
+      KEYS,
+      (to) => writeKeysQuestion(to, { partition, start, after }),
+      TIMEOUT,
+    );
+    return answer && readKeys(answer);
+  }
+}

@@ -1,0 +1,501 @@
+/**
+ * Those who watch keys. The owner of a key sends its events to each node with watchers once. If a node
+ * has missed an event, or there is another owner, its watchers begin again with the present state.
+ *
+ * The owner counts the events to each member. Nodes with watchers ask for this number, so that they also
+ * notice the loss of the last event. If a node leaves, the owner forgets its watchers and this number, and
+ * begins another count when they are back: from the new one, the node learns that it was away.
+ */
+import type { Codec } from "@devts/protocol";
+import { pause } from "@devts/routing/clock";
+import { callBack } from "../../common/callbacks.ts";
+import { callbackFailed } from "../../behaviours/scope_internals.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { reasonOf } from "../../errors.ts";
+import { quoted } from "../../common/options.ts";
+import {
+  bytesOf,
+  type Encoded,
+  encodedIn,
+  Encoder,
+} from "../wire/encoded_values.ts";
+import {
+  COUNT,
+  EVENT,
+  readName,
+  UNWATCH,
+  WATCH,
+  writeName,
+} from "../wire/object_messages.ts";
+import {
+  readEvent,
+  readSent,
+  readWatch,
+  readWatched,
+  type SentEvents,
+  type WatchAnswer,
+  writeEvent,
+  writeSent,
+  writeWatch,
+  writeWatched,
+} from "../wire/watch_messages.ts";
+import type { NameOf } from "../counters.ts";
+import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { ObjectEvent } from "../owner/live_object.ts";
+import type { Owners } from "./owners.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
+import { decodeResult } from "../owner/replies.ts";
+import type { SharedTable } from "../placement/shared_table.ts";
+import {
+  nodeOf,
+  type PartitionEntry,
+  partitionOf,
+} from "../placement/table.ts";
+
+/** Time in which an owner must answer, in ms. */
+const TIMEOUT = 5_000;
+/** Pause before an owner is asked again, in ms. */
+const RETRY = 100;
+/** Pause before the next attempt if `onWatch` has thrown, or its result is too long, in ms. */
+const RETRY_STATE = 2_000;
+/** Interval at which a node checks whether it has missed the last events, in ms. */
+const CHECK = 2_000;
+/** Maximum number of events that wait for the state of a key. */
+const MAX_EARLY = 10_000;
+
+/** Receives the state and the events of a key. */
+export interface WatchHandler<S, E> {
+  /**
+   * Is called with the result of `onWatch` before the first event, and again when events could be
+   * missing: the owner has changed, or this node was cut off.
+   */
+  start(state: S): void;
+  /** Is called with each event after that state. */
+  event(event: E): void;
+}
+
+/** What {@linkcode Watches} needs. */
+export interface WatchesContext {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly exchange: Exchange;
+  readonly table: SharedTable;
+  readonly owned: ReadonlyMap<number, OwnedPartition>;
+  readonly owners: Owners;
+  readonly nameOf: NameOf;
+}
+
+/** The events of another node that have arrived: all after the number `from`. */
+interface ReceivedEvents {
+  readonly session: number;
+  readonly from: number;
+  /** The last number. */
+  count: number;
+}
+
+/** What a node has sent to one that is no member. */
+const NOTHING: SentEvents = { session: 0, count: 0 };
+
+/** The nodes that watch a key of this node. */
+interface Audience {
+  readonly partition: number;
+  /** The number of the last event before the first watcher of each node came. */
+  readonly nodes: Map<string, number>;
+  last: number;
+}
+
+/** A watcher, and the last event that it has; `null` until it has the state. */
+interface Watcher extends WatchHandler<unknown, unknown> {
+  at: Position | null;
+}
+
+/** The owner that an event is from, and its number. */
+interface Position {
+  readonly epoch: number;
+  readonly n: number;
+}
+
+/** The state of a key, the last event before it, and the events that its owner had sent by then. */
+interface WatchedState extends Position, SentEvents {
+  readonly owner: string;
+  readonly result: Encoded;
+}
+
+/** A key that programs of this node watch. */
+interface Watch {
+  readonly watchers: Set<Watcher>;
+  /** Events that have arrived while some watchers wait for the state. */
+  early: (readonly [position: Position, data: unknown])[];
+  isAsking: boolean;
+  /** `true` from a failure of `onWatch`, which is logged once, to its next success. */
+  isFailing: boolean;
+}
+
+/** The watchers of the keys of this node, and the keys that it watches. */
+export class Watches {
+  readonly #context: WatchesContext;
+  readonly #codec: Codec;
+  readonly #encoder: Encoder;
+  readonly #audiences = new Map<string, Audience>();
+  /** The highest number of an event of keys that nobody watches any more. Later events have higher ones. */
+  #lastEvent = 0;
+  /** The events to each member that has asked for some. */
+  readonly #sent = new Map<string, SentEvents>();
+  #lastSession: number;
+  readonly #watches = new Map<string, Watch>();
+  /** The events of the owners of these keys. */
+  readonly #received = new Map<string, ReceivedEvents>();
+  /** `true` while the owners of the keys are asked for lost events. */
+  #isChecking = false;
+
+  constructor(context: WatchesContext) {
+    const { exchange, scope } = context;
+    this.#context = context;
+    this.#codec = scope.codec;
+    this.#encoder = new Encoder(scope.codec);
+    // Another run of this node begins elsewhere.
+    this.#lastSession = Math.floor(scope.random() * 2 ** 47);
+    scope.onSystem("leave", ({ member: { id } }) => {
+      this.#sent.delete(id);
+      for (const key of this.#audiences.keys()) this.#leave(key, id);
+    });
+    exchange.on(WATCH, async (reader, from) => {
+      const { partition, epoch, table, key } = readWatch(reader);
+      context.table.compare(from, table);
+      const answer = await this.#join(partition, epoch, key, from);
+      return (to) => writeWatched(to, answer);
+    });
+    exchange.on(UNWATCH, (reader, from) => {
+      this.#leave(readName(reader), from);
+      return null;
+    });
+    exchange.on(EVENT, (reader, from) => {
+      const event = readEvent(reader);
+      this.#check(from, event, 1);
+      this.#event(event.key, event.epoch, event.n, event.data, from);
+      return null;
+    });
+    exchange.on(
+      COUNT,
+      (_reader, from) => (to) => writeSent(to, this.#sentTo(from)),
+    );
+  }
+
+  /** Number of keys of this node that are watched. */
+  get watchedKeys(): number {
+    return this.#audiences.size;
+  }
+
+  /** Calls back with the state of a key and its events. */
+  watch(key: string, handler: WatchHandler<unknown, unknown>): Disposable {
+    const watcher: Watcher = {
+      at: null,
+      start: (state) => handler.start(state),
+      event: (event) => handler.event(event),
+    };
+    const watch = this.#watches.get(key) ??
+      { watchers: new Set(), early: [], isAsking: false, isFailing: false };
+    this.#watches.set(key, watch);
+    watch.watchers.add(watcher);
+    this.#start(key, watch);
+    if (!this.#isChecking) this.#checkOwners();
+    return {
+      [Symbol.dispose]: (): void => {
+        if (!watch.watchers.delete(watcher) || watch.watchers.size > 0) return;
+        if (this.#watches.get(key) !== watch) return;
+        this.#watches.delete(key);
+        this.#unwatch(key);
+      },
+    };
+  }
+
+  /** Begins again with the keys whose owner has changed. */
+  follow(): void {
+    for (const [key, watch] of this.#watches) {
+      const epoch = this.#entryOf(key)?.epoch;
+      this.#restart(key, watch, ({ at }) => at?.epoch !== epoch);
+    }
+  }
+
+  /** Forgets the watchers of a partition that this node no longer owns. */
+  forget(partition: number): void {
+    for (const [key, audience] of this.#audiences) {
+      if (audience.partition === partition) this.#audiences.delete(key);
+    }
+  }
+
+  /** Returns the number of a new event of a key, or `null` if nobody watches it. */
+  numberEvent(key: string): number | null {
+    const audience = this.#audiences.get(key);
+    return audience ? ++audience.last : null;
+  }
+
+  /** Sends events to the nodes that watch a key. */
+  publish(key: string, epoch: number, events: readonly ObjectEvent[]): void {
+    const { exchange, scope } = this.#context;
+    for (const [node, from] of this.#audiences.get(key)?.nodes ?? []) {
+      for (const [n, data] of events) {
+        // The states of all its watchers show the earlier ones.
+        if (n <= from) continue;
+        if (node === scope.id) {
+          this.#event(key, epoch, n, data, node);
+          continue;
+        }
+        const { session, count } = this.#sentTo(node);
+        const sent = { session, count: count + 1 };
+        this.#sent.set(node, sent);
+        const event = { ...sent, key, epoch, n, data };
+        exchange.tell(node, EVENT, (to) => writeEvent(to, event));
+      }
+    }
+  }
+
+  /** Looks for lost events while keys are watched. */
+  async #checkOwners(): Promise<void> {
+    const { scope: { clock, signal, id }, exchange } = this.#context;
+    this.#isChecking = true;
+    while (this.#watches.size > 0 && !signal.aborted) {
+      await pause(clock, CHECK, signal);
+      const owners = new Set<string>();
+      for (const key of this.#watches.keys()) {
+        owners.add(nodeOf(this.#entryOf(key)?.owner ?? ""));
+      }
+      for (const node of this.#received.keys()) {
+        if (!owners.has(node)) this.#received.delete(node);
+      }
+      for (const node of owners) {
+        if (node === id) continue;
+        exchange.ask(node, COUNT, () => {}, TIMEOUT).then((answer) => {
+          if (answer) this.#check(node, readSent(answer), 0);
+        });
+      }
+    }
+    this.#isChecking = false;
+  }
+
+  /** Returns the events to a node. The first ones since it became a member begin another session. */
+  #sentTo(node: string): SentEvents {
+    const known = this.#sent.get(node);
+    if (known) return known;
+    const { id, members } = this.#context.scope;
+    if (node !== id && !members.has(node)) return NOTHING;
+    const sent = { session: ++this.#lastSession, count: 0 };
+    this.#sent.set(node, sent);
+    return sent;
+  }
+
+  /** Adds a node to those who watch a key. Resolves to the state. */
+  async #join(
+    partition: number,
+    epoch: number,
+    key: string,
+    node: string,
+  ): Promise<WatchAnswer> {
+    const own = this.#context.owned.get(partition);
+    let before = { ...this.#sentTo(node), n: 0 };
+    if (own?.quorum.epoch !== epoch) return { ...before, reply: "moved" };
+    const reply = await own.watch(key, () => {
+      const sent = this.#sentTo(node);
+      // The node has left while the key was loaded.
+      if (sent === NOTHING) return false;
+      let audience = this.#audiences.get(key);
+      if (!audience) {
+        audience = { partition, nodes: new Map(), last: this.#lastEvent };
+        this.#audiences.set(key, audience);
+      }
+      const n = audience.last;
+      // Its other watchers wait for events that are not safe yet.
+      if (!audience.nodes.has(node)) audience.nodes.set(node, n);
+      before = { ...sent, n };
+      return true;
+    });
+    return { ...before, reply };
+  }
+
+  #leave(key: string, node: string): void {
+    const audience = this.#audiences.get(key);
+    if (!audience?.nodes.delete(node) || audience.nodes.size > 0) return;
+    this.#audiences.delete(key);
+    this.#lastEvent = Math.max(this.#lastEvent, audience.last);
+  }
+
+  #unwatch(key: string, node = nodeOf(this.#entryOf(key)?.owner ?? "")): void {
+    const { scope, exchange } = this.#context;
+    if (node === scope.id) this.#leave(key, node);
+    else exchange.tell(node, UNWATCH, (to) => writeName(to, key));
+  }
+
+  /**
+   * Begins again with all keys of a node if events of it are missing. `added` is 1 if one has just arrived.
+   * Returns the events without a gap.
+   */
+  #check(
+    node: string,
+    { session, count }: SentEvents,
+    added: number,
+  ): ReceivedEvents {
+    const known = this.#received.get(node);
+    if (known?.session === session && count - added <= known.count) {
+      // An answer may be handled after later events.
+      known.count = Math.max(known.count, count);
+      return known;
+    }
+    const received = { session, from: count - added, count };
+    this.#received.set(node, received);
+    for (const [key, watch] of this.#watches) {
+      const owner = this.#entryOf(key)?.owner ?? "";
+      if (nodeOf(owner) === node) this.#restart(key, watch, () => true);
+    }
+    return received;
+  }
+
+  #event(
+    key: string,
+    epoch: number,
+    n: number,
+    data: Uint8Array,
+    from: string,
+  ): void {
+    const watch = this.#watches.get(key);
+    if (!watch) return this.#unwatch(key, from);
+    const position = { epoch, n };
+    const event = this.#codec.decode(data);
+    let isEarly = false;
+    for (const watcher of [...watch.watchers]) {
+      if (watcher.at) this.#deliver(watcher, position, event);
+      if (!watcher.at) isEarly = true;
+    }
+    if (!isEarly) return;
+    watch.early.push([position, event]);
+    if (watch.early.length > MAX_EARLY) watch.early.shift();
+    this.#start(key, watch);
+  }
+
+  /** Gives a watcher the next event. If one is missing, the watcher needs the state again. */
+  #deliver(watcher: Watcher, position: Position, event: unknown): void {
+    const { at } = watcher;
+    const { epoch, n } = position;
+    if (!at || epoch < at.epoch || epoch === at.epoch && n <= at.n) return;
+    const isNext = epoch === at.epoch && n === at.n + 1;
+    watcher.at = isNext ? position : null;
+    if (isNext) this.#run(() => watcher.event(event));
+  }
+
+  /** Lets some watchers begin again. */
+  #restart(
+    key: string,
+    watch: Watch,
+    isAffected: (watcher: Watcher) => boolean,
+  ): void {
+    let isAny = false;
+    for (const watcher of watch.watchers) {
+      if (!isAffected(watcher)) continue;
+      watcher.at = null;
+      isAny = true;
+    }
+    if (isAny) this.#start(key, watch);
+  }
+
+  /** Asks the owner for the state of a key, as long as watchers wait for it. */
+  async #start(key: string, watch: Watch): Promise<void> {
+    if (watch.isAsking) return;
+    watch.isAsking = true;
+    const { clock, signal } = this.#context.scope;
+    // Watchers of this moment share one question.
+    await Promise.resolve();
+    while (this.#watches.get(key) === watch && !signal.aborted) {
+      const waiting = [...watch.watchers].filter(({ at }) => at === null);
+      if (waiting.length === 0) break;
+      const answer = await this.#ask(key).catch(() => null);
+      const state = answer && this.#isCurrent(key, answer) ? answer : null;
+      if (state) this.#started(key, watch, waiting, state);
+      if (!state || watch.isFailing) {
+        await pause(clock, state ? RETRY_STATE : RETRY, signal);
+      }
+    }
+    watch.isAsking = false;
+    watch.early = [];
+    // All watchers may have left while the owner loaded the key, and added this node.
+    if (!this.#watches.has(key)) this.#unwatch(key);
+  }
+
+  /** Returns false if there is another owner, or if events after the state are lost. */
+  #isCurrent(key: string, state: WatchedState): boolean {
+    const { from } = this.#check(state.owner, state, 0);
+    return from <= state.count && state.epoch === this.#entryOf(key)?.epoch;
+  }
+
+  #started(
+    key: string,
+    watch: Watch,
+    waiting: readonly Watcher[],
+    { owner, epoch, n, result }: WatchedState,
+  ): void {
+    const wasFailing = watch.isFailing;
+    for (const watcher of waiting) {
+      if (!watch.watchers.has(watcher)) continue;
+      let state: unknown;
+      try {
+        state = decodeResult(this.#encoder, result);
+      } catch (error) {
+        watch.isFailing = true;
+        if (!wasFailing) {
+          // The log of the owner has the line of the program.
+          this.#context.scope.fault(
+            error,
+            `onWatch of ${
+              quoted(this.#context.nameOf(key))
+            } failed on node "${owner}": ${reasonOf(error)}`,
+          );
+        }
+        return;
+      }
+      watch.isFailing = false;
+      watcher.at = { epoch, n };
+      this.#run(() => watcher.start(state));
+      for (const [position, event] of [...watch.early]) {
+        this.#deliver(watcher, position, event);
+      }
+    }
+  }
+
+  async #ask(key: string): Promise<WatchedState | null> {
+    const { table, owners, scope } = this.#context;
+    const entry = this.#entryOf(key);
+    if (!entry || entry.owner === "") return null;
+    const { epoch } = entry;
+    const partition = partitionOf(key, table.current?.partitions.length ?? 1);
+    const node = nodeOf(entry.owner);
+    let answer: WatchAnswer;
+    if (node === scope.id) {
+      answer = await this.#join(partition, epoch, key, node);
+    } else {
+      const question = { partition, epoch, table: table.number, key };
+      const reader = await owners.ask(
+        partition,
+        WATCH,
+        (to) => writeWatch(to, question),
+        TIMEOUT,
+      );
+      if (reader === null) return null;
+      answer = readWatched(reader);
+    }
+    const { reply, ...before } = answer;
+    if (typeof reply === "string") return null;
+    const result = node === scope.id ? reply : encodedIn(bytesOf(reply));
+    return { ...before, owner: node, epoch, result };
+  }
+
+  #entryOf(key: string): PartitionEntry | undefined {
+    const partitions = this.#context.table.current?.partitions ?? [];
+    return partitions[partitionOf(key, partitions.length)];
+  }
+
+  #run(handle: () => unknown): void {
+    const { scope } = this.#context;
+    callBack(
+      handle,
+      [],
+      (error) => callbackFailed(scope, "a watcher failed", error),
+    );
+  }
+}

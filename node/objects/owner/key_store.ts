@@ -1,0 +1,315 @@
+/** The data of a key in the memory of its owner. */
+import type { Codec } from "@devts/protocol";
+import type { Row } from "../wire/copy.ts";
+import type { Sendable } from "../sendable.ts";
+import type { WriteNumbers } from "../replication/write_numbers.ts";
+
+/** Selects the rows that {@linkcode Store.list} and {@linkcode Store.entries} return. */
+export interface RowRange {
+  /** Returns at most this number of rows, from the beginning. */
+  readonly first?: number | undefined;
+  /** Returns at most this number of rows, from the end. */
+  readonly last?: number | undefined;
+  /** Returns only rows after this name. */
+  readonly after?: string | undefined;
+  /** Returns only rows before this name. */
+  readonly before?: string | undefined;
+}
+
+/**
+ * The stored data of an object: rows with a name and a value. All of it is in memory, so reads return
+ * at once.
+ *
+ * Changes that are made without an `await` between them are stored together. Replies and events leave
+ * the object once the changes before them are safe, so there is nothing to wait for. Values are data
+ * that the codec of the node encodes. Returned values are frozen, and dates and bytes in them are copies:
+ * to change a value, set another.
+ */
+export interface Store {
+  /** Returns the value of a row, or `undefined` if there is none. */
+  get<T>(name: string): T | undefined;
+  /**
+   * Sets a row. The compiler reports functions and methods in the value. It cannot do that for a type
+   * parameter: in generic code, write `set<unknown>(…)`.
+   *
+   * @throws {TypeError} If the value is `undefined`, or cannot be encoded.
+   * @throws {RangeError} If the value is too long, or all rows would take more than 1 GiB.
+   */
+  set<T>(name: string, value: Sendable<T, "value">): void;
+  /** Deletes a row. Returns false if there was none. */
+  delete(name: string): boolean;
+  /** Sets a new row after all others that were appended with this prefix, as `set` does, and returns its name. */
+  append<T>(prefix: string, value: Sendable<T, "value">): string;
+  /** Returns the values of all rows whose names begin with a prefix, in the order of the names. */
+  list<T>(prefix?: string, range?: RowRange): T[];
+  /** Returns the names and values of all rows whose names begin with a prefix, in order. */
+  entries<T>(prefix?: string, range?: RowRange): [name: string, value: T][];
+  /** Deletes all rows and the alarm. An object without any takes no space. */
+  clear(): void;
+}
+
+/** First character of the names of data among all rows of a key. */
+export const DATA = "d";
+
+/** Maximum length of all data of a key, in bytes. A copy gets all of it in one change. */
+export const MAX_DATA = 1_073_741_824;
+
+/** The object of a key, as its store uses it. */
+export interface StoredObject {
+  /** Describes the object for errors, such as `Room "lobby"`. */
+  readonly title: string;
+  /** Notes that the next version has a change. Returns false if the object may not change any more. */
+  change(): boolean;
+  setAlarm(at: null): void;
+}
+
+/** Options of a {@linkcode KeyStore}. */
+export interface KeyStoreContext {
+  readonly codec: Codec;
+  /** Maximum length of a row, in bytes. */
+  readonly maxRow: number;
+  readonly numbers: WriteNumbers;
+}
+
+interface StoredValue {
+  readonly bytes: Uint8Array;
+  value: unknown;
+  /** `decoded` is frozen and can be returned again. Values that cannot be frozen are decoded each time. */
+  state: "encoded" | "decoded" | "mutable";
+}
+
+/** The rows of a key, and the changes that have no version yet. */
+export class KeyStore implements Store {
+  /** Length of all rows, in bytes. */
+  size = 0;
+  readonly #object: StoredObject;
+  readonly #context: KeyStoreContext;
+  readonly #rows = new Map<string, StoredValue>();
+  /** All names in order; `null` if they have to be sorted. */
+  #names: string[] | null = [];
+  #changes = new Map<string, Uint8Array | null>();
+
+  constructor(object: StoredObject, context: KeyStoreContext) {
+    this.#object = object;
+    this.#context = context;
+  }
+
+  /** Sets a row that was loaded. */
+  restore(name: string, bytes: Uint8Array): void {
+    this.#put(name, { bytes, value: undefined, state: "encoded" });
+  }
+
+  /** Adds the changed rows to `rows`. They have a version from now on. */
+  takeChanges(rows: Row[]): void {
+    for (const [name, value] of this.#changes) rows.push([DATA + name, value]);
+    this.#changes = new Map();
+  }
+
+  /** Returns all rows as they are stored. */
+  *stored(): Generator<Row> {
+    for (const [name, { bytes }] of this.#rows) yield [DATA + name, bytes];
+  }
+
+  /** Returns the bytes of a row; `null` if there is none. */
+  bytesOf(name: string): Uint8Array | null {
+    return this.#rows.get(name)?.bytes ?? null;
+  }
+
+  get<T>(name: string): T | undefined {
+    const row = this.#rows.get(name);
+    // The program names the type, as for the events of a node without a contract.
+    return row === undefined ? undefined : this.#valueOf(row) as T;
+  }
+
+  set(name: string, value: unknown): void {
+    const { codec, maxRow } = this.#context;
+    checkName(this.#object, name);
+    if (value === undefined) {
+      throw new TypeError(
+        `Cannot store "${name}" of ${this.#object.title}: undefined is no value; use delete, or null`,
+      );
+    }
+    const bytes = codec.encode(value);
+    if (bytes.length + 3 * name.length > maxRow) {
+      throw new RangeError(
+        `Cannot store "${name}" of ${this.#object.title}: the row takes ${bytes.length} bytes, and the limit is ${maxRow}; split it into several rows, or raise limits.maxMessage of all nodes`,
+      );
+    }
+    this.#checkRoom(name, bytes);
+    if (!this.#object.change()) return;
+    const isPrimitive = typeof value !== "object" || value === null;
+    const state = isPrimitive ? "decoded" : "encoded";
+    this.#put(name, { bytes, value: isPrimitive ? value : undefined, state });
+    this.#changes.set(name, bytes);
+  }
+
+  delete(name: string): boolean {
+    if (!this.#rows.has(name) || !this.#object.change()) return false;
+    const row = this.#rows.get(name);
+    this.#rows.delete(name);
+    this.size -= sizeOf(name, row?.bytes);
+    if (this.#names?.at(-1) === name) this.#names.pop();
+    else this.#names = null;
+    this.#changes.set(name, null);
+    return true;
+  }
+
+  append(prefix: string, value: unknown): string {
+    const name = prefix + this.#context.numbers.nextName();
+    this.set(name, value);
+    return name;
+  }
+
+  list<T>(prefix = "", range: RowRange = {}): T[] {
+    return this.#find(prefix, range).map((name) => this.get<T>(name) as T);
+  }
+
+  entries<T>(prefix = "", range: RowRange = {}): [string, T][] {
+    return this.#find(prefix, range).map((name) => [
+      name,
+      this.get<T>(name) as T,
+    ]);
+  }
+
+  clear(): void {
+    for (const name of [...this.#rows.keys()]) this.delete(name);
+    this.#object.setAlarm(null);
+  }
+
+  /** @throws {RangeError} If a new or longer row would take the data above its limit. */
+  #checkRoom(name: string, bytes: Uint8Array): void {
+    const before = this.#rows.get(name);
+    const freed = before ? sizeOf(name, before.bytes) : 0;
+    const growth = sizeOf(name, bytes) - freed;
+    if (growth <= 0 || this.size + growth <= MAX_DATA) return;
+    throw new RangeError(
+      `Cannot store "${name}" of ${this.#object.title}: all its rows would take more than 1 GiB; delete rows, or divide the data among several keys`,
+    );
+  }
+
+  #put(name: string, row: StoredValue): void {
+    const before = this.#rows.get(name);
+    if (before) this.size -= sizeOf(name, before.bytes);
+    else if (this.#names) {
+      const last = this.#names.at(-1);
+      if (last === undefined || last < name) this.#names.push(name);
+      else this.#names = null;
+    }
+    this.size += sizeOf(name, row.bytes);
+    this.#rows.set(name, row);
+  }
+
+  #valueOf(row: StoredValue): unknown {
+    const { codec } = this.#context;
+    if (row.state === "decoded") return row.value;
+    if (row.state === "encoded") {
+      const value = codec.decode(row.bytes);
+      row.state = freeze(value) ? "decoded" : "mutable";
+      if (row.state === "decoded") return row.value = value;
+    }
+    // Decoded bytes are views, which the program could change.
+    const copy = codec.decode(row.bytes.slice());
+    freeze(copy);
+    return copy;
+  }
+
+  #find(prefix: string, { first, last, after, before }: RowRange): string[] {
+    const names = this.#names ??= [...this.#rows.keys()].sort();
+    const isFrom = after !== undefined && after >= prefix;
+    let start = positionOf(names, isFrom ? after : prefix);
+    if (isFrom && names[start] === after) start++;
+    let end = before === undefined
+      ? names.length
+      : Math.max(start, positionOf(names, before));
+    if (prefix !== "") {
+      let low = start;
+      // Names with the prefix are together.
+      for (let high = end; low < high;) {
+        const middle = (low + high) >>> 1;
+        if (names[middle]?.startsWith(prefix)) low = middle + 1;
+        else high = middle;
+      }
+      end = low;
+    }
+    if (first !== undefined) end = Math.min(end, start + first);
+    if (last !== undefined) start = Math.max(start, end - last);
+    return names.slice(start, end);
+  }
+}
+
+/** Maximum length of the name of a row, or of a key, in characters. */
+export const MAX_NAME = 1_024;
+
+/** Returns true if an object can have this key: a text of 1 to 1,024 characters. */
+export function isKey(key: unknown): key is string {
+  return key !== "" && isName(key);
+}
+
+function isName(name: unknown): name is string {
+  return typeof name === "string" && name.length <= MAX_NAME &&
+    name.isWellFormed();
+}
+
+/** @throws {TypeError} If a name cannot be stored. */
+function checkName({ title }: StoredObject, name: string): void {
+  if (isName(name)) return;
+  throw new TypeError(
+    `Cannot store a row of ${title}: its name must be a text of at most ${MAX_NAME} characters`,
+  );
+}
+
+/** Returns the position of the first name that is not before another one. */
+function positionOf(names: readonly string[], name: string): number {
+  let low = 0;
+  for (let high = names.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if ((names[middle] ?? "") < name) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function sizeOf(name: string, bytes: Uint8Array | undefined): number {
+  return 1 + name.length + (bytes?.length ?? 0);
+}
+
+/** Errors of runtimes if code changes a frozen value. */
+const FROZEN = /read ?only property|not extensible|delete property/i;
+
+/** Adds the remedy to the error of a method that has changed a value of its store in place. */
+export function explainFrozen(error: unknown): void {
+  if (!(error instanceof TypeError) || !FROZEN.test(error.message)) return;
+  const reason = error.message.replace(/\.$/, "");
+  const message =
+    `${reason}; if the value is from this.store, it is frozen: change a copy of it, and set that, as in this.store.set(name, [...list, item])`;
+  // The program may have frozen the error, too. An assignment would throw.
+  Reflect.set(error, "message", message);
+}
+
+/** Hides the methods that change a `Map` or a `Set`, as `Object.freeze` does not stop them. */
+const READ_ONLY: PropertyDescriptorMap = Object.fromEntries(
+  ["set", "add", "delete", "clear", "getOrInsert", "getOrInsertComputed"].map((
+    name,
+  ) => [name, {
+    value(): never {
+      throw new TypeError(
+        `Cannot call ${name}(): the object is not extensible`,
+      );
+    },
+  }]),
+);
+
+/** Freezes a decoded value. Returns false if it has bytes or a `Date`, which cannot be frozen. */
+function freeze(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  const isBytes = ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
+  if (isBytes || value instanceof Date) return false;
+  const isCollection = value instanceof Map || value instanceof Set;
+  if (isCollection) Object.defineProperties(value, READ_ONLY);
+  Object.freeze(value);
+  let isFrozen = true;
+  for (const part of isCollection ? value : Object.values(value)) {
+    if (!freeze(part)) isFrozen = false;
+  }
+  return isFrozen;
+}

@@ -1,0 +1,599 @@
+/**
+ * An object in the memory of its owner: it runs the methods, gives versions to their changes, and
+ * holds replies and events back until all that they may show is safe.
+ */
+import type { Codec } from "@devts/protocol";
+import { isThenable } from "../../common/callbacks.ts";
+import { describeThrown } from "../../errors.ts";
+import type { Reply } from "../wire/call_messages.ts";
+import {
+  type Encoded,
+  encodedIn,
+  type Encoder,
+} from "../wire/encoded_values.ts";
+import type { Version } from "../wire/object_versions.ts";
+import type { Head, Row } from "../wire/copy.ts";
+import type { NameOf } from "../counters.ts";
+import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
+import {
+  DATA,
+  explainFrozen,
+  KeyStore,
+  type StoredObject,
+} from "./key_store.ts";
+import {
+  createObject,
+  type KeyedObject,
+  type ObjectClass,
+  type ObjectContext,
+} from "../keyed_object.ts";
+import { movedOr, OutageError, type Quorum } from "../replication/quorum.ts";
+import {
+  Replicas,
+  type ReplicasContext,
+  type ReplicatedObject,
+} from "../replication/replicas.ts";
+import { errorOf, withoutLines } from "./method_errors.ts";
+import { encodeError, encodeResult } from "./replies.ts";
+import { type CallId, RESULT, Results } from "./results.ts";
+import type { WriteNumbers } from "../replication/write_numbers.ts";
+
+/** Maximum number of calls of an object that run or whose replies wait. */
+const MAX_CALLS = 1_000;
+
+/** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
+const FIRST_ALARM = Date.UTC(2000, 0, 1);
+
+/** What objects need from their node. */
+export interface LiveObjectContext extends ReplicasContext, ExclusiveContext {
+  readonly Class: ObjectClass<KeyedObject<never>>;
+  readonly methods: ReadonlySet<string>;
+  readonly nameOf: NameOf;
+  readonly codec: Codec;
+  readonly encoder: Encoder;
+  /** The time of the last tick. To read the clock takes longer than a short method. */
+  readonly ticks: { readonly now: number };
+  /** Returns the time of day in ms since 1970. */
+  readonly wallClock: () => number;
+  readonly quorum: Quorum;
+  /** Maximum length of rows and results, in bytes. */
+  readonly maxRow: number;
+  readonly numbers: WriteNumbers;
+  /** Returns the number of an event, or `null` if nobody watches the key. */
+  numberEvent(key: string): number | null;
+  /** Sends events to those who watch. */
+  publish(key: string, events: readonly ObjectEvent[]): void;
+  onAlarmSet(key: string, at: number): void;
+  /** Logs the error of a method. */
+  failed(method: string, error: unknown): void;
+}
+
+/** An event with its number among those of the key. */
+export type ObjectEvent = readonly [n: number, data: Uint8Array];
+
+/** The data of a key that was read from its copies. */
+export interface LoadedKey {
+  readonly head: Head;
+  readonly rows: readonly Row[];
+  /** The versions that the copies have. */
+  readonly held: ReadonlyMap<string, Version>;
+}
+
+/** A method that has not returned yet. */
+interface RunningMethod {
+  hasReturned: boolean;
+}
+
+/** A call that has not returned yet. */
+interface RunningCall extends RunningMethod {
+  readonly id: CallId;
+  readonly reply: Promise<Reply>;
+  /** `true` once changes were stored while it ran. */
+  hasStored: boolean;
+}
+
+/** An object in the memory of its owner. */
+export class LiveObject
+  implements ObjectContext, ReplicatedObject, StoredObject {
+  readonly key: string;
+  readonly store: KeyStore;
+  readonly replicas: Replicas;
+  /** Time of the last call, in ms. */
+  used: number;
+  /** Time of the last call before `onIdle`. */
+  #rested = -1;
+  readonly #context: LiveObjectContext;
+  readonly #results = new Results();
+  /** `true` once there were results of calls that have changed something. */
+  #hasResults = false;
+  #object: KeyedObject<never> | null = null;
+  /** `true` if a method has not returned yet. */
+  isRunning = false;
+  readonly #running = new Map<string, RunningCall>();
+  /** The same for `onAlarm` and `onIdle`, which nobody calls. */
+  readonly #hooks = new Set<RunningMethod>();
+  /** Number of calls that run or whose replies wait. */
+  #waiting = 0;
+  #alarm: number;
+  #isAlarmChanged = false;
+  /** `true` if there are changes without a version. */
+  #hasChanges = false;
+  /** Number of times that the program has set the alarm. */
+  #alarmCalls = 0;
+  #isFlushing = false;
+  /** `true` until a method has returned, or has reached its first `await`. */
+  #isInMethod = false;
+  #events: ObjectEvent[] = [];
+  #isPublishing = false;
+  #isGone = false;
+  /** `true` from a failure of `onWatch`, which is logged once, to its next success. */
+  #isWatchFailing = false;
+  readonly #abort = new AbortController();
+  #exclusive: ExclusiveQueue | null = null;
+
+  constructor(
+    context: LiveObjectContext,
+    key: string,
+    { head, rows, held }: LoadedKey,
+  ) {
+    this.#context = context;
+    this.key = key;
+    this.#alarm = head.alarm;
+    this.store = new KeyStore(this, context);
+    const now = this.used = context.ticks.now;
+    for (const [name, value] of rows) {
+      if (value === null) continue;
+      const rest = name.slice(1);
+      if (name[0] === DATA) this.store.restore(rest, value);
+      else if (name[0] === RESULT) {
+        this.#results.restore(rest, value, now);
+        this.#hasResults = true;
+      }
+    }
+    this.replicas = new Replicas(this, context, head, held);
+    if (head.alarm > 0) context.onAlarmSet(key, head.alarm);
+    if (this.replicas.needsRewrite) this.#write();
+    this.replicas.repair();
+  }
+
+  get title(): string {
+    const { Class, nameOf } = this.#context;
+    return `${Class.name} "${nameOf(this.key)}"`;
+  }
+
+  get token(): number {
+    return this.#context.quorum.epoch;
+  }
+
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  get alarm(): number | null {
+    return this.#alarm || null;
+  }
+
+  /** The methods that have not returned yet. */
+  get running(): Iterable<RunningMethod> {
+    return [...this.#running.values(), ...this.#hooks];
+  }
+
+  /** Returns true if nothing runs, and all is safe. */
+  get isSettled(): boolean {
+    return !this.isRunning && this.#waiting === 0 &&
+      this.#events.length === 0 && !this.#hasChanges && this.replicas.isSafe;
+  }
+
+  /** Returns true if the object may leave memory: no copy needs it to catch up. */
+  get isIdle(): boolean {
+    return this.isSettled && !this.replicas.isBusy;
+  }
+
+  /** Returns true if the object has no data, and nobody needs its results. */
+  get isDeleted(): boolean {
+    this.#results.expire(this.#context.clock.now());
+    return this.store.size === 0 && this.#alarm === 0 && this.#results.isEmpty;
+  }
+
+  /**
+   * Calls a method, unless the call was made before. Since the call has arrived, its partition has made
+   * sure that no other node owns the key.
+   */
+  call(
+    id: CallId,
+    method: string,
+    args: readonly unknown[],
+  ): Reply | Promise<Reply> {
+    const { methods } = this.#context;
+    const known = this.#hasResults ? this.#results.find(id) : undefined;
+    if (known === "late") return known;
+    if (known === null) return this.#whenSafe("interrupted");
+    if (known !== undefined) return this.#whenSafe(encodedIn(known));
+    const running = this.isRunning && this.#running.get(nameOf(id));
+    if (running) return running.reply;
+    if (this.#waiting >= MAX_CALLS) return "full";
+    if (!methods.has(method)) return "missing";
+    const now = this.#use();
+    if (this.#hasResults) this.#results.received(id, now);
+    let value: unknown;
+    const isNested = this.#isInMethod;
+    this.#isInMethod = true;
+    try {
+      value = this.#run(method, args);
+    } catch (error) {
+      return this.#end(id, this.#thrown(method, error), false);
+    } finally {
+      this.#isInMethod = isNested;
+    }
+    if (!isThenable(value)) {
+      const result = this.#encode(method, value);
+      const isRead = !this.#hasChanges && this.replicas.isSafe;
+      return isRead ? result : this.#end(id, result);
+    }
+    return this.#await(id, method, value);
+  }
+
+  /** Waits for an asynchronous method. */
+  #await(
+    id: CallId,
+    method: string,
+    value: PromiseLike<unknown>,
+  ): Promise<Reply> {
+    if (this.#hasChanges) this.#flushLater();
+    const { promise, resolve, reject } = Promise.withResolvers<Reply>();
+    const call: RunningCall = {
+      id,
+      reply: promise,
+      hasReturned: false,
+      hasStored: false,
+    };
+    const name = nameOf(id);
+    this.#running.set(name, call);
+    this.isRunning = true;
+    this.#waiting++;
+    const end = (result: Encoded): void => {
+      this.#running.delete(name);
+      call.hasReturned = true;
+      this.isRunning = this.#running.size + this.#hooks.size > 0;
+      this.#waiting--;
+      this.#use();
+      Promise.resolve(this.#end(id, result, call.hasStored))
+        .then(resolve, reject);
+    };
+    value.then(
+      (value) => end(this.#encode(method, value)),
+      (error) => end(this.#thrown(method, error)),
+    );
+    return promise;
+  }
+
+  /** Logs and encodes what a method has thrown. */
+  #thrown(method: string, thrown: unknown): Encoded {
+    explainFrozen(thrown);
+    const error = errorOf(thrown, method);
+    this.#context.failed(`${method}() of ${this.title}`, error);
+    return encodeError(error);
+  }
+
+  /**
+   * Calls `onAlarm` if the alarm is still the same. Resolves to false if it failed, and has to be
+   * called again.
+   */
+  async ring(at: number): Promise<boolean> {
+    if (this.#alarm !== at) return true;
+    this.#use();
+    this.#waiting++;
+    try {
+      const before = this.#alarmCalls;
+      const result = this.#instance().onAlarm();
+      if (isThenable(result)) await this.#returned(result);
+      // In one version with the changes of the method, if it has no `await`.
+      if (this.#alarmCalls === before) this.setAlarm(null);
+      this.flush();
+      // It may be set to the same time.
+      this.#context.onAlarmSet(this.key, this.#alarm);
+      await this.replicas.safe();
+      return true;
+    } catch (error) {
+      this.#hookFailed("onAlarm", error);
+      return false;
+    } finally {
+      this.#waiting--;
+    }
+  }
+
+  /**
+   * Calls `onIdle`, once after the last use of the object. Until it has returned and its changes are safe, the
+   * object is not idle.
+   */
+  rest(): void {
+    if (this.#object === null || this.#rested === this.used) return;
+    this.#rested = this.used;
+    try {
+      const result = this.#object.onIdle();
+      if (!isThenable(result)) this.flush();
+      else {
+        this.#returned(result).then(
+          () => this.flush(),
+          (error) => this.#hookFailed("onIdle", error),
+        );
+      }
+    } catch (error) {
+      this.#hookFailed("onIdle", error);
+    }
+  }
+
+  #hookFailed(hook: string, error: unknown): void {
+    this.flush();
+    explainFrozen(error);
+    const { quorum, warn } = this.#context;
+    if (quorum.isLost) return;
+    warn(`${hook} of ${this.title} failed: ${describeThrown(error)}`);
+  }
+
+  /** Waits until `onAlarm` or `onIdle` has returned. */
+  async #returned(result: PromiseLike<unknown>): Promise<void> {
+    const hook: RunningMethod = { hasReturned: false };
+    this.#hooks.add(hook);
+    this.isRunning = true;
+    try {
+      await result;
+    } finally {
+      hook.hasReturned = true;
+      this.#hooks.delete(hook);
+      this.isRunning = this.#running.size + this.#hooks.size > 0;
+    }
+  }
+
+  /**
+   * Returns what a new watcher gets first, and calls `register` at that moment. This returns false if the
+   * watcher has left.
+   */
+  watch(register: () => boolean): Promise<Reply> | Reply {
+    this.#use();
+    let result: Encoded;
+    try {
+      const value = this.#run("onWatch", []);
+      if (isThenable(value)) {
+        value.then(() => {}, () => {});
+        throw withoutLines(
+          new TypeError(
+            `onWatch of ${this.#context.Class.name} must return at once: events could be missing otherwise`,
+          ),
+        );
+      }
+      if (!register()) return "moved";
+      result = this.#encode("onWatch", value);
+      this.#isWatchFailing = false;
+    } catch (thrown) {
+      explainFrozen(thrown);
+      const error = errorOf(thrown, "onWatch");
+      result = encodeError(error);
+      if (!this.#isWatchFailing) {
+        this.#context.warn(
+          `onWatch of ${this.title} failed: ${describeThrown(error)}`,
+        );
+      }
+      this.#isWatchFailing = true;
+    }
+    this.flush();
+    return this.#whenSafe(result);
+  }
+
+  /** Gives a version to all changes so far, and sends them to the copies. */
+  flush(): void {
+    if (this.#hasChanges) this.#write();
+  }
+
+  /** Sends everything that copies lack. */
+  repair(): void {
+    const isOld = this.replicas.head.version[0] !== this.#context.quorum.epoch;
+    // A copy may have a later write of the former owner that nobody else has.
+    this.replicas.repair();
+    if (isOld && !this.replicas.isComplete) this.#write();
+  }
+
+  /** Ends the object: it leaves memory, or another node has taken over. */
+  leave(): void {
+    if (this.#isGone) return;
+    this.#isGone = true;
+    this.#abort.abort(new Error(`${this.title} has left memory`));
+    this.replicas.lose();
+    this.#exclusive?.close();
+  }
+
+  /** Ends a call: stores its result if anything has changed, and waits until that is safe. */
+  #end(
+    id: CallId,
+    result: Encoded,
+    hasStored = false,
+  ): Reply | Promise<Reply> {
+    if (!hasStored && !this.#hasChanges) return this.#whenSafe(result);
+    const now = this.#context.clock.now();
+    this.#addResult(id, result, now);
+    this.#write(now);
+    return this.#whenStored(result);
+  }
+
+  #addResult(id: CallId, result: Encoded | null, now: number): void {
+    this.#hasResults = true;
+    this.#results.add(id, result, now);
+  }
+
+  /** Resolves once the last write is safe. */
+  #whenStored(reply: Reply): Promise<Reply> {
+    this.#waiting++;
+    return new Promise((resolve) =>
+      this.replicas.whenSafe((isSafe) => {
+        this.#waiting--;
+        resolve(isSafe ? reply : "moved");
+      })
+    );
+  }
+
+  /** Returns a reply once all that it shows is safe, and no other node can be the owner. */
+  #whenSafe(reply: Reply): Reply | Promise<Reply> {
+    const { quorum } = this.#context;
+    if (this.replicas.isSafe && quorum.isSure()) return reply;
+    return this.#whenSure(reply);
+  }
+
+  async #whenSure(reply: Reply): Promise<Reply> {
+    const { quorum } = this.#context;
+    const stored = await this.#whenStored(reply);
+    for (;;) {
+      try {
+        if (!quorum.isSure()) await quorum.sure();
+        return stored;
+      } catch (error) {
+        if (!(error instanceof OutageError)) return movedOr(error);
+      }
+    }
+  }
+
+  /** Notes that the object is in use. Returns the time of the last tick, in ms. */
+  #use(): number {
+    return this.used = this.#context.ticks.now;
+  }
+
+  #instance(): KeyedObject<never> {
+    return this.#object ??= createObject(this.#context.Class, this);
+  }
+
+  #run(method: string, args: readonly unknown[]): unknown {
+    const object = this.#instance();
+    const run: unknown = Reflect.get(object, method);
+    return typeof run === "function" ? callHandler(run, object, args) : null;
+  }
+
+  #encode(method: string, value: unknown): Encoded {
+    const { encoder, maxRow, Class } = this.#context;
+    return encodeResult(encoder, value, maxRow, method, Class);
+  }
+
+  rows(): readonly Row[] {
+    return [...this.store.stored(), ...this.#results.stored()];
+  }
+
+  rowsOf(names: Iterable<string>): readonly Row[] {
+    return Array.from(names, (name): Row => {
+      const rows = name[0] === DATA ? this.store : this.#results;
+      return [name, rows.bytesOf(name.slice(1))];
+    });
+  }
+
+  exclusive<T>(work: () => T | Promise<T>): Promise<T> {
+    this.#exclusive ??= new ExclusiveQueue(this.#context, this.title);
+    return this.#exclusive.add(work);
+  }
+
+  setAlarm(at: number | null): void {
+    const time = at === null ? 0 : Math.ceil(at);
+    if (!(time >= 0 && time < 2 ** 48)) {
+      throw new RangeError(
+        `Cannot set the alarm of ${this.title} to ${at}: it is a time in ms since 1970`,
+      );
+    }
+    const { wallClock } = this.#context;
+    if (at !== null && at < FIRST_ALARM && wallClock() >= FIRST_ALARM) {
+      const year = new Date(at).getUTCFullYear();
+      throw new RangeError(
+        `Cannot set the alarm of ${this.title}: ${at} is in ${year}; write a time in ms, such as \`Date.now() + ${
+          Math.min(at, 60_000)
+        }\``,
+      );
+    }
+    this.#alarmCalls++;
+    if (time === this.#alarm || !this.change()) return;
+    this.#alarm = time;
+    this.#isAlarmChanged = true;
+  }
+
+  emit(event: unknown): void {
+    const data = this.#context.codec.encode(event);
+    const n = this.#context.numberEvent(this.key);
+    if (n === null || this.#isGone) return;
+    this.#events.push([n, data]);
+    if (!this.#isPublishing) this.#publish();
+  }
+
+  async #publish(): Promise<void> {
+    this.#isPublishing = true;
+    try {
+      while (this.#events.length > 0) {
+        await afterMethod();
+        const count = this.#events.length;
+        this.flush();
+        await this.replicas.safe();
+        this.#context.publish(this.key, this.#events.splice(0, count));
+      }
+    } catch {
+      // Another node has taken over, and gives the state to all who watch.
+      this.#events = [];
+    }
+    this.#isPublishing = false;
+  }
+
+  change(): boolean {
+    if (this.#isGone || this.#context.quorum.isLost) {
+      this.#context.warn(
+        `${this.title} has changed its data after it had left memory: nothing was stored; stop such work when \`signal\` aborts`,
+      );
+      return false;
+    }
+    this.#hasChanges = true;
+    // The end of the method stores them.
+    if (!this.#isInMethod) this.#flushLater();
+    return true;
+  }
+
+  async #flushLater(): Promise<void> {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    await afterMethod();
+    this.#isFlushing = false;
+    this.flush();
+  }
+
+  /** Stores all changes with a new version. */
+  #write(now = this.#context.clock.now()): void {
+    const { quorum, numbers, onAlarmSet } = this.#context;
+    if (quorum.isLost) return;
+    for (const call of this.#running.values()) {
+      if (call.hasStored) continue;
+      call.hasStored = true;
+      this.#addResult(call.id, null, now);
+    }
+    this.#results.expire(now);
+    const rows: Row[] = [];
+    this.store.takeChanges(rows);
+    this.#results.takeChanges(rows);
+    if (this.#isAlarmChanged) onAlarmSet(this.key, this.#alarm);
+    this.#isAlarmChanged = this.#hasChanges = false;
+    const version = [quorum.epoch, numbers.next()] as const;
+    const { size } = this.store;
+    this.replicas.write(rows, { version, size, alarm: this.#alarm });
+  }
+}
+
+/**
+ * Resolves after a method that has made a change without an `await` has returned, also if the method
+ * is asynchronous.
+ */
+async function afterMethod(): Promise<void> {
+  for (let i = 0; i < 3; i++) await Promise.resolve();
+}
+
+function nameOf({ caller, number }: CallId): string {
+  return `${caller}/${number}`;
+}
+
+/** Calls a method. Logged stacks end at this function: see `HANDLER_CALL`. */
+function callHandler(
+  // deno-lint-ignore ban-types -- a method of the program
+  method: Function,
+  object: object,
+  args: readonly unknown[],
+): unknown {
+  return Reflect.apply(method, object, args);
+}

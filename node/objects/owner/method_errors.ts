@@ -1,0 +1,50 @@
+/** What methods of objects throw, as the log of their owner and their callers get it. */
+import { isOfProgram } from "../../common/call_sites.ts";
+import { LogLimiter } from "../../common/log_limiter.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { describeThrown, reasonOf } from "../../errors.ts";
+
+/** Errors that are faults of the program, as a rule: nobody expects them. */
+const FAULTS = [TypeError, ReferenceError, SyntaxError];
+
+/** Logs the errors of methods with their lines, up to ten faults and ten others a second. */
+export class MethodErrors {
+  readonly #scope: Pick<Scope, "logger">;
+  readonly #faults: LogLimiter;
+  readonly #others: LogLimiter;
+
+  constructor(scope: Pick<Scope, "logger" | "clock">) {
+    this.#scope = scope;
+    this.#faults = new LogLimiter(scope.clock);
+    this.#others = new LogLimiter(scope.clock);
+  }
+
+  /** Logs faults as warnings. Others, which the program may expect, are details. */
+  log(method: string, error: unknown): void {
+    // Programs throw a RangeError for what they expect, and devts for their mistakes.
+    const isFault = FAULTS.some((Class) => error instanceof Class) ||
+      error instanceof RangeError && !isOfProgram(error);
+    const omitted = (isFault ? this.#faults : this.#others).pass();
+    if (omitted === null) return;
+    const more = omitted === 0 ? "" : ` (and ${omitted} more like it)`;
+    const line = `${method} failed: ${describeThrown(error)}${more}`;
+    this.#scope.logger[isFault ? "warn" : "debug"](line);
+  }
+}
+
+/** Returns what a method has thrown. An error takes the place of an object without a message. */
+export function errorOf(thrown: unknown, method: string): unknown {
+  if (thrown instanceof Error) return thrown;
+  const [, type] = /^\[object (\w+)\]$/.exec(reasonOf(thrown)) ?? [];
+  if (type === undefined) return thrown;
+  const what = type === "Object" ? "an object" : `a ${type}`;
+  return withoutLines(
+    new TypeError(`${method}() threw ${what}: throw an Error`),
+  );
+}
+
+/** Deletes the stack of an error about the program that has no line of it. */
+export function withoutLines(error: Error): Error {
+  delete error.stack;
+  return error;
+}

@@ -1,0 +1,200 @@
+/**
+ * The results of calls that have changed something. A caller that got no answer calls again, and must
+ * get the first result. So each one is stored with the changes of its call, in a row of its own, until
+ * its caller has it or has given up. The next result then replaces it, as that costs less than to
+ * delete a row and to add another one.
+ */
+import { Reader, SharedBuffer } from "../../wire/bytes.ts";
+import {
+  appendEncoded,
+  type Encoded,
+  lengthOf,
+} from "../wire/encoded_values.ts";
+import type { Row } from "../wire/copy.ts";
+
+/** First character of the names of results among all rows of a key. */
+export const RESULT = "r";
+/** Length of the numbers in front of a result, and of the length of the name after them, in bytes. */
+const HEADER = 14;
+/** Rows stay in memory for a short time, until the next call of their key, so they share buffers. */
+const encoded = new SharedBuffer();
+
+/** Identifies a call, and says which results its caller has. */
+export interface CallId {
+  /** The run of the node that calls. */
+  readonly caller: string;
+  /** Rises with each call of that node. */
+  readonly number: number;
+  /** The lowest number of a call of this key that the caller still waits for. */
+  readonly lowest: number;
+  /** Higher numbers whose results the caller has. */
+  readonly received: readonly number[];
+  /** Time after which the caller gives up, in ms. */
+  readonly timeout: number;
+}
+
+/** A stored result. */
+interface StoredResult {
+  /** Position of its row among those of all results. */
+  readonly position: number;
+  readonly row: Uint8Array;
+  /** Start of the result in the row. There is none if the call still runs. */
+  readonly start: number;
+}
+
+interface Caller {
+  /** The results by the number of the call. */
+  readonly results: Map<number, StoredResult>;
+  /** Calls above `lowest` whose results the caller has. */
+  readonly received: Set<number>;
+  lowest: number;
+  /** Time from which the caller asks for none of them. */
+  until: number;
+}
+
+/** The stored results of a key. */
+export class Results {
+  readonly #callers = new Map<string, Caller>();
+  /** The rows by their position. */
+  readonly #rows = new Map<number, Uint8Array>();
+  /** Positions of deleted rows, and the first one after all that were used. */
+  readonly #free: number[] = [];
+  #end = 0;
+  /** Positions of the rows that have changed. */
+  #changes = new Set<number>();
+  #expires = Infinity;
+
+  /** Returns true if there are no stored results. */
+  get isEmpty(): boolean {
+    return this.#rows.size === 0;
+  }
+
+  /** Adds a row that was loaded. */
+  restore(name: string, row: Uint8Array, now: number): void {
+    const position = Number(name);
+    this.#rows.set(position, row);
+    this.#end = Math.max(this.#end, position + 1);
+    const reader = new Reader(row);
+    const timeout = reader.u48();
+    const number = reader.u48();
+    const caller = this.#callerOf(reader.text(), now + timeout);
+    caller.results.set(number, { position, row, start: reader.at });
+  }
+
+  /**
+   * Returns the result of a call: `undefined` if there is none, `null` if the call was interrupted,
+   * and `"late"` if its caller has the result already.
+   */
+  find({ caller, number }: CallId): Uint8Array | null | undefined | "late" {
+    const known = this.#callers.get(caller);
+    if (!known) return undefined;
+    const result = known.results.get(number);
+    if (result) {
+      const { row, start } = result;
+      return row.length > start ? row.subarray(start) : null;
+    }
+    const isLate = number < known.lowest || known.received.has(number);
+    return isLate ? "late" : undefined;
+  }
+
+  /** Deletes the results that a caller has, with the next changes. */
+  received(call: CallId, now: number): void {
+    const { caller, lowest, timeout } = call;
+    const known = this.#callers.get(caller);
+    // Only calls that have changed something can be late.
+    if (!known) return;
+    known.until = Math.max(known.until, now + timeout);
+    for (const number of call.received) {
+      if (number < known.lowest) continue;
+      known.received.add(number);
+      this.#delete(known, number);
+    }
+    if (lowest <= known.lowest) return;
+    known.lowest = lowest;
+    for (const number of known.results.keys()) {
+      if (number < lowest) this.#delete(known, number);
+    }
+    for (const number of known.received) {
+      if (number < lowest) known.received.delete(number);
+    }
+  }
+
+  /** Adds the result of a call, or `null` for one that still runs. */
+  add(
+    { caller, number, lowest, timeout }: CallId,
+    result: Encoded | null,
+    now: number,
+  ): void {
+    const length = result ? lengthOf(result) : 0;
+    const size = HEADER + 3 * caller.length + length;
+    const writer = encoded.writer(size);
+    const from = writer.at;
+    writer.u48(Math.ceil(timeout));
+    writer.u48(number);
+    writer.text(caller);
+    const start = writer.at - from;
+    if (result) appendEncoded(writer, result);
+    const row = writer.view(from);
+    const known = this.#callerOf(caller, now + timeout);
+    known.lowest = Math.max(known.lowest, lowest);
+    const position = known.results.get(number)?.position ?? this.#free.pop() ??
+      this.#end++;
+    known.results.set(number, { position, row, start });
+    this.#rows.set(position, row);
+    this.#changes.add(position);
+  }
+
+  /** Deletes the results of callers that have given up, with the next changes. */
+  expire(now: number): void {
+    if (now < this.#expires) return;
+    this.#expires = Infinity;
+    for (const [name, caller] of this.#callers) {
+      if (caller.until > now) {
+        this.#expires = Math.min(this.#expires, caller.until);
+        continue;
+      }
+      for (const number of caller.results.keys()) this.#delete(caller, number);
+      this.#callers.delete(name);
+    }
+  }
+
+  /** Adds the changed rows to `rows`. They have a version from now on. */
+  takeChanges(rows: Row[]): void {
+    for (const position of this.#changes) {
+      rows.push([`${RESULT}${position}`, this.#rows.get(position) ?? null]);
+    }
+    this.#changes = new Set();
+  }
+
+  /** Returns all rows as they are stored. */
+  *stored(): Generator<Row> {
+    for (const [position, row] of this.#rows) {
+      yield [`${RESULT}${position}`, row];
+    }
+  }
+
+  /** Returns the bytes of a row; `null` if there is none. */
+  bytesOf(name: string): Uint8Array | null {
+    return this.#rows.get(Number(name)) ?? null;
+  }
+
+  #delete({ results }: Caller, number: number): void {
+    const result = results.get(number);
+    if (!result) return;
+    results.delete(number);
+    this.#rows.delete(result.position);
+    this.#free.push(result.position);
+    this.#changes.add(result.position);
+  }
+
+  #callerOf(name: string, until: number): Caller {
+    let caller = this.#callers.get(name);
+    if (!caller) {
+      caller = { results: new Map(), received: new Set(), lowest: 0, until };
+      this.#callers.set(name, caller);
+    }
+    caller.until = Math.max(caller.until, until);
+    this.#expires = Math.min(this.#expires, until);
+    return caller;
+  }
+}

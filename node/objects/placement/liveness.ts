@@ -1,0 +1,106 @@
+/**
+ * Which nodes answer. Members that have left are gone. A node that hangs stays a member for some
+ * seconds, so one that keeps callers waiting is asked whether it still runs.
+ */
+import { pause } from "@devts/routing/clock";
+import type { Scope } from "../../behaviours/scope.ts";
+import type { Writer } from "../../wire/bytes.ts";
+import { PING } from "../wire/object_messages.ts";
+import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+
+/** Time in which a node must answer, in ms: at first, and after nodes have answered too late. */
+const TIMEOUT = 1_000;
+const LONGEST_TIMEOUT = 8_000;
+/** Time without such late answers after which the first one holds again, in ms. */
+const CALM = 60_000;
+
+/** A part that follows which nodes answer. */
+export interface LivenessFollower {
+  /** Another node has begun or ceased to answer. */
+  changed(): void;
+}
+
+/** Knows which other nodes answer. */
+export class Liveness {
+  readonly #scope: Scope<ExchangeEvents>;
+  readonly #exchange: Exchange;
+  readonly #follower: LivenessFollower;
+  readonly #asked = new Set<string>();
+  readonly #silent = new Set<string>();
+  #timeout = TIMEOUT;
+  /** When a node last answered just after its time. */
+  #lateAt = -Infinity;
+
+  constructor(
+    scope: Scope<ExchangeEvents>,
+    exchange: Exchange,
+    follower: LivenessFollower,
+  ) {
+    this.#scope = scope;
+    this.#exchange = exchange;
+    this.#follower = follower;
+    scope.onSystem("join", ({ id }) => {
+      this.#silent.delete(id);
+      follower.changed();
+    });
+    scope.onSystem("leave", ({ member }) => {
+      this.#silent.delete(member.id);
+      follower.changed();
+    });
+  }
+
+  /** Returns true if a node is a member and answers, as far as this node knows. */
+  has(node: string): boolean {
+    return this.#scope.members.has(node) && !this.#silent.has(node);
+  }
+
+  /** Resolves to true if a node can own objects. */
+  async isReady(node: string): Promise<boolean> {
+    return await this.#exchange.ask(node, PING, () => {}, TIMEOUT) !== null;
+  }
+
+  /** Resolves to true if a node runs, also while it drains. */
+  async #runs(node: string): Promise<boolean> {
+    const body = (to: Writer): void => to.u8(1);
+    return await this.#exchange.ask(node, PING, body, this.#timeout) !== null;
+  }
+
+  /** Asks a node whether it runs, and again until it does or leaves. */
+  async suspect(node: string): Promise<void> {
+    if (this.#asked.has(node) || !this.#scope.members.has(node)) return;
+    this.#asked.add(node);
+    const { members, signal, clock } = this.#scope;
+    const begun = clock.now();
+    let isSlow = false;
+    if (begun - this.#lateAt > CALM) this.#timeout = TIMEOUT;
+    try {
+      while (members.has(node) && !signal.aborted) {
+        const asked = clock.now();
+        if (await this.#runs(node)) break;
+        const time = clock.now() - asked;
+        // The answer may wait, as this node itself has paused.
+        if (time > 1.5 * this.#timeout) continue;
+        // A node that starts refuses at once.
+        if (time >= this.#timeout) isSlow = true;
+        if (members.has(node) && !this.#silent.has(node)) {
+          this.#silent.add(node);
+          this.#follower.changed();
+        }
+        await pause(clock, TIMEOUT / 10, signal);
+      }
+    } finally {
+      this.#asked.delete(node);
+      if (this.#silent.delete(node)) {
+        const isLate = isSlow && clock.now() - begun < 2 * this.#timeout;
+        if (isLate) this.#answeredLate();
+        this.#follower.changed();
+      }
+    }
+  }
+
+  /** Gives nodes more time. An overloaded cluster would move its keys again and again. */
+  #answeredLate(): void {
+    this.#timeout = Math.min(2 * this.#timeout, LONGEST_TIMEOUT);
+    this.#lateAt = this.#scope.clock.now();
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * The newest table that this node knows. Changes go through coordination, on which all nodes agree.
+ * Nodes tell each other of new tables, so that the voters have no work while nothing changes.
+ */
+import { pause } from "@devts/routing/clock";
+import type { Scope } from "../../behaviours/scope.ts";
+import { CoordinationError } from "../../coordination/errors.ts";
+import type { Coordination } from "../../coordination/types.ts";
+import { reasonOf } from "../../errors.ts";
+import { unpack, type Wire } from "../../wire/carried_bytes.ts";
+import {
+  NUMBER,
+  readTableNumber,
+  TABLE,
+  writeTableNumber,
+} from "../wire/object_messages.ts";
+import {
+  decodeTable,
+  encodeTable,
+  readTable,
+  writeTable,
+} from "../wire/object_table.ts";
+import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import { nodeOf, type ObjectTable } from "./table.ts";
+
+/** Interval at which a node compares its table with another one, in ms. */
+const COMPARE = 2_000;
+
+/** What a {@linkcode SharedTable} needs. */
+export interface SharedTableContext {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly exchange: Exchange;
+  readonly coordination: Coordination;
+}
+
+/** A part that follows the table. */
+export interface TableFollower {
+  /** Returns false if this node must not use a table. */
+  accepts?(table: ObjectTable): boolean;
+  /** Handles a change of the table. */
+  follow(): void;
+}
+
+/** Returns the changed table, or `null` to leave it as it is. */
+export type TableEdit = (table: ObjectTable | null) => ObjectTable | null;
+
+interface PendingEdit {
+  readonly edit: TableEdit;
+  isMade: boolean;
+  readonly done: PromiseWithResolvers<boolean>;
+}
+
+/** The table, as this node knows it. */
+export class SharedTable {
+  /** The newest table; `null` if there is none yet. */
+  current: ObjectTable | null = null;
+  readonly #context: SharedTableContext;
+  readonly #key: string;
+  #followers: readonly TableFollower[] = [];
+  #edits: PendingEdit[] = [];
+  #isEditing = false;
+  /** `true` if the log has said that the voters have no room for the table. */
+  #isFull = false;
+
+  constructor(context: SharedTableContext) {
+    const { scope, exchange } = context;
+    this.#context = context;
+    this.#key = `objects/${scope.name}`;
+    exchange.on(TABLE, (reader) => {
+      this.#adopt(readTable(reader));
+      return null;
+    });
+    exchange.on(NUMBER, (reader, from) => {
+      this.compare(from, readTableNumber(reader));
+      return null;
+    });
+  }
+
+  /** Sets the parts that follow the table. */
+  run(followers: readonly TableFollower[]): void {
+    this.#followers = followers;
+  }
+
+  /** Number of the newest table. */
+  get number(): number {
+    return this.current?.number ?? 0;
+  }
+
+  /** Sends a node the table if it has an older one, and asks for its table if that is newer. */
+  compare(node: string, number: number): void {
+    const { exchange } = this.#context;
+    const { current } = this;
+    if (current && current.number > number) {
+      exchange.tell(node, TABLE, (to) => writeTable(to, current));
+    } else if (number > this.number) {
+      exchange.tell(node, NUMBER, (to) => writeTableNumber(to, this.number));
+    }
+  }
+
+  /** Compares the table with those of others from time to time, until the behaviour ends. */
+  async watch(): Promise<void> {
+    const { scope: { clock, signal, random, id }, exchange } = this.#context;
+    while (!signal.aborted) {
+      await pause(clock, COMPARE * (0.5 + random()), signal);
+      const others = (this.current?.hosts ?? []).map(nodeOf)
+        .filter((node) => node !== id);
+      const node = others[Math.floor(random() * others.length)];
+      if (node === undefined || signal.aborted) continue;
+      exchange.tell(node, NUMBER, (to) => writeTableNumber(to, this.number));
+    }
+  }
+
+  /** Reads the table on which the nodes have agreed. Resolves to `null` if that is not possible now. */
+  async read(): Promise<ObjectTable | null> {
+    const known = this.current;
+    try {
+      const { value } = await this.#context.coordination.get<Wire>(this.#key);
+      if (value === undefined) return null;
+      const table = decodeTable(unpack(value));
+      if (isBefore(table, known)) this.change(() => null);
+      this.#adopt(table, true);
+      return table;
+    } catch (error) {
+      this.#failed("read", error);
+      return null;
+    }
+  }
+
+  /** Resolves to true if the voters have no table, and to false if they do not answer. */
+  async isMissing(): Promise<boolean> {
+    try {
+      const { value } = await this.#context.coordination.get(this.#key);
+      return value === undefined;
+    } catch {
+      return false;
+    }
+  }
+
+  /**
+   * Changes the table. `edit` gets the newest one, and returns `null` to leave it as it is. Edits that
+   * wait for each other are made together. Resolves to false if no change was made, or if that is not
+   * certain.
+   */
+  change(edit: TableEdit): Promise<boolean> {
+    const done = Promise.withResolvers<boolean>();
+    this.#edits.push({ edit, isMade: false, done });
+    if (!this.#isEditing) this.#makeEdits();
+    return done.promise;
+  }
+
+  async #makeEdits(): Promise<void> {
+    this.#isEditing = true;
+    // Edits of the same moment come first.
+    await Promise.resolve();
+    while (this.#edits.length > 0) {
+      const edits = this.#edits;
+      this.#edits = [];
+      const isCertain = await this.#agree(edits);
+      for (const { isMade, done } of edits) done.resolve(isMade && isCertain);
+    }
+    this.#isEditing = false;
+  }
+
+  /** Makes edits in one step. Resolves to false if it is not certain that they were made. */
+  async #agree(edits: readonly PendingEdit[]): Promise<boolean> {
+    const { coordination, exchange } = this.#context;
+    const known = this.current;
+    let made: ObjectTable | null = null;
+    try {
+      await coordination.update<Wire | undefined>(this.#key, (value) => {
+        const old = value === undefined ? null : decodeTable(unpack(value));
+        // Nodes only follow the table of the voters if its number is above that of the lost ones.
+        const isOld = isBefore(old, known);
+        const table = applyEdits(old, edits) ?? (isOld ? old : null);
+        const last = isOld ? known : old;
+        made = table && { ...table, number: (last?.number ?? 0) + 1 };
+        if (made === null) return undefined;
+        return exchange.packer.pack(encodeTable(made, roomOf(made)));
+      });
+    } catch (error) {
+      this.#failed("change", error);
+      await this.read();
+      return false;
+    }
+    if (made === null) return true;
+    const table: ObjectTable = made;
+    exchange.tellAll(TABLE, (to) => writeTable(to, table));
+    this.#adopt(table, true);
+    return true;
+  }
+
+  /** `isAgreed`: the table comes from the voters, and not from another node. */
+  #adopt(table: ObjectTable, isAgreed = false): void {
+    const { current } = this;
+    const isSame = current === null || table.id === current.id;
+    const isNewer = isSame ? table.number > this.number : isAgreed;
+    const followers = this.#followers;
+    if (!isNewer || followers.some((one) => one.accepts?.(table) === false)) {
+      return;
+    }
+    this.current = table;
+    for (const follower of followers) follower.follow();
+  }
+
+  #failed(verb: string, error: unknown): void {
+    const { scope } = this.#context;
+    if (scope.signal.aborted) return;
+    const isFull = error instanceof CoordinationError &&
+      error.reason === "full";
+    const level = isFull && !this.#isFull ? "warn" : "debug";
+    this.#isFull ||= isFull;
+    scope.logger[level](`cannot ${verb} its table: ${reasonOf(error)}`);
+  }
+}
+
+/** Returns true if the voters have an older table than a node knew before it asked: they have lost changes. */
+function isBefore(
+  agreed: ObjectTable | null,
+  known: ObjectTable | null,
+): boolean {
+  return agreed !== null && agreed.id === known?.id &&
+    agreed.number < known.number;
+}
+
+/**
+ * Returns the length that a table keeps at the voters, in bytes: enough for other hosts, owners and
+ * copies. If it grew, a lost host could not be replaced while other values fill the voters.
+ */
+function roomOf({ hosts, partitions }: ObjectTable): number {
+  return hosts.join("").length + 10 * partitions.length + 512;
+}
+
+/** Applies edits one after the other. Returns `null` if none changes the table. */
+function applyEdits(
+  old: ObjectTable | null,
+  edits: readonly PendingEdit[],
+): ObjectTable | null {
+  let table = old;
+  for (const one of edits) {
+    const next = one.edit(table);
+    one.isMade = next !== null;
+    table = next ?? table;
+  }
+  return table === old ? null : table;
+}

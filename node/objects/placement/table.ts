@@ -1,0 +1,201 @@
+/**
+ * The table of all partitions: who owns them, and which hosts have the copies. The nodes of the
+ * cluster agree on it by coordination, and it only changes when nodes come or go.
+ *
+ * A host is a node with the contents of its disk: `NODE#DISK`. A node with a new disk is another host.
+ */
+import { hashText } from "../../common/hash.ts";
+
+/** A partition: the keys of one part of all hashes. */
+export interface PartitionEntry {
+  /** The host that owns it; nobody if it is empty. */
+  readonly owner: string;
+  /** Rises with each owner. */
+  readonly epoch: number;
+  /** The hosts that have the copies. */
+  readonly copies: readonly string[];
+  /** The copies that are being made, or `null`. */
+  readonly next: readonly string[] | null;
+  /** The owner before, if it was open and has stopped in order; otherwise empty. */
+  readonly last: string;
+}
+
+/** The table. */
+export interface ObjectTable {
+  /** A random text. If the voters lose their disks, the next table has another one. */
+  readonly id: string;
+  /** Rises with each change. */
+  readonly number: number;
+  /** Number of copies of each key. */
+  readonly copies: number;
+  readonly hosts: readonly string[];
+  /** Empty until there are enough hosts. */
+  readonly partitions: readonly PartitionEntry[];
+}
+
+/** Returns the id of the node of a host. */
+export function nodeOf(host: string): string {
+  return host.slice(0, host.lastIndexOf("#"));
+}
+
+/** Returns the number of the disk of a host. */
+export function diskOf(host: string): number {
+  return Number.parseInt(host.slice(host.lastIndexOf("#") + 1), 36);
+}
+
+/** Returns the host of a node with a disk. */
+export function hostOf(node: string, disk: number): string {
+  return `${node}#${disk.toString(36)}`;
+}
+
+/**
+ * Returns the table with another name for a host, as its disk is in another node now. Where both names were,
+ * there is one host left.
+ */
+export function withRenamed(
+  table: ObjectTable,
+  before: string,
+  after: string,
+): ObjectTable {
+  const rename = (host: string): string => host === before ? after : host;
+  const renameAll = (hosts: readonly string[]): readonly string[] => [
+    ...new Set(hosts.map(rename)),
+  ];
+  return {
+    ...table,
+    hosts: renameAll(table.hosts),
+    partitions: table.partitions.map((entry) => ({
+      owner: rename(entry.owner),
+      epoch: entry.epoch,
+      copies: renameAll(entry.copies),
+      next: entry.next && renameAll(entry.next),
+      last: rename(entry.last),
+    })),
+  };
+}
+
+/**
+ * Adds a host, in place of another one of its node. With enough hosts for all copies, the table is
+ * founded. Returns `null` if nothing changes.
+ */
+export function withHost(
+  table: ObjectTable,
+  host: string,
+  count: number,
+): ObjectTable | null {
+  const node = nodeOf(host);
+  const isKnown = table.hosts.includes(host);
+  const others = table.hosts.filter((other) => nodeOf(other) !== node);
+  const hosts = isKnown ? table.hosts : [...others, host];
+  const isFounded = table.partitions.length > 0;
+  const isEnough = !isFounded && hosts.length >= table.copies;
+  if (isKnown && !isEnough) return null;
+  if (!isEnough) return { ...table, hosts };
+  const placed = placement(hosts, count, table.copies, table.id);
+  const partitions = placed.map((copies) => ({
+    owner: "",
+    epoch: 0,
+    copies,
+    next: null,
+    last: "",
+  }));
+  return { ...table, hosts, partitions };
+}
+
+/** Returns the table with another entry for some partitions. */
+export function withPartitions(
+  table: ObjectTable,
+  changes: ReadonlyMap<number, PartitionEntry>,
+): ObjectTable {
+  const partitions = table.partitions.map((entry, n) =>
+    changes.get(n) ?? entry
+  );
+  return { ...table, partitions };
+}
+
+/** Names an owner, as it knows itself. */
+export interface Owner {
+  readonly host: string;
+  readonly epoch: number;
+}
+
+/**
+ * Replaces the copies of a partition by those that were made. Returns `null` if the owner or these
+ * copies have changed since they were checked.
+ */
+export function withMadeCopies(
+  table: ObjectTable,
+  partition: number,
+  { host, epoch }: Owner,
+  made: readonly string[],
+): ObjectTable | null {
+  const entry = table.partitions[partition];
+  const isChecked = entry?.owner === host && entry.epoch === epoch &&
+    entry.next?.join() === made.join();
+  if (!isChecked) return null;
+  const replaced = { ...entry, copies: made, next: null };
+  return withPartitions(table, new Map([[partition, replaced]]));
+}
+
+/**
+ * Returns the entry of a partition that a host claims. As the former owner may have made other copies, those
+ * that are not complete yet are given up.
+ */
+export function claimedEntry(
+  entry: PartitionEntry,
+  host: string,
+  copies: readonly string[],
+): PartitionEntry {
+  const epoch = entry.epoch + 1;
+  return { owner: host, epoch, copies, next: null, last: "" };
+}
+
+/**
+ * Returns the entry of a partition whose owner has stopped, or `null` if it was not the owner. Only an
+ * owner that was open knows that earlier ones have stopped, too. It can name an heir, which owns the
+ * partition at once; with an empty one, the first living host with a copy claims it.
+ */
+export function stoppedEntry(
+  entry: PartitionEntry,
+  { host, epoch }: Owner,
+  wasOpen: boolean,
+  heir: string,
+): PartitionEntry | null {
+  if (entry.owner !== host || entry.epoch !== epoch) return null;
+  if (!wasOpen) return { ...entry, owner: "", last: "" };
+  if (heir === "") return { ...entry, owner: "", last: host };
+  return { ...entry, owner: heir, epoch: epoch + 1, next: null, last: host };
+}
+
+/**
+ * Returns the hosts that should have the copies of each partition; the first one should own it. If
+ * hosts come or go, only their partitions move. No host owns many more than the others. `id` is that
+ * of the table.
+ */
+export function placement(
+  hosts: readonly string[],
+  partitions: number,
+  copies: number,
+  id: string,
+): readonly (readonly string[])[] {
+  // Tables with a single partition would all have the same owner.
+  const start = partitions === 1 ? hashText(id) : 0;
+  const limit = Math.ceil(1.1 * partitions / Math.max(1, hosts.length));
+  const owned = new Map<string, number>();
+  return Array.from({ length: partitions }, (_, n) => {
+    const ranked = hosts
+      .map((host) => ({ host, rank: hashText(`${start + n}/${nodeOf(host)}`) }))
+      .sort((a, b) => b.rank - a.rank || (a.host < b.host ? -1 : 1))
+      .slice(0, copies).map(({ host }) => host);
+    const first = ranked.find((host) => (owned.get(host) ?? 0) < limit) ??
+      ranked[0];
+    if (first === undefined) return ranked;
+    owned.set(first, (owned.get(first) ?? 0) + 1);
+    return [first, ...ranked.filter((host) => host !== first)];
+  });
+}
+
+/** Returns the partition of a key. */
+export function partitionOf(key: string, partitions: number): number {
+  return hashText(key) % partitions;
+}

@@ -1,0 +1,425 @@
+/**
+ * The hosts of a partition, as its owner sees them. An owner opens when most of them have promised
+ * its epoch. Later, it asks the others, too. Each agreement comes with a lease; while most leases
+ * last, nobody else can be the owner.
+ */
+import type { Clock } from "@devts/routing";
+import type { ChangeQueue } from "./change_queue.ts";
+import {
+  type Answer,
+  type Change,
+  type CopyHost,
+  isOk,
+  type Refusal,
+  type SentChange,
+  type Term,
+} from "../wire/copy.ts";
+
+/** Part of a lease that the owner uses, as the clocks of two machines may run at different rates. */
+const SAFE = 0.8;
+/** Part of a lease that is left when a reading owner asks for the next one. */
+const RENEW = 0.4;
+/** The same for other partitions that it has read. Their questions travel together. */
+const RENEW_TOO = 0.6;
+
+/** Length of all that surrounds the key and the rows of a change, in bytes. */
+const CHANGE_SIZE = 64;
+/** Part of a lease from which a later end counts. */
+const SLACK = 0.1;
+
+/** Pause before a host that has not answered is asked again, in ms. */
+const RETRY = 50;
+/** Time after which the owner gives up if most hosts have not answered, in ms. */
+const PATIENCE = 5_000;
+/** Time for which the owner usually waits for the last hosts, in ms. */
+const GRACE = 20;
+
+/** The hosts that store a partition. */
+export interface Hosts {
+  readonly copies: readonly string[];
+  /** The copies that are being made, or `null`. */
+  readonly next: readonly string[] | null;
+}
+
+/** What a {@linkcode Quorum} needs. */
+export interface QuorumContext {
+  /** An `OwnerClock`, except in tests. */
+  readonly clock: Clock;
+  /** Time for which a host agrees to nobody else, in ms. */
+  readonly lease: number;
+  /** This host. */
+  readonly self: string;
+  /** Number of the newest table that this node knows. */
+  tableNumber(): number;
+  isAlive(host: string): boolean;
+  copiesOf(host: string): CopyHost;
+  /** The changes that leave for the hosts. */
+  readonly changes: ChangeQueue;
+  /** Calls {@linkcode Quorum.renew} of all partitions that this host owns. */
+  renewAll(now: number): void;
+}
+
+/** Is thrown inside this folder if another node has taken over. */
+export class MovedError extends Error {}
+
+/** Is thrown inside this folder if most copies of a key do not answer for some seconds. */
+export class OutageError extends Error {}
+
+/** @throws Errors that do not mean that another node has taken over. */
+export function movedOr(error: unknown): "moved" {
+  if (error instanceof MovedError) return "moved";
+  throw error;
+}
+
+/** Asks the hosts of a partition. */
+export class Quorum {
+  readonly partition: number;
+  readonly epoch: number;
+  copies: readonly string[];
+  next: readonly string[] | null;
+  /** All hosts in `copies` and `next`. */
+  members: readonly string[];
+  isOpen = false;
+  isLost = false;
+  /** Number of times that the owner had to ask before it could answer a read. */
+  confirms = 0;
+  /**
+   * Hosts that could not store what they lacked, as if their disk were full, until they can. Each is sent only
+   * the key that is its value, or none.
+   */
+  readonly failing = new Map<string, string | null>();
+  readonly #context: QuorumContext;
+  /** `true` if the last owner has stopped, so that nobody has to wait. */
+  readonly #isFree: boolean;
+  readonly #sealed = new Set<string>();
+  readonly #sealing = new Set<string>();
+  readonly #leases = new Map<string, number>();
+  #sureUntil = 0;
+  /** `true` if the owner has answered reads since it asked for leases. */
+  #isRead = false;
+  /** When it may ask for leases again. */
+  #renewsAt = 0;
+  /** Called after each change: of the answers, of the hosts, and at the end. */
+  readonly #watchers = new Set<() => void>();
+  #round: Promise<void> | null = null;
+  #nextRound: Promise<void> | null = null;
+
+  constructor(
+    context: QuorumContext,
+    partition: number,
+    epoch: number,
+    { copies, next }: Hosts,
+    isFree: boolean,
+  ) {
+    this.#context = context;
+    this.partition = partition;
+    this.epoch = epoch;
+    this.#isFree = isFree;
+    this.copies = copies;
+    this.next = next;
+    this.members = union(copies, next);
+  }
+
+  /** How the owner names itself to the hosts. */
+  get term(): Term {
+    const { partition, epoch } = this;
+    return { partition, epoch, table: this.#context.tableNumber() };
+  }
+
+  /** Changes the hosts. */
+  configure({ copies, next }: Hosts): void {
+    this.copies = copies;
+    this.next = next;
+    this.members = union(copies, next);
+    for (const hosts of [this.#sealed, this.failing]) {
+      for (const host of hosts.keys()) {
+        if (!this.members.includes(host)) hosts.delete(host);
+      }
+    }
+    this.#measure();
+    this.seal();
+    this.#changed();
+  }
+
+  /** Asks the hosts that have not promised the epoch yet. */
+  seal(): void {
+    for (const host of this.members) {
+      const isAsked = this.#sealed.has(host) || this.#sealing.has(host);
+      if (!isAsked && !this.isLost && this.#context.isAlive(host)) {
+        this.#seal(host);
+      }
+    }
+  }
+
+  /** Ends the ownership. */
+  lose(): void {
+    if (this.isLost) return;
+    this.isLost = true;
+    this.#changed();
+  }
+
+  /** Returns true if most copies have something, and most of those that are being made. */
+  most(has: (host: string) => boolean): boolean {
+    return isMost(this.copies, has) &&
+      (this.next === null || isMost(this.next, has));
+  }
+
+  /** Returns true if most hosts answer and have promised the epoch, so that calls get replies. */
+  get hasCopies(): boolean {
+    return this.isOpen && this.most((host) => this.isAlive(host));
+  }
+
+  /** Returns true if a host answers. */
+  isAlive(host: string): boolean {
+    return this.#context.isAlive(host);
+  }
+
+  /** Returns true if a host should be sent what it lacks of a key: it answers, and may be able to store that. */
+  canRepair(host: string, key: string): boolean {
+    const isTried = !this.failing.has(host) || this.failing.get(host) === key;
+    return isTried && this.isAlive(host);
+  }
+
+  /** Returns a change as all hosts get it. `length` is that of its rows, in bytes. */
+  prepare(change: Change, length: number): SentChange {
+    const size = length + 3 * change.key.length + CHANGE_SIZE;
+    return { ...change, size, term: this.term };
+  }
+
+  /** Sends a change to a host, and calls back with the answer. */
+  write(
+    host: string,
+    change: SentChange,
+    answered: (answer: Answer<true>) => void,
+  ): void {
+    if (this.isLost) return answered(null);
+    this.#context.changes.add(host, change, (answer, asked) => {
+      if (isOk(answer)) this.#grant(host, asked);
+      else this.#refused(host, answer);
+      answered(answer);
+    });
+  }
+
+  /** Asks a host. With `grants`, its agreement comes with a lease. */
+  async ask<T>(
+    host: string,
+    question: (copies: CopyHost, term: Term) => Promise<Answer<T>>,
+    grants = false,
+  ): Promise<Answer<T>> {
+    const { clock } = this.#context;
+    if (this.isLost) return null;
+    const asked = clock.now();
+    const answer = await question(this.#context.copiesOf(host), this.term);
+    if (!isOk(answer)) this.#refused(host, answer);
+    else if (grants) this.#grant(host, asked);
+    return answer;
+  }
+
+  /**
+   * Resolves once most hosts have promised the epoch. As all that waits for them, it rejects with a
+   * {@linkcode MovedError} if another node has taken over, and with an {@linkcode OutageError} if they do
+   * not answer.
+   */
+  async opened(): Promise<void> {
+    if (!this.isOpen) await this.#until(() => this.isOpen);
+  }
+
+  /** Returns true if nobody else can be the owner now, or at another time. */
+  isSure(now = this.#context.clock.now()): boolean {
+    if (now >= this.#sureUntil) return false;
+    this.#isRead = true;
+    const renews = this.#sureUntil - now < RENEW * this.#context.lease;
+    if (renews && now >= this.#renewsAt) this.#context.renewAll(now);
+    return !this.isLost;
+  }
+
+  /** Asks for new leases if the owner has answered reads, and the present ones end soon. */
+  renew(now: number): void {
+    const left = this.#sureUntil - now;
+    const isDue = left < RENEW_TOO * this.#context.lease &&
+      now >= this.#renewsAt;
+    if (!this.#isRead || !isDue || this.isLost) return;
+    this.#isRead = false;
+    this.#renewsAt = now + RETRY;
+    for (const host of this.members) {
+      if (host === this.#context.self || !this.isAlive(host)) continue;
+      this.ask(host, (copies, term) => copies.confirm(term), true);
+    }
+  }
+
+  /** Resolves once it is certain that this node was the owner at some moment after the call. */
+  sure(): Promise<void> {
+    return this.#nextRound ??= (async () => {
+      await this.#round?.catch(() => {});
+      const round = this.#round = this.#confirm();
+      this.#nextRound = null;
+      try {
+        await round;
+      } finally {
+        if (this.#round === round) this.#round = null;
+      }
+    })();
+  }
+
+  /** Asks all hosts until most copies have answered, and waits up to `grace` ms for the others. */
+  async gather<T>(
+    question: (copies: CopyHost, term: Term) => Promise<Answer<T>>,
+    grace = GRACE,
+  ): Promise<ReadonlyMap<string, T>> {
+    const { clock } = this.#context;
+    const answers = new Map<string, T>();
+    const has = (host: string): boolean => answers.has(host);
+    let isOver = false;
+    let cancel: (() => void) | null = null;
+    const isDone = (): boolean => {
+      if (!isMost(this.copies, has)) return false;
+      const isWaiting = this.members.some((host) =>
+        !has(host) && this.isAlive(host)
+      );
+      if (!isWaiting) return true;
+      cancel ??= clock.after(grace, () => {
+        isOver = true;
+        this.#changed();
+      });
+      return isOver;
+    };
+    const add = (host: string, answer: T): void =>
+      void answers.set(host, answer);
+    await this.#askAll(question, add, { isDone }).finally(() => cancel?.());
+    return answers;
+  }
+
+  /** Notes the lease that comes with an agreement. `asked` is a time before the question. */
+  #grant(host: string, asked: number): void {
+    const { lease } = this.#context;
+    const until = asked + SAFE * lease;
+    // A slightly shorter lease is right, too, and costs nothing.
+    if (until - (this.#leases.get(host) ?? 0) <= SLACK * lease) return;
+    this.#leases.set(host, until);
+    this.#measure();
+  }
+
+  #refused(host: string, answer: Refusal | null): void {
+    if (answer === "unsealed") {
+      this.#sealed.delete(host);
+      this.seal();
+    } else if (typeof answer === "object" && answer) this.lose();
+  }
+
+  async #confirm(): Promise<void> {
+    this.confirms++;
+    const agreed = new Set<string>();
+    await this.#askAll(
+      (copies, term) => copies.confirm(term),
+      (host) => agreed.add(host),
+      {
+        grants: true,
+        isDone: () => this.most((host) => agreed.has(host)),
+      },
+    );
+  }
+
+  /** Asks all hosts, and those without an answer again, until a condition holds. */
+  async #askAll<T>(
+    question: (copies: CopyHost, term: Term) => Promise<Answer<T>>,
+    onAnswer: (host: string, answer: T) => void,
+    { isDone, grants = false }: {
+      readonly isDone: () => boolean;
+      readonly grants?: boolean;
+    },
+  ): Promise<void> {
+    /** When hosts are asked again that have not answered. */
+    const again = new Map<string, number>();
+    const { clock } = this.#context;
+    await this.#until(() => {
+      const now = clock.now();
+      for (const host of this.members) {
+        if ((again.get(host) ?? 0) > now || !this.isAlive(host)) continue;
+        again.set(host, Infinity);
+        this.ask(host, question, grants).then((answer) => {
+          if (isOk(answer)) onAnswer(host, answer.ok);
+          else again.set(host, clock.now() + RETRY);
+          this.#changed();
+        });
+      }
+      return isDone();
+    });
+  }
+
+  async #seal(host: string): Promise<void> {
+    this.#sealing.add(host);
+    const answer = await this.ask(
+      host,
+      (copies, term) => copies.seal(term, this.#isFree),
+    );
+    this.#sealing.delete(host);
+    if (!isOk(answer) || !this.members.includes(host)) return;
+    this.#sealed.add(host);
+    if (!this.isOpen && this.most((host) => this.#sealed.has(host))) {
+      this.isOpen = true;
+    }
+    this.#changed();
+  }
+
+  /** Computes until when most leases last. */
+  #measure(): void {
+    const { self } = this.#context;
+    const ends = (hosts: readonly string[]): number => {
+      const sorted = hosts.map((host) =>
+        host === self ? Infinity : this.#leases.get(host) ?? 0
+      ).sort((a, b) => b - a);
+      return sorted[Math.floor(hosts.length / 2)] ?? 0;
+    };
+    this.#sureUntil = Math.min(
+      ends(this.copies),
+      this.next === null ? Infinity : ends(this.next),
+    );
+  }
+
+  /** Resolves once a condition holds. It is checked after each change. */
+  #until(condition: () => boolean): Promise<void> {
+    const { clock } = this.#context;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const end = clock.now() + PATIENCE;
+    let cancel = (): void => {};
+    const check = (isLate = false): void => {
+      const isDone = !this.isLost && condition();
+      if (!isDone && !this.isLost && !isLate) return;
+      this.#watchers.delete(check);
+      cancel();
+      if (isDone) resolve();
+      else reject(this.isLost ? new MovedError() : new OutageError());
+    };
+    const repeat = (): void => {
+      cancel = clock.after(100, () => {
+        repeat();
+        check(clock.now() >= end);
+      });
+    };
+    this.#watchers.add(check);
+    repeat();
+    check();
+    return promise;
+  }
+
+  #changed(): void {
+    for (const check of [...this.#watchers]) check();
+  }
+}
+
+/** Returns true if more than half of the hosts have something. */
+export function isMost(
+  hosts: readonly string[],
+  has: (host: string) => boolean,
+): boolean {
+  let count = 0;
+  for (const host of hosts) if (has(host)) count++;
+  return 2 * count > hosts.length;
+}
+
+function union(
+  copies: readonly string[],
+  next: readonly string[] | null,
+): readonly string[] {
+  return next === null ? copies : [...new Set([...copies, ...next])];
+}

@@ -1,0 +1,119 @@
+import { assert, assertEquals } from "@std/assert";
+import type { Clock } from "@devts/routing";
+import { VirtualClock } from "@devts/routing/testing";
+import { pass } from "../../tests/_support.ts";
+import { ChangeQueue } from "./change_queue.ts";
+import type { Answer, CopyHost } from "../wire/copy.ts";
+import { OwnerClock } from "./owner_clock.ts";
+import { Quorum } from "./quorum.ts";
+
+const START = Date.UTC(2026, 0, 1);
+const HOSTS = { copies: ["a#1", "b#1", "c#1"], next: null };
+
+/** A host that agrees to everything, and notes when it was asked to confirm the owner. */
+class AgreeingHost implements CopyHost {
+  readonly #clock: VirtualClock;
+  readonly #asked: number[];
+
+  constructor(clock: VirtualClock, asked: number[]) {
+    this.#clock = clock;
+    this.#asked = asked;
+  }
+
+  seal(): Promise<Answer<true>> {
+    return Promise.resolve({ ok: true });
+  }
+  confirm(): Promise<Answer<true>> {
+    this.#asked.push(this.#clock.now());
+    return Promise.resolve({ ok: true });
+  }
+  head(): Promise<null> {
+    return Promise.resolve(null);
+  }
+  rows = this.head;
+  list = this.head;
+  alarms = this.head;
+  write = this.head;
+  forget = this.head;
+  compared = this.head;
+  setCompared = this.head;
+}
+
+/** Returns two partitions of an owner, and when their hosts were asked to confirm it. */
+async function start(
+  clock: VirtualClock,
+  ownerClock: Clock = clock,
+): Promise<{ readonly quorums: Quorum[]; readonly asked: number[][] }> {
+  const quorums: Quorum[] = [];
+  const asked: number[][] = [[], []];
+  for (const [partition, times] of asked.entries()) {
+    const host = new AgreeingHost(clock, times);
+    const quorum = new Quorum(
+      {
+        clock: ownerClock,
+        lease: 1_000,
+        self: "a#1",
+        tableNumber: () => 1,
+        isAlive: () => true,
+        copiesOf: () => host,
+        changes: new ChangeQueue(ownerClock, () => host),
+        renewAll: (now) => quorums.forEach((one) => one.renew(now)),
+      },
+      partition,
+      1,
+      HOSTS,
+      false,
+    );
+    quorum.seal();
+    await quorum.opened();
+    quorums.push(quorum);
+  }
+  return { quorums, asked };
+}
+
+Deno.test("an owner that answers reads renews the leases of all its partitions together", async () => {
+  const clock = new VirtualClock();
+  const { quorums, asked } = await start(clock);
+  for (const quorum of quorums) {
+    await quorum.sure();
+    await pass(clock, 150);
+  }
+  for (const times of asked) times.length = 0;
+  for (let i = 0; i < 100; i++) {
+    for (const quorum of quorums) assert(quorum.isSure());
+    await pass(clock, 50);
+  }
+  const [first = [], second = []] = asked;
+  // Two other hosts, each about every 0.4 s.
+  assert(first.length >= 20 && first.length <= 30, `${first.length} questions`);
+  assertEquals(second.slice(-10), first.slice(-10));
+});
+
+Deno.test("an owner without reads lets its leases end", async () => {
+  const clock = new VirtualClock();
+  const { quorums: [quorum], asked: [times] } = await start(clock);
+  await quorum?.sure();
+  const before = times?.length;
+  await pass(clock, 5_000);
+  assertEquals(times?.length, before);
+  assertEquals(quorum?.isSure(), false);
+});
+
+Deno.test("the leases of an owner end while its machine sleeps, and if its time of day is set back", async () => {
+  const clock = new VirtualClock();
+  /** Time by which the time of day is ahead of the monotonic clock, in ms. */
+  let ahead = 0;
+  const wallClock = (): number => START + clock.now() + ahead;
+  const ownerClock = new OwnerClock({ clock, wallClock });
+  const { quorums: [quorum] } = await start(clock, ownerClock);
+  await quorum?.sure();
+  await pass(clock, 100);
+  assertEquals(quorum?.isSure(), true);
+  ahead += 10_000;
+  assertEquals(quorum?.isSure(), false);
+  await quorum?.sure();
+  ahead -= 60_000;
+  ownerClock.check();
+  await pass(clock, 900);
+  assertEquals(quorum?.isSure(), false);
+});

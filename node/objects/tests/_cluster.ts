@@ -1,0 +1,225 @@
+/** An owner of a partition, and the hosts with its copies, in virtual time. Contains no tests. */
+import { assert, assertEquals } from "@std/assert";
+import { msgpackr } from "@devts/protocol/msgpackr";
+import { VirtualClock } from "@devts/routing/testing";
+import { passFor } from "../../tests/_support.ts";
+import { withRandomReads } from "../../storage/random_reads.ts";
+import { memoryStorage } from "../../storage/memory.ts";
+import type { Reply } from "../wire/call_messages.ts";
+import { Encoder } from "../wire/encoded_values.ts";
+import type { RuleParts } from "./_rules.ts";
+import { ChangeQueue } from "../replication/change_queue.ts";
+import type { Copies } from "../copies/copies.ts";
+import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
+import { decodeResult } from "../owner/replies.ts";
+import type { CallId } from "../owner/results.ts";
+
+/** The code under test. */
+type Parts = Pick<RuleParts, "Copies" | "OwnedPartition" | "KeyedObject">;
+
+/** All hosts. The first one is that of the owner. */
+export const HOSTS: readonly string[] = ["a#1", "b#1", "c#1", "d#1"];
+/** Time for which the caller may repeat a call, in ms. */
+export const TIMEOUT = 500;
+const codec = msgpackr();
+const encoder = new Encoder(codec);
+
+/** A partition with copies on some of four hosts. One owner follows the other. */
+export class Cluster {
+  readonly clock = new VirtualClock();
+  /** Hosts that do not answer. */
+  readonly away = new Set<string>();
+  /** Hosts whose disk cannot be read. */
+  readonly unreadable = new Set<string>();
+  /** Lets `wait` return. */
+  readonly released = Promise.withResolvers<void>();
+  readonly #parts: Parts;
+  readonly #copies = new Map<string, Copies>();
+  readonly #context: PartitionContext;
+  #owner: OwnedPartition | null = null;
+  #epoch = 0;
+  #calls = 0;
+
+  private constructor(parts: Parts) {
+    this.#parts = parts;
+    const { clock, released } = this;
+    class Value extends parts.KeyedObject {
+      write(value: string): void {
+        this.store.set("value", value);
+      }
+      read(): string {
+        return this.store.get("value") ?? "";
+      }
+      clear(): void {
+        this.store.clear();
+      }
+      async wait(): Promise<string> {
+        await released.promise;
+        return this.read();
+      }
+      override onIdle(): unknown {
+        return this.read() === "waits" ? released.promise : null;
+      }
+    }
+    const copiesOf = (host: string): Copies => this.copiesOf(host);
+    this.#context = {
+      clock,
+      codec,
+      encoder,
+      signal: new AbortController().signal,
+      Class: Value,
+      methods: new Set(["write", "read", "clear", "wait"]),
+      nameOf: (key: string) => key,
+      counters: { loaded: 0, repaired: 0 },
+      numberEvent: () => null,
+      timeout: 30_000,
+      scope: {},
+      wallClock: () => 0,
+      failed: () => {},
+      piece: 1_000,
+      maxRow: 1_000,
+      publish: () => {},
+      warn: () => {},
+      ticks: {
+        get now() {
+          return clock.now();
+        },
+      },
+      readOwn: () => Promise.resolve({ keys: [], end: null }),
+      onAlarmSet: () => {},
+      hosts: {
+        clock,
+        lease: 1_000,
+        self: "a#1",
+        tableNumber: () => 1,
+        isAlive: (host) => !this.away.has(host),
+        renewAll: () => {},
+        copiesOf,
+        changes: new ChangeQueue(clock, copiesOf),
+      },
+    };
+  }
+
+  static async start(parts: Parts): Promise<Cluster> {
+    const cluster = new Cluster(parts);
+    const { clock } = cluster;
+    for (const host of HOSTS) {
+      const storage = memoryStorage();
+      const stored = await storage.open({ cluster: "test", name: host });
+      const table = await withRandomReads(stored);
+      const check = (): void => {
+        if (cluster.unreadable.has(host)) throw new Error("a bad sector");
+      };
+      const copies = await passFor(
+        clock,
+        parts.Copies.open({
+          clock,
+          random: () => 0.5,
+          lease: 1_000,
+          piece: 1_000,
+          signal: new AbortController().signal,
+          onPromise: () => {},
+          table: {
+            commit: (rows) => table.commit(rows),
+            close: () => table.close(),
+            async get(keys) {
+              check();
+              return await table.get(keys);
+            },
+            async list(...range) {
+              check();
+              return await table.list(...range);
+            },
+          },
+        }),
+      );
+      cluster.#copies.set(host, copies);
+    }
+    return cluster;
+  }
+
+  /** Lets a host answer late when the owner asks for a lease. */
+  delay(host: string, time: number): void {
+    const copies = this.copiesOf(host);
+    const confirm = copies.confirm.bind(copies);
+    copies.confirm = async (term) => {
+      const answer = await confirm(term);
+      await new Promise<void>((done) => void this.clock.after(time, done));
+      return answer;
+    };
+  }
+
+  copiesOf(host: string): Copies {
+    const copies = this.#copies.get(host);
+    assert(copies);
+    return copies;
+  }
+
+  get owner(): OwnedPartition {
+    assert(this.#owner);
+    return this.#owner;
+  }
+
+  /** Lets another owner begin. */
+  takeOver(...copies: readonly string[]): this {
+    this.#owner?.lose();
+    this.#owner = new this.#parts.OwnedPartition(
+      this.#context,
+      ...[0, ++this.#epoch] as const,
+      { copies, next: null },
+      true,
+    );
+    return this;
+  }
+
+  /** Lets all objects leave memory. */
+  async forget(): Promise<void> {
+    await this.wait(this.owner.clean(this.clock.now()));
+    assertEquals(this.owner.size, 0);
+  }
+
+  /** Makes copies on other hosts, as the owner does before these replace the old ones. */
+  async move(...next: readonly string[]): Promise<void> {
+    const { copies } = this.owner.quorum;
+    this.owner.configure({ copies, next });
+    assert(await this.wait(this.owner.repair(next)));
+    this.owner.configure({ copies: next, next: null });
+  }
+
+  /** Resolves to the result of a call, while time passes. */
+  call(method: string, ...args: readonly unknown[]): Promise<unknown> {
+    return this.wait(this.send(method, ...args));
+  }
+
+  /** Makes a call. Others let time pass. */
+  async send(method: string, ...args: readonly unknown[]): Promise<unknown> {
+    const reply = await this.reply("lobby", method, ...args);
+    assert(typeof reply === "object", `${method}: ${reply}`);
+    return decodeResult(encoder, reply);
+  }
+
+  /** Returns the reply to a call of this node. */
+  reply(
+    key: string,
+    method: string,
+    ...args: readonly unknown[]
+  ): Reply | Promise<Reply> {
+    return this.owner.call(key, this.#nextId(), method, args);
+  }
+
+  /** Returns the reply to a call of another node. */
+  replyToOther(key: string, method: string): Reply | Promise<Reply> {
+    const now = this.clock.now();
+    return this.owner.call(key, this.#nextId(), method, [], now);
+  }
+
+  #nextId(): CallId {
+    const number = ++this.#calls;
+    const id = { caller: "x", number, lowest: number, received: [] };
+    return { ...id, timeout: TIMEOUT };
+  }
+
+  wait<T>(promise: Promise<T>): Promise<T> {
+    return passFor(this.clock, promise);
+  }
+}

@@ -1,0 +1,153 @@
+/** The rules that need whole nodes, one by one. Each fails if its rule is broken. */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { createNode, type Node } from "@devts/devts";
+import { memory } from "@devts/transport/memory";
+import { eventually, Log } from "../../tests/_support.ts";
+import { memoryRegisters } from "../../coordination/mod.ts";
+import { memoryStorage } from "../../storage/mod.ts";
+import type { Rule, RuleParts } from "./_rules.ts";
+
+/** Time limit of calls that may come again later, in ms. */
+const SHORT = 50;
+
+/** A node that owns all keys, and another one that calls them. */
+class Pair implements AsyncDisposable {
+  /** The logs of all nodes. */
+  readonly log = new Log();
+  /** Where the nodes agree on their table. */
+  registers = memoryRegisters();
+  readonly #transport = memory();
+  readonly #storage = memoryStorage();
+  readonly #parts: RuleParts;
+  readonly #nodes: Node[] = [];
+
+  constructor(parts: RuleParts) {
+    this.#parts = parts;
+  }
+
+  /** Starts the owner (`"a"`), or the caller. Returns its node, and a function that calls a method. */
+  async start(
+    id: string,
+    storage = id === "a" ? this.#storage : undefined,
+  ): Promise<{
+    readonly node: Node;
+    readonly ready: Promise<void>;
+    call(method: "add" | "addTwice", timeout?: number): Promise<number>;
+  }> {
+    const { KeyedObject, internalObjects } = this.#parts;
+    class Count extends KeyedObject {
+      add(): number {
+        const sum = (this.store.get<number>("sum") ?? 0) + 1;
+        this.store.set("sum", sum);
+        return sum;
+      }
+      async addTwice(): Promise<number> {
+        this.add();
+        await pause(4 * SHORT);
+        return this.add();
+      }
+    }
+    const node = createNode({
+      cluster: "test",
+      id,
+      transport: this.#transport,
+      logger: this.log,
+    });
+    this.#nodes.push(node);
+    await node.listen(`memory://${id}`);
+    await node.join("memory://a", "memory://b");
+    const counts = node.use(
+      "counts",
+      internalObjects(Count, {
+        registers: this.registers,
+        ...storage ? { storage } : {},
+      }, {}),
+    );
+    return {
+      node,
+      ready: counts.ready,
+      call: (method, timeout = 2_000) => counts.get("k", { timeout })[method](),
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#nodes.map((node) => node.close()));
+  }
+}
+
+function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+
+/** Rules of nodes. */
+export const NODE_RULES: Readonly<Record<string, Rule>> = {
+  "a call runs under no later owner than the one that it was sent to": {
+    async check(parts) {
+      await using pair = new Pair(parts);
+      const first = await pair.start("a");
+      const { node, call } = await pair.start("b");
+      const calls: Uint8Array[] = [];
+      first.node.on("counts/c", (bytes) => {
+        assert(bytes instanceof Uint8Array);
+        calls.push(bytes.slice());
+      });
+      assertEquals(await call("add"), 1);
+      calls.length = 0;
+      assertEquals(await call("add", SHORT), 2);
+      await first.node.close();
+      const owner = await pair.start("a");
+      await eventually(() => node.members.has("a"));
+      // Nobody knows the result of the call any more.
+      await pause(2 * SHORT);
+      assertEquals(await owner.call("add"), 3);
+      for (const late of calls) await node.send("a", "counts/c", late);
+      // It comes after them.
+      assertEquals(await call("add"), 4);
+    },
+    fault: {
+      file: "calls.ts",
+      code: `if (own?.quorum.epoch !== epoch) return "moved";`,
+      fault: `if (!own) return "moved";`,
+    },
+  },
+  "an owner that closes waits for the calls that run": {
+    async check(parts) {
+      await using pair = new Pair(parts);
+      const owner = await pair.start("a");
+      const { call } = await pair.start("b");
+      assertEquals(await call("add"), 1);
+      const twice = call("addTwice");
+      await pause(SHORT);
+      const closed = owner.node.close();
+      assertEquals(await twice, 3);
+      await closed;
+    },
+    fault: {
+      file: "ownership.ts",
+      code: "await own.close(handOver);",
+      fault: "true;",
+    },
+  },
+  "a host with the copies of another table takes no part, and says why": {
+    async check(parts) {
+      await using pair = new Pair(parts);
+      const first = await pair.start("a");
+      assertEquals(await first.call("add"), 1);
+      await first.node.close();
+      // All voters lose their disks, and a new host begins again.
+      pair.registers = memoryRegisters();
+      const { call } = await pair.start("b", memoryStorage());
+      assertEquals(await call("add"), 1);
+      let isReady = false;
+      const again = await pair.start("a");
+      again.ready.then(() => isReady = true, () => {});
+      await eventually(() => isReady || pair.log.of("error").length > 0);
+      assertMatch(pair.log.of("error").join(), /this node owns no objects/);
+    },
+    fault: {
+      file: "host.ts",
+      code: `if (own === "" || own === id) return true;`,
+      fault: "return true;",
+    },
+  },
+};

@@ -1,0 +1,274 @@
+/**
+ * Objects on simulated nodes, with partitions, crashes, pauses, machines that sleep, packet loss, disks that
+ * fail or are lost, and clocks that differ. Each write also returns the value before it. All results must be
+ * linearizable, and all alarms must ring. Programs on all nodes watch the keys: they must learn of each write
+ * once, or begin again with a state that shows it.
+ */
+import {
+  type History,
+  HistoryError,
+  type Program,
+  simulateStore,
+  type StoreReport,
+} from "../../testing.ts";
+import { memoryRegisters } from "../../coordination/memory.ts";
+import { withRandomReads } from "../../storage/random_reads.ts";
+import type { Storage } from "../../storage/types.ts";
+import { checkWriteOrder } from "./_write_order.ts";
+import {
+  ALARM,
+  CLOSE,
+  COPIES,
+  DELETE,
+  DELETED,
+  FAIL_DISK,
+  leaseOf,
+  LOSE_DISK,
+  objectsScript,
+  PARTITIONS,
+} from "./_simulation_script.ts";
+import { SleepingClock } from "./_sleeping_clock.ts";
+import { type Replaced, Visitors } from "./_simulation_visitors.ts";
+import type { KeyedObject } from "../keyed_object.ts";
+import type { internalObjects } from "../objects.ts";
+import type { Objects } from "../types.ts";
+
+/** The code under test. */
+export interface ObjectParts {
+  readonly KeyedObject: typeof KeyedObject;
+  readonly internalObjects: typeof internalObjects;
+}
+
+const NAME = "values";
+const NODES = ["n0", "n1", "n2", "n3", "n4"];
+const KEYS = ["k0", "k1", "k2"];
+/** Time that each write takes on a slow disk, in ms. */
+const SLOW = 30;
+/** Maximum number of rows of a key. */
+const ROWS = 3;
+/** Time for which a disk fails, in ms. */
+const FAILURE = 700;
+/** Time until an alarm, in ms. */
+const ALARM_DELAY = 2_000;
+
+/** State that the nodes of a run share. */
+class Run {
+  readonly registers = memoryRegisters();
+  /** The programs of the objects. */
+  readonly programs = new WeakMap<object, Program>();
+  readonly visitors = new WeakMap<object, Visitors>();
+  /** Events that have not followed the last one. */
+  readonly misplaced: string[] = [];
+  /** The value before each acknowledged write. */
+  readonly before = new Map<string, string>();
+  /** Keys whose alarm was set, and those whose alarm has rung. */
+  readonly alarms = new Set<string>();
+  readonly rung = new Set<string>();
+  /** Number of times that an alarm was missing when the nodes were compared. */
+  hashes = 0;
+  /** Nodes whose disks fail now. */
+  readonly #failing = new Set<string>();
+  /** `true` once `DELETED` was written. */
+  isWritten = false;
+  /** Number of the disk of each node that has lost one. */
+  readonly #disks = new Map<string, number>();
+  /** The node whose lost copies are not replaced yet. */
+  #incomplete = "";
+
+  /** Lets a node start with an empty disk, unless copies of another one are still lost. */
+  loseDisk(values: object): void {
+    const id = this.programs.get(values)?.id;
+    if (id === undefined || this.#incomplete !== "") return;
+    this.#incomplete = id;
+    this.#disks.set(id, (this.#disks.get(id) ?? 0) + 1);
+  }
+
+  /** Lets the disk of a node fail for a time, or until it starts again. */
+  failDisk(values: object): void {
+    const program = this.programs.get(values);
+    if (!program) return;
+    this.#failing.add(program.id);
+    program.parts.clock.after(
+      FAILURE,
+      () => this.#failing.delete(program.id),
+    );
+  }
+
+  /** Returns the disk of a node, on which each write takes a time in ms. */
+  diskOf({ id, storage, parts }: Program, time: number): Storage {
+    const { clock } = parts;
+    const disk = this.#disks.get(id) ?? 0;
+    this.#failing.delete(id);
+    return {
+      open: async ({ cluster, name }) => {
+        const table = await storage.open({ cluster, name: `${name} ${disk}` });
+        const commit: typeof table.commit = async (rows) => {
+          await new Promise<void>((done) => void clock.after(time, done));
+          await table.commit(rows);
+        };
+        const written = { commit, read: () => table.read() };
+        const close = (): Promise<void> => table.close();
+        // Voters with a failed disk have to start again.
+        if (name !== NAME) return { ...written, close };
+        const rows = await withRandomReads({ ...written, close });
+        const use = <T>(work: () => Promise<T>): Promise<T> =>
+          this.#failing.has(id)
+            ? Promise.reject(new Error("the disk fails"))
+            : work();
+        return {
+          read: written.read,
+          close,
+          commit: (changes) => use(() => rows.commit(changes)),
+          get: (keys) => use(() => rows.get(keys)),
+          list: (...range) => use(() => rows.list(...range)),
+        };
+      },
+    };
+  }
+
+  /** Lets other nodes lose their disks once this one has its copies again. */
+  repair(id: string, ready: Promise<void>): void {
+    if (id !== this.#incomplete) return;
+    ready.then(() => this.#incomplete = "", () => {});
+  }
+}
+
+/** Runs a seed. Half of the seeds use voters, the others registers that always answer. */
+export async function runObjects(
+  { KeyedObject, internalObjects }: ObjectParts,
+  seed: number,
+  shrinkRuns = 0,
+  script = objectsScript(seed, NODES, KEYS),
+): Promise<StoreReport> {
+  /** Keeps its last values in several rows, so that a copy which lacks some has another value. */
+  class Value extends KeyedObject<Replaced> {
+    write(value: string): string {
+      const before = this.read() ?? "";
+      this.store.append("", [before, value]);
+      const [oldest, ...others] = this.store.entries();
+      if (oldest && others.length >= ROWS) this.store.delete(oldest[0]);
+      this.emit([before, value]);
+      return before;
+    }
+    read(): string | undefined {
+      let last: string | undefined;
+      for (const [before, value] of this.store.list<[string, string]>()) {
+        if (last !== undefined && last !== before) return "a part";
+        last = value;
+      }
+      return last;
+    }
+    delete(): void {
+      this.store.clear();
+    }
+    override onWatch(): string {
+      return this.read() ?? "";
+    }
+    wake(at: number): void {
+      this.setAlarm(at);
+    }
+    override onAlarm(): void {
+      run.rung.add(this.key);
+    }
+  }
+  let run = new Run();
+  return await simulateStore<Objects<Value>>({
+    nodes: NODES.length,
+    seed,
+    keys: KEYS.length + 1,
+    shrinkRuns,
+    // An alarm may be set by a clock that is a minute ahead.
+    settle: 90_000,
+    script,
+  }, {
+    start(program) {
+      const { createNode, ids, id, parts } = program;
+      // A failed script, and some others, run again with new machines.
+      if (id === ids[0] && parts.clock.now() === 0) run = new Run();
+      const decide = seed % 2 === 0
+        ? { voters: ids.slice(0, 3) }
+        : { registers: run.registers };
+      const clock = seed % 5 === 2
+        ? new SleepingClock(parts.clock)
+        : parts.clock;
+      const values = createNode({ clock }).use(
+        NAME,
+        internalObjects(Value, {
+          ...decide,
+          copies: COPIES,
+          timeout: 9_000,
+          idle: 2_000,
+          storage: run.diskOf(program, seed % 4 === 0 ? 0 : SLOW),
+        }, {
+          lease: leaseOf(seed),
+          partitions: PARTITIONS,
+          away: 4_000,
+          calm: 1_500,
+          handOver: 500,
+        }),
+      );
+      run.programs.set(values, program);
+      const { misplaced } = run;
+      run.visitors.set(
+        values,
+        new Visitors({
+          keys: KEYS,
+          watch: (key, handler) => values.watch(key, handler),
+          fail: (message) => misplaced.push(`${id}: ${message}`),
+        }),
+      );
+      run.repair(id, values.ready);
+      return values;
+    },
+    async write(values, key, value) {
+      run.visitors.get(values)?.come(key);
+      if (key === LOSE_DISK) run.loseDisk(values);
+      else if (key === FAIL_DISK) run.failDisk(values);
+      else if (key === ALARM) {
+        const name = `${ALARM} ${value}`;
+        const now = run.programs.get(values)?.parts.wallClock() ?? 0;
+        await values.get(name).wake(now + ALARM_DELAY);
+        run.alarms.add(name);
+      } else if (key === CLOSE) await values.close();
+      else if (key === DELETED) {
+        await values.get(key, { timeout: 1_000 }).write(value);
+        run.isWritten = true;
+      } else if (key === DELETE) {
+        if (!run.isWritten) throw new Error("the key was not written");
+        await values.get(DELETED, { timeout: 1_000 }).delete();
+      } else run.before.set(value, await values.get(key).write(value));
+    },
+    read: (values, key) => values.get(key).read(),
+    hash(values) {
+      if (values.counters.waitingCalls > 0) {
+        return `${run.programs.get(values)?.id} waits`;
+      }
+      if (!run.alarms.isSubsetOf(run.rung)) return `alarms ${++run.hashes}`;
+      return run.visitors.get(values)?.seen ?? "";
+    },
+    check(history) {
+      const [first] = run.misplaced;
+      if (first !== undefined) {
+        throw new HistoryError("events follow each other", first, history);
+      }
+      const values = history.filter(({ key }) => KEYS.includes(key));
+      checkWriteOrder(values, run.before);
+      checkDeleted(history);
+    },
+  });
+}
+
+/** @throws {HistoryError} If `DELETED` had a value after it was deleted. */
+function checkDeleted(history: History): void {
+  const deleted = history.find(({ key, outcome }) =>
+    key === DELETE && outcome === "ok"
+  );
+  if (!deleted) return;
+  const end = deleted.returned ?? Infinity;
+  const wrong = history.filter(({ key, kind, value, invoked }) =>
+    key === DELETED && kind === "read" && value !== undefined && invoked > end
+  );
+  if (wrong.length === 0) return;
+  const rule = "a deleted key stays deleted";
+  throw new HistoryError(rule, rule, [deleted, ...wrong]);
+}

@@ -1,0 +1,43 @@
+import { assertRejects } from "@std/assert";
+import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { NODE_RULES } from "./_node_rules.ts";
+import { OWNER_RULES } from "./_owner_rules.ts";
+import { type RuleParts, RULES } from "./_rules.ts";
+import { Copies } from "../copies/copies.ts";
+import { KeyedObject } from "../keyed_object.ts";
+import { internalObjects } from "../objects.ts";
+import { OwnedPartition } from "../owner/partition.ts";
+import {
+  claimedEntry,
+  stoppedEntry,
+  withMadeCopies,
+} from "../placement/table.ts";
+
+const PARTS: RuleParts = {
+  Copies,
+  OwnedPartition,
+  KeyedObject,
+  internalObjects,
+  claimedEntry,
+  withMadeCopies,
+  stoppedEntry,
+};
+const MODULES = [
+  ...["copies.ts", "table.ts", "partition.ts"],
+  ...["keyed_object.ts", "objects.ts"],
+];
+
+const rules = { ...RULES, ...OWNER_RULES, ...NODE_RULES };
+for (const [name, { check, fault }] of Object.entries(rules)) {
+  Deno.test(`${name}, and the test finds it if not`, async () => {
+    await check(PARTS);
+    const mutation = { ...fault, folder: "../../objects/" };
+    const parts = await importMutant(mutation, ...MODULES);
+    if (!hasParts(parts)) throw new TypeError("a part is missing");
+    await assertRejects(async () => await check(parts));
+  });
+}
+
+function hasParts(module: object): module is RuleParts {
+  return Object.keys(PARTS).every((name) => name in module);
+}

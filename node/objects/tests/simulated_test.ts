@@ -1,0 +1,99 @@
+/** Objects in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
+import { assert } from "@std/assert";
+import {
+  importMutant,
+  type Mutation,
+} from "../../coordination/tests/_mutant.ts";
+import { type ObjectParts, runObjects } from "./_simulation.ts";
+import { KeyedObject } from "../keyed_object.ts";
+import { internalObjects } from "../objects.ts";
+
+/** The first seed, and the number of seeds. */
+const FROM = Number(Deno.env.get("FROM") || 1);
+const SEEDS = Number(Deno.env.get("SEEDS") || 4);
+/** Number of writes that each seed acknowledges at least. */
+const ACKNOWLEDGED = 10;
+/** Maximum number of seeds that may miss a planted fault. */
+const MISSES = 30;
+
+/**
+ * Rules that the simulation finds soon, with a seed that does: the test begins with it. All rules are in
+ * `rules_test.ts`.
+ */
+const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
+  "an owner that answers before most copies have the write": {
+    seed: 1,
+    file: "replicas.ts",
+    code: "else if (this.isSafe) done",
+    fault: "else if (!this.#context.quorum.isLost) done",
+  },
+  "an owner that answers reads after its lease": {
+    seed: 11,
+    file: "quorum.ts",
+    code: "if (now >= this.#sureUntil) return false;",
+    fault: "if (this.#sureUntil === 0) return false;",
+  },
+  "an owner whose leases last while its machine sleeps": {
+    seed: 82,
+    file: "owner_clock.ts",
+    code: "const now = this.#wallClock() + this.#offset;",
+    fault: "const now = this.#clock.now();",
+  },
+  "a host that forgets its promise when it starts again": {
+    seed: 8,
+    file: "copies.ts",
+    code: "promised.epoch = promised.stored = epoch;\n    }\n    for",
+    fault: "}\n    for",
+  },
+  "a host that agrees before a write is stored": {
+    seed: 5,
+    file: "copies.ts",
+    code: `!accepted.includes("accepted") || await this.#lastStored`,
+    fault: "true",
+  },
+  "a repeated call that runs again": {
+    seed: 1,
+    file: "live_object.ts",
+    code: "this.#results.find(id) : undefined",
+    fault: "undefined : undefined",
+  },
+  "a watcher that does not find out that it lacks the last event": {
+    seed: 2,
+    file: "watches.ts",
+    code: "CHECK = 2_000",
+    fault: "CHECK = 2_000_000",
+  },
+  "a second watcher that hides an event from the first one": {
+    seed: 2,
+    file: "watches.ts",
+    code: "if (!audience.nodes.has(node)) audience",
+    fault: "audience",
+  },
+};
+
+Deno.test("objects() has one order of the reads, writes and events of a key, whatever fails", async () => {
+  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+    const report = await runObjects({ KeyedObject, internalObjects }, seed);
+    assert(report.failure === null, `${report}`);
+    assert(
+      report.acknowledged >= ACKNOWLEDGED,
+      `seed ${seed} acknowledges only ${report.acknowledged} writes`,
+    );
+  }
+});
+
+for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
+  Deno.test(`the simulation finds ${name}`, async () => {
+    const mutation = { ...fault, folder: "../../objects/" };
+    const parts = await importMutant(mutation, "keyed_object.ts", "objects.ts");
+    if (!hasParts(parts)) throw new TypeError("a part is missing");
+    let seed = first;
+    while ((await runObjects(parts, seed)).failure === null) {
+      assert(++seed < first + MISSES, `${MISSES} seeds have not found it`);
+    }
+  });
+}
+
+function hasParts(module: object): module is ObjectParts {
+  return "KeyedObject" in module && "internalObjects" in module;
+}

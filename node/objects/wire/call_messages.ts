@@ -1,0 +1,205 @@
+/**
+ * Calls of objects, the replies to them, and the results that these carry.
+ *
+ * ```text
+ * calls   number of the table u48 · caller · call …
+ * replies caller · (ticket u32 · reply) …
+ * call    ticket u32 · partition · epoch · number · number − lowest · timeout · length · received … ·
+ *         key · method · length · arguments
+ * reply   0 u8 · length · result, or the position of a `Refused`, from 1 on, u8
+ * result  type u8 = 0 · value, or type u8 = 1 for `undefined`, or type u8 = 2 · error
+ * error   name · message · 1 u8 if the code is a number · code as text, empty if there is none
+ * ```
+ */
+import type { CallId } from "../owner/results.ts";
+import { MAX_NUMBER, Reader, Writer } from "../../wire/bytes.ts";
+import {
+  type Encoded,
+  encodedIn,
+  lengthOf,
+  readEncoded,
+  writeEncoded,
+} from "./encoded_values.ts";
+import { StringCache } from "../../wire/string_cache.ts";
+
+/** Maximum length of all that surrounds the texts and the arguments of a call, in bytes. */
+const CALL_SIZE = 64;
+/** Length of all that surrounds a result, in bytes. */
+const REPLY_SIZE = 16;
+
+/** First byte of a result. */
+export const VALUE = 0;
+export const NOTHING = 1;
+const ERROR = 2;
+
+/** Maximum length of the message of an error, and of its name and code, in characters. */
+const MAX_MESSAGE = 4_096;
+const MAX_NAME = 256;
+
+/** First byte of a reply with a result. */
+const RESULT = 0;
+const REFUSED = ["moved", "interrupted", "full", "missing", "late"] as const;
+
+/** The reply to a call. */
+export type Reply =
+  /** The encoded result, or the encoded error. */
+  | Encoded
+  | Refused;
+
+/**
+ * Why there is no result:
+ *
+ * - `moved`: this node does not own the key any more
+ * - `interrupted`: the owner failed while the method ran, after it had stored something
+ * - `full`: too many calls of the key wait
+ * - `missing`: the class of this node has no such method
+ * - `late`: the caller has the result already
+ */
+export type Refused = typeof REFUSED[number];
+
+/** An error that a method has thrown, as its caller gets it. */
+export interface MethodError {
+  readonly name: string;
+  readonly message: string;
+  readonly code: string | number | undefined;
+}
+
+/** A call to the owner of a key. */
+export interface SentCall {
+  readonly partition: number;
+  /** The epoch that it is for: it runs in no other. */
+  readonly epoch: number;
+  readonly key: string;
+  readonly method: string;
+  readonly id: CallId;
+  /** The list of its arguments. */
+  readonly args: Encoded;
+}
+
+/** A call that has arrived. Its ticket names it in the reply. */
+export interface ReceivedCall extends SentCall {
+  readonly ticket: number;
+}
+
+const texts = new StringCache(() =>
+  new SyntaxError("Cannot read a call: a text is not UTF-8")
+);
+const NONE: readonly number[] = [];
+
+/** Writes the run of the node that calls, at the beginning of its calls and of the replies to them. */
+export function writeCaller(writer: Writer, caller: string): void {
+  writer.text(caller);
+}
+
+export function readCaller(reader: Reader): string {
+  return readCachedText(reader);
+}
+
+/** Returns the maximum length of a call in a message, in bytes. */
+export function maxCallSize({ key, method, id, args }: SentCall): number {
+  return CALL_SIZE + 3 * (key.length + method.length) + lengthOf(args) +
+    MAX_NUMBER * id.received.length;
+}
+
+/** Writes a call. */
+export function writeCall(
+  writer: Writer,
+  ticket: number,
+  { partition, epoch, key, method, id, args }: SentCall,
+): void {
+  const { number, lowest, received, timeout } = id;
+  writer.u32(ticket);
+  writer.number(partition);
+  writer.number(epoch);
+  writer.number(number);
+  writer.number(number - lowest);
+  writer.number(timeout);
+  writer.number(received.length);
+  for (const one of received) writer.number(one);
+  writer.text(key);
+  writer.text(method);
+  writeEncoded(writer, args);
+}
+
+/** Reads a call of a run of a node. Its arguments are a part of the message. */
+export function readCall(reader: Reader, caller: string): ReceivedCall {
+  const ticket = reader.u32();
+  const partition = reader.number();
+  const epoch = reader.number();
+  const number = reader.number();
+  const lowest = number - reader.number();
+  const timeout = reader.number();
+  const received = readNumbers(reader);
+  const id = { caller, number, lowest, received, timeout };
+  const key = readCachedText(reader);
+  const method = readCachedText(reader);
+  const args = readEncoded(reader);
+  return { ticket, partition, epoch, key, method, id, args };
+}
+
+/** Reads a text that arrives often. */
+function readCachedText(reader: Reader): string {
+  const length = reader.u16();
+  const end = reader.skip(length);
+  return texts.read(reader.source, end - length, end);
+}
+
+function readNumbers(reader: Reader): readonly number[] {
+  const length = reader.number();
+  if (length > reader.left) throw reader.malformed("it is cut short");
+  return length === 0 ? NONE : Array.from({ length }, () => reader.number());
+}
+
+/** Returns the maximum length of a reply in a message, in bytes. */
+export function maxReplySize(reply: Reply): number {
+  return REPLY_SIZE + (typeof reply === "string" ? 0 : lengthOf(reply));
+}
+
+/** Writes the ticket of a call in front of the reply to it. */
+export function writeTicket(writer: Writer, ticket: number): void {
+  writer.u32(ticket);
+}
+
+export function readTicket(reader: Reader): number {
+  return reader.u32();
+}
+
+/** Writes a reply. */
+export function writeReply(writer: Writer, reply: Reply): void {
+  if (typeof reply === "string") writer.u8(1 + REFUSED.indexOf(reply));
+  else {
+    writer.u8(RESULT);
+    writeEncoded(writer, reply);
+  }
+}
+
+/** Reads a reply from a message. A result is a part of it. */
+export function readReply(reader: Reader): Reply {
+  const kind = reader.u8();
+  return kind === RESULT ? readEncoded(reader) : REFUSED[kind - 1] ?? "moved";
+}
+
+/** Encodes an error as a result. */
+export function encodeMethodError(
+  { name, message, code = "" }: MethodError,
+): Encoded {
+  const writer = new Writer(256);
+  writer.u8(ERROR);
+  writer.text(name.slice(0, MAX_NAME));
+  writer.text(message.slice(0, MAX_MESSAGE));
+  writer.u8(Number(typeof code === "number"));
+  writer.text(String(code).slice(0, MAX_NAME));
+  return encodedIn(writer.copy());
+}
+
+/** Decodes a result that is an error. */
+export function decodeMethodError(
+  { bytes, start, end }: Encoded,
+): MethodError {
+  const reader = new Reader(bytes.subarray(start + 1, end));
+  const name = reader.text();
+  const message = reader.text();
+  const isNumber = reader.u8() === 1;
+  const code = reader.text() || undefined;
+  return { name, message, code: isNumber && code ? Number(code) : code };
+}

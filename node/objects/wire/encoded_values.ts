@@ -1,0 +1,116 @@
+/**
+ * Encodes and decodes the arguments and results of calls. Short ones share a buffer: an array for each
+ * would take longer than all other steps of a call together.
+ */
+import type { Codec } from "@devts/protocol";
+import { type Reader, ValueCodec, Writer } from "../../wire/bytes.ts";
+
+/** Length of a buffer that encoded values share, in bytes. */
+const BUFFER = 8_192;
+/** Room that a buffer needs for another value, in bytes. */
+const MIN_ROOM = 64;
+/** Length up to which a loop copies faster than the runtime, in bytes. */
+const SHORT = 32;
+
+/** An encoded value: a part of a buffer, which is not written again. */
+export interface Encoded {
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** First byte of encoded arguments. */
+const SINGLE = 1;
+const SEVERAL = 2;
+const NOTHING = encodedIn(new Uint8Array(0));
+const NO_LIST: readonly unknown[] = [];
+
+/** Encodes and decodes values. */
+export class Encoder {
+  readonly #values: ValueCodec;
+  #writer: Writer | null = null;
+
+  constructor(codec: Codec) {
+    this.#values = new ValueCodec(codec);
+  }
+
+  /** Encodes a value, with a byte in front of it unless `first` is -1. */
+  encode(value: unknown, first = -1): Encoded {
+    const known = this.#writer;
+    const writer = known !== null && known.at + MIN_ROOM <= BUFFER
+      ? known
+      : new Writer(BUFFER);
+    // A getter of the value may call an object.
+    this.#writer = null;
+    const start = writer.at;
+    const from = first < 0 ? start : start + 1;
+    const end = this.#values.encodeInto(value, writer, from);
+    const { bytes } = writer;
+    if (first >= 0) bytes[start] = first;
+    writer.at = end;
+    if (bytes.length === BUFFER) this.#writer = writer;
+    return { bytes, start, end };
+  }
+
+  /** Decodes a value, which shares no memory with the bytes. `skip` is the number of bytes in front. */
+  decode({ bytes, start, end }: Encoded, skip = 0): unknown {
+    return this.#values.decode(bytes, start + skip, end);
+  }
+
+  /** Encodes the arguments of a call. A single one is not in a list, as that takes longer. */
+  encodeList(list: readonly unknown[]): Encoded {
+    if (list.length === 0) return NOTHING;
+    return list.length === 1
+      ? this.encode(list[0], SINGLE)
+      : this.encode(list, SEVERAL);
+  }
+
+  /** Decodes the arguments of a call. */
+  decodeList(encoded: Encoded): readonly unknown[] {
+    if (encoded.start === encoded.end) return NO_LIST;
+    const value = this.decode(encoded, 1);
+    if (encoded.bytes[encoded.start] === SINGLE) return [value];
+    return Array.isArray(value) ? value : NO_LIST;
+  }
+}
+
+/** Returns the length of an encoded value, in bytes. */
+export function lengthOf({ start, end }: Encoded): number {
+  return end - start;
+}
+
+/** Returns an array of an encoded value alone. */
+export function bytesOf({ bytes, start, end }: Encoded): Uint8Array {
+  return bytes.slice(start, end);
+}
+
+/** Returns the encoded value that an array contains. */
+export function encodedIn(bytes: Uint8Array): Encoded {
+  return { bytes, start: 0, end: bytes.length };
+}
+
+/** Writes an encoded value after its length. */
+export function writeEncoded(writer: Writer, encoded: Encoded): void {
+  writer.number(lengthOf(encoded));
+  appendEncoded(writer, encoded);
+}
+
+/** Writes an encoded value alone. */
+export function appendEncoded(
+  writer: Writer,
+  { bytes, start, end }: Encoded,
+): void {
+  const length = end - start;
+  if (length > SHORT) return writer.append(bytes.subarray(start, end));
+  writer.room(length);
+  const { bytes: target, at } = writer;
+  for (let i = 0; i < length; i++) target[at + i] = bytes[start + i] ?? 0;
+  writer.at = at + length;
+}
+
+/** Reads an encoded value from a message, and does not copy it. */
+export function readEncoded(reader: Reader): Encoded {
+  const length = reader.number();
+  const end = reader.skip(length);
+  return { bytes: reader.source, start: end - length, end };
+}

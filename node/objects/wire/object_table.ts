@@ -1,0 +1,105 @@
+/**
+ * The table of the partitions of objects, as nodes send it to each other and to the voters.
+ *
+ * ```text
+ * table      version u8 = 1 · id · number u48 · copies u8 · names u16 and texts · hosts u16 ·
+ *            partitions u16 · partition …
+ * partition  owner · epoch · last · copies · next
+ * copies     length u8 · host …
+ * ```
+ *
+ * A host is the position of its name, from 1 on, or 0 for nobody. The first names are those of the
+ * hosts in the table.
+ */
+import type { ObjectTable, PartitionEntry } from "../placement/table.ts";
+import { Reader, Writer } from "../../wire/bytes.ts";
+
+/** Version of the encoded table. */
+const VERSION = 1;
+
+/** Encodes a table for the voters. Zeros fill it up to a length. */
+export function encodeTable(table: ObjectTable, length = 0): Uint8Array {
+  const writer = new Writer(4_096);
+  writeTable(writer, table);
+  const bytes = new Uint8Array(Math.max(length, writer.at));
+  bytes.set(writer.view());
+  return bytes;
+}
+
+/** @throws {SyntaxError} If the bytes are no table, or one of a later version. */
+export function decodeTable(bytes: Uint8Array): ObjectTable {
+  return readTable(new Reader(bytes));
+}
+
+/** Writes a table to a message. */
+export function writeTable(writer: Writer, table: ObjectTable): void {
+  const { id, number, copies, hosts, partitions } = table;
+  writer.u8(VERSION);
+  writer.text(id);
+  writer.u48(number);
+  writer.u8(copies);
+  // Partitions can name hosts that are no longer in the list.
+  const names = [
+    ...new Set([
+      ...hosts,
+      ...partitions.flatMap(({ owner, copies, next, last }) => [
+        ...[owner, last].filter((host) => host !== ""),
+        ...copies,
+        ...next ?? [],
+      ]),
+    ]),
+  ];
+  // 0 is nobody.
+  const numbers = new Map(names.map((name, i) => [name, i + 1]));
+  const writeHosts = (hosts: readonly string[]): void => {
+    writer.u8(hosts.length);
+    for (const host of hosts) writer.number(numbers.get(host) ?? 0);
+  };
+  writer.u16(names.length);
+  for (const name of names) writer.text(name);
+  writer.u16(hosts.length);
+  writer.u16(partitions.length);
+  for (const { owner, epoch, copies, next, last } of partitions) {
+    writer.number(numbers.get(owner) ?? 0);
+    writer.number(epoch);
+    writer.number(numbers.get(last) ?? 0);
+    writeHosts(copies);
+    writeHosts(next ?? []);
+  }
+}
+
+/** @throws {SyntaxError} If the bytes are no table, or one of a later version. */
+export function readTable(reader: Reader): ObjectTable {
+  const version = reader.u8();
+  if (version !== VERSION) {
+    throw new SyntaxError(
+      `Cannot read the table of the objects: it has version ${version}, and this program reads ${VERSION}; update all nodes`,
+    );
+  }
+  const id = reader.text();
+  const number = reader.u48();
+  const copies = reader.u8();
+  const names = Array.from({ length: reader.u16() }, () => reader.text());
+  const nameOf = (): string => names[reader.number() - 1] ?? "";
+  const readHosts = (): string[] =>
+    Array.from({ length: reader.u8() }, () => nameOf());
+  const hosts = names.slice(0, reader.u16());
+  const partitions = Array.from(
+    { length: reader.u16() },
+    (): PartitionEntry => {
+      const owner = nameOf();
+      const epoch = reader.number();
+      const last = nameOf();
+      const copies = readHosts();
+      const next = readHosts();
+      return {
+        owner,
+        epoch,
+        copies,
+        next: next.length > 0 ? next : null,
+        last,
+      };
+    },
+  );
+  return { id, number, copies, hosts, partitions };
+}

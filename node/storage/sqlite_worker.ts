@@ -1,0 +1,621 @@
+/**
+ * The worker thread of `sqlite()`, so that the event loop does not wait for the disk. It gets
+ * one request after the other: open a table, read a page, commit rows, back up, close.
+ */
+import { existsSync, statSync } from "node:fs";
+import { open, rename, rm, stat } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { platform, versions } from "node:process";
+import { backup, DatabaseSync, type StatementSync } from "node:sqlite";
+import { eachRow, packRows } from "./packed.ts";
+import { explain, type Failure, failureOf, Refusal } from "./sqlite_errors.ts";
+import type { StoredRow } from "./types.ts";
+
+/** "devt" in ASCII, in the header of every file of this storage. */
+const APPLICATION_ID = 0x64657674;
+/** Version of the tables in a file. */
+const VERSION = 1;
+/** Number of rows that one statement sets, as each statement has a fixed cost. */
+const BATCH = 32;
+/** Maximum size of the write-ahead log after its pages have been copied, in bytes. */
+const LOG_SIZE = 8_388_608;
+/** Number of free pages that are never removed. */
+const FREE_PAGES = 1_024;
+/** Maximum number of free pages that are removed after a transaction, so that it ends soon. */
+const REMOVED_PAGES = 4_096;
+/** Maximum number of pages that are checked when a file is opened. It takes up to 0.2 s. */
+const CHECKED_PAGES = 8_192;
+/** A page ends with the row that brings it to this size, in bytes. */
+const PAGE_SIZE = 262_144;
+
+/** A request to the worker. */
+export type Question =
+  | {
+    readonly op: "open";
+    readonly path: string;
+    readonly cluster: string;
+    readonly name: string;
+  }
+  | {
+    readonly op: "read";
+    readonly name: string;
+    readonly after: Uint8Array | null;
+  }
+  | {
+    readonly op: "get";
+    readonly name: string;
+    /** The keys, as packed rows without values. */
+    readonly rows: Uint8Array<ArrayBuffer>;
+  }
+  | {
+    readonly op: "list";
+    readonly name: string;
+    readonly prefix: Uint8Array;
+    readonly after: Uint8Array | null;
+    readonly limit: number;
+  }
+  | { readonly op: "commit"; readonly batches: readonly Batch[] }
+  | { readonly op: "backup"; readonly path: string }
+  | { readonly op: "close" };
+
+/** Rows of one table. */
+export interface Batch {
+  readonly name: string;
+  readonly rows: Uint8Array<ArrayBuffer>;
+}
+
+/** The answer of the worker. */
+export type Answer =
+  | { readonly rows: Uint8Array<ArrayBuffer> | null }
+  | Failure;
+
+/** The prepared statements of one table. */
+interface Statements {
+  readonly put: StatementSync;
+  /** As `put`, for `BATCH` rows. */
+  readonly putAll: StatementSync;
+  readonly remove: StatementSync;
+  readonly first: StatementSync;
+  readonly next: StatementSync;
+  readonly get: StatementSync;
+  /** The rows from one key on, and before another one. */
+  readonly range: StatementSync;
+}
+
+/** The prepared statements that each commit runs. */
+interface CommitStatements {
+  readonly begin: StatementSync;
+  readonly commit: StatementSync;
+  readonly freePages: StatementSync;
+}
+
+/** URL of this module, or of the whole program if it is bundled into one file. */
+export const workerUrl: string = import.meta.url;
+/** Name by which this module recognizes that it runs in the worker of `sqlite()`. */
+export const WORKER_NAME = "devts sqlite";
+/**
+ * `true` if a worker of the web platform learns its name. Node.js has no such workers, and
+ * those of Bun have no name.
+ */
+export const hasNamedWorkers: boolean = typeof Worker === "function" &&
+  !("bun" in versions);
+
+/** Returns a key that is equal for two paths to the same file. */
+export function fileKey(path: string): string {
+  // With this path, SQLite creates a new database each time.
+  return path === ":memory:" ? crypto.randomUUID() : resolve(path);
+}
+
+/** An open database file. */
+export class SqliteDatabase {
+  #database: DatabaseSync | null = null;
+  /** The absolute path of the file; `null` if it is in memory, or named by a URL. */
+  #file: string | null = null;
+  readonly #tables = new Map<string, Statements>();
+  #commitStatements: CommitStatements | null = null;
+
+  /** Executes a request. Never rejects: a failure is an answer, too. */
+  async answer(question: Question): Promise<Answer> {
+    try {
+      return { rows: await this.#work(question) };
+    } catch (error) {
+      const { failure, message } = explain(error);
+      const file = question.op === "open" ? fileOf(question.path) : null;
+      // To open and close the file of an open database would remove its locks.
+      const isKnown = failure !== "io" || error instanceof Refusal ||
+        file === null || this.#database !== null;
+      const reason = isKnown ? null : await refusalOfSystem(file);
+      return { failure, message: reason ?? message };
+    }
+  }
+
+  #work(
+    question: Question,
+  ): Uint8Array<ArrayBuffer> | null | Promise<null> {
+    switch (question.op) {
+      case "open":
+        return this.#open(question.path, question.cluster, question.name);
+      case "read":
+        if (question.after === null && isLarge(this.#opened())) {
+          checkPages(this.#opened(), quoted(`state:${question.name}`));
+        }
+        return read(this.#statementsOf(question.name), question.after);
+      case "get":
+        return get(this.#statementsOf(question.name), question.rows);
+      case "list":
+        return list(this.#statementsOf(question.name), question);
+      case "commit":
+        return this.#commit(question.batches);
+      case "backup":
+        return backUp(this.#opened(), question.path);
+      case "close":
+        this.#database?.close();
+        this.#database = null;
+        this.#tables.clear();
+        this.#commitStatements = null;
+        return null;
+    }
+  }
+
+  #open(path: string, cluster: string, name: string): null {
+    const database = this.#database ??= openFile(path);
+    this.#file = fileOf(path);
+    checkCluster(database, cluster);
+    const table = quoted(`state:${name}`);
+    database.exec(
+      `CREATE TABLE IF NOT EXISTS ${table} (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`,
+    );
+    const put = (rows: number): string =>
+      `INSERT INTO ${table} (key, value) VALUES ${
+        Array(rows).fill("(?, ?)").join(", ")
+      } ON CONFLICT (key) DO UPDATE SET value = excluded.value`;
+    this.#tables.set(name, {
+      put: database.prepare(put(1)),
+      putAll: database.prepare(put(BATCH)),
+      remove: database.prepare(`DELETE FROM ${table} WHERE key = ?`),
+      first: database.prepare(`SELECT key, value FROM ${table} ORDER BY key`),
+      next: database.prepare(
+        `SELECT key, value FROM ${table} WHERE key > ? ORDER BY key`,
+      ),
+      get: database.prepare(`SELECT value FROM ${table} WHERE key = ?`),
+      // Node.js 22 passes empty bytes as NULL.
+      range: database.prepare(
+        `SELECT key, value FROM ${table} WHERE key >= coalesce(?, x'') AND key < ? ORDER BY key`,
+      ),
+    });
+    return null;
+  }
+
+  #commit(batches: readonly Batch[]): null {
+    const database = this.#opened();
+    const statements = this.#commitStatements ??= {
+      begin: database.prepare("BEGIN IMMEDIATE"),
+      commit: database.prepare("COMMIT"),
+      freePages: database.prepare("PRAGMA freelist_count"),
+    };
+    try {
+      this.#transact(statements, batches);
+    } catch (error) {
+      if (failureOf(error) !== "full") throw error;
+      // A checkpoint empties the log, which frees space.
+      database.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+      this.#transact(statements, batches);
+    }
+    shrink(database, Number(statements.freePages.get()?.freelist_count ?? 0));
+    // The system lets a program write to a deleted file, and drops it at the end.
+    if (this.#file !== null && isMissing(this.#file)) {
+      throw new Refusal("io", "it was deleted; restart this program");
+    }
+    return null;
+  }
+
+  #transact(
+    { begin, commit }: CommitStatements,
+    batches: readonly Batch[],
+  ): void {
+    const database = this.#opened();
+    begin.run();
+    try {
+      for (const { name, rows } of batches) {
+        apply(this.#statementsOf(name), rows);
+      }
+      commit.run();
+    } catch (error) {
+      // SQLite rolls back by itself if the disk is full.
+      if (database.isTransaction) database.exec("ROLLBACK");
+      throw error;
+    }
+  }
+
+  #opened(): DatabaseSync {
+    if (this.#database) return this.#database;
+    throw new Refusal("io", "it is closed");
+  }
+
+  #statementsOf(name: string): Statements {
+    const statements = this.#tables.get(name);
+    if (statements) return statements;
+    throw new Refusal("io", `"${name}" is not open`);
+  }
+}
+
+/** Returns the absolute path of a file, or `null` if it is in memory, or named by a URL. */
+function fileOf(path: string): string | null {
+  return /^(:memory:$|file:)/.test(path) ? null : resolve(path);
+}
+
+/** Reasons of the operating system, by their code. SQLite only reports an I/O error. */
+const REFUSALS: ReadonlyMap<unknown, string> = new Map([
+  ["EACCES", "this user may not write it, or not create files in its folder"],
+  ["EISDIR", "it is a folder"],
+  ["ENOENT", "its folder does not exist"],
+  ["ENOTDIR", "its folder is a file"],
+  ["EPERM", "this user may not write it, or not create files in its folder"],
+  ["EROFS", "its file system is read-only"],
+]);
+
+/** Returns why the system does not let this program write a database, or `null` if it does. */
+async function refusalOfSystem(file: string): Promise<string | null> {
+  try {
+    // SQLite writes to both.
+    for (const path of [file, `${file}-wal`]) {
+      await (await open(path, "a")).close();
+    }
+    return null;
+  } catch (error) {
+    const code = error instanceof Error && "code" in error ? error.code : null;
+    return REFUSALS.get(code) ?? null;
+  }
+}
+
+function isMissing(file: string): boolean {
+  // It takes a tenth of the time, and also returns false for other reasons.
+  if (existsSync(file)) return false;
+  try {
+    return statSync(file, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
+}
+
+function openFile(path: string): DatabaseSync {
+  const opened = new DatabaseSync(path, { timeout: 0 });
+  try {
+    // Locks the file. SQLite then keeps the index of the log in memory: on a full disk, it
+    // could not create the file for it.
+    opened.exec("PRAGMA locking_mode = EXCLUSIVE");
+    // A commit returns once it is on the disk.
+    opened.exec("PRAGMA synchronous = FULL");
+    // On macOS, `fsync` alone leaves data in the cache of the disk. Elsewhere, these pragmas
+    // have no effect.
+    opened.exec("PRAGMA fullfsync = ON");
+    opened.exec("PRAGMA checkpoint_fullfsync = ON");
+    opened.exec(`PRAGMA journal_size_limit = ${LOG_SIZE}`);
+    if (isNew(opened)) initialize(opened);
+    else if (!isLarge(opened)) checkPages(opened, "1");
+    return opened;
+  } catch (error) {
+    opened.close();
+    throw error;
+  }
+}
+
+/**
+ * Returns true if a file is empty. Must be called before anything is written to it.
+ *
+ * @throws {Refusal} If the file is not from this storage, or from a newer version.
+ */
+function isNew(opened: DatabaseSync): boolean {
+  const id = pragma(opened, "application_id");
+  const version = pragma(opened, "user_version");
+  if (id === 0 && pragma(opened, "schema_version") === 0) return true;
+  if (id !== APPLICATION_ID) {
+    throw new Refusal("malformed", "it is no database of devts");
+  }
+  if (version <= VERSION) return false;
+  throw new Refusal(
+    "version",
+    `it has version ${version}, and this program reads up to ${VERSION}`,
+  );
+}
+
+/**
+ * Returns true if it takes long to check all pages of a file. Then a table is checked before all of it is
+ * read, and tables that are read row by row are not, so that the start does not take longer with each row.
+ */
+function isLarge(opened: DatabaseSync): boolean {
+  return pragma(opened, "page_count") > CHECKED_PAGES;
+}
+
+/**
+ * Checks that all pages of a table, or of the file (`1`), belong together. That takes little compared to
+ * reading the rows. If a disk has put a page in the wrong place, queries may leave out rows without an
+ * error.
+ *
+ * @throws {Refusal} If they do not.
+ */
+function checkPages(opened: DatabaseSync, what: string): void {
+  const row = opened.prepare(`PRAGMA quick_check(${what})`).get();
+  if (row?.quick_check === "ok") return;
+  throw new Refusal("malformed", `it is damaged: ${row?.quick_check}`);
+}
+
+function initialize(opened: DatabaseSync): void {
+  // Only possible before anything else is written.
+  opened.exec("PRAGMA auto_vacuum = INCREMENTAL");
+  opened.exec("PRAGMA journal_mode = WAL");
+  opened.exec(`
+    BEGIN;
+    CREATE TABLE devts (key TEXT PRIMARY KEY, value TEXT NOT NULL);
+    PRAGMA user_version = ${VERSION};
+    PRAGMA application_id = ${APPLICATION_ID};
+    COMMIT;
+  `);
+}
+
+/**
+ * Returns space to the system if more than half of a file is free.
+ *
+ * @param free Number of free pages.
+ */
+function shrink(database: DatabaseSync, free: number): void {
+  if (free < FREE_PAGES || 2 * free < pragma(database, "page_count")) return;
+  try {
+    // `exec` would remove a single page.
+    database.prepare(`PRAGMA incremental_vacuum(${REMOVED_PAGES})`).all();
+  } catch {
+    // The rows are committed already. On a full disk, it may fail.
+  }
+}
+
+function checkCluster(opened: DatabaseSync, cluster: string): void {
+  const row = opened.prepare("SELECT value FROM devts WHERE key = 'cluster'")
+    .get();
+  if (row === undefined) {
+    opened.prepare("INSERT INTO devts VALUES ('cluster', ?)").run(cluster);
+    return;
+  }
+  if (row.value === cluster) return;
+  throw new Refusal(
+    "cluster",
+    `it belongs to cluster "${row.value}", this node to "${cluster}"`,
+  );
+}
+
+function pragma(opened: DatabaseSync, name: string): number {
+  const row = opened.prepare(`PRAGMA ${name}`).get();
+  return Number(row?.[name] ?? 0);
+}
+
+function read(
+  { first, next }: Statements,
+  after: Uint8Array | null,
+): Uint8Array<ArrayBuffer> {
+  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+  const rows: StoredRow[] = [];
+  let last = after;
+  let size = 0;
+  for (const { key, value } of after ? next.iterate(after) : first.iterate()) {
+    if (!(key instanceof Uint8Array) || !(value instanceof Uint8Array)) {
+      throw new Refusal("malformed", "a row is not bytes");
+    }
+    if (last && !isBefore(last, key)) {
+      throw new Refusal("malformed", "its rows are not in order");
+    }
+    last = key;
+    rows.push({ key: decoder.decode(key), value });
+    size += key.length + value.length;
+    if (size >= PAGE_SIZE) return packRows(rows);
+  }
+  // The iterator may end at a damaged page without an error. This query finds the rest.
+  const isMore = (last ? next.get(last) : first.get()) !== undefined;
+  if (isMore) throw new Refusal("malformed", "its last rows cannot be read");
+  return packRows(rows);
+}
+
+function get(
+  statements: Statements,
+  keys: Uint8Array<ArrayBuffer>,
+): Uint8Array<ArrayBuffer> {
+  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+  const rows: StoredRow[] = [];
+  eachRow(keys, (key) => {
+    const value = statements.get.get(key)?.value;
+    rows.push({
+      key: decoder.decode(key),
+      value: value instanceof Uint8Array ? value : null,
+    });
+  });
+  return packRows(rows);
+}
+
+function list(
+  { range }: Statements,
+  { prefix, after, limit }: Question & { readonly op: "list" },
+): Uint8Array<ArrayBuffer> {
+  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+  // No key is between a key and the same one with a zero at its end.
+  const start = after && !isBefore(after, prefix)
+    ? new Uint8Array([...after, 0])
+    : prefix;
+  const rows: StoredRow[] = [];
+  let size = 0;
+  for (const { key, value } of range.iterate(start, endOf(prefix))) {
+    if (!(key instanceof Uint8Array) || !(value instanceof Uint8Array)) {
+      throw new Refusal("malformed", "a row is not bytes");
+    }
+    rows.push({ key: decoder.decode(key), value });
+    size += key.length + value.length;
+    if (size >= PAGE_SIZE || rows.length >= limit) break;
+  }
+  return packRows(rows);
+}
+
+/** Returns the first bytes after all keys that begin with a prefix. UTF-8 has no byte 255. */
+function endOf(prefix: Uint8Array): Uint8Array {
+  const end = prefix.length === 0 ? new Uint8Array([0]) : prefix.slice();
+  const last = end.length - 1;
+  end[last] = prefix.length === 0 ? 255 : (end[last] ?? 0) + 1;
+  return end;
+}
+
+function isBefore(one: Uint8Array, other: Uint8Array): boolean {
+  const length = Math.min(one.length, other.length);
+  for (let i = 0; i < length; i++) {
+    const order = (one[i] ?? 0) - (other[i] ?? 0);
+    if (order !== 0) return order < 0;
+  }
+  return one.length < other.length;
+}
+
+/** Sets and removes packed rows in their order. */
+function apply(
+  { put, putAll, remove }: Statements,
+  rows: Uint8Array<ArrayBuffer>,
+): void {
+  let pairs: Uint8Array<ArrayBuffer>[] = [];
+  const flush = (): void => {
+    for (let i = 0; i < pairs.length; i += 2) put.run(...pairs.slice(i, i + 2));
+    pairs = [];
+  };
+  eachRow(rows, (key, value) => {
+    if (value === null) {
+      flush();
+      remove.run(key);
+      return;
+    }
+    pairs.push(key, value);
+    if (pairs.length < 2 * BATCH) return;
+    putAll.run(...pairs);
+    pairs = [];
+  });
+  flush();
+}
+
+/** Endings of the files beside a database that SQLite applies to it when it opens it. */
+const JOURNALS = ["-journal", "-wal", "-shm"];
+
+/**
+ * Copies a database to a path. If the process ends meanwhile, the path has the former file
+ * or the complete copy.
+ */
+async function backUp(
+  database: DatabaseSync,
+  path: string,
+): Promise<null> {
+  const part = `${path}.part`;
+  await removeAll(["", ...JOURNALS].map((end) => part + end));
+  try {
+    await backup(database, part);
+    await sync(part, "r+");
+    const former = await applyJournals(path);
+    try {
+      await removeAll(JOURNALS.map((end) => path + end));
+      // Windows replaces no file that is open.
+      if (platform === "win32") former?.close();
+      await rename(part, path);
+    } finally {
+      if (former?.isOpen) former.close();
+    }
+  } catch (error) {
+    await removeAll(["", ...JOURNALS].map((end) => part + end));
+    throw error;
+  }
+  // Makes the new name durable. Windows cannot sync a folder, and does not need to.
+  if (platform !== "win32") await sync(dirname(path), "r");
+  return null;
+}
+
+/**
+ * Prepares a database to be replaced: applies its journals, so that they can be deleted.
+ *
+ * @returns The locked database; `null` if there is none.
+ * @throws {Refusal} If it is open elsewhere.
+ */
+async function applyJournals(path: string): Promise<DatabaseSync | null> {
+  if (!await isFile(path)) return null;
+  const former = new DatabaseSync(path, { timeout: 0 });
+  try {
+    former.exec("PRAGMA locking_mode = EXCLUSIVE");
+    former.exec("PRAGMA journal_mode = DELETE");
+    former.exec("BEGIN EXCLUSIVE; COMMIT");
+    return former;
+  } catch (error) {
+    former.close();
+    if (failureOf(error) === "busy") {
+      throw new Refusal("busy", `${path} is open, and cannot be replaced`);
+    }
+    // The file is damaged or no database: it may be replaced.
+    return null;
+  }
+}
+
+async function isFile(path: string): Promise<boolean> {
+  try {
+    return (await stat(path)).isFile();
+  } catch {
+    return false;
+  }
+}
+
+async function removeAll(files: readonly string[]): Promise<void> {
+  for (const file of files) await rm(file, { force: true });
+}
+
+async function sync(path: string, flags: string): Promise<void> {
+  const file = await open(path, flags);
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+function quoted(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+/** The part of a worker's global scope that this module uses. */
+interface Port {
+  onmessage:
+    | ((event: MessageEvent<[id: number, question: Question]>) => void)
+    | null;
+  postMessage(
+    answer: [id: number, answer: Answer],
+    transfer: Transferable[],
+  ): void;
+}
+
+/** Returns true for the global scope of the worker that `sqlite()` has started. */
+function isPort(scope: unknown): scope is Port {
+  return typeof scope === "object" && scope !== null &&
+    "postMessage" in scope && "name" in scope && scope.name === WORKER_NAME;
+}
+
+/** Returns a function that answers requests with a database of its own. */
+function answerWith(
+  send: (answer: [id: number, answer: Answer], transfer: ArrayBuffer[]) => void,
+): (request: [id: number, question: Question]) => Promise<void> {
+  const database = new SqliteDatabase();
+  return async ([id, question]) => {
+    const reply = await database.answer(question);
+    const rows = "rows" in reply ? reply.rows : null;
+    send([id, reply], rows ? [rows.buffer] : []);
+  };
+}
+
+const scope: unknown = globalThis;
+if (isPort(scope)) {
+  const answer = answerWith((reply, moved) => scope.postMessage(reply, moved));
+  scope.onmessage = ({ data }) => answer(data);
+} else if (!hasNamedWorkers) {
+  const { workerData, parentPort } = process.getBuiltinModule(
+    "node:worker_threads",
+  );
+  if (workerData === WORKER_NAME && parentPort) {
+    parentPort.on(
+      "message",
+      answerWith((reply, moved) => parentPort.postMessage(reply, moved)),
+    );
+  }
+}

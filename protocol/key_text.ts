@@ -1,0 +1,73 @@
+/** Secrets and keys as text. */
+import { type Bytes, fromBase64, isSafeKey, toBase64 } from "./crypto.ts";
+
+const QUOTED = /^(["'`])(.*)\1$/s;
+/** 32 bytes in base64url, without padding. */
+const TEXT = /^[A-Za-z0-9_-]{43}$/;
+
+/**
+ * Decodes a secret or a key of 32 bytes from base64url, which this package writes, or
+ * from standard base64. Ignores surrounding quotes, which `docker --env-file` keeps.
+ *
+ * @param text The text. No message contains any part of it.
+ * @param what Name of the value, for messages.
+ * @param expected Advice for messages.
+ * @throws {TypeError} If the text does not contain 32 bytes.
+ */
+export function parseKeyText(
+  text: string,
+  what: string,
+  expected: string,
+): Bytes {
+  const trimmed = text.trim();
+  const bare = trimmed.replace(QUOTED, "$2").trim();
+  const url = urlForm(bare);
+  if (TEXT.test(url)) return fromBase64(url);
+  throw new TypeError(`Cannot use ${what}: ${faultOf(bare)}; ${expected}`);
+}
+
+/** Encodes a public key as text of 43 characters (base64url). */
+export function encodePublicKey(key: Uint8Array): string {
+  return toBase64(key);
+}
+/** @deprecated Use {@linkcode encodePublicKey} instead. */
+export const keyText: typeof encodePublicKey = encodePublicKey;
+
+/**
+ * Decodes a public key from text.
+ *
+ * @throws {TypeError} If it is malformed or not a safe Ed25519 key.
+ */
+export function parseKey(text: string): Uint8Array {
+  const key = parseKeyText(
+    text,
+    "the public key",
+    "give the text that encodePublicKey() returned",
+  );
+  if (isSafeKey(key)) return key;
+  // The text may be a private key by mistake, so no message contains it.
+  throw new TypeError(
+    "Cannot use the public key: it is not a valid Ed25519 public key; is it a private key?",
+  );
+}
+
+function urlForm(text: string): string {
+  return text.replaceAll("+", "-").replaceAll("/", "_").replace(/=$/, "");
+}
+
+function faultOf(text: string): string {
+  if (text === "") return "it is empty";
+  if (isEncodedTwice(text)) {
+    return "it is encoded in base64 twice, as in the `data` of a Kubernetes manifest: " +
+      "decode it once";
+  }
+  return `it has ${text.length} characters, not 43 of base64url`;
+}
+
+function isEncodedTwice(text: string): boolean {
+  try {
+    return TEXT.test(urlForm(atob(text).trim()));
+  } catch {
+    return false;
+  }
+}
