@@ -6,9 +6,10 @@ import { type Process, start } from "./lib/process.ts";
 
 const ROOT = new URL("../", import.meta.url);
 const PAGES = await Promise.all(
-  ["README", "docs/getting-started", "docs/delivery", "docs/testing"].map(
-    (page) => Deno.readTextFile(new URL(`${page}.md`, ROOT)),
-  ),
+  ["README", "docs/tutorial", "docs/guides/delivery", "docs/guides/testing"]
+    .map(
+      (page) => Deno.readTextFile(new URL(`${page}.md`, ROOT)),
+    ),
 );
 const NET = "--allow-net=127.0.0.1";
 

@@ -1,6 +1,6 @@
 /**
  * A replicated key/value server. Every node stores all entries and answers reads itself. A
- * write is acknowledged once the requested number of nodes have it. `docs/state-details.md`
+ * write is acknowledged once the requested number of nodes have it. `docs/reference/state.md`
  * explains what happens during a partition.
  *
  * ```sh

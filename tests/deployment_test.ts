@@ -39,7 +39,7 @@ Deno.addSignalListener("SIGTERM", () => clearInterval(timer));
 
 /** Returns the program of the page, with load, and the command of its Dockerfile. */
 async function readPage(): Promise<[program: string, command: string[]]> {
-  const page = await Deno.readTextFile(new URL("docs/deployment.md", ROOT));
+  const page = await Deno.readTextFile(new URL("docs/deploy/vms.md", ROOT));
   const [, program = ""] = /^```ts ignore\n([^]*?)^```/m.exec(page) ?? [];
   const [, command = ""] = /^CMD (.*)$/m.exec(page) ?? [];
   return [

@@ -4,7 +4,7 @@
  * `npm ci --prefix tools/npm` have to come first.
  */
 import { assertEquals } from "@std/assert";
-import { ROOT } from "../tools/members.ts";
+import { filesUnder, ROOT } from "../tools/members.ts";
 
 const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 /** Time limit of a program on a busy machine, in ms. Each closes its nodes, and so ends by itself. */
@@ -14,8 +14,10 @@ const PROCESSES = 4;
 const PAGES = [
   "README.md",
   "plugins/README.md",
-  ...Array.from(Deno.readDirSync(new URL("docs/", ROOT)), ({ name }) => name)
-    .filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`),
+  ...await Array.fromAsync(
+    filesUnder(new URL("docs/", ROOT), ".md"),
+    ({ href }) => href.slice(ROOT.href.length),
+  ),
 ];
 
 /** Saves the programs of a page that need no other files, except those for Deno alone. */
@@ -86,7 +88,7 @@ for (const version of node ? [5, 7] : []) {
       Deno.writeTextFile(`${directory.path}/${file}`, text);
     await save("package.json", '{ "type": "module" }');
     let count = 0;
-    for (const page of ["README.md", "docs/getting-started.md"]) {
+    for (const page of ["README.md", "docs/tutorial.md"]) {
       const text = await Deno.readTextFile(new URL(page, ROOT));
       const [, config] = /^```json\n(.*?)^```/ms.exec(text) ?? [];
       if (config) await save("tsconfig.json", config);

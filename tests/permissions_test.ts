@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { createIdentityFile, signIdentity } from "@devts/devts/identity";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { NatsServer, SERVER } from "../routing/nats/_nats_server.ts";
-import { ROOT } from "../tools/members.ts";
+import { filesUnder, ROOT } from "../tools/members.ts";
 import { FEATURES } from "./permissions/features.ts";
 
 const PROGRAM = new URL("./permissions/features.ts", import.meta.url);
@@ -12,9 +12,8 @@ const REFUSED = /Requires \w+ access to|NotCapable|--unstable-net/;
 
 /** Returns the permissions of each feature, from the table under "Permissions". */
 async function readTable(): Promise<ReadonlyMap<string, readonly string[]>> {
-  for await (const { name } of Deno.readDir(new URL("docs/", ROOT))) {
-    if (!name.endsWith(".md")) continue;
-    const page = await Deno.readTextFile(new URL(`docs/${name}`, ROOT));
+  for await (const file of filesUnder(new URL("docs/", ROOT), ".md")) {
+    const page = await Deno.readTextFile(file);
     const table = /^## Permissions\n[^]*?\n(\|[^]*?)\n\n/m.exec(page)?.[1];
     if (table === undefined) continue;
     return new Map(

@@ -149,7 +149,7 @@ Deno.test("the reference has all options, methods, errors, system events, counte
   const names = await namesOfApi();
   assert(names.length > 150, `${names.length} names were found`);
   // The reasons of failed deliveries are on a separate page.
-  const pages = ["docs/reference.md", "docs/delivery.md"];
+  const pages = ["docs/reference/node.md", "docs/guides/delivery.md"];
   const texts = await Promise.all(
     pages.map((page) => textOf(new URL(page, ROOT))),
   );

@@ -172,7 +172,7 @@ export interface NodeOptions {
    */
   readonly meta?: unknown;
   /**
-   * Limits for queues, tables and unauthenticated peers. `docs/reference.md` lists them
+   * Limits for queues, tables and unauthenticated peers. `docs/reference/node.md` lists them
    * with their counters.
    *
    * @default {suitable for a cluster of some tens of nodes}

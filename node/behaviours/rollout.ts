@@ -2,7 +2,7 @@
  * The time in which a program is updated server by server, and only the first ones have a new behaviour.
  * The next server gets it after a health check of this one has succeeded. So this one must not wait for it.
  */
-import { Nap } from "../common/nap.ts";
+import { Sleep } from "../common/sleep.ts";
 import { listed } from "../common/options.ts";
 import { internalsOf } from "./scope_internals.ts";
 import type { Scope } from "./scope.ts";
@@ -45,7 +45,7 @@ export async function readyInRollout(
   isWaiting: () => boolean,
 ): Promise<void> {
   const { clock, signal } = scope;
-  const nap = new Nap();
+  const nap = new Sleep();
   let isOver = false;
   const end = (): void => {
     isOver = true;

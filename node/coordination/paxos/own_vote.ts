@@ -15,7 +15,7 @@
  * With `acceptsLoss`, a voter deletes its votes if another disk has got its place. It then begins
  * again with an empty disk.
  */
-import type { Nap } from "../../common/nap.ts";
+import type { Sleep } from "../../common/sleep.ts";
 import { setBounded } from "../../common/bounded.ts";
 import { listed } from "../../common/options.ts";
 import { MemoryTable } from "../../storage/memory.ts";
@@ -67,7 +67,7 @@ interface Wish {
 /** The vote of a node, and what the node knows of other voters. */
 export class OwnVote {
   readonly #context: VotersContext;
-  readonly #nap: Nap;
+  readonly #sleep: Sleep;
   #voter: Voter | null = null;
   #home: Home | null = null;
   #table: StoredTable | null = null;
@@ -88,9 +88,9 @@ export class OwnVote {
   founded = 0;
 
   /** `nap` is the pause while nothing is to do. It ends if the storage fails. */
-  constructor(context: VotersContext, nap: Nap) {
+  constructor(context: VotersContext, nap: Sleep) {
     this.#context = context;
-    this.#nap = nap;
+    this.#sleep = nap;
   }
 
   /** The newest configuration that this node knows. */
@@ -240,7 +240,7 @@ export class OwnVote {
       kind !== "copy" && configuration.founded === voter.configuration?.founded;
     if (mayBeReplaced) {
       await voter.adopt(configuration);
-      if (voter.isReplaced) this.#nap.wake();
+      if (voter.isReplaced) this.#sleep.wake();
     }
     return await voter.vote(vote);
   }
@@ -252,7 +252,7 @@ export class OwnVote {
       const wish = { seat, voters, at: this.#context.clock.now() };
       setBounded(this.#wishes, seat.id, wish, MAX_WISHES);
       this.#checkVoters(seat.id, voters);
-      if (this.areMostLost) this.#nap.wake();
+      if (this.areMostLost) this.#sleep.wake();
     }
     const voter = this.#voter;
     // Other nodes may remember a founding that was repeated.
@@ -306,7 +306,7 @@ export class OwnVote {
     if (this.#isClosed) return await table.close();
     const uid = Math.floor(random() * 2 ** 52).toString(36);
     const now = (): number => clock.now();
-    this.#voter = await Voter.open(table, id, uid, now, this.#nap);
+    this.#voter = await Voter.open(table, id, uid, now, this.#sleep);
     const { configuration } = this.#voter;
     if (configuration && configuration.seats.length > voters.length) {
       warn(

@@ -2,7 +2,7 @@
  * A voter. It promises not to accept ballots below a number, and accepts states. It writes
  * each vote to its disk before it answers, so a crash never takes a vote back.
  */
-import { Nap } from "../../common/nap.ts";
+import { Sleep } from "../../common/sleep.ts";
 import { reasonOf } from "../../errors.ts";
 import type { StoredRow, StoredTable } from "../../storage/types.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
@@ -66,20 +66,20 @@ export class Voter {
   #acceptedAt: number;
   #failure: Error | null = null;
   readonly #now: () => number;
-  readonly #nap: Nap;
+  readonly #sleep: Sleep;
 
   private constructor(
     table: StoredTable,
     id: string,
     uid: string,
     now: () => number,
-    nap: Nap,
+    nap: Sleep,
   ) {
     this.#table = table;
     this.id = id;
     this.uid = uid;
     this.#now = now;
-    this.#nap = nap;
+    this.#sleep = nap;
     this.#acceptedAt = now();
   }
 
@@ -94,7 +94,7 @@ export class Voter {
     id: string,
     newUid: string,
     now: () => number,
-    nap = new Nap(),
+    nap = new Sleep(),
   ): Promise<Voter> {
     const rows: StoredRow[] = [];
     for await (const page of table.read()) rows.push(...page);
@@ -350,7 +350,7 @@ export class Voter {
         `the storage of the votes has failed: ${reasonOf(error)}`,
         { cause: error },
       );
-      this.#nap.wake();
+      this.#sleep.wake();
       throw this.#failure;
     }
   }

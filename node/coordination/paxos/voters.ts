@@ -5,7 +5,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import { setBounded } from "../../common/bounded.ts";
-import { Nap } from "../../common/nap.ts";
+import { Sleep } from "../../common/sleep.ts";
 import { reasonOf } from "../../errors.ts";
 import { CoordinationError } from "../errors.ts";
 import { OwnVote } from "./own_vote.ts";
@@ -68,14 +68,14 @@ export class VoterRegisters implements Registers {
   /** The last problems that were reported, with the times. */
   readonly #warnings = new Map<string, number>();
   /** The pause of a voter that has its vote. */
-  readonly #nap = new Nap();
+  readonly #sleep = new Sleep();
 
   constructor(context: VotersContext) {
     const voters = context.voters.toSorted();
     this.#context = { ...context, voters };
     this.#vote = new OwnVote(
       { ...this.#context, warn: (...report) => this.#warn(...report) },
-      this.#nap,
+      this.#sleep,
     );
     this.ready = this.#ready.promise;
     this.ready.catch(() => {});
@@ -274,7 +274,7 @@ export class VoterRegisters implements Registers {
       const { signal } = this.#stop;
       if (this.#vote.isSettled) {
         const time = CHECK_INTERVAL * (0.5 + random() / 2);
-        await this.#nap.take(clock, time, signal);
+        await this.#sleep.take(clock, time, signal);
       }
       // Also after a failure: a full disk may take small rows, and fail again at the next vote.
       await pause(clock, JOIN_INTERVAL * (0.5 + random() / 2), signal);

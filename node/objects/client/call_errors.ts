@@ -1,6 +1,6 @@
 /** The errors of calls that got no result, with what to do about them. */
 import { listed } from "../../common/options.ts";
-import type { Lack } from "./absences.ts";
+import type { Lack } from "./outages.ts";
 import { InterruptedError, ObjectError, TimeoutError } from "../errors.ts";
 import { nodeOf, type PartitionEntry } from "../placement/table.ts";
 

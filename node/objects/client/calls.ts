@@ -17,7 +17,7 @@ import {
   Encoder,
   lengthOf,
 } from "../wire/encoded_values.ts";
-import { Absences, isAway, type Lack } from "./absences.ts";
+import { isAway, type Lack, Outages } from "./outages.ts";
 import { CallChannel, type CallTarget } from "./call_channel.ts";
 import {
   closedMeanwhile,
@@ -31,7 +31,7 @@ import type { NameOf, ObjectCounts } from "../counters.ts";
 import { ObjectError, type TimeoutError } from "../errors.ts";
 import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
 import type { OwnerClock } from "../replication/owner_clock.ts";
-import { type Owners, SUSPECT_AFTER } from "./owners.ts";
+import { type OwnerMonitor, SUSPECT_AFTER } from "./owner_monitor.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { CallId } from "../owner/results.ts";
@@ -89,7 +89,7 @@ export interface CallsContext {
   readonly timeout: number;
   /** The partitions that this node owns. */
   readonly owned: ReadonlyMap<number, OwnedPartition>;
-  readonly owners: Owners;
+  readonly owners: OwnerMonitor;
   readonly needed: Needed;
 }
 
@@ -133,7 +133,7 @@ export class Calls implements CallTarget {
   /** The calls without a result by their tickets. */
   readonly #open = new IdMap<OpenCall>();
   readonly #numbers = new CallNumbers();
-  readonly #absences: Absences;
+  readonly #outages: Outages;
   /** The nodes of hosts, as texts whose hashes are known. */
   readonly #nodes = new Map<string, string>();
   #last = 0;
@@ -152,7 +152,7 @@ export class Calls implements CallTarget {
     this.#context = context;
     this.#clock = scope.clock;
     this.#encoder = new Encoder(scope.codec);
-    this.#absences = new Absences(scope);
+    this.#outages = new Outages(scope);
     this.#caller = Math.floor(scope.random() * 2 ** 48).toString(36);
     this.#channel = new CallChannel(this, {
       scope,
@@ -550,10 +550,10 @@ export class Calls implements CallTarget {
   #lackOf({ key }: OpenCall): Lack | null {
     const { copies = [], owner = "" } = this.#entryOf(key) ?? {};
     const { needed, scope } = this.#context;
-    const lack = this.#absences.among(copies.map(nodeOf));
+    const lack = this.#outages.among(copies.map(nodeOf));
     const isOwned = owner !== "" && !isAway(scope, nodeOf(owner));
     if (lack === null && isOwned) return null;
-    return this.#absences.among(needed.ids ?? []) ?? lack;
+    return this.#outages.among(needed.ids ?? []) ?? lack;
   }
 
   #timeoutOf(call: OpenCall): TimeoutError {

@@ -9,11 +9,11 @@ import {
   writeKeysQuestion,
 } from "../wire/key_messages.ts";
 import { KEYS } from "../wire/object_messages.ts";
-import { isAway } from "./absences.ts";
+import { isAway } from "./outages.ts";
 import { NO_SERVER } from "./call_errors.ts";
 import { TimeoutError } from "../errors.ts";
 import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
-import type { Owners } from "./owners.ts";
+import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import { nodeOf } from "../placement/table.ts";
@@ -29,7 +29,7 @@ export interface KeyListsContext {
   readonly exchange: Exchange;
   readonly table: SharedTable;
   readonly owned: ReadonlyMap<number, OwnedPartition>;
-  readonly owners: Owners;
+  readonly owners: OwnerMonitor;
   /** Name of the class. */
   readonly title: string;
   /** Time without an answer after which a list fails, in ms. */

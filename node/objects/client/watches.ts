@@ -42,7 +42,7 @@ import {
 import type { NameOf } from "../counters.ts";
 import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
 import type { ObjectEvent } from "../owner/live_object.ts";
-import type { Owners } from "./owners.ts";
+import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
@@ -80,7 +80,7 @@ export interface WatchesContext {
   readonly exchange: Exchange;
   readonly table: SharedTable;
   readonly owned: ReadonlyMap<number, OwnedPartition>;
-  readonly owners: Owners;
+  readonly owners: OwnerMonitor;
   readonly nameOf: NameOf;
 }
 

@@ -1,6 +1,6 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
-import type { Row } from "../wire/copy.ts";
+import type { Row } from "../wire/replica.ts";
 import type { Sendable } from "../sendable.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
 

@@ -12,7 +12,7 @@ import {
   type Encoder,
 } from "../wire/encoded_values.ts";
 import type { Version } from "../wire/object_versions.ts";
-import type { Head, Row } from "../wire/copy.ts";
+import type { Head, Row } from "../wire/replica.ts";
 import type { NameOf } from "../counters.ts";
 import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
 import {
@@ -29,10 +29,10 @@ import {
 } from "../keyed_object.ts";
 import { movedOr, OutageError, type Quorum } from "../replication/quorum.ts";
 import {
-  Replicas,
-  type ReplicasContext,
+  KeyReplication,
+  type KeyReplicationContext,
   type ReplicatedObject,
-} from "../replication/replicas.ts";
+} from "../replication/key_replication.ts";
 import { errorOf, withoutLines } from "./method_errors.ts";
 import { encodeError, encodeResult } from "./replies.ts";
 import { type CallId, RESULT, Results } from "./results.ts";
@@ -45,7 +45,8 @@ const MAX_CALLS = 1_000;
 const FIRST_ALARM = Date.UTC(2000, 0, 1);
 
 /** What objects need from their node. */
-export interface LiveObjectContext extends ReplicasContext, ExclusiveContext {
+export interface LiveObjectContext
+  extends KeyReplicationContext, ExclusiveContext {
   readonly Class: ObjectClass<KeyedObject<never>>;
   readonly methods: ReadonlySet<string>;
   readonly nameOf: NameOf;
@@ -97,7 +98,7 @@ export class LiveObject
   implements ObjectContext, ReplicatedObject, StoredObject {
   readonly key: string;
   readonly store: KeyStore;
-  readonly replicas: Replicas;
+  readonly replicas: KeyReplication;
   /** Time of the last call, in ms. */
   used: number;
   /** Time of the last call before `onIdle`. */
@@ -150,7 +151,7 @@ export class LiveObject
         this.#hasResults = true;
       }
     }
-    this.replicas = new Replicas(this, context, head, held);
+    this.replicas = new KeyReplication(this, context, head, held);
     if (head.alarm > 0) context.onAlarmSet(key, head.alarm);
     if (this.replicas.needsRewrite) this.#write();
     this.replicas.repair();

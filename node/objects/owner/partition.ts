@@ -10,7 +10,7 @@ import {
   NO_VERSION,
   type Version,
 } from "../wire/object_versions.ts";
-import type { Copies } from "../copies/copies.ts";
+import type { DiskReplica } from "../replica/disk_replica.ts";
 import type { KeySize } from "../counters.ts";
 import {
   type Alarm,
@@ -18,7 +18,7 @@ import {
   type Head,
   isOk,
   type Row,
-} from "../wire/copy.ts";
+} from "../wire/replica.ts";
 import { LiveObject, type LiveObjectContext } from "./live_object.ts";
 import {
   type Hosts,
@@ -29,7 +29,7 @@ import {
   type QuorumContext,
 } from "../replication/quorum.ts";
 import { MissingKeys } from "../replication/missing_keys.ts";
-import { sendPieces } from "../replication/replicas.ts";
+import { sendPieces } from "../replication/key_replication.ts";
 import type { CallId } from "./results.ts";
 import { WriteNumbers } from "../replication/write_numbers.ts";
 
@@ -54,7 +54,7 @@ export interface PartitionContext
   readonly hosts: QuorumContext;
   readonly counters: { loaded: number; repaired: number };
   /** Reads the keys on this host: see {@linkcode Copies.read}. */
-  readonly readOwn: Copies["read"];
+  readonly readOwn: DiskReplica["read"];
 }
 
 /** A partition that this node owns. */

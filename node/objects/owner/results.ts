@@ -10,7 +10,7 @@ import {
   type Encoded,
   lengthOf,
 } from "../wire/encoded_values.ts";
-import type { Row } from "../wire/copy.ts";
+import type { Row } from "../wire/replica.ts";
 
 /** First character of the names of results among all rows of a key. */
 export const RESULT = "r";

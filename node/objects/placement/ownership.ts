@@ -7,17 +7,17 @@
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
-import { Nap } from "../../common/nap.ts";
+import { Sleep } from "../../common/sleep.ts";
 import { settledWithin } from "../../drainer.ts";
 import { LEAVING, PING, Use } from "../wire/object_messages.ts";
-import type { Copies } from "../copies/copies.ts";
+import type { DiskReplica } from "../replica/disk_replica.ts";
 import type { ObjectCounts } from "../counters.ts";
 import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
 import { Liveness, type LivenessFollower } from "./liveness.ts";
 import type { OwnerClock } from "../replication/owner_clock.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
-import { isOk } from "../wire/copy.ts";
-import { type Hosts, isMost, OutageError } from "../replication/quorum.ts";
+import { isOk } from "../wire/replica.ts";
+import { type Hosts, isMajority, OutageError } from "../replication/quorum.ts";
 import type { SharedTable } from "./shared_table.ts";
 import {
   claimedEntry,
@@ -74,7 +74,7 @@ export interface OwnershipContext {
   readonly ownerClock: OwnerClock;
   /** This host, and its copies. */
   readonly self: string;
-  readonly copies: Copies;
+  readonly copies: DiskReplica;
   readonly times: OwnershipTimes;
   /** Time after which an unused object leaves memory, in ms. */
   readonly idle: number;
@@ -124,7 +124,7 @@ export class Ownership implements LivenessFollower {
   readonly #stuck = new Map<number, number>();
   #restless: number;
   /** The pause until the next tick. A change of the members or of the table ends it. */
-  readonly #nap = new Nap();
+  readonly #sleep = new Sleep();
   /** Time of the next look at the whole table, unless there is work before. */
   #lookAt = 0;
   #isClaiming = false;
@@ -196,7 +196,7 @@ export class Ownership implements LivenessFollower {
         dropped = now;
         this.#dropOld(copies).catch((error) => this.#failed(error));
       }
-      await this.#nap.take(clock, isIdle ? CALM_TICK : TICK, signal);
+      await this.#sleep.take(clock, isIdle ? CALM_TICK : TICK, signal);
     }
   }
 
@@ -225,7 +225,7 @@ export class Ownership implements LivenessFollower {
   follow({ partitions }: ObjectTable): void {
     const { self } = this.#context;
     this.#lookAt = 0;
-    this.#nap.wake();
+    this.#sleep.wake();
     this.#look();
     for (const [n, own] of this.owned) {
       const entry = partitions[n];
@@ -239,7 +239,7 @@ export class Ownership implements LivenessFollower {
   changed(): void {
     this.#restless = this.#context.scope.clock.now();
     this.#lookAt = 0;
-    this.#nap.wake();
+    this.#sleep.wake();
     this.#look();
     for (const own of this.owned.values()) own.catchUp();
     this.check();
@@ -315,7 +315,7 @@ export class Ownership implements LivenessFollower {
       this.isAlive(host) && this.#stays(host);
     return table.current?.partitions.some(({ copies, next }) =>
       [copies, next ?? []].some((hosts) =>
-        hosts.includes(self) && !isMost(hosts, stays)
+        hosts.includes(self) && !isMajority(hosts, stays)
       )
     ) === true;
   }
@@ -621,7 +621,9 @@ export class Ownership implements LivenessFollower {
     if (next) {
       const now = this.#context.scope.clock.now();
       const since = this.#stuck.get(n) ?? now;
-      if (isMost(next, isAlive) && next.every((host) => hosts.includes(host))) {
+      if (
+        isMajority(next, isAlive) && next.every((host) => hosts.includes(host))
+      ) {
         this.#stuck.delete(n);
         return undefined;
       }
@@ -740,7 +742,7 @@ export class Ownership implements LivenessFollower {
   }
 
   /** Deletes the copies of partitions that have moved to other hosts. */
-  async #dropOld(copies: Copies): Promise<void> {
+  async #dropOld(copies: DiskReplica): Promise<void> {
     const { table, self } = this.#context;
     const isOld = (current: ObjectTable | null, n: number): boolean => {
       const entry = current?.partitions[n];

@@ -5,7 +5,7 @@
  * there are, the more share a message and a commit, and a single one waits for nothing.
  */
 import type { Clock } from "@devts/routing";
-import type { Answer, CopyHost, SentChange } from "../wire/copy.ts";
+import type { Answer, Replica, SentChange } from "../wire/replica.ts";
 
 /** Maximum time for which changes wait until the hosts have answered, in ms. A commit of a busy host fits in it. */
 const MAX_WAIT = 10;
@@ -33,7 +33,7 @@ interface Round {
 /** Gathers the changes of all partitions. */
 export class ChangeQueue {
   readonly #clock: Clock;
-  readonly #copiesOf: (host: string) => CopyHost;
+  readonly #copiesOf: (host: string) => Replica;
   /** The changes that wait, by their hosts. */
   #batches = new Map<string, Batch>();
   /** The same for changes that replace all data. To store them takes longer, so no others wait for it. */
@@ -44,7 +44,7 @@ export class ChangeQueue {
   #isSoon = false;
   #cancelWait: (() => void) | null = null;
 
-  constructor(clock: Clock, copiesOf: (host: string) => CopyHost) {
+  constructor(clock: Clock, copiesOf: (host: string) => Replica) {
     this.#clock = clock;
     this.#copiesOf = copiesOf;
   }

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { VirtualClock } from "@devts/routing/testing";
 import { pass } from "../../tests/_support.ts";
 import { ChangeQueue } from "./change_queue.ts";
-import type { Answer, CopyHost, SentChange } from "../wire/copy.ts";
+import type { Answer, Replica, SentChange } from "../wire/replica.ts";
 
 const HOSTS = ["a#1", "b#1", "c#1"];
 
@@ -46,7 +46,7 @@ class Owner {
     }
   }
 
-  #hostOf(index: number, delay: number): CopyHost {
+  #hostOf(index: number, delay: number): Replica {
     const nothing = (): Promise<null> => Promise.resolve(null);
     return {
       seal: nothing,

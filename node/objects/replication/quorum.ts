@@ -8,12 +8,12 @@ import type { ChangeQueue } from "./change_queue.ts";
 import {
   type Answer,
   type Change,
-  type CopyHost,
   isOk,
   type Refusal,
+  type Replica,
   type SentChange,
   type Term,
-} from "../wire/copy.ts";
+} from "../wire/replica.ts";
 
 /** Part of a lease that the owner uses, as the clocks of two machines may run at different rates. */
 const SAFE = 0.8;
@@ -52,7 +52,7 @@ export interface QuorumContext {
   /** Number of the newest table that this node knows. */
   tableNumber(): number;
   isAlive(host: string): boolean;
-  copiesOf(host: string): CopyHost;
+  copiesOf(host: string): Replica;
   /** The changes that leave for the hosts. */
   readonly changes: ChangeQueue;
   /** Calls {@linkcode Quorum.renew} of all partitions that this host owns. */
@@ -160,8 +160,8 @@ export class Quorum {
 
   /** Returns true if most copies have something, and most of those that are being made. */
   most(has: (host: string) => boolean): boolean {
-    return isMost(this.copies, has) &&
-      (this.next === null || isMost(this.next, has));
+    return isMajority(this.copies, has) &&
+      (this.next === null || isMajority(this.next, has));
   }
 
   /** Returns true if most hosts answer and have promised the epoch, so that calls get replies. */
@@ -203,7 +203,7 @@ export class Quorum {
   /** Asks a host. With `grants`, its agreement comes with a lease. */
   async ask<T>(
     host: string,
-    question: (copies: CopyHost, term: Term) => Promise<Answer<T>>,
+    question: (copies: Replica, term: Term) => Promise<Answer<T>>,
     grants = false,
   ): Promise<Answer<T>> {
     const { clock } = this.#context;
@@ -263,7 +263,7 @@ export class Quorum {
 
   /** Asks all hosts until most copies have answered, and waits up to `grace` ms for the others. */
   async gather<T>(
-    question: (copies: CopyHost, term: Term) => Promise<Answer<T>>,
+    question: (copies: Replica, term: Term) => Promise<Answer<T>>,
     grace = GRACE,
   ): Promise<ReadonlyMap<string, T>> {
     const { clock } = this.#context;
@@ -272,7 +272,7 @@ export class Quorum {
     let isOver = false;
     let cancel: (() => void) | null = null;
     const isDone = (): boolean => {
-      if (!isMost(this.copies, has)) return false;
+      if (!isMajority(this.copies, has)) return false;
       const isWaiting = this.members.some((host) =>
         !has(host) && this.isAlive(host)
       );
@@ -321,7 +321,7 @@ export class Quorum {
 
   /** Asks all hosts, and those without an answer again, until a condition holds. */
   async #askAll<T>(
-    question: (copies: CopyHost, term: Term) => Promise<Answer<T>>,
+    question: (copies: Replica, term: Term) => Promise<Answer<T>>,
     onAnswer: (host: string, answer: T) => void,
     { isDone, grants = false }: {
       readonly isDone: () => boolean;
@@ -408,7 +408,7 @@ export class Quorum {
 }
 
 /** Returns true if more than half of the hosts have something. */
-export function isMost(
+export function isMajority(
   hosts: readonly string[],
   has: (host: string) => boolean,
 ): boolean {

@@ -3,7 +3,7 @@ import type { Clock } from "@devts/routing";
 import { VirtualClock } from "@devts/routing/testing";
 import { pass } from "../../tests/_support.ts";
 import { ChangeQueue } from "./change_queue.ts";
-import type { Answer, CopyHost } from "../wire/copy.ts";
+import type { Answer, Replica } from "../wire/replica.ts";
 import { OwnerClock } from "./owner_clock.ts";
 import { Quorum } from "./quorum.ts";
 
@@ -11,7 +11,7 @@ const START = Date.UTC(2026, 0, 1);
 const HOSTS = { copies: ["a#1", "b#1", "c#1"], next: null };
 
 /** A host that agrees to everything, and notes when it was asked to confirm the owner. */
-class AgreeingHost implements CopyHost {
+class AgreeingHost implements Replica {
   readonly #clock: VirtualClock;
   readonly #asked: number[];
 

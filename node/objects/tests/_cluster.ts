@@ -9,13 +9,13 @@ import type { Reply } from "../wire/call_messages.ts";
 import { Encoder } from "../wire/encoded_values.ts";
 import type { RuleParts } from "./_rules.ts";
 import { ChangeQueue } from "../replication/change_queue.ts";
-import type { Copies } from "../copies/copies.ts";
+import type { DiskReplica } from "../replica/disk_replica.ts";
 import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { CallId } from "../owner/results.ts";
 
 /** The code under test. */
-type Parts = Pick<RuleParts, "Copies" | "OwnedPartition" | "KeyedObject">;
+type Parts = Pick<RuleParts, "DiskReplica" | "OwnedPartition" | "KeyedObject">;
 
 /** All hosts. The first one is that of the owner. */
 export const HOSTS: readonly string[] = ["a#1", "b#1", "c#1", "d#1"];
@@ -34,7 +34,7 @@ export class Cluster {
   /** Lets `wait` return. */
   readonly released = Promise.withResolvers<void>();
   readonly #parts: Parts;
-  readonly #copies = new Map<string, Copies>();
+  readonly #copies = new Map<string, DiskReplica>();
   readonly #context: PartitionContext;
   #owner: OwnedPartition | null = null;
   #epoch = 0;
@@ -61,7 +61,7 @@ export class Cluster {
         return this.read() === "waits" ? released.promise : null;
       }
     }
-    const copiesOf = (host: string): Copies => this.copiesOf(host);
+    const copiesOf = (host: string): DiskReplica => this.copiesOf(host);
     this.#context = {
       clock,
       codec,
@@ -112,7 +112,7 @@ export class Cluster {
       };
       const copies = await passFor(
         clock,
-        parts.Copies.open({
+        parts.DiskReplica.open({
           clock,
           random: () => 0.5,
           lease: 1_000,
@@ -149,7 +149,7 @@ export class Cluster {
     };
   }
 
-  copiesOf(host: string): Copies {
+  copiesOf(host: string): DiskReplica {
     const copies = this.#copies.get(host);
     assert(copies);
     return copies;

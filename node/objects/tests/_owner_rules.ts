@@ -43,7 +43,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await cluster.call("read"), "");
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "rows.push({ key: `n${id}`, value: encodeVersion(version) });",
       fault: "rows.push({ key: `n${id}`, value: null });",
     },
@@ -92,7 +92,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "quorum.ts",
-      code: "(this.next === null || isMost(this.next, has));",
+      code: "(this.next === null || isMajority(this.next, has));",
       fault: "true;",
     },
   },

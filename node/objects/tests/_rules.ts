@@ -12,8 +12,8 @@ import { withRandomReads } from "../../storage/random_reads.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import type { Storage } from "../../storage/types.ts";
 import { ChangeQueue } from "../replication/change_queue.ts";
-import type { Copies } from "../copies/copies.ts";
-import { type Change, type CopyHost, isOk, type Term } from "../wire/copy.ts";
+import type { DiskReplica } from "../replica/disk_replica.ts";
+import { type Change, isOk, type Replica, type Term } from "../wire/replica.ts";
 import { Encoder } from "../wire/encoded_values.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import type { internalObjects } from "../objects.ts";
@@ -22,7 +22,7 @@ import type * as table from "../placement/table.ts";
 
 /** The code under test. */
 export interface RuleParts {
-  readonly Copies: typeof Copies;
+  readonly DiskReplica: typeof DiskReplica;
   readonly withMadeCopies: typeof table.withMadeCopies;
   readonly stoppedEntry: typeof table.stoppedEntry;
   readonly OwnedPartition: typeof OwnedPartition;
@@ -42,15 +42,15 @@ const LEASE = 1_000;
 /** The copies on a host, in virtual time. */
 class Host {
   readonly clock = new VirtualClock();
-  readonly #copies: Copies;
+  readonly #copies: DiskReplica;
 
-  private constructor(copies: Copies, clock: VirtualClock) {
+  private constructor(copies: DiskReplica, clock: VirtualClock) {
     this.#copies = copies;
     this.clock = clock;
   }
 
   static async start(
-    { Copies }: RuleParts,
+    { DiskReplica }: RuleParts,
     storage: Storage = memoryStorage(),
   ): Promise<Host> {
     const clock = new VirtualClock();
@@ -61,7 +61,7 @@ class Host {
       after: clock.after.bind(clock),
       soon: systemClock().soon,
     };
-    const copies = await Copies.open({
+    const copies = await DiskReplica.open({
       clock: turning,
       random: () => 0.5,
       signal: new AbortController().signal,
@@ -73,7 +73,7 @@ class Host {
     return new Host(copies, clock);
   }
 
-  get copies(): Copies {
+  get copies(): DiskReplica {
     return this.#copies;
   }
 
@@ -139,7 +139,7 @@ async function versionsAfterLoad(
 ): Promise<readonly string[]> {
   const clock = new VirtualClock();
   const sent: string[] = [];
-  const hostOf = (host: string): CopyHost => {
+  const hostOf = (host: string): Replica => {
     const agree = (): Promise<{ ok: true }> => Promise.resolve({ ok: true });
     const n = host === "a#1" ? 5 : 4;
     const head = { version: [1, n] as const, size: 9, alarm: 0 };
@@ -233,7 +233,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await host.write(1, 2, [1, 1]), { above: 2 });
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "return epoch < promised.epoch ? { above: promised.epoch } : null;",
       fault: "return null;",
     },
@@ -248,7 +248,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await again.write(1, 1, null), { above: 2 });
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "promised.epoch = promised.stored = epoch;\n    }\n    for",
       fault: "}\n    for",
     },
@@ -281,7 +281,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await written, { ok: true });
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: `!accepted.includes("accepted") || await this.#lastStored`,
       fault: "true",
     },
@@ -296,7 +296,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await host.sealed(2), 700);
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "promised.older = Math.max(promised.older, promised.granted);",
       fault: "",
     },
@@ -313,7 +313,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await host.sealed(2), LEASE);
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "if (left > 0 && !isFree)",
       fault: "if (left > 0 && !isFree && rows.length > 0)",
     },
@@ -325,7 +325,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await host.sealed(2), LEASE - 200);
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "Math.max(promised.older, this.#started + lease)",
       fault: "promised.older",
     },
@@ -344,7 +344,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await host.copies.head(term(1), "lobby"), { above: 2 });
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: `return promised.epoch === term.epoch ? undefined : "unsealed";`,
       fault: "return undefined;",
     },
@@ -360,7 +360,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await host.write(1, 6, [1, 5]), "behind");
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "return order === 0 || order > 0 && version[0] === epoch;",
       fault: "return true;",
     },
@@ -377,7 +377,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(host.copies.promisedEpoch(3), 1);
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "promised.named > table;",
       fault: "false;",
     },
@@ -388,7 +388,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(versions, ["a#1 2,1", "b#1 2,1", "c#1 2,1"]);
     },
     fault: {
-      file: "replicas.ts",
+      file: "key_replication.ts",
       code: "return !this.#isLoadedSafe &&",
       fault: "return false &&",
     },
@@ -411,7 +411,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await again.copies.compared(term(1)), { ok: [1, 1] });
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "if (compareVersions(old.version, promised.compared) <= 0)",
       fault: "if (old === NO_HEAD)",
     },
@@ -426,7 +426,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await host.copies.compared(term(1)), { ok: [0, 0] });
     },
     fault: {
-      file: "copies.ts",
+      file: "disk_replica.ts",
       code: "promised.compared = NO_VERSION;",
       fault: "promised.compared = [1, 1];",
     },

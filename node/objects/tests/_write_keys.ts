@@ -10,7 +10,7 @@ import {
   idOf,
   partOf,
   rowPrefix,
-} from "../copies/copy_rows.ts";
+} from "../replica/rows.ts";
 import { partitionOf } from "../placement/table.ts";
 
 /** Number of partitions of a cluster. */

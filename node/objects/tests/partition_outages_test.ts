@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { pass, passFor } from "../../tests/_support.ts";
 import type { Reply } from "../wire/call_messages.ts";
 import { Cluster, TIMEOUT } from "./_cluster.ts";
-import { Copies } from "../copies/copies.ts";
+import { DiskReplica } from "../replica/disk_replica.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
 import { OutageError } from "../replication/quorum.ts";
@@ -13,7 +13,11 @@ const COPIES = ["a#1", "b#1", "c#1"] as const;
 const MAX_CALLS = 1_000;
 
 async function start(): Promise<Cluster> {
-  const cluster = await Cluster.start({ Copies, OwnedPartition, KeyedObject });
+  const cluster = await Cluster.start({
+    DiskReplica,
+    OwnedPartition,
+    KeyedObject,
+  });
   cluster.takeOver(...COPIES);
   await cluster.call("write", "old");
   return cluster;

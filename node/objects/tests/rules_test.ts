@@ -3,7 +3,7 @@ import { importMutant } from "../../coordination/tests/_mutant.ts";
 import { NODE_RULES } from "./_node_rules.ts";
 import { OWNER_RULES } from "./_owner_rules.ts";
 import { type RuleParts, RULES } from "./_rules.ts";
-import { Copies } from "../copies/copies.ts";
+import { DiskReplica } from "../replica/disk_replica.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import { OwnedPartition } from "../owner/partition.ts";
@@ -14,7 +14,7 @@ import {
 } from "../placement/table.ts";
 
 const PARTS: RuleParts = {
-  Copies,
+  DiskReplica,
   OwnedPartition,
   KeyedObject,
   internalObjects,
@@ -23,7 +23,7 @@ const PARTS: RuleParts = {
   stoppedEntry,
 };
 const MODULES = [
-  ...["copies.ts", "table.ts", "partition.ts"],
+  ...["disk_replica.ts", "table.ts", "partition.ts"],
   ...["keyed_object.ts", "objects.ts"],
 ];
 

@@ -23,7 +23,7 @@ const MISSES = 30;
 const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   "an owner that answers before most copies have the write": {
     seed: 1,
-    file: "replicas.ts",
+    file: "key_replication.ts",
     code: "else if (this.isSafe) done",
     fault: "else if (!this.#context.quorum.isLost) done",
   },
@@ -41,13 +41,13 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   },
   "a host that forgets its promise when it starts again": {
     seed: 8,
-    file: "copies.ts",
+    file: "disk_replica.ts",
     code: "promised.epoch = promised.stored = epoch;\n    }\n    for",
     fault: "}\n    for",
   },
   "a host that agrees before a write is stored": {
     seed: 5,
-    file: "copies.ts",
+    file: "disk_replica.ts",
     code: `!accepted.includes("accepted") || await this.#lastStored`,
     fault: "true",
   },

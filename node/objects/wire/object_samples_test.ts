@@ -1,7 +1,7 @@
 /** Samples of the messages of objects, as the first version with objects wrote them. */
 import { assertEquals } from "@std/assert";
 import { json } from "@devts/protocol/json";
-import type { Answer } from "./copy.ts";
+import type { Answer } from "./replica.ts";
 import { sample } from "../../wire/_sample.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 import {
@@ -37,7 +37,7 @@ import {
   writeChange,
   writeChanges,
   writeQuestion,
-} from "./copy_messages.ts";
+} from "./replica_messages.ts";
 import { bytesOf, encodedIn, Encoder } from "./encoded_values.ts";
 import {
   readKeys,

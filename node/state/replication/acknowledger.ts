@@ -1,4 +1,4 @@
-/** Acknowledges the writes of other nodes: the side of the replicas in `quorum.ts`. */
+/** Acknowledges the writes of other nodes: the side of the replicas in `write_quorum.ts`. */
 import {
   BEHIND,
   MERGED,

@@ -15,7 +15,7 @@ import {
 import { parseReplicaId } from "../store/replicas.ts";
 import type { ClockGuard } from "./clock_guard.ts";
 import type { PeerProgress } from "./peer_progress.ts";
-import type { Quorum } from "./quorum.ts";
+import type { WriteQuorum } from "./write_quorum.ts";
 import type { Store } from "../store/store.ts";
 import type { WriteGate } from "./write_gate.ts";
 
@@ -39,7 +39,7 @@ export interface DeltasOptions {
   readonly channel: Channel;
   readonly store: Store;
   readonly progress: PeerProgress;
-  readonly quorum: Quorum;
+  readonly quorum: WriteQuorum;
   readonly acknowledger: Acknowledger;
   readonly clocks: ClockGuard;
   readonly gate: WriteGate;

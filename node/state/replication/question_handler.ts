@@ -8,7 +8,7 @@ import {
   writeOtherKind,
 } from "../wire/state_messages.ts";
 import type { PeerProgress } from "./peer_progress.ts";
-import type { Quorum } from "./quorum.ts";
+import type { WriteQuorum } from "./write_quorum.ts";
 import type { ExpiryClock } from "../store/expiry_clock.ts";
 import type { Store } from "../store/store.ts";
 import type { WithheldValues } from "../store/withheld.ts";
@@ -23,7 +23,7 @@ export interface QuestionHandlerOptions {
   readonly gate: WriteGate;
   readonly antiEntropy: AntiEntropy;
   readonly clocks: ClockGuard;
-  readonly quorum: Quorum;
+  readonly quorum: WriteQuorum;
   readonly expiryClock: ExpiryClock;
 }
 

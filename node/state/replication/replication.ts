@@ -37,7 +37,7 @@ import {
 import { PeerProgress } from "./peer_progress.ts";
 import { Persistence } from "../persistence/persistence.ts";
 import { Acknowledger } from "./acknowledger.ts";
-import { Quorum } from "./quorum.ts";
+import { WriteQuorum } from "./write_quorum.ts";
 import { type Replica, replicaId } from "../store/replicas.ts";
 import { DriftError, Store } from "../store/store.ts";
 import { QuestionHandler } from "./question_handler.ts";
@@ -119,7 +119,7 @@ export class Replication {
   readonly #expiryClock: ExpiryClock;
   readonly #gate: WriteGate;
   readonly #progress: PeerProgress;
-  readonly #quorum: Quorum;
+  readonly #quorum: WriteQuorum;
   readonly #acknowledger: Acknowledger;
   readonly #deltas: Deltas;
   readonly #antiEntropy: AntiEntropy;
@@ -183,7 +183,7 @@ export class Replication {
     const withheld = this.#withheld;
     const around = { ...shared, id, clock, members, call, withheld };
     const { replicas = 0, storage } = options;
-    const quorum = this.#quorum = new Quorum({ ...around, replicas });
+    const quorum = this.#quorum = new WriteQuorum({ ...around, replicas });
     const hasStorage = storage !== undefined;
     const support = { name, hasStorage, replicas: quorum.size };
     const gate = this.#gate = new WriteGate({ ...around, support });

@@ -1,0 +1,817 @@
+/**
+ * The copies on this host: the data of keys, also of those that other nodes own.
+ *
+ * For each partition, the host promises an epoch, and refuses the writes of earlier owners. Promises
+ * and data are on the disk before it answers. With each agreement to a write or a question of the
+ * owner, it also grants a lease: for that time it agrees to no other owner, so that this one may
+ * answer reads alone.
+ */
+import type { Clock } from "@devts/routing";
+import { pause } from "@devts/routing/clock";
+import { nextTurn } from "../../common/turns.ts";
+import { JournaledTable } from "../../storage/journal.ts";
+import { MemoryTable } from "../../storage/memory.ts";
+import type { RandomAccessTable } from "../../storage/random_reads.ts";
+import type { StoredRow } from "../../storage/types.ts";
+import { Reader, Writer } from "../../wire/bytes.ts";
+import {
+  compareVersions,
+  NO_VERSION,
+  type Version,
+} from "../wire/object_versions.ts";
+import type {
+  Alarm,
+  Answer,
+  Head,
+  KeyData,
+  Replica,
+  Row,
+  SentChange,
+  Term,
+} from "../wire/replica.ts";
+import {
+  alarmKey,
+  alarmOf,
+  alarmPrefix,
+  decodeHead,
+  decodeVersion,
+  encodeHead,
+  encodeVersion,
+  idOf,
+  keyOfRow,
+  listAll,
+  NO_HEAD,
+  partOf,
+  rowPrefix,
+} from "./rows.ts";
+import { MAX_DATA } from "../owner/key_store.ts";
+import { StagedChanges } from "./staged_changes.ts";
+
+/** Number of rows in memory after which the next ones wait for a turn of the event loop. */
+const MAX_IN_TURN = 256;
+/** Maximum number of heads in memory. */
+const MAX_HEADS = 65_536;
+/** Interval at which a disk that cannot be read is reported, in ms. */
+const REPORT = 60_000;
+/** Limits for incomplete changes. `first` exceeds `MAX_DATA`, as a key also stores results of calls. */
+const MAX_STAGED = { first: 2 * MAX_DATA, others: 268_435_456 };
+
+const OK = { ok: true } as const;
+const NO_BYTES = new Uint8Array(0);
+/** Epoch that no owner has. With it, the number of a disk stands for data that no other host has. */
+const NO_EPOCH = 2 ** 47;
+
+/** The promise for a partition, and the leases. */
+interface Promised {
+  epoch: number;
+  /** The epoch on the disk. */
+  stored: number;
+  /** End of the lease of the present owner, and of the longest one of earlier owners. */
+  granted: number;
+  older: number;
+  /** The highest number of a table that an owner has named. */
+  named: number;
+  /** The version of the last comparison of all copies. */
+  compared: Version;
+  /** Number of changes; 0 if no key is on the disk. */
+  changes: number;
+  /** `true` if there may be alarms on the disk. */
+  hasAlarms: boolean;
+}
+
+/** All data of some keys, and where the next page begins; `null` if there is none. */
+interface KeyPage {
+  readonly keys: readonly KeyData[];
+  readonly end: string | null;
+}
+
+/** Options of {@linkcode Copies}. */
+export interface DiskReplicaContext {
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly signal: AbortSignal;
+  readonly table: RandomAccessTable;
+  /** Time for which an owner may answer alone, in ms. */
+  readonly lease: number;
+  /** Maximum length of the rows in an answer, in bytes. A longer row comes alone. */
+  readonly piece: number;
+  /** Called as soon as another owner is promised a partition. */
+  onPromise(partition: number, epoch: number): void;
+  /** Called if the disk fails, but not each time. */
+  onFailure?(error: unknown, verb: "read" | "store"): void;
+}
+
+/** The copies on this host. */
+export class DiskReplica implements Replica {
+  /** Number of the disk. A node with a new disk is another host. */
+  readonly uid: number;
+  /** The id of the table that the copies belong to; empty if there is none yet. */
+  #tableId = "";
+  /** See `original`. */
+  #original = "";
+  readonly #context: DiskReplicaContext;
+  readonly #isInMemory: boolean;
+  readonly #started: number;
+  readonly #promises = new Map<number, Promised>();
+  readonly #heads = new Map<string, Head>();
+  /** Keys whose heads are read together, in this turn of the event loop. */
+  #wanted: string[] = [];
+  #reading: Promise<ReadonlyMap<string, Head>> | null = null;
+  readonly #staged: StagedChanges;
+  /** Keys whose rows are being replaced. */
+  readonly #replacing = new Map<string, Promise<unknown>>();
+  #waiting: StoredRow[] = [];
+  /** Resolves to true once the rows that wait are stored. */
+  #storing: Promise<boolean> | null = null;
+  #lastStored: Promise<boolean> = Promise.resolve(true);
+  /** Number of failed commits. */
+  #failures = 0;
+  #isFailing = false;
+  /** Number of answers that could not be read, and when the next one is reported. */
+  #unread = 0;
+  #reportAt = 0;
+  /** Number of rows in memory that were written since the last wait for a turn of the event loop. */
+  #inTurn = 0;
+
+  private constructor(context: DiskReplicaContext, uid: number) {
+    this.#context = context;
+    this.#isInMemory = context.table instanceof MemoryTable;
+    this.uid = uid;
+    this.#started = context.clock.now();
+    this.#staged = new StagedChanges(context, MAX_STAGED);
+  }
+
+  /** Opens the copies on a disk. */
+  static async open(context: DiskReplicaContext): Promise<DiskReplica> {
+    const { random } = context;
+    // A commit in memory is as cheap as a record of the journal.
+    const table = context.table instanceof MemoryTable
+      ? context.table
+      : await JournaledTable.open(context.table);
+    const [identity = null] = await table.get(["i"]);
+    const reader = identity && new Reader(identity);
+    const uid = reader?.u48() ?? 1 + Math.floor(random() * (2 ** 48 - 1));
+    const copies = new DiskReplica({ ...context, table }, uid);
+    if (reader) {
+      copies.#tableId = reader.text();
+      // Disks of earlier versions end here.
+      if (!reader.done) copies.#original = reader.text();
+    } else await table.commit([copies.#identity()]);
+    for (const { key, value } of await listAll(table, "p")) {
+      const epoch = value ? new Reader(value).u48() : 0;
+      const promised = copies.#promised(Number.parseInt(key.slice(1), 16));
+      promised.epoch = promised.stored = epoch;
+    }
+    for (const { key, value } of await listAll(table, "c")) {
+      const promised = copies.#promised(Number.parseInt(key.slice(1), 16));
+      promised.compared = decodeVersion(value);
+    }
+    // The first write of a partition has stored a promise, too.
+    await Promise.all([...copies.#promises].map(async ([n, promised]) => {
+      const rows = ["k", "a"].map((kind) =>
+        table.list(kind + idOf(n, ""), undefined, 1)
+      );
+      const [keys = [], alarms = []] = await Promise.all(rows);
+      promised.changes = keys.length;
+      promised.hasAlarms = alarms.length > 0;
+    }));
+    return copies;
+  }
+
+  /** The id of the table that the copies belong to; empty if there is none yet. */
+  get tableId(): string {
+    return this.#tableId;
+  }
+
+  /** Binds the copies to a table. */
+  async join(tableId: string): Promise<void> {
+    this.#tableId = tableId;
+    await this.#store([this.#identity()]);
+  }
+
+  /**
+   * The node that ran with this disk while another one had a copy of it, which is this one; empty if that
+   * has not happened.
+   */
+  get original(): string {
+    return this.#original;
+  }
+
+  /** Notes on the disk that it is a copy of that of another node, or with an empty text that it is none. */
+  async setOriginal(node: string): Promise<void> {
+    this.#original = node;
+    await this.#store([this.#identity()]);
+  }
+
+  /** Number of times that the disk has failed. */
+  get storageErrors(): number {
+    return this.#failures + this.#unread;
+  }
+
+  /** Returns the epoch that was promised for a partition. */
+  promisedEpoch(partition: number): number {
+    return this.#promises.get(partition)?.epoch ?? 0;
+  }
+
+  async seal(term: Term, isFree: boolean): Promise<Answer<true>> {
+    const promised = this.#promised(term.partition);
+    const refusal = this.#refusal(term, promised);
+    if (refusal) return refusal;
+    const rows = this.#promise(term, promised);
+    if (!await this.#store(rows)) return null;
+    const { clock, signal, lease } = this.#context;
+    const until = Math.max(promised.older, this.#started + lease);
+    const left = until - clock.now();
+    if (left > 0 && !isFree) await pause(clock, left, signal);
+    return this.#refusal(term, promised) ?? OK;
+  }
+
+  confirm(term: Term): Promise<Answer<true>> {
+    const promised = this.#promised(term.partition);
+    return Promise.resolve(this.#agree(term, promised));
+  }
+
+  head(term: Term, key: string): Promise<Answer<Head>> {
+    return this.#answer(term, async () => {
+      const head = await this.#headOf(idOf(term.partition, key));
+      return this.#refusal(term, this.#promised(term.partition)) ??
+        { ok: head };
+    });
+  }
+
+  rows(
+    term: Term,
+    key: string,
+    version: Version,
+    after: string,
+  ): Promise<Answer<readonly Row[]>> {
+    return this.#answer(term, async () => {
+      const id = idOf(term.partition, key);
+      const { table, piece } = this.#context;
+      const prefix = rowPrefix(term.partition, key);
+      const start = after === "" ? undefined : prefix + after;
+      const page = await table.list(prefix, start);
+      const head = await this.#headOf(id);
+      if (compareVersions(head.version, version) !== 0) return "behind";
+      const rows: Row[] = [];
+      let size = 0;
+      for (const { key, value } of page) {
+        size += key.length + (value?.length ?? 0);
+        if (rows.length > 0 && size > piece) break;
+        rows.push([key.slice(prefix.length), value?.slice() ?? null]);
+      }
+      return { ok: rows };
+    });
+  }
+
+  list(
+    term: Term,
+    start: string,
+    after: string,
+    isNew: boolean,
+  ): Promise<Answer<readonly (readonly [key: string, head: Head])[]>> {
+    return this.#answer(term, async () => {
+      if (this.#promised(term.partition).changes === 0) return { ok: [] };
+      const { table, piece } = this.#context;
+      const prefix = (isNew ? "n" : "k") + idOf(term.partition, "");
+      const page = await table.list(prefix + start, prefix + after);
+      const some: StoredRow[] = [];
+      let size = 0;
+      for (const row of page) {
+        size += 3 * row.key.length + 32;
+        if (size > piece) break;
+        some.push(row);
+      }
+      const values = isNew
+        ? await table.get(some.map(({ key }) => `k${key.slice(1)}`))
+        : some.map(({ value }) => value);
+      const heads = some.map(({ key }, i) =>
+        [key.slice(prefix.length), decodeHead(values[i] ?? null)] as const
+      );
+      return { ok: heads };
+    });
+  }
+
+  async compared(term: Term): Promise<Answer<Version>> {
+    const refusal = await this.#readRefusal(term);
+    if (refusal !== undefined) return refusal;
+    return { ok: this.#promised(term.partition).compared };
+  }
+
+  setCompared(term: Term, version: Version): Promise<Answer<true>> {
+    return this.#answer(term, async () => {
+      const { partition } = term;
+      // From now on, the next write of an older key lists it as new again.
+      this.#promised(partition).compared = version;
+      const row = {
+        key: `c${partOf(partition)}`,
+        value: encodeVersion(version),
+      };
+      if (!await this.#store([row])) return null;
+      const { table } = this.#context;
+      const prefix = `n${idOf(partition, "")}`;
+      let after: string | undefined;
+      for (;;) {
+        const page = await table.list(prefix, after);
+        after = page.at(-1)?.key;
+        if (after === undefined) return OK;
+        const ids = page.map(({ key }) => key.slice(1));
+        const heads = await table.get(ids.map((id) => `k${id}`));
+        const old = page.filter(({ value }, i) => {
+          // A write may have been faster.
+          const head = this.#heads.get(ids[i] ?? "") ??
+            decodeHead(heads[i] ?? null);
+          if (compareVersions(head.version, NO_VERSION) === 0) {
+            return compareVersions(decodeVersion(value), version) <= 0;
+          }
+          // The next owner forgets keys that are deleted.
+          return (head.size > 0 || head.alarm > 0) &&
+            compareVersions(head.version, version) <= 0;
+        });
+        const rows = old.map(({ key }) => ({ key, value: null }));
+        if (!await this.#store(rows)) return null;
+      }
+    });
+  }
+
+  alarms(
+    term: Term,
+    after: Alarm | null,
+    until: number,
+  ): Promise<Answer<readonly Alarm[]>> {
+    return this.#answer(term, async () => {
+      if (!this.#promised(term.partition).hasAlarms) return { ok: [] };
+      const { table, piece } = this.#context;
+      const start = after
+        ? alarmKey(term.partition, after[1], after[0])
+        : undefined;
+      const alarms: Alarm[] = [];
+      let size = 0;
+      const page = await table.list(alarmPrefix(term.partition), start);
+      for (const { key } of page) {
+        const alarm = alarmOf(key);
+        size += 3 * key.length;
+        if (alarm[1] > until || size > piece) break;
+        alarms.push(alarm);
+      }
+      return { ok: alarms };
+    });
+  }
+
+  async write(
+    changes: readonly SentChange[],
+  ): Promise<readonly Answer<true>[]> {
+    const accepted = changes.map((change) => this.#accept(change));
+    const isStored = !accepted.includes("accepted") || await this.#lastStored;
+    const now = this.#context.clock.now();
+    return await Promise.all(changes.map(({ term }, i) => {
+      const answer = accepted[i] ?? null;
+      if (answer !== "accepted") return answer;
+      return isStored
+        ? this.#agree(term, this.#promised(term.partition), now)
+        : null;
+    }));
+  }
+
+  /** Applies a change at once, if that needs nothing from the disk. */
+  #accept(
+    change: SentChange,
+  ): Answer<true> | "accepted" | Promise<Answer<true>> {
+    const { term, key, from, head, piece, isLast } = change;
+    const id = idOf(term.partition, key);
+    const known = this.#heads.get(id);
+    const isWhole = piece === 0 && isLast && from !== null;
+    if (!known || !isWhole || this.#replacing.has(id)) {
+      return this.#acceptLater(id, change)
+        .catch((error) => this.#failedToRead(error));
+    }
+    const promised = this.#promised(term.partition);
+    const refusal = this.#refusal(term, promised);
+    if (refusal) return refusal;
+    const rows = this.#promise(term, promised);
+    const isNew = compareVersions(known.version, head.version) < 0;
+    const isBehind = isNew && !completes(from, known, term);
+    if (isNew && !isBehind) this.#apply(id, change, known, change.rows, rows);
+    this.#store(rows);
+    return isBehind ? "behind" : "accepted";
+  }
+
+  /** Applies a change after the rows were read that it needs. */
+  async #acceptLater(id: string, change: SentChange): Promise<Answer<true>> {
+    const { term, from } = change;
+    const promised = this.#promised(term.partition);
+    const refusal = this.#refusal(term, promised);
+    if (refusal) return refusal;
+    let head = await this.#headOf(id);
+    while (this.#replacing.has(id)) {
+      await this.#replacing.get(id);
+      head = await this.#headOf(id);
+    }
+    // Another write that waited for the same head may have been faster.
+    head = this.#heads.get(id) ?? head;
+    const late = this.#refusal(term, promised);
+    if (late) return late;
+    const rows = this.#promise(term, promised);
+    let isStored: boolean;
+    if (compareVersions(head.version, change.head.version) >= 0) {
+      isStored = await this.#store(rows);
+    } else {
+      const isNext = from === null || completes(from, head, term);
+      const all = isNext ? this.#staged.add(id, change) : "behind";
+      if (all === "behind") {
+        await this.#store(rows);
+        return "behind";
+      }
+      if (all === null) {
+        isStored = rows.length === 0 || await this.#store(rows);
+      } else if (from === null && head !== NO_HEAD) {
+        isStored = await this.#replace(id, change, head, all, rows);
+      } else {
+        this.#apply(id, change, head, all, rows);
+        isStored = await this.#store(rows);
+      }
+    }
+    return isStored ? this.#agree(term, promised) : null;
+  }
+
+  forget(
+    term: Term,
+    key: string,
+    version: Version,
+  ): Promise<Answer<true>> {
+    return this.#answer(term, async () => {
+      const id = idOf(term.partition, key);
+      const head = await this.#headOf(id);
+      if (head.size > 0 || head.alarm > 0) return "behind";
+      if (compareVersions(head.version, version) !== 0) return "behind";
+      const left = await listAll(
+        this.#context.table,
+        rowPrefix(term.partition, key),
+      );
+      // A write may have been faster.
+      if (this.#heads.get(id) !== head) return "behind";
+      this.#heads.set(id, NO_HEAD);
+      const rows = [`k${id}`, ...left.map(({ key }) => key)]
+        .map((key): StoredRow => ({ key, value: null }));
+      // Hosts that have left may still have the key. The next comparison with them must find it.
+      rows.push({ key: `n${id}`, value: encodeVersion(version) });
+      return await this.#store(rows) ? OK : null;
+    });
+  }
+
+  /**
+   * Deletes a partition that has moved to other hosts, except the promise. `table` is the number
+   * of the table that says so. An owner may have named a newer one.
+   */
+  async drop(partition: number, table: number): Promise<void> {
+    const promised = this.#promised(partition);
+    const isBack = (): boolean => promised.named > table;
+    // Until all is deleted, no other host has the same keys.
+    const key = `c${partOf(partition)}`;
+    promised.compared = [NO_EPOCH, this.uid];
+    const value = encodeVersion(promised.compared);
+    if (!await this.#store([{ key, value }])) return;
+    for (const kind of ["k", "r", "a", "n"]) {
+      const prefix = kind + idOf(partition, "");
+      for (;;) {
+        const { changes } = promised;
+        await this.#lastStored;
+        const page = await this.#context.table.list(prefix);
+        if (isBack()) return;
+        if (page.length === 0) {
+          // An earlier owner may write until it knows the table, too.
+          const isEmpty = kind === "k" && changes === promised.changes;
+          if (isEmpty) promised.changes = 0;
+          break;
+        }
+        if (kind === "k") {
+          if (!await this.#dropKeys(partition, page, isBack)) return;
+          continue;
+        }
+        const rows = page.map(({ key }) => ({ key, value: null }));
+        if (!await this.#store(rows)) return;
+      }
+    }
+    promised.compared = NO_VERSION;
+    await this.#store([{ key, value: null }]);
+  }
+
+  /**
+   * Deletes keys, each with its alarm and all its rows: the host may get the partition again meanwhile,
+   * and no old row must be left then. `heads` are their rows that begin with `k`. Resolves to false if
+   * that has happened, or if the disk has failed.
+   */
+  async #dropKeys(
+    partition: number,
+    heads: readonly StoredRow[],
+    isBack: () => boolean,
+  ): Promise<boolean> {
+    for (const head of heads) {
+      const id = head.key.slice(1);
+      const key = id.slice(idOf(partition, "").length);
+      const rows = await listAll(
+        this.#context.table,
+        rowPrefix(partition, key),
+      );
+      if (isBack()) return false;
+      // Its head may be read at this moment, which must not bring it back.
+      this.#remember(id, NO_HEAD);
+      const { alarm } = decodeHead(head.value);
+      const names = [head.key, ...rows.map(({ key }) => key)];
+      if (alarm > 0) names.push(alarmKey(partition, alarm, key));
+      this.#store(names.map((key) => ({ key, value: null })));
+    }
+    return await this.#lastStored;
+  }
+
+  /**
+   * Returns all data of some keys, one page after the other: those after a row of the disk. `end` is the
+   * last row, or `null` after the last page. Leaves out keys that change meanwhile, long ones, and those
+   * that cannot be read.
+   */
+  read(partition: number, after: string): Promise<KeyPage> {
+    return this.#read(partition, after).catch((error) => {
+      this.#failedToRead(error);
+      return { keys: [], end: null };
+    });
+  }
+
+  async #read(partition: number, after: string): Promise<KeyPage> {
+    const { table } = this.#context;
+    const list = (): Promise<readonly StoredRow[]> =>
+      table.list(`r${idOf(partition, "")}`, after);
+    const found = new Map<string, string>();
+    for (const row of await list()) {
+      const { key, prefix } = keyOfRow(row.key);
+      found.set(key, prefix);
+    }
+    const ids = [...found.keys()].map((key) => `k${idOf(partition, key)}`);
+    const before = await table.get(ids);
+    const rows = Map.groupBy(await list(), (row) => keyOfRow(row.key).key);
+    const heads = (await table.get(ids)).map(decodeHead);
+    const keys = [...found].map(([key, { length }], i): KeyData => ({
+      key,
+      head: heads[i] ?? NO_HEAD,
+      rows: (rows.get(key) ?? []).map((row) => [
+        row.key.slice(length),
+        row.value,
+      ]),
+    }));
+    const last = [...found.values()].at(-1);
+    if (last === undefined) return { keys, end: null };
+    // The page may end within a key. Names of rows begin with an earlier letter.
+    const end = keys.length === 1
+      ? `${last}~`
+      : `${[...found.values()].at(-2)}~`;
+    // After other writes, the second page may have ended earlier, also within a key.
+    const complete = new Set([...rows.keys()].slice(0, -1));
+    const whole = keys.slice(0, -1).filter(({ key, head }, i) =>
+      complete.has(key) &&
+      compareVersions(decodeHead(before[i] ?? null).version, head.version) === 0
+    );
+    return { keys: whole, end };
+  }
+
+  /** The partitions with keys on this host. */
+  get partitions(): number[] {
+    return [...this.#promises].filter(([, { changes }]) => changes > 0)
+      .map(([partition]) => partition);
+  }
+
+  /** Resolves once all that was accepted is stored. */
+  async close(): Promise<void> {
+    await this.#lastStored;
+    await this.#context.table.close();
+  }
+
+  #promised(partition: number): Promised {
+    let promised = this.#promises.get(partition);
+    if (!promised) {
+      promised = {
+        epoch: 0,
+        stored: 0,
+        granted: 0,
+        older: 0,
+        named: 0,
+        compared: NO_VERSION,
+        changes: 0,
+        hasAlarms: false,
+      };
+      this.#promises.set(partition, promised);
+    }
+    return promised;
+  }
+
+  #refusal(
+    { epoch, table }: Term,
+    promised: Promised,
+  ): { readonly above: number } | null {
+    if (table > promised.named) promised.named = table;
+    return epoch < promised.epoch ? { above: promised.epoch } : null;
+  }
+
+  /** Answers a question about the data, unless it is refused or the disk cannot be read. */
+  async #answer<T>(
+    term: Term,
+    read: () => Promise<Answer<T>>,
+  ): Promise<Answer<T>> {
+    const refusal = await this.#readRefusal(term);
+    if (refusal !== undefined) return refusal;
+    return await read().catch((error) => this.#failedToRead(error));
+  }
+
+  /** Returns the answer of a disk that cannot be read: the owner asks again. */
+  #failedToRead(error: unknown): null {
+    const { clock, signal, onFailure } = this.#context;
+    this.#unread++;
+    if (clock.now() < this.#reportAt || signal.aborted) return null;
+    this.#reportAt = clock.now() + REPORT;
+    onFailure?.(error, "read");
+    return null;
+  }
+
+  /**
+   * Returns why a question about the data is refused; `undefined` if it is not. Rows that are not on
+   * the disk yet may be lost, so nobody may see them.
+   */
+  async #readRefusal(
+    term: Term,
+  ): Promise<{ readonly above: number } | "unsealed" | null | undefined> {
+    if (!await this.#lastStored) return null;
+    const promised = this.#promised(term.partition);
+    const refusal = this.#refusal(term, promised);
+    if (refusal) return refusal;
+    return promised.epoch === term.epoch ? undefined : "unsealed";
+  }
+
+  /** Grants a lease, unless there is a later owner. */
+  #agree(
+    term: Term,
+    promised: Promised,
+    now = this.#context.clock.now(),
+  ): Answer<true> {
+    const refusal = this.#refusal(term, promised);
+    if (refusal) return refusal;
+    if (promised.epoch < term.epoch) return "unsealed";
+    promised.granted = now + this.#context.lease;
+    return OK;
+  }
+
+  /** Promises the epoch of an owner. Returns the rows to store. */
+  #promise({ partition, epoch }: Term, promised: Promised): StoredRow[] {
+    if (epoch > promised.epoch) {
+      promised.epoch = epoch;
+      promised.older = Math.max(promised.older, promised.granted);
+      promised.granted = 0;
+      this.#context.onPromise(partition, epoch);
+    }
+    if (epoch <= promised.stored) return [];
+    promised.stored = epoch;
+    const writer = new Writer(6);
+    writer.u48(epoch);
+    return [{ key: `p${partOf(partition)}`, value: writer.view() }];
+  }
+
+  #identity(): StoredRow {
+    const writer = new Writer(32);
+    writer.u48(this.uid);
+    writer.text(this.#tableId);
+    if (this.#original !== "") writer.text(this.#original);
+    return { key: "i", value: writer.view() };
+  }
+
+  async #headOf(id: string): Promise<Head> {
+    const known = this.#heads.get(id);
+    if (known) return known;
+    const partition = Number.parseInt(id, 16);
+    if (this.#promised(partition).changes === 0) return NO_HEAD;
+    this.#wanted.push(id);
+    const heads = await (this.#reading ??= this.#readHeads());
+    // A write may have been faster.
+    const head = this.#heads.get(id) ?? heads.get(id) ?? NO_HEAD;
+    this.#remember(id, head);
+    return head;
+  }
+
+  async #readHeads(): Promise<ReadonlyMap<string, Head>> {
+    await Promise.resolve();
+    await this.#lastStored;
+    const ids = this.#wanted;
+    this.#wanted = [];
+    this.#reading = null;
+    const values = await this.#context.table.get(ids.map((id) => `k${id}`));
+    return new Map(ids.map((id, i) => [id, decodeHead(values[i] ?? null)]));
+  }
+
+  #remember(id: string, head: Head): void {
+    this.#heads.set(id, head);
+    if (this.#heads.size <= MAX_HEADS) return;
+    for (const oldest of this.#heads.keys()) {
+      this.#heads.delete(oldest);
+      return;
+    }
+  }
+
+  /** Applies a change in memory, and adds the rows to store. */
+  #apply(
+    id: string,
+    { key, head, term: { partition } }: SentChange,
+    old: Head,
+    rows: readonly Row[],
+    stored: StoredRow[],
+  ): void {
+    this.#remember(id, head);
+    const promised = this.#promised(partition);
+    promised.changes++;
+    if (head.alarm > 0) promised.hasAlarms = true;
+    const prefix = rowPrefix(partition, key);
+    stored.push({ key: `k${id}`, value: encodeHead(head) });
+    for (const [name, value] of rows) {
+      stored.push({ key: prefix + name, value });
+    }
+    if (compareVersions(old.version, promised.compared) <= 0) {
+      stored.push({ key: `n${id}`, value: NO_BYTES });
+    }
+    if (head.alarm !== old.alarm) {
+      if (old.alarm > 0) {
+        stored.push({ key: alarmKey(partition, old.alarm, key), value: null });
+      }
+      if (head.alarm > 0) {
+        stored.push({
+          key: alarmKey(partition, head.alarm, key),
+          value: NO_BYTES,
+        });
+      }
+    }
+  }
+
+  /** Stores a change with these rows, and deletes all others of the key. */
+  async #replace(
+    id: string,
+    change: SentChange,
+    old: Head,
+    rows: readonly Row[],
+    stored: StoredRow[],
+  ): Promise<boolean> {
+    const replaced = Promise.withResolvers<void>();
+    this.#replacing.set(id, replaced.promise);
+    try {
+      await this.#lastStored;
+      const kept = new Set(rows.map(([name]) => name));
+      const prefix = rowPrefix(change.term.partition, change.key);
+      const before = await listAll(this.#context.table, prefix);
+      const deleted = before.map(({ key }) => key.slice(prefix.length))
+        .filter((name) => !kept.has(name))
+        .map((name): Row => [name, null]);
+      this.#apply(id, change, old, [...deleted, ...rows], stored);
+      // The next change of the key must come later.
+      return this.#store(stored);
+    } finally {
+      this.#replacing.delete(id);
+      replaced.resolve();
+    }
+  }
+
+  /** Stores rows together with others of this moment. Resolves to false if that failed. */
+  #store(rows: readonly StoredRow[]): Promise<boolean> {
+    if (rows.length === 0) return this.#lastStored;
+    for (const row of rows) this.#waiting.push(row);
+    this.#storing ??= this.#commit();
+    return this.#lastStored = this.#storing;
+  }
+
+  async #commit(): Promise<boolean> {
+    const failures = this.#failures;
+    // All writes of this turn of the event loop share a transaction on the disk. In memory, one may follow
+    // the other at once, until other work needs its turn.
+    const isSoon = this.#isInMemory && this.#inTurn < MAX_IN_TURN;
+    if (!isSoon) this.#inTurn = 0;
+    await (isSoon ? null : nextTurn(this.#context.clock));
+    const rows = this.#waiting;
+    this.#inTurn += rows.length;
+    this.#waiting = [];
+    this.#storing = null;
+    // These rows may rely on others that have failed.
+    if (failures !== this.#failures) return false;
+    try {
+      await this.#context.table.commit(rows);
+      this.#isFailing = false;
+      return true;
+    } catch (error) {
+      this.#failures++;
+      const { signal, onFailure } = this.#context;
+      if (!this.#isFailing && !signal.aborted) onFailure?.(error, "store");
+      this.#isFailing = true;
+      // The state in memory may differ from that on the disk.
+      this.#heads.clear();
+      for (const promised of this.#promises.values()) promised.stored = 0;
+      return false;
+    }
+  }
+}
+
+/** Returns true if rows that complete `from` also complete the version that a host has. */
+function completes(from: Version, { version }: Head, { epoch }: Term): boolean {
+  const order = compareVersions(version, from);
+  return order === 0 || order > 0 && version[0] === epoch;
+}

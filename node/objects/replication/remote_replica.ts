@@ -1,0 +1,189 @@
+/** Carries the questions of owners to the hosts with their copies, and the answers back. */
+import { type Reader, SharedBuffer } from "../../wire/bytes.ts";
+import {
+  ALARMS,
+  COMPARED,
+  CONFIRM,
+  type CopyQuestion,
+  FORGET,
+  HEAD,
+  LIST,
+  readAnswer,
+  readChanges,
+  readQuestion,
+  ROWS,
+  SEAL,
+  SET_COMPARED,
+  WRITE,
+  writeAnswer,
+  writeAnswers,
+  writeChange,
+  writeChanges,
+  writeQuestion,
+} from "../wire/replica_messages.ts";
+import type { Encoded } from "../wire/encoded_values.ts";
+import type { Version } from "../wire/object_versions.ts";
+import type {
+  Alarm,
+  Answer,
+  Head,
+  Replica,
+  Row,
+  SentChange,
+  Term,
+} from "../wire/replica.ts";
+import type { Exchange } from "../wire/exchange.ts";
+
+/** Time after which an owner asks again, in ms. */
+const TIMEOUT = 2_000;
+
+/** The changes that travel. */
+const encoded = new SharedBuffer();
+
+/** The copies on another host. */
+export class RemoteReplica implements Replica {
+  readonly #exchange: Exchange;
+  readonly #node: string;
+  readonly #uid: number;
+  /** Time for which a host may wait until it agrees to a new owner, in ms. */
+  readonly #lease: number;
+
+  /** `node` is the id of the host's node, and `uid` the number of its disk. */
+  constructor(exchange: Exchange, node: string, uid: number, lease: number) {
+    this.#exchange = exchange;
+    this.#node = node;
+    this.#uid = uid;
+    this.#lease = lease;
+  }
+
+  seal(term: Term, isFree: boolean): Promise<Answer<true>> {
+    return this.#ask(SEAL, term, [isFree], TIMEOUT + this.#lease);
+  }
+
+  confirm(term: Term): Promise<Answer<true>> {
+    return this.#ask(CONFIRM, term, []);
+  }
+
+  head(term: Term, key: string): Promise<Answer<Head>> {
+    return this.#ask(HEAD, term, [key]);
+  }
+
+  rows(
+    term: Term,
+    key: string,
+    version: Version,
+    after: string,
+  ): Promise<Answer<readonly Row[]>> {
+    return this.#ask(ROWS, term, [key, version, after]);
+  }
+
+  list(
+    term: Term,
+    start: string,
+    after: string,
+    isNew: boolean,
+  ): Promise<Answer<readonly (readonly [string, Head])[]>> {
+    return this.#ask(LIST, term, [start, after, isNew]);
+  }
+
+  compared(term: Term): Promise<Answer<Version>> {
+    return this.#ask(COMPARED, term, []);
+  }
+
+  setCompared(term: Term, version: Version): Promise<Answer<true>> {
+    return this.#ask(SET_COMPARED, term, [version]);
+  }
+
+  alarms(
+    term: Term,
+    after: Alarm | null,
+    until: number,
+  ): Promise<Answer<readonly Alarm[]>> {
+    return this.#ask(ALARMS, term, [after, until]);
+  }
+
+  async write(
+    changes: readonly SentChange[],
+  ): Promise<readonly Answer<true>[] | null> {
+    const answer = await this.#exchange.ask(this.#node, WRITE, (to) => {
+      const all = changes.map((one) => one.encoded ??= encode(one));
+      writeChanges(to, this.#uid, all);
+    }, TIMEOUT);
+    if (answer === null) return null;
+    const isAll = answer.left === 1;
+    const first = isAll ? this.#read(answer, yes) : null;
+    return changes.map(() => isAll ? first : this.#read(answer, yes));
+  }
+
+  forget(term: Term, key: string, version: Version): Promise<Answer<true>> {
+    return this.#ask(FORGET, term, [key, version]);
+  }
+
+  async #ask<Q extends readonly unknown[], R>(
+    question: CopyQuestion<Q, R>,
+    term: Term,
+    fields: Q,
+    timeout = TIMEOUT,
+  ): Promise<Answer<R>> {
+    const answer = await this.#exchange.ask(
+      this.#node,
+      question.kind,
+      (to) => writeQuestion(to, this.#uid, term, question, fields),
+      timeout,
+    );
+    return answer && this.#read(answer, question.readResult);
+  }
+
+  #read<R>(reader: Reader, readResult: (reader: Reader) => R): Answer<R> {
+    try {
+      return readAnswer(reader, readResult);
+    } catch (error) {
+      if (!(error instanceof SyntaxError)) throw error;
+      this.#exchange.malformed++;
+      return null;
+    }
+  }
+}
+
+/** Answers the questions of other owners with the copies on this host. */
+export function serveReplica(
+  exchange: Exchange,
+  uid: number,
+  copies: Replica,
+): void {
+  const serve = <Q extends readonly unknown[], R>(
+    question: CopyQuestion<Q, R>,
+    work: (term: Term, ...fields: Q) => Promise<Answer<R>>,
+  ): void =>
+    exchange.on(question.kind, async (reader) => {
+      const asked = readQuestion(reader, uid, question);
+      const answer = asked && await work(asked.term, ...asked.fields);
+      return answer && ((to) => writeAnswer(to, answer, question.writeResult));
+    });
+  serve(SEAL, (term, isFree) => copies.seal(term, isFree));
+  serve(CONFIRM, (term) => copies.confirm(term));
+  serve(HEAD, (term, key) => copies.head(term, key));
+  serve(ROWS, (term, ...fields) => copies.rows(term, ...fields));
+  serve(LIST, (term, ...fields) => copies.list(term, ...fields));
+  serve(ALARMS, (term, ...fields) => copies.alarms(term, ...fields));
+  serve(FORGET, (term, ...fields) => copies.forget(term, ...fields));
+  serve(COMPARED, (term) => copies.compared(term));
+  serve(SET_COMPARED, (term, version) => copies.setCompared(term, version));
+  exchange.on(WRITE, async (reader) => {
+    const changes = readChanges(reader, uid);
+    const answers = changes && await copies.write(changes);
+    return answers && ((to) => writeAnswers(to, answers));
+  });
+}
+
+/** Encodes a change once for all hosts. */
+function encode(change: SentChange): Encoded {
+  const writer = encoded.writer(change.size);
+  const start = writer.at;
+  writeChange(writer, change);
+  return { bytes: writer.bytes, start, end: writer.at };
+}
+
+function yes(): true {
+  return true;
+}

@@ -1,0 +1,127 @@
+/** What an owner asks the hosts that store its keys, and what they answer. */
+import type { Encoded } from "./encoded_values.ts";
+import type { Version } from "./object_versions.ts";
+
+/** The owner of a partition, as it names itself in all that it asks. */
+export interface Term {
+  /** Number of the partition. */
+  readonly partition: number;
+  /** The epoch of the owner. A host with a promise to a later owner refuses it. */
+  readonly epoch: number;
+  /** Number of the newest table that the owner knows. */
+  readonly table: number;
+}
+
+/** A row of a key; `null` deletes it. */
+export type Row = readonly [name: string, value: Uint8Array | null];
+
+/** All data of a key. */
+export interface KeyData {
+  readonly key: string;
+  readonly head: Head;
+  readonly rows: readonly Row[];
+}
+
+/** What a host knows of a key without its rows. */
+export interface Head {
+  readonly version: Version;
+  /** Length of all data, in bytes. 0 if the key was deleted, and only its version is kept. */
+  readonly size: number;
+  /** Time of the alarm, in ms since 1970; 0 if there is none. */
+  readonly alarm: number;
+}
+
+/** The alarm of a key, in ms since 1970. */
+export type Alarm = readonly [key: string, at: number];
+
+/** A change of a key, or a piece of it. */
+export interface Change {
+  readonly key: string;
+  /**
+   * The version that the rows complete. They also complete all later versions of the same owner.
+   * `null` if the rows are all data.
+   */
+  readonly from: Version | null;
+  /** The state after the change. */
+  readonly head: Head;
+  readonly rows: readonly Row[];
+  /** Number of the piece, from 0. A host applies all of them at once when it has the last one. */
+  readonly piece: number;
+  readonly isLast: boolean;
+}
+
+/** A change on its way to all hosts with copies of its partition. */
+export interface SentChange extends Change {
+  readonly term: Term;
+  /** Maximum length of the change in a message, in bytes. */
+  readonly size: number;
+  /** The change as it travels, once a host of another node has got it. */
+  encoded?: Encoded;
+}
+
+/** Why a host has not done what it was asked for. */
+export type Refusal =
+  /** It has promised this epoch to a later owner. */
+  | { readonly above: number }
+  /** It has another version. */
+  | "behind"
+  /** It has not promised the epoch of the owner yet. */
+  | "unsealed";
+
+/** An answer; `null` if there is none, or if the disk has failed. */
+export type Answer<T> = { readonly ok: T } | Refusal | null;
+
+/** Returns true if a host has done what it was asked for. */
+export function isOk<T>(answer: Answer<T>): answer is { readonly ok: T } {
+  return typeof answer === "object" && answer !== null && "ok" in answer;
+}
+
+/** The copies on one host. */
+export interface Replica {
+  /**
+   * Lets the host promise to accept no writes of earlier owners. It agrees once none of them may
+   * answer alone any more, or at once if the last one has stopped (`isFree`).
+   */
+  seal(term: Term, isFree: boolean): Promise<Answer<true>>;
+  /** Lets the host confirm that there is no later owner, and that there is none for a while. */
+  confirm(term: Term): Promise<Answer<true>>;
+  /** Returns the head of a key. */
+  head(term: Term, key: string): Promise<Answer<Head>>;
+  /** Returns some rows of a version of a key: those after a name. There are no more if it is empty. */
+  rows(
+    term: Term,
+    key: string,
+    version: Version,
+    after: string,
+  ): Promise<Answer<readonly Row[]>>;
+  /**
+   * Returns the heads of some keys: those that begin with `start` and come after a key. There are no
+   * more if it is empty. With `isNew`, it returns only keys that were written after the comparison
+   * that {@linkcode compared} names.
+   */
+  list(
+    term: Term,
+    start: string,
+    after: string,
+    isNew: boolean,
+  ): Promise<Answer<readonly (readonly [key: string, head: Head])[]>>;
+  /**
+   * Returns the version of the last comparison of all copies. Hosts with the same one differ at most in
+   * keys that one of them lists as new.
+   */
+  compared(term: Term): Promise<Answer<Version>>;
+  /** Notes that all copies have all keys whose newest version is this one or an earlier one. */
+  setCompared(term: Term, version: Version): Promise<Answer<true>>;
+  /** Returns some alarms up to a time: those after another one. There are no more if it is empty. */
+  alarms(
+    term: Term,
+    after: Alarm | null,
+    until: number,
+  ): Promise<Answer<readonly Alarm[]>>;
+  /** Stores changes. Resolves to an answer for each, or to `null` if there are none. */
+  write(
+    changes: readonly SentChange[],
+  ): Promise<readonly Answer<true>[] | null>;
+  /** Deletes what is left of a deleted key. */
+  forget(term: Term, key: string, version: Version): Promise<Answer<true>>;
+}
