@@ -2,12 +2,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { ObjectsProcess } from "./harness/objects_process.ts";
 import { NodeProcess } from "./harness/process.ts";
-import { unpackReleased } from "./harness/released.ts";
+import { checkoutOf } from "./harness/released.ts";
 
-const root = await unpackReleased("769d301");
-globalThis.addEventListener("unload", () => {
-  if (root !== null) Deno.removeSync(root, { recursive: true });
-});
+const root = await checkoutOf("0.2.0");
 
 const SERVERS = ["n0", "n1", "n2", "n3"];
 const VOTERS = SERVERS.slice(0, 3);

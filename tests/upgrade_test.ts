@@ -1,15 +1,10 @@
 /** Released nodes and current ones in one cluster, as in a rolling upgrade. */
 import { assert, assertEquals } from "@std/assert";
 import { NodeProcess, type NodeSettings } from "./harness/process.ts";
-import { unpackReleased } from "./harness/released.ts";
+import { checkoutOf } from "./harness/released.ts";
 
-const released = await unpackReleased();
-const version2 = await unpackReleased("769d301");
-globalThis.addEventListener("unload", () => {
-  for (const folder of [released, version2]) {
-    if (folder !== null) Deno.removeSync(folder, { recursive: true });
-  }
-});
+const released = await checkoutOf("0.1.0");
+const version2 = await checkoutOf("0.2.0");
 const ignore = released === null;
 const SECRET = "A".repeat(43);
 const ROUTERS = ["peer", "hop", "path", "map", "gossip"] as const;

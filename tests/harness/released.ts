@@ -1,16 +1,40 @@
 import { ROOT } from "../../tools/members.ts";
 
-/** Commit of the released version with which this one shares clusters and files. */
-const RELEASED = "5413dbe";
+/** Commits of the released versions, with which this one shares clusters and files. */
+export const RELEASES = {
+  "0.1.0": "5413dbe",
+  "0.2.0": "769d301",
+  "0.3.0": "1391f666",
+} as const;
+
+/** A released version. */
+export type Release = keyof typeof RELEASES;
 
 /**
- * Unpacks a commit, by default the released version, into a temporary folder. Returns the folder,
- * with a slash at its end, or `null` if this checkout does not have the commit.
+ * Unpacks a released version into a folder that is removed when the process exits. Returns `null`
+ * if this checkout does not have its commit.
+ *
+ * @param paths Files and folders to unpack; without any, all of them.
+ */
+export async function checkoutOf(
+  version: Release,
+  ...paths: readonly string[]
+): Promise<URL | null> {
+  const root = await unpackReleased(RELEASES[version], ...paths);
+  globalThis.addEventListener("unload", () => {
+    if (root !== null) Deno.removeSync(root, { recursive: true });
+  });
+  return root;
+}
+
+/**
+ * Unpacks a commit into a temporary folder. Returns the folder, with a slash at its end, or `null`
+ * if this checkout does not have the commit.
  *
  * @param paths Files and folders to unpack; without any, all of them.
  */
 export async function unpackReleased(
-  commit: string = RELEASED,
+  commit: string,
   ...paths: readonly string[]
 ): Promise<URL | null> {
   const archive = await new Deno.Command("git", {
