@@ -108,8 +108,6 @@ function writeLongText(
   target: Uint8Array,
   offset: number,
 ): number {
-  // Decoders would drop a byte order mark.
-  if (text.charCodeAt(0) === 0xfeff) throw notData;
   if (text.length <= COPIED_TEXT) {
     const { written } = encoder.encodeInto(text, copied);
     const start = offset + textHeaderSize(written);

@@ -10,7 +10,7 @@ const SHORT = 48;
 export const SPECIAL = 0xff;
 
 const sizes = scalarSizes();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /**
  * Cached keys. A hash of the bytes selects the place, and a newer key replaces an older
  * one.
@@ -50,9 +50,8 @@ export function isFlat(
   for (; entries > 0; entries--) {
     const key = source[position++] ?? 0xc1;
     if (key < 0xa0 || key > 0xbf) return false;
-    // This may begin a byte order mark or __proto__.
-    const first = source[position] ?? 0xef;
-    if (first === 0xef || first === 0x5f) return false;
+    // This may begin __proto__.
+    if (source[position] === 0x5f) return false;
     position += key & 0x1f;
     const value = source[position++] ?? 0xc1;
     if (value < 0x80 || value >= 0xe0) continue;
@@ -61,7 +60,6 @@ export function isFlat(
       if (value === 0xd9) size = source[position++] ?? 0;
       else if (value >= 0xa0 && value < 0xc0) size = value & 0x1f;
       else return false;
-      if (source[position] === 0xef) return false;
     }
     position += size;
   }

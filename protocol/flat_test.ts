@@ -10,7 +10,6 @@ import { vectors } from "./testing.ts";
 const plain = msgpack();
 const fast = msgpackr();
 
-/** Texts without a leading byte order mark. */
 const utf8 = fc.string({ unit: "binary", maxLength: 40 })
   .map((text) => [...new TextEncoder().encode(text)]);
 /** Mostly continuation bytes and incomplete sequences. */
@@ -26,7 +25,7 @@ const anyText = fc.oneof(ascii, utf8, malformed)
 
 /** Returns true for texts that a flat map does not have as keys or values. */
 function isOdd(text: readonly number[], isKey: boolean): boolean {
-  return text[0] === 0xef || isKey && text[0] === 0x5f;
+  return isKey && text[0] === 0x5f;
 }
 
 const key = fc.oneof(
@@ -74,9 +73,7 @@ const anyValue = fc.oneof(
 
 const entry = fc.tuple(anyKey, anyValue)
   // After an empty key, these would look like the beginning of an odd one.
-  .filter(([key, [first]]) =>
-    key.length > 1 || first !== 0xef && first !== 0x5f
-  );
+  .filter(([key, [first]]) => key.length > 1 || first !== 0x5f);
 
 /** An encoded flat map. Some have a key twice. */
 const flatMap = fc.tuple(
@@ -150,8 +147,7 @@ Deno.test("readFlat() decodes a flat map as msgpack() does, at any position", ()
 });
 
 Deno.test("readFlat() decodes any encoded record of scalars", () => {
-  const text = fc.string({ unit: "binary", maxLength: 60 })
-    .filter((text) => !text.startsWith("\uFEFF"));
+  const text = fc.string({ unit: "binary", maxLength: 60 });
   const value = fc.oneof(
     fc.constantFrom(null, true, false),
     fc.integer(),
@@ -281,9 +277,6 @@ Deno.test("isFlat() refuses values that only begin like a flat map", () => {
     "a key that is a number": "810101",
     "a key with a long header": "81d9016101",
     "the key __proto__": "81a95f5f70726f746f5f5f01",
-    "a key with a byte order mark": "81a3efbbbf01",
-    "a byte order mark": "81a161a3efbbbf",
-    "a byte order mark in a longer string": "81a161d903efbbbf",
     "a map of more than 255": `de0100${"a16101".repeat(256)}`,
   };
   for (const [what, hex] of Object.entries(refused)) {

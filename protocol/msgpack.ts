@@ -22,6 +22,7 @@ import {
 } from "@std/msgpack";
 import { fromPlain } from "./built_ins.ts";
 import { checkedData } from "./checked_data.ts";
+import { read } from "./decode.ts";
 import { judge, view } from "./msgpack_rules.ts";
 import { scan } from "./scan.ts";
 import type { Codec } from "./types.ts";
@@ -37,8 +38,7 @@ import type { Codec } from "./types.ts";
  * - **Numbers.** Numbers remain numbers and bigints remain bigints. Integers that any
  *   encoder wrote with 64 bits are decoded as bigints. `-0` is decoded as `0`.
  * - **Strings.** An unpaired surrogate or malformed UTF-8 is decoded as one or more
- *   U+FFFD. A string that begins with a byte order mark is refused, since decoders drop
- *   the mark.
+ *   U+FFFD. A byte order mark is kept.
  * - **Objects.** Keys are decoded as strings. Symbols and inherited properties are
  *   omitted. The prototype is always `Object.prototype`.
  *
@@ -56,11 +56,20 @@ function encode(value: unknown): Uint8Array {
 
 function decode(bytes: Uint8Array): unknown {
   scan(bytes, 0, bytes.length);
+  // `@std/msgpack` drops the mark at the start of a string.
+  if (hasByteOrderMark(bytes)) return read(bytes, 0);
   try {
     return fromPlain(decodeValue(view(bytes, 0, bytes.length)));
   } catch (cause) {
     throw new SyntaxError("Cannot decode MessagePack", { cause });
   }
+}
+
+function hasByteOrderMark(bytes: Uint8Array): boolean {
+  for (let at = 0; (at = bytes.indexOf(0xef, at) + 1) > 0;) {
+    if (bytes[at] === 0xbb && bytes[at + 1] === 0xbf) return true;
+  }
+  return false;
 }
 
 /** The caller has checked it. */

@@ -5,11 +5,6 @@ import type { Judge } from "./data.ts";
  * before decoding has the same rules.
  */
 export const judge: Judge = function judge(value): string | null {
-  if (typeof value === "string") {
-    return value.startsWith("\uFEFF")
-      ? "a string may not start with a byte order mark"
-      : null;
-  }
   if (typeof value !== "bigint" || fits(value)) return null;
   return "a bigint must fit into 64 bits";
 };

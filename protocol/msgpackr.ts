@@ -39,8 +39,7 @@ import type { BufferCodec, ViewCount } from "./types.ts";
  * - **Numbers.** Numbers remain numbers and bigints remain bigints. Integers that any
  *   encoder wrote with 64 bits are decoded as bigints. `-0` is decoded as `0`.
  * - **Strings.** An unpaired surrogate or malformed UTF-8 is decoded as one or more
- *   U+FFFD. A string that begins with a byte order mark is refused, since decoders drop
- *   the mark.
+ *   U+FFFD. A byte order mark is kept.
  * - **Built-in objects.** A `Date`, `Map`, `Set`, `ArrayBuffer` or typed array is encoded as an
  *   object with a single key, such as `{ "__Date__": 0 }`. Version 0.2 and other decoders return
  *   that object.

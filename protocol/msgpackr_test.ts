@@ -220,13 +220,18 @@ Deno.test("msgpackr() omits properties that a library has added to all objects",
   }
 });
 
-Deno.test("msgpackr() refuses a long text that decoders would change", () => {
-  const text = "\uFEFF" + "a".repeat(100);
-  assertThrows(
-    () => msgpackr().encode({ text }),
-    TypeError,
-    "Cannot encode value at $.text: ",
-  );
+Deno.test("both codecs keep a byte order mark at the start of a string", () => {
+  for (const length of [0, 4, 100, 70_000]) {
+    const text = "\uFEFF" + "a".repeat(length);
+    for (
+      const value of [text, { text }, { [text]: 1 }, [[text], new Date(0)]]
+    ) {
+      for (const from of [msgpackr(), msgpack()]) {
+        assertEquals(msgpackr().decode(from.encode(value)), value);
+        assertEquals(msgpack().decode(from.encode(value)), value);
+      }
+    }
+  }
 });
 
 Deno.test("msgpackr() encodes subclasses of Uint8Array as bytes, and decodes plain ones", () => {

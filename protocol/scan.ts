@@ -69,7 +69,6 @@ const sharedStack = new Int32Array(DEFAULT_LIMITS.depth);
  * - No declared count or length exceeds the remaining bytes.
  * - Keys are strings or integers of at most 32 bits, and none is `__proto__`.
  * - There are no extension types, and so no timestamps, and no byte 0xc1.
- * - No string begins with a byte order mark, which `TextDecoder` would drop.
  *
  * It does not check UTF-8: malformed sequences are decoded as U+FFFD.
  *
@@ -229,14 +228,7 @@ function checkString(
   length: number,
   isKey: boolean,
 ): void {
-  const first = source[at];
-  if (
-    first === 0xef && length >= 3 && source[at + 1] === 0xbb &&
-    source[at + 2] === 0xbf
-  ) {
-    throw refused("a string starts with a byte order mark");
-  }
-  if (isKey && first === 0x5f && length === 9 && isProto(source, at)) {
+  if (isKey && length === 9 && isProto(source, at)) {
     throw refused("a key of a map is __proto__");
   }
 }

@@ -76,7 +76,6 @@ Deno.test("scan() reports the reason for a refusal", () => {
     ["d40000", "extension types are not accepted"],
     ["81c001", "a key of a map is neither a string nor an integer of 32 bits"],
     ["81a95f5f70726f746f5f5f80", "a key of a map is __proto__"],
-    ["a3efbbbf", "a string starts with a byte order mark"],
     ["91".repeat(33) + "01", "nested deeper than 32 levels"],
     [
       "dd00011170" + "90".repeat(70_000),
@@ -105,7 +104,7 @@ Deno.test("scan() accepts values that only resemble a refused key or string", ()
   scanHex("81a161a95f5f70726f746f5f5f"); // nor here, as a value
   scanHex("81a95f5f70726f746f5f5e01"); // "__proto_^"
   scanHex("81a85f5f70726f746f5f01"); // "__proto_"
-  scanHex("a461efbbbf"); // a byte order mark inside
+  scanHex("a4efbbbf61"); // a byte order mark
   scanHex("a2efbb");
 });
 

@@ -6,8 +6,6 @@
 const FIXED = 0xa0;
 const MOST_FIXED = 31;
 const WITH_LENGTH = 0xd9;
-/** First byte of a byte order mark in UTF-8. */
-const MARK = 0xef;
 
 /** Returns the position of the characters if the value is a short text, or else -1. */
 export function shortTextAt(
@@ -22,6 +20,5 @@ export function shortTextAt(
     if (first !== WITH_LENGTH) return -1;
     length = source[at++] ?? 0;
   }
-  const isWhole = at + length === end && end <= source.length;
-  return isWhole && source[at] !== MARK ? at : -1;
+  return at + length === end && end <= source.length ? at : -1;
 }

@@ -63,7 +63,7 @@ const MAX_TEXT = 80;
 /** Maximum length of an acknowledgement, in bytes. */
 const MAX_ACK = 32_768;
 
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Identifies a delivery. */
 export interface DeliveryId {

@@ -39,7 +39,7 @@ const MAX_NAME = 255;
 export const NO_HEADERS: ReadonlyMap<string, string> = new Map();
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
  * Encodes extras.

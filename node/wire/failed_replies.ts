@@ -12,7 +12,7 @@ const REASONS = ["unhandled", "handler", "invalid", "forbidden"] as const;
 const MAX_TEXT = 1_024;
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Why a request has failed. */
 export type ReplyFailure = typeof REASONS[number];

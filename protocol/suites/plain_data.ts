@@ -13,8 +13,7 @@ export type ValueKind = "bytes" | "bigint" | "non-finite";
 export function plainData(
   skip: Readonly<Partial<Record<ValueKind, string>>> = {},
 ): fc.Arbitrary<unknown> {
-  const text = fc.string({ unit: "binary", maxLength: 80 })
-    .filter((string) => !string.startsWith("\uFEFF"));
+  const text = fc.string({ unit: "binary", maxLength: 80 });
   const number = fc.double({
     noNaN: "non-finite" in skip,
     noDefaultInfinity: "non-finite" in skip,

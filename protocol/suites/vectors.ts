@@ -114,7 +114,6 @@ export const hostileVectors: readonly Omit<Vector, "value">[] = [
   { name: "a key that is an array", hex: "819001" },
   { name: "a key that is a map", hex: "818001" },
   { name: "a key that is bytes", hex: "81c4016101" },
-  { name: "a byte order mark", hex: "a4efbbbf61" },
   { name: "a string cut short", hex: "a361" },
   { name: "a string of 4 GiB", hex: "dbffffffff61" },
   { name: "bytes of 4 GiB", hex: "c6ffffffff61" },
