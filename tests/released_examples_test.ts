@@ -1,24 +1,22 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
 import { assertEquals } from "@std/assert";
 import { ROOT } from "../tools/members.ts";
-import { unpackReleased } from "./harness/released.ts";
+import { checkoutOf, type Release } from "./harness/released.ts";
 
-/** Released commits, and messages in their tests that have another wording today. */
-const RELEASES: Readonly<Record<string, readonly [string, string][]>> = {
-  "5413dbe": [['a way to node "cyd"$', 'a route to node "cyd"']],
-  "769d301": [['a route to node "cyd"$', 'a route to node "cyd"']],
-};
+/** Released versions, and messages in their tests that have another wording today. */
+const REWORDED: ReadonlyMap<Release, readonly [string, string][]> = new Map([
+  ["0.1.0", [['a way to node "cyd"$', 'a route to node "cyd"']]],
+  ["0.2.0", [['a route to node "cyd"$', 'a route to node "cyd"']]],
+  ["0.3.0", []],
+]);
 const PATHS = ["README.md", "docs", "examples"];
 /** Tests of the command line, and of a demonstration that gives up after 10 s, also on a busy machine. */
 const SKIPPED = /^(?:_.*|demo)_test\.ts$/;
 
-for (const [commit, texts] of Object.entries(RELEASES)) {
-  const root = await unpackReleased(commit, ...PATHS);
-  globalThis.addEventListener("unload", () => {
-    if (root !== null) Deno.removeSync(root, { recursive: true });
-  });
+for (const [version, texts] of REWORDED) {
+  const root = await checkoutOf(version, ...PATHS);
   Deno.test({
-    name: `examples and pages of version ${commit} work with this one`,
+    name: `examples and pages of version ${version} work with this one`,
     ignore: root === null,
     fn: () => run(new URL(root ?? ""), texts),
   });

@@ -5,6 +5,7 @@ import { checkoutOf } from "./harness/released.ts";
 
 const released = await checkoutOf("0.1.0");
 const version2 = await checkoutOf("0.2.0");
+const version3 = await checkoutOf("0.3.0");
 const ignore = released === null;
 const SECRET = "A".repeat(43);
 const ROUTERS = ["peer", "hop", "path", "map", "gossip"] as const;
@@ -13,9 +14,10 @@ const ROUTERS = ["peer", "hop", "path", "map", "gossip"] as const;
 async function mixed(
   settings: NodeSettings,
   released: readonly [boolean, boolean, boolean],
+  root: URL = rootOf(),
 ): Promise<readonly [NodeProcess, NodeProcess, NodeProcess]> {
   const start = (id: string, isReleased: boolean) =>
-    new NodeProcess({ ...settings, id }, isReleased ? { root: rootOf() } : {});
+    new NodeProcess({ ...settings, id }, isReleased ? { root } : {});
   const nodes = [
     start("a", released[0]),
     start("b", released[1]),
@@ -35,15 +37,22 @@ function rootOf(folder: URL | null = released): URL {
   return folder;
 }
 
-for (const router of ROUTERS) {
+/** Versions, each with the routers that it is tried with. */
+const MIXES = [
+  ...ROUTERS.map((router) => ({ router, version: "0.1.0", root: released })),
+  { router: "peer", version: "0.3.0", root: version3 },
+] as const;
+
+for (const { router, version, root } of MIXES) {
   for (const first of [true, false]) {
-    const name = `a ${first ? "released" : "current"} node and two ${
-      first ? "current" : "released"
-    } ones share events, requests and state, ${router}Router()`;
+    const name = `${
+      first ? "one" : "two"
+    } of three nodes of ${version} share events, requests and state with the others, ${router}Router()`;
     Deno.test({ name, ignore }, async () => {
       const nodes = await mixed(
         { router, ...router === "peer" && { secret: SECRET } },
         [first, !first, !first],
+        rootOf(root),
       );
       try {
         for (const [at, node] of nodes.entries()) {

@@ -19,16 +19,27 @@ export interface ObjectsSettings {
   readonly insecure?: boolean;
   /** Time limit of its calls, in ms. */
   readonly timeout?: number;
+  /** `true` if it also has a queue, and processes its jobs. */
+  readonly hasJobs?: boolean;
 }
 
 /** A node with objects in its own process. It carries out commands concurrently. */
 export class ObjectsProcess extends CommandProcess {
-  /** Starts a process. `through` is a command that runs it, such as `ip netns exec NAME`. */
-  constructor(settings: ObjectsSettings, through: readonly string[] = []) {
+  /**
+   * Starts a process.
+   *
+   * @param through A command that runs it, such as `ip netns exec NAME`.
+   * @param root The checkout whose packages it uses, such as a released version.
+   */
+  constructor(
+    settings: ObjectsSettings,
+    through: readonly string[] = [],
+    root: URL = ROOT,
+  ) {
     super([
       ...through,
       ...[Deno.execPath(), "run", "-A", "--no-check", "--no-prompt"],
-      ...["--config", new URL("deno.json", ROOT).pathname],
+      ...["--config", new URL("deno.json", root).pathname],
       ...[PROGRAM.pathname, JSON.stringify(settings)],
     ]);
   }
