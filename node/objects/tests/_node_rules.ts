@@ -145,7 +145,7 @@ export const NODE_RULES: Readonly<Record<string, Rule>> = {
       assertMatch(pair.log.of("error").join(), /this node owns no objects/);
     },
     fault: {
-      file: "host.ts",
+      file: "disk_placement.ts",
       code: `if (own === "" || own === id) return true;`,
       fault: "return true;",
     },

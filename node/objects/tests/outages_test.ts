@@ -8,7 +8,7 @@ import { withRandomReads } from "../../storage/random_reads.ts";
 import type { Storage } from "../../storage/types.ts";
 import { simulatedParts } from "../../testing.ts";
 import { KeyedObject, type Objects, TimeoutError } from "../mod.ts";
-import type { HostTimes } from "../host.ts";
+import type { HostTimes } from "../placement/placement.ts";
 import { internalObjects } from "../objects.ts";
 import { partitionOf, placement } from "../placement/table.ts";
 

@@ -1,0 +1,306 @@
+/** Replicas on the disks of the hosts. Only a host with a replica of a partition may own it. */
+import { pause } from "@devts/routing/clock";
+import { withRandomReads } from "../../storage/random_reads.ts";
+import type { Storage } from "../../storage/types.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
+import { DiskReplica } from "../replica/disk_replica.ts";
+import { type Hosts, isMajority } from "../replication/quorum.ts";
+import { RemoteReplica, serveReplica } from "../replication/remote_replica.ts";
+import { isOk, type Replica, type Term } from "../wire/replica.ts";
+import { AbsentHosts } from "./absent_hosts.ts";
+import {
+  MIXED_BACKENDS,
+  type Placement,
+  type PlacementContext,
+} from "./placement.ts";
+import { ReplicaMover } from "./replica_mover.ts";
+import {
+  diskOf,
+  hostOf,
+  nodeOf,
+  type ObjectTable,
+  type PartitionEntry,
+  withHost,
+  withRenamed,
+} from "./table.ts";
+
+/** Maximum length of the rows that travel at once, in bytes. */
+const PIECE = 65_536;
+/** Time after the start in which the node learns which others are there, in ms. */
+const START_DELAY = 1_000;
+/** Time within which servers that are stopped together begin to drain, in ms. */
+const STOP_SPREAD = 100;
+/** Interval at which replicas that have moved away are deleted, in ms. */
+const DROP_INTERVAL = 60_000;
+
+const LOST_TABLE =
+  "the voters know nothing of the copies in its storage, as if they had lost their disks. To begin with empty objects, delete the storage of all nodes";
+const OTHER_TABLE =
+  "its storage has other objects than those of the voters. To use the latter, move its storage away. To keep its own, stop all nodes, and begin with its storage alone";
+
+/** What a {@linkcode DiskPlacement} needs. */
+export interface DiskPlacementContext extends PlacementContext {
+  readonly storage: Storage;
+  /** Number of replicas of each partition. */
+  readonly copyCount: number;
+  /** `true` if no other node can use the table. */
+  readonly isAlone: boolean;
+  /** `true` if keys go on without the data of lost disks. */
+  readonly acceptsLoss: boolean;
+  /** Is called as soon as the disk has promised a partition to an owner. */
+  onPromise(partition: number, epoch: number): void;
+}
+
+/** The disk of this host, and its place among the others. */
+export class DiskPlacement implements Placement {
+  readonly self: string;
+  readonly claimDelay = 2_000;
+  readonly piece = PIECE;
+  readonly readOwn: Placement["readOwn"];
+  readonly #context: DiskPlacementContext;
+  readonly #disk: DiskReplica;
+  readonly #remotes = new Map<string, Replica>();
+  readonly #mover: ReplicaMover;
+  readonly #absent: AbsentHosts;
+  /** When the disk was opened, and when old replicas were last deleted, in ms. */
+  readonly #opened: number;
+  #dropped: number;
+  /** `true` once this host may join the table. If others remove it, it joins again. */
+  #mayJoin = false;
+  /** `true` if the log has said that this host may not take part. */
+  #isExcluded = false;
+
+  private constructor(context: DiskPlacementContext, disk: DiskReplica) {
+    const { scope, exchange, times } = context;
+    this.#context = context;
+    this.#disk = disk;
+    this.self = hostOf(scope.id, disk.uid);
+    this.readOwn = (partition, after) => disk.read(partition, after);
+    this.#opened = this.#dropped = scope.clock.now();
+    this.#mover = new ReplicaMover(context, this.self);
+    this.#absent = new AbsentHosts(
+      context,
+      times.away,
+      (host) => this.isAlive(host),
+    );
+    serveReplica(exchange, disk.uid, disk);
+  }
+
+  /** Opens the disk. */
+  static async open(context: DiskPlacementContext): Promise<DiskPlacement> {
+    const { scope, storage, times, onPromise } = context;
+    const { cluster, name, logger, clock, random, signal } = scope;
+    const disk = await DiskReplica.open({
+      clock,
+      random,
+      signal,
+      piece: PIECE,
+      lease: times.lease,
+      table: await withRandomReads(
+        await storage.open({ cluster, name }, logger),
+      ),
+      onPromise,
+      onFailure: (error, verb) =>
+        scope.fault(error, `cannot ${verb} copies of keys`),
+    });
+    return new DiskPlacement(context, disk);
+  }
+
+  get storageErrors(): number {
+    return this.#disk.storageErrors;
+  }
+
+  async join(): Promise<void> {
+    const { table, scope, copyCount, isAlone, acceptsLoss } = this.#context;
+    const disk = this.#disk;
+    if (scope.signal.aborted) return;
+    const { original } = disk;
+    if (original !== "" && original !== scope.id && !acceptsLoss) {
+      return this.#exclude(
+        `its storage is an old copy of that of node "${original}": delete it, and this node gets copies of its own. If the original is lost, pass \`acceptLoss: true\` to use the copy`,
+      );
+    }
+    this.#mayJoin = true;
+    const { partitions } = this.#context.times;
+    const id = Math.floor(scope.random() * 2 ** 48).toString(36);
+    const first = { id, number: 0, copies: copyCount, hosts: [] };
+    /** A member whose disk has the same number. */
+    let twin = "";
+    /** Time after which this node knows all members, if that matters. */
+    let wait = 0;
+    await table.change((current) => {
+      // The voters have lost the table of this host.
+      if (!current && disk.tableId !== "") return null;
+      const old = current ?? { ...first, partitions: [] };
+      if (!this.accepts(old)) return null;
+      // Nodes without a fixed id have another one after each start.
+      const before = old.hosts.includes(this.self)
+        ? undefined
+        : old.hosts.find((host) => diskOf(host) === disk.uid);
+      twin = before && scope.members.has(nodeOf(before)) ? nodeOf(before) : "";
+      wait = before && !isAlone
+        ? this.#opened + START_DELAY - scope.clock.now()
+        : 0;
+      if (twin !== "" || wait > 0) return null;
+      const renamed = before ? withRenamed(old, before, this.self) : old;
+      const raised = copyCount > old.copies
+        ? { ...renamed, copies: copyCount }
+        : renamed;
+      return withHost(raised, this.self, partitions) ??
+        (raised === old ? null : raised);
+    });
+    if (twin !== "") {
+      // It may be an earlier run of this node, which leaves soon. Then this host tries again.
+      if (!await this.#context.hosts.liveness.isReady(twin)) return;
+      await disk.setOriginal(twin);
+      return this.#exclude(
+        `its storage is a copy of that of node "${twin}", which runs: delete it, and this node gets copies of its own`,
+      );
+    }
+    if (wait > 0) {
+      await pause(scope.clock, wait, scope.signal);
+      return await this.join();
+    }
+    const isHost = table.current?.hosts.includes(this.self) === true;
+    if (isHost && original !== "") await disk.setOriginal("");
+    const mayBeLost = !table.current && disk.tableId !== "";
+    if (mayBeLost && await table.isMissing()) this.#exclude(LOST_TABLE);
+  }
+
+  accepts({ id, copies }: ObjectTable): boolean {
+    if (copies === 0) {
+      this.#exclude(MIXED_BACKENDS);
+      return false;
+    }
+    const own = this.#disk.tableId;
+    if (own === "" || own === id) return true;
+    this.#exclude(OTHER_TABLE);
+    return false;
+  }
+
+  follow({ id, hosts }: ObjectTable): void {
+    for (const host of this.#remotes.keys()) {
+      if (!hosts.includes(host)) this.#remotes.delete(host);
+    }
+    const isNew = hosts.includes(this.self) && this.#disk.tableId === "";
+    if (isNew) this.#disk.join(id);
+  }
+
+  isAlive(host: string): boolean {
+    return host === this.self || this.#context.hosts.alive.has(host);
+  }
+
+  /** A node that has just started knows no members, and would claim everything. */
+  runsApart(): boolean {
+    return this.#context.scope.clock.now() - this.#opened < START_DELAY;
+  }
+
+  candidates(partition: number, entry: PartitionEntry): readonly string[] {
+    return this.copiesAfterClaim(partition, entry);
+  }
+
+  /** If a majority of the disks is lost and the application accepts that, these are the rest, or new ones. */
+  copiesAfterClaim(n: number, { copies }: PartitionEntry): readonly string[] {
+    const { table: { current }, acceptsLoss } = this.#context;
+    if (!current || !acceptsLoss) return copies;
+    const isKnown = (host: string): boolean => current.hosts.includes(host);
+    if (isMajority(copies, isKnown)) return copies;
+    const left = copies.filter(isKnown);
+    return left.length > 0 ? left : this.#mover.wanted(current)[n] ?? copies;
+  }
+
+  hostsOf(entry: PartitionEntry): Hosts {
+    return entry;
+  }
+
+  replicaOf(host: string): Replica {
+    if (host === this.self) return this.#disk;
+    let remote = this.#remotes.get(host);
+    if (!remote) {
+      const { exchange, times: { lease } } = this.#context;
+      remote = new RemoteReplica(exchange, nodeOf(host), diskOf(host), lease);
+      this.#remotes.set(host, remote);
+    }
+    return remote;
+  }
+
+  beforeClaim(): Promise<boolean> {
+    return Promise.resolve(true);
+  }
+
+  hasUsed(partition: number, epoch: number): boolean {
+    return this.#disk.promisedEpoch(partition) >= epoch;
+  }
+
+  async use(term: Term): Promise<boolean> {
+    return isOk(await this.#disk.seal(term, true));
+  }
+
+  /** If all others leave, too, the voters can no longer agree on it. */
+  mayRelease(): boolean {
+    const { table, hosts } = this.#context;
+    return table.current?.hosts.length === 1 ||
+      hosts.alive.values().some((host) => hosts.stays(host));
+  }
+
+  /** They need this disk if too few of the other replicas of a partition stay. */
+  isNeeded(time: number): boolean {
+    const { table, hosts } = this.#context;
+    const mayFollow = time < STOP_SPREAD && hosts.alive.size > 0;
+    if (!hosts.hasDrainingCallers && !mayFollow) return false;
+    return table.current?.partitions.some(({ copies, next }) =>
+      [copies, next ?? []].some((set) =>
+        set.includes(this.self) && !isMajority(set, (one) => hosts.stays(one))
+      )
+    ) === true;
+  }
+
+  needsWork(own: OwnedPartition): boolean {
+    return own.quorum.next !== null || own.needsRepair;
+  }
+
+  async maintain(table: ObjectTable, isCalm: boolean): Promise<void> {
+    const { scope } = this.#context;
+    if (this.#mayJoin && !table.hosts.includes(this.self)) await this.join();
+    await this.#absent.remove(table);
+    await this.#mover.step(table, isCalm);
+    if (scope.clock.now() - this.#dropped <= DROP_INTERVAL) return;
+    this.#dropped = scope.clock.now();
+    this.#dropOld().catch((error) => {
+      if (!scope.signal.aborted) {
+        scope.fault(error, "cannot delete old replicas");
+      }
+    });
+  }
+
+  explain(): null {
+    return null;
+  }
+
+  close(): Promise<void> {
+    return this.#disk.close();
+  }
+
+  /** Deletes the replicas of partitions that have moved to other hosts. */
+  async #dropOld(): Promise<void> {
+    const { table } = this.#context;
+    const isOld = (current: ObjectTable | null, n: number): boolean => {
+      const entry = current?.partitions[n];
+      return !!entry && !entry.copies.includes(this.self) &&
+        !entry.next?.includes(this.self);
+    };
+    const old = this.#disk.partitions.filter((n) => isOld(table.current, n));
+    if (old.length === 0) return;
+    // The table that this node knows may be older than one that an owner has named before a restart.
+    const newest = await table.read();
+    for (const n of old) {
+      if (newest && isOld(newest, n)) await this.#disk.drop(n, newest.number);
+    }
+  }
+
+  #exclude(why: string): void {
+    if (this.#isExcluded) return;
+    this.#isExcluded = true;
+    this.#context.scope.logger.error(`this node owns no objects: ${why}`);
+  }
+}

@@ -1,0 +1,74 @@
+/** What this host knows of the others: which of them answer, and which are draining. */
+import type { Scope } from "../../behaviours/scope.ts";
+import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import { LEAVING, Use } from "../wire/object_messages.ts";
+import { Liveness } from "./liveness.ts";
+import { nodeOf, type ObjectTable } from "./table.ts";
+
+/** Is told about the other hosts. */
+export interface HostFollower {
+  /** Another node has begun or ceased to answer. */
+  livenessChanged(): void;
+  /** Another node has begun or ceased to use the objects, or has begun to drain. */
+  useChanged(): void;
+}
+
+/** Follows the other hosts of the table. */
+export class HostMonitor {
+  readonly liveness: Liveness;
+  follower: HostFollower | null = null;
+  readonly #id: string;
+  #hosts: readonly string[] = [];
+  #alive: ReadonlySet<string> = new Set();
+  /** Other nodes that drain, and whether they still call objects. */
+  readonly #draining = new Map<string, boolean>();
+
+  constructor(scope: Scope<ExchangeEvents>, exchange: Exchange) {
+    this.#id = scope.id;
+    scope.onSystem("join", ({ id }) => this.#draining.delete(id));
+    scope.onSystem("leave", ({ member }) => this.#draining.delete(member.id));
+    this.liveness = new Liveness(scope, exchange, {
+      changed: () => {
+        this.#look();
+        this.follower?.livenessChanged();
+      },
+    });
+    exchange.on(LEAVING, (reader, from) => {
+      const use = reader.u8();
+      if (use === Use.begun) this.#draining.delete(from);
+      else if (scope.members.has(from)) {
+        this.#draining.set(from, use === Use.ending);
+      }
+      this.follower?.useChanged();
+      return null;
+    });
+  }
+
+  /** The other hosts that answer. */
+  get alive(): ReadonlySet<string> {
+    return this.#alive;
+  }
+
+  /** `true` if a node that drains still calls objects. */
+  get hasDrainingCallers(): boolean {
+    return this.#draining.values().some(Boolean);
+  }
+
+  /** Returns true for another host that answers and does not drain. */
+  stays(host: string): boolean {
+    return this.#alive.has(host) && !this.#draining.has(nodeOf(host));
+  }
+
+  /** Applies a new table. */
+  follow({ hosts }: ObjectTable): void {
+    this.#hosts = hosts;
+    this.#look();
+  }
+
+  #look(): void {
+    this.#alive = new Set(this.#hosts.filter((host) => {
+      const node = nodeOf(host);
+      return node !== this.#id && this.liveness.has(node);
+    }));
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * The seam between the ownership of partitions and the backend that stores them. `DiskPlacement` keeps
+ * replicas on the disks of the hosts, and `SharedPlacement` keeps the only replica in a database.
+ *
+ * A placement advises on who should own a partition. Safety never depends on that advice: the replicas
+ * fence every owner whose epoch is old.
+ */
+import type { Scope } from "../../behaviours/scope.ts";
+import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
+import type { Hosts } from "../replication/quorum.ts";
+import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { Replica, Term } from "../wire/replica.ts";
+import type { HostMonitor } from "./host_monitor.ts";
+import type { SharedTable } from "./shared_table.ts";
+import type { ObjectTable, PartitionEntry } from "./table.ts";
+
+/** Why a host takes no part if its table was made for the other backend. */
+export const MIXED_BACKENDS =
+  "some nodes store them in a database, and others on their disks. Give all nodes the same kind of storage; `devts backup` and `devts restore` move the data";
+
+/** Numbers that tests make smaller. */
+export interface HostTimes {
+  /** Time for which a replica accepts no other owner, in ms. */
+  readonly lease: number;
+  /** Number of partitions of a new table. */
+  readonly partitions: number;
+  /** Time without membership changes before partitions are rebalanced, in ms. */
+  readonly calm: number;
+  /** Time after which a host that is down loses its replicas, in ms. */
+  readonly away: number;
+  /** Time for which a closing node waits for running calls, in ms. */
+  readonly handOver: number;
+}
+
+/** What every placement needs. */
+export interface PlacementContext {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly exchange: Exchange;
+  readonly table: SharedTable;
+  readonly hosts: HostMonitor;
+  /** The partitions that this node owns. */
+  readonly owned: ReadonlyMap<number, OwnedPartition>;
+  readonly times: HostTimes;
+}
+
+/** Decides where partitions are stored, and which hosts may own them. */
+export interface Placement {
+  /** The name of this host in the table. */
+  readonly self: string;
+  /** Time by which each further candidate delays its claim of a vacant partition, in ms. */
+  readonly claimDelay: number;
+  /** Maximum length of the rows that travel to a replica at once, in bytes. */
+  readonly piece: number;
+  /** Number of times that the storage has failed. */
+  readonly storageErrors: number;
+  /** Reads the keys that are stored on this host, to fill a new replica. */
+  readonly readOwn: PartitionContext["readOwn"];
+
+  /** Adds this host to the table, and creates the table if there is none. */
+  join(): Promise<void>;
+  /** Returns false if this host must not use a table. */
+  accepts(table: ObjectTable): boolean;
+  /** Applies a new table. */
+  follow(table: ObjectTable): void;
+
+  /** Returns true if a host, or a replica that {@linkcode hostsOf} names, answers. */
+  isAlive(host: string): boolean;
+  /** Returns true if a host that does not answer may still run, and should keep its partitions. */
+  runsApart(host: string): boolean;
+  /** Returns the hosts that can own a partition, the preferred one first. Some may be down. */
+  candidates(partition: number, entry: PartitionEntry): readonly string[];
+  /** Returns the `copies` that a claim writes to the table: those of `entry`, unless they are lost. */
+  copiesAfterClaim(partition: number, entry: PartitionEntry): readonly string[];
+  /** Returns the replicas to which the owner of a partition commits. */
+  hostsOf(entry: PartitionEntry): Hosts;
+  /** Returns the replica on a host. */
+  replicaOf(host: string): Replica;
+
+  /** Resolves to false if this host should claim nothing now. */
+  beforeClaim(): Promise<boolean>;
+  /** Returns true if an earlier run of this host may have owned a partition in this epoch. */
+  hasUsed(partition: number, epoch: number): boolean;
+  /** Records that this host uses an epoch that a handoff has given it. Resolves to false if it may not. */
+  use(term: Term): Promise<boolean>;
+  /** Returns false if the table could not record that this host releases a partition as it leaves. */
+  mayRelease(): boolean;
+  /** Returns true while other nodes that drain cannot finish without this host, which has drained for `time` ms. */
+  isNeeded(time: number): boolean;
+
+  /** Returns true if {@linkcode maintain} has work to do on a partition. */
+  needsWork(own: OwnedPartition): boolean;
+  /** Starts background work, such as repairs. `isCalm` is true if no member has come or gone lately. */
+  maintain(table: ObjectTable, isCalm: boolean): Promise<void>;
+  /** Returns why calls to an owner get no answer, if the backend knows it. */
+  explain(owner: string): string | null;
+  /** Closes the storage. */
+  close(): Promise<void>;
+}
