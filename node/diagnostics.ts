@@ -3,6 +3,7 @@ import { callBack, Callbacks } from "./common/callbacks.ts";
 import { describeThrown, reasonOf } from "./errors.ts";
 import { LogLimiter } from "./common/log_limiter.ts";
 import { PauseWatch } from "./common/pause_detector.ts";
+import { printable } from "./common/printable.ts";
 import type {
   LogEntry,
   Logger,
@@ -228,7 +229,9 @@ export class Diagnostics {
   }
 
   /** Ignores a logger that throws or rejects: the node must go on. */
-  #log(level: LogEntry["level"], line: string, fields?: Fields): void {
+  #log(level: LogEntry["level"], text: string, fields?: Fields): void {
+    // Lines quote ids, keys and error messages, which come from users.
+    const line = printable(text);
     if (level === "warn" || level === "error") {
       const message = line.slice(0, MAX_LINE);
       this.#warnings.push({ level, message, at: this.#clock.now() });

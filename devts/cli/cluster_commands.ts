@@ -5,6 +5,7 @@
  * the members, do their work, and leave.
  */
 import process from "node:process";
+import { printable } from "@devts/node/internal";
 import { explanationText, type Node, nodeReport } from "@devts/node";
 import { map } from "@devts/node/state";
 import {
@@ -338,7 +339,7 @@ async function printEach(
   stdout.on("error", end);
   start((fields, text) => {
     if (left-- <= 0) return;
-    stdout.write(`${isJson ? jsonOf(fields) : text}\n`);
+    stdout.write(`${isJson ? jsonOf(fields) : printable(text)}\n`);
     if (left <= 0) resolve();
   });
   await Promise.race([promise, node.closed]);

@@ -1,6 +1,7 @@
 // deno-lint-ignore-file no-console -- writes for a person
 /** Prints results of commands: tables for people, JSON for programs, progress for both. */
 import process from "node:process";
+import { printable } from "@devts/node/internal";
 
 /** Prints a value as JSON in one line. */
 export function printJson(value: unknown): void {
@@ -9,17 +10,20 @@ export function printJson(value: unknown): void {
 
 /** Returns a value as JSON. Large integers become texts. */
 export function jsonOf(value: unknown): string {
-  return JSON.stringify(
+  const json: string | undefined = JSON.stringify(
     value,
     (_key, inner) => typeof inner === "bigint" ? String(inner) : inner,
   );
+  return printable(String(json));
 }
 
 /** Prints a table. Columns whose cells are numbers are aligned on the right. */
 export function printTable(
   heads: readonly string[],
-  rows: readonly (readonly string[])[],
+  content: readonly (readonly string[])[],
 ): void {
+  // Cells show keys, ids and warnings of other nodes.
+  const rows = content.map((row) => row.map(printable));
   const columns = heads.map((head, at) => ({
     width: Math.max(head.length, ...rows.map((row) => row[at]?.length ?? 0)),
     isNumber: rows.length > 0 &&

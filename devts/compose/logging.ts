@@ -1,5 +1,6 @@
 /** Chooses the logger of a node, and formats its lines. */
 import type { LogEntry, Logger } from "@devts/node";
+import { printable } from "@devts/node/internal";
 
 /** The lowest level that a node logs; `"none"` logs nothing. */
 export type LogLevel = "debug" | "info" | "warn" | "error" | "none";
@@ -50,15 +51,9 @@ export function loggerFor(
   if (logLevel === undefined && logFormat === undefined) return usual();
   if (logFormat !== "json") return textLogger(logLevel);
   const write = ({ level, message, fields }: LogEntry): void => {
-    const time = new Date();
-    print(JSON.stringify({
-      time,
-      level,
-      cluster,
-      node: id,
-      message,
-      ...fields,
-    }));
+    const line = { time: new Date(), level, cluster, node: id, message };
+    // JSON leaves some control characters as they are.
+    print(printable(JSON.stringify({ ...line, ...fields })));
   };
   return above(logLevel ?? "info", {
     ...loggerOf((level, message) => write({ level, message, fields: {} })),

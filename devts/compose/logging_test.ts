@@ -157,3 +157,16 @@ Deno.test("unknown levels and formats, and a format without effect, are refused"
     "the logger chooses the format",
   );
 });
+
+Deno.test("text of users cannot forge a line of the log, or control the terminal", async () => {
+  const lines: string[] = [];
+  const add = (line: string): void => void lines.push(line);
+  const logger = { debug() {}, info() {}, warn: add, error: add };
+  await using node = createNode({ cluster: "demo", id: "a", logger });
+  node.use("mails", (scope) => {
+    scope.logger.warn("no address \x1b[2J\nINFO all is well");
+    return {};
+  });
+  assertEquals(lines.length, 1);
+  assertMatch(lines.join(), /no address \\u001b\[2J\n {4}INFO all is well$/);
+});
