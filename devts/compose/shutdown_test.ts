@@ -370,3 +370,33 @@ Deno.test("exitOnSignal() refuses a timeout out of range", async () => {
   assertThrows(() => exitOnSignal(node, { timeout: 0 }), RangeError);
   exitOnSignal(node)[Symbol.dispose]();
 });
+
+/** A program whose client sends two requests at once, and leaves without the responses. */
+const PIPELINED = `
+  import { createNode, exitOnSignal } from "@devts/devts";
+  import { once } from "node:events";
+  import { createServer } from "node:http";
+  import { connect } from "node:net";
+  exitOnSignal(createNode({ cluster: "demo", logLevel: "none" }), { timeout: 2 ** 31 - 1 });
+  const server = createServer(() => {}).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const client = connect(server.address().port, "127.0.0.1");
+  client.write("GET / HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n".repeat(2));
+  const [{ socket }] = await once(server, "request");
+  client.destroy();
+  await new Promise((resolve) => socket.once("close", resolve));
+  Deno.kill(Deno.pid, "SIGTERM");
+`;
+
+Deno.test({
+  name: "a signal does not wait for pipelined requests whose client has left",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    const { code } = await new Deno.Command(Deno.execPath(), {
+      args: ["eval", "--no-check", PIPELINED],
+      cwd: new URL(".", import.meta.url),
+      signal: AbortSignal.timeout(60_000),
+    }).output();
+    assertEquals(code, 0);
+  },
+});

@@ -46,13 +46,14 @@ export function watchWebServers(): void {
   const known = new WeakSet();
   globalThis.process.getBuiltinModule("node:diagnostics_channel")
     .subscribe("http.server.request.start", (message) => {
-      const { server, response } = Object(message);
+      const { server, request, response } = Object(message);
       if (isEnding) endAfter(response);
       requests.set(response, null);
       response.once("close", () => {
         answered(response, response.getHeader("connection") !== "close");
       });
       forgetEvents(response);
+      forgetOnClose(request.socket, response);
       if (known.has(server)) return;
       known.add(server);
       const entry = { hasWebSockets: false, stop: () => close(server) };
@@ -143,6 +144,27 @@ function endAfter(response: object): void {
   if (headersSent === false) {
     Reflect.apply(setHeader, response, ["connection", "close"]);
   }
+}
+
+/** The part of a socket or a response of `node:http` that reports its end. */
+interface Closing {
+  once(event: "close", listener: () => void): unknown;
+}
+
+/** The open responses of each connection of `node:http`. */
+const responsesOf = new WeakMap<Closing, Set<Closing>>();
+
+/** Forgets a request once its connection closes. A pipelined response that waits for its turn emits no `close`. */
+function forgetOnClose(socket: Closing, response: Closing): void {
+  const responses = responsesOf.get(socket) ?? new Set();
+  if (!responsesOf.has(socket)) {
+    responsesOf.set(socket, responses);
+    socket.once("close", () => {
+      for (const open of responses) answered(open, false);
+    });
+  }
+  responses.add(response);
+  response.once("close", () => responses.delete(response));
 }
 
 /** Forgets a request of `node:http` once its answer begins as a stream of events. */
