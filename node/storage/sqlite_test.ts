@@ -466,3 +466,19 @@ Deno.test("sqlite() returns the space of removed rows to the system", async () =
   assert(size < 4_500_000, `${size}`);
   assertEquals(await contents(path), [row("last", 2)]);
 });
+
+Deno.test("sqlite() keeps states apart whose names differ only in case", async () => {
+  await using temporary = await folder();
+  const storage = sqlite(`${temporary.path}/state.db`);
+  const names = ["aB", "Ab", "ab"];
+  for (const name of names) {
+    const table = await storage.open({ cluster: "test", name });
+    await table.commit([row(name, 1)]);
+    await table.close();
+  }
+  for (const name of names.toReversed()) {
+    const table = await storage.open({ cluster: "test", name });
+    assertEquals(await read(table), [row(name, 1)]);
+    await table.close();
+  }
+});

@@ -137,7 +137,7 @@ export class SqliteDatabase {
         return this.#open(question.path, question.cluster, question.name);
       case "read":
         if (question.after === null && isLarge(this.#opened())) {
-          checkPages(this.#opened(), quoted(`state:${question.name}`));
+          checkPages(this.#opened(), tableOf(this.#opened(), question.name));
         }
         return read(this.#statementsOf(question.name), question.after);
       case "get":
@@ -161,7 +161,7 @@ export class SqliteDatabase {
     const database = this.#database ??= openFile(path);
     this.#file = fileOf(path);
     checkCluster(database, cluster);
-    const table = quoted(`state:${name}`);
+    const table = tableOf(database, name);
     database.exec(
       `CREATE TABLE IF NOT EXISTS ${table} (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`,
     );
@@ -366,6 +366,18 @@ function shrink(database: DatabaseSync, free: number): void {
   } catch {
     // The rows are committed already. On a full disk, it may fail.
   }
+}
+
+/**
+ * Returns the quoted name of the table of a state. SQLite ignores case in names of tables, so a state whose
+ * name differs from an earlier one only in case gets a table that is named by its bytes.
+ */
+function tableOf(opened: DatabaseSync, name: string): string {
+  const usual = `state:${name}`;
+  const row = opened.prepare(
+    "SELECT name = ? AS isOwn, hex(?) AS bytes FROM sqlite_master WHERE name = ? COLLATE NOCASE",
+  ).get(usual, name, usual);
+  return quoted(!row || row.isOwn ? usual : `state-hex:${row.bytes}`);
 }
 
 function checkCluster(opened: DatabaseSync, cluster: string): void {
