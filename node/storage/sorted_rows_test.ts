@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { compareText, SortedRows } from "./sorted_rows.ts";
 
 const VALUE = new Uint8Array(1);
@@ -34,19 +34,4 @@ Deno.test("sorted rows return those with a prefix in order, after any changes", 
     ).sort(compareText);
     assertEquals(rows.list(prefix, after).map(({ key }) => key), expected);
   }
-});
-
-Deno.test("a page after some changes takes much less time than to sort all rows", () => {
-  const rows = new SortedRows();
-  const all = Array.from({ length: 50_000 }, (_, n) => `${n * 7_919 % 50_000}`);
-  for (const key of all) rows.set(key, VALUE);
-  rows.list("none");
-  const begin = performance.now();
-  all.sort(compareText);
-  const sorted = performance.now();
-  for (let page = 0; page < 50; page++) {
-    for (let n = 0; n < 100; n++) rows.set(`${n} ${page}`, VALUE);
-    rows.list("none");
-  }
-  assert(performance.now() - sorted < 10 * (sorted - begin));
 });

@@ -1,5 +1,6 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
+import { SortedKeys } from "../../common/sorted_keys.ts";
 import type { Row } from "../wire/replica.ts";
 import type { Sendable } from "../sendable.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
@@ -85,8 +86,8 @@ export class KeyStore implements Store {
   readonly #object: StoredObject;
   readonly #context: KeyStoreContext;
   readonly #rows = new Map<string, StoredValue>();
-  /** All names in order; `null` if they have to be sorted. */
-  #names: string[] | null = [];
+  /** Index of the names, from the first query on. */
+  #names: SortedKeys | null = null;
   #changes = new Map<string, Uint8Array | null>();
 
   constructor(object: StoredObject, context: KeyStoreContext) {
@@ -148,8 +149,7 @@ export class KeyStore implements Store {
     const row = this.#rows.get(name);
     this.#rows.delete(name);
     this.size -= sizeOf(name, row?.bytes);
-    if (this.#names?.at(-1) === name) this.#names.pop();
-    else this.#names = null;
+    this.#names?.changed(name);
     this.#changes.set(name, null);
     return true;
   }
@@ -190,11 +190,7 @@ export class KeyStore implements Store {
   #put(name: string, row: StoredValue): void {
     const before = this.#rows.get(name);
     if (before) this.size -= sizeOf(name, before.bytes);
-    else if (this.#names) {
-      const last = this.#names.at(-1);
-      if (last === undefined || last < name) this.#names.push(name);
-      else this.#names = null;
-    }
+    else this.#names?.changed(name);
     this.size += sizeOf(name, row.bytes);
     this.#rows.set(name, row);
   }
@@ -214,26 +210,27 @@ export class KeyStore implements Store {
   }
 
   #find(prefix: string, { first, last, after, before }: RowRange): string[] {
-    const names = this.#names ??= [...this.#rows.keys()].sort();
-    const isFrom = after !== undefined && after >= prefix;
-    let start = positionOf(names, isFrom ? after : prefix);
-    if (isFrom && names[start] === after) start++;
-    let end = before === undefined
-      ? names.length
-      : Math.max(start, positionOf(names, before));
-    if (prefix !== "") {
-      let low = start;
-      // Names with the prefix are together.
-      for (let high = end; low < high;) {
-        const middle = (low + high) >>> 1;
-        if (names[middle]?.startsWith(prefix)) low = middle + 1;
-        else high = middle;
+    const names = this.#names ??= new SortedKeys(this.#rows, compareNames);
+    const isBeforeStart = (name: string): boolean =>
+      name < prefix || after !== undefined && name <= after;
+    const isBeforeEnd = (name: string): boolean =>
+      (name < prefix || name.startsWith(prefix)) &&
+      (before === undefined || name < before);
+    const found: string[] = [];
+    if (first === undefined && last !== undefined) {
+      for (const name of names.before(isBeforeEnd)) {
+        if (found.length >= last || isBeforeStart(name)) break;
+        found.push(name);
       }
-      end = low;
+      return found.reverse();
     }
-    if (first !== undefined) end = Math.min(end, start + first);
-    if (last !== undefined) start = Math.max(start, end - last);
-    return names.slice(start, end);
+    for (const name of names.from(isBeforeStart)) {
+      if (found.length + 1 > (first ?? Infinity) || !isBeforeEnd(name)) break;
+      found.push(name);
+    }
+    return last === undefined
+      ? found
+      : found.slice(Math.max(0, found.length - last));
   }
 }
 
@@ -258,15 +255,8 @@ function checkName({ title }: StoredObject, name: string): void {
   );
 }
 
-/** Returns the position of the first name that is not before another one. */
-function positionOf(names: readonly string[], name: string): number {
-  let low = 0;
-  for (let high = names.length; low < high;) {
-    const middle = (low + high) >>> 1;
-    if ((names[middle] ?? "") < name) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+function compareNames(a: string, b: string): number {
+  return a < b ? -1 : Number(a > b);
 }
 
 function sizeOf(name: string, bytes: Uint8Array | undefined): number {
