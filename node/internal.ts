@@ -10,6 +10,8 @@ export {
   warnOfUnknown,
   warnWithLine,
 } from "./behaviours/option_names.ts";
+export { outsideRequest } from "./common/async_context.ts";
+export { printable } from "./common/printable.ts";
 export { describeThrown } from "./errors.ts";
 export { loggerOf } from "./node.ts";
 export { carriesBytes } from "./wire/carried_bytes.ts";

@@ -4,6 +4,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
+import { outsideRequest } from "../../common/async_context.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 import {
   maxCallSize,
@@ -242,7 +243,7 @@ export class CallChannel {
 
   #receiveCalls(calls: unknown, from: string): void {
     try {
-      this.#readCalls(unpack(calls), from);
+      outsideRequest(() => this.#readCalls(unpack(calls), from));
     } catch (error) {
       this.#failed(error);
     }

@@ -4,6 +4,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
+import { outsideRequest } from "../../common/async_context.ts";
 import { IdMap } from "../../common/id_map.ts";
 import type { OpenCall as Settling } from "../../common/watched_promise.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
@@ -416,7 +417,11 @@ export class Calls implements CallTarget {
     const here = node === scope.id ? owned.get(partition) : undefined;
     if (here?.quorum.epoch === epoch) {
       const list = this.#encoder.decodeList(args);
-      return this.#await(call, epoch, now, here.call(key, id, method, list));
+      const run = (): Reply | Promise<Reply> =>
+        here.call(key, id, method, list);
+      // A retry may be triggered by another request.
+      const reply = call.attempts > 0 ? outsideRequest(run) : run();
+      return this.#await(call, epoch, now, reply);
     }
     call.attempts++;
     call.epoch = epoch;

@@ -8,6 +8,7 @@
  */
 import type { Codec } from "@devts/protocol";
 import { pause } from "@devts/routing/clock";
+import { outsideRequest } from "../../common/async_context.ts";
 import { callBack } from "../../common/callbacks.ts";
 import { callbackFailed } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
@@ -123,6 +124,8 @@ interface WatchedState extends Position, SentEvents {
 /** A key that programs of this node watch. */
 interface Watch {
   readonly watchers: Set<Watcher>;
+  /** Those of them that wait for the state. */
+  readonly waiting: Set<Watcher>;
   /** Events that have arrived while some watchers wait for the state. */
   early: (readonly [position: Position, data: unknown])[];
   isAsking: boolean;
@@ -193,13 +196,21 @@ export class Watches {
       event: (event) => handler.event(event),
     };
     const watch = this.#watches.get(key) ??
-      { watchers: new Set(), early: [], isAsking: false, isFailing: false };
+      {
+        watchers: new Set(),
+        waiting: new Set(),
+        early: [],
+        isAsking: false,
+        isFailing: false,
+      };
     this.#watches.set(key, watch);
     watch.watchers.add(watcher);
+    watch.waiting.add(watcher);
     this.#start(key, watch);
     if (!this.#isChecking) this.#checkOwners();
     return {
       [Symbol.dispose]: (): void => {
+        watch.waiting.delete(watcher);
         if (!watch.watchers.delete(watcher) || watch.watchers.size > 0) return;
         if (this.#watches.get(key) !== watch) return;
         this.#watches.delete(key);
@@ -293,7 +304,7 @@ export class Watches {
     const own = this.#context.owned.get(partition);
     let before = { ...this.#sentTo(node), n: 0 };
     if (own?.quorum.epoch !== epoch) return { ...before, reply: "moved" };
-    const reply = await own.watch(key, () => {
+    const register = (): boolean => {
       const sent = this.#sentTo(node);
       // The node has left while the key was loaded.
       if (sent === NOTHING) return false;
@@ -307,7 +318,9 @@ export class Watches {
       if (!audience.nodes.has(node)) audience.nodes.set(node, n);
       before = { ...sent, n };
       return true;
-    });
+    };
+    // Watchers of several requests share the call of `onWatch`.
+    const reply = await outsideRequest(() => own.watch(key, register));
     return { ...before, reply };
   }
 
@@ -359,25 +372,31 @@ export class Watches {
     if (!watch) return this.#unwatch(key, from);
     const position = { epoch, n };
     const event = this.#codec.decode(data);
-    let isEarly = false;
-    for (const watcher of [...watch.watchers]) {
-      if (watcher.at) this.#deliver(watcher, position, event);
-      if (!watcher.at) isEarly = true;
-    }
-    if (!isEarly) return;
+    outsideRequest(() => {
+      for (const watcher of [...watch.watchers]) {
+        this.#deliver(watch, watcher, position, event);
+      }
+    });
+    if (watch.waiting.size === 0) return;
     watch.early.push([position, event]);
     if (watch.early.length > MAX_EARLY) watch.early.shift();
     this.#start(key, watch);
   }
 
   /** Gives a watcher the next event. If one is missing, the watcher needs the state again. */
-  #deliver(watcher: Watcher, position: Position, event: unknown): void {
+  #deliver(
+    watch: Watch,
+    watcher: Watcher,
+    position: Position,
+    event: unknown,
+  ): void {
     const { at } = watcher;
     const { epoch, n } = position;
     if (!at || epoch < at.epoch || epoch === at.epoch && n <= at.n) return;
     const isNext = epoch === at.epoch && n === at.n + 1;
     watcher.at = isNext ? position : null;
     if (isNext) this.#run(() => watcher.event(event));
+    else if (watch.watchers.has(watcher)) watch.waiting.add(watcher);
   }
 
   /** Lets some watchers begin again. */
@@ -390,6 +409,7 @@ export class Watches {
     for (const watcher of watch.watchers) {
       if (!isAffected(watcher)) continue;
       watcher.at = null;
+      watch.waiting.add(watcher);
       isAny = true;
     }
     if (isAny) this.#start(key, watch);
@@ -403,11 +423,13 @@ export class Watches {
     // Watchers of this moment share one question.
     await Promise.resolve();
     while (this.#watches.get(key) === watch && !signal.aborted) {
-      const waiting = [...watch.watchers].filter(({ at }) => at === null);
+      const waiting = [...watch.waiting];
       if (waiting.length === 0) break;
       const answer = await this.#ask(key).catch(() => null);
       const state = answer && this.#isCurrent(key, answer) ? answer : null;
-      if (state) this.#started(key, watch, waiting, state);
+      if (state) {
+        outsideRequest(() => this.#started(key, watch, waiting, state));
+      }
       if (!state || watch.isFailing) {
         await pause(clock, state ? RETRY_STATE : RETRY, signal);
       }
@@ -451,9 +473,10 @@ export class Watches {
       }
       watch.isFailing = false;
       watcher.at = { epoch, n };
+      watch.waiting.delete(watcher);
       this.#run(() => watcher.start(state));
       for (const [position, event] of [...watch.early]) {
-        this.#deliver(watcher, position, event);
+        this.#deliver(watch, watcher, position, event);
       }
     }
   }

@@ -79,7 +79,9 @@ export class ExclusiveQueue {
     const { promise } = call;
     const reject = (error: unknown): void =>
       internalsOf(scope).fail(call, error, false);
-    const run = async (): Promise<void> => {
+    const turn = Promise.withResolvers<void>();
+    // A callback of a promise runs in the async context in which it was added: that of the caller.
+    const done = turn.promise.then(async (): Promise<void> => {
       try {
         const value = callers ? callers.run(id, work) : work();
         if (value instanceof Promise) this.#refuse(value);
@@ -87,6 +89,10 @@ export class ExclusiveQueue {
       } catch (error) {
         reject(error);
       }
+    });
+    const run = (): Promise<void> => {
+      turn.resolve();
+      return done;
     };
     // The program may have no use for the result.
     promise.onRejection(() => {});
@@ -108,7 +114,6 @@ export class ExclusiveQueue {
 
   async #runAll(): Promise<void> {
     this.#begunAt = this.#context.clock.now();
-    await null;
     for (const next of this.#waiting) {
       this.#waiting.delete(next);
       this.#begunAt = this.#context.clock.now();

@@ -3,6 +3,7 @@
  * holds replies and events back until all that they may show is safe.
  */
 import type { Codec } from "@devts/protocol";
+import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { describeThrown } from "../../errors.ts";
 import type { Reply } from "../wire/call_messages.ts";
@@ -286,7 +287,7 @@ export class LiveObject
     this.#waiting++;
     try {
       const before = this.#alarmCalls;
-      const result = this.#instance().onAlarm();
+      const result = outsideRequest(() => this.#instance().onAlarm());
       if (isThenable(result)) await this.#returned(result);
       // In one version with the changes of the method, if it has no `await`.
       if (this.#alarmCalls === before) this.setAlarm(null);
@@ -308,10 +309,11 @@ export class LiveObject
    * object is not idle.
    */
   rest(): void {
-    if (this.#object === null || this.#rested === this.used) return;
+    const object = this.#object;
+    if (object === null || this.#rested === this.used) return;
     this.#rested = this.used;
     try {
-      const result = this.#object.onIdle();
+      const result = outsideRequest(() => object.onIdle());
       if (!isThenable(result)) this.flush();
       else {
         this.#returned(result).then(
