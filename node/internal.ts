@@ -12,6 +12,7 @@ export {
 } from "./behaviours/option_names.ts";
 export { outsideRequest } from "./common/async_context.ts";
 export { printable } from "./common/printable.ts";
+export { wasPaused } from "./common/pause_detector.ts";
 export { describeThrown } from "./errors.ts";
 export { loggerOf } from "./node.ts";
 export { carriesBytes } from "./wire/carried_bytes.ts";

@@ -1,24 +1,35 @@
 import type { Clock } from "@devts/routing";
+import { LeaseClock } from "./lease_clock.ts";
 
 /** Shortest pause that counts, in ms: other nodes may have dropped messages to this one. */
 const MIN_PAUSE = 5_000;
 /** Interval between the checks of a {@linkcode PauseWatch}, in ms. */
 const CHECK_INTERVAL = 1_000;
+/** Delay of a timer from which the process counts as paused, in ms. */
+const MAX_TIMER_DELAY = 400;
+
+/**
+ * Returns true if a wait of `planned` ms has taken so much longer that this process was paused. A
+ * timeout then says nothing about the other node: its answer may wait to be read.
+ */
+export function wasPaused(elapsed: number, planned: number): boolean {
+  return elapsed - planned >= MAX_TIMER_DELAY;
+}
 
 /**
  * Notices that the process did not run: it was stopped, its machine slept, or a computation
  * blocked the event loop. Call `check` at intervals well below 5 s.
  */
 export class PauseDetector {
-  readonly #clock: Clock;
+  readonly #time: LeaseClock;
   readonly #wallClock: () => number;
-  #now: number;
+  /** The times of the last check. */
+  #checked = 0;
   #wall: number;
 
   constructor(clock: Clock, wallClock: () => number) {
-    this.#clock = clock;
+    this.#time = new LeaseClock({ clock, wallClock });
     this.#wallClock = wallClock;
-    this.#now = clock.now();
     this.#wall = wallClock();
   }
 
@@ -29,18 +40,11 @@ export class PauseDetector {
 
   /** Returns the length of the pause since the last check, in ms; 0 if there was none. */
   check(): number {
-    const passed = this.passed();
+    const before = this.#checked;
+    this.#checked = this.#time.now();
+    this.#wall = this.#wallClock();
+    const passed = this.#checked - before;
     return passed >= MIN_PAUSE ? passed : 0;
-  }
-
-  /** Returns the time since the last check, in ms, by the clock that went further. */
-  passed(): number {
-    const [now, wall] = [this.#clock.now(), this.#wallClock()];
-    // On most systems the monotonic clock stands still while the machine sleeps. The time of day can be set.
-    const passed = Math.max(now - this.#now, wall - this.#wall);
-    this.#now = now;
-    this.#wall = wall;
-    return passed;
   }
 }
 

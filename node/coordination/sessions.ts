@@ -4,7 +4,7 @@
  *
  * - The holder counts from the moment at which it asked for its last renewal. After 0.8 × `ttl`
  *   the session is lost.
- * - Other nodes count from the moment at which they, or the home, saw the version of the session. After
+ * - Other nodes count from the moment at which they, or the proposer, saw the version of the session. After
  *   `ttl` without a change they delete it, which fails if a renewal was faster.
  *
  * No clocks are compared, and they may run at rates that differ by 10 %.
@@ -16,7 +16,7 @@ import { getU32, putU32 } from "../wire/numbers.ts";
 import type { Counts } from "./counters.ts";
 import { CoordinationError } from "./errors.ts";
 import { PREFIX } from "./keys.ts";
-import { LeaseClock } from "./lease_clock.ts";
+import { LeaseClock } from "../common/lease_clock.ts";
 import type { Registers } from "./registers.ts";
 
 /** Part of its `ttl` after which a node gives up a session that it could not renew. */
@@ -77,7 +77,7 @@ export class Session {
       Math.floor(random() * 2 ** 48).toString(36)
     }`;
     for (let { version } = await registers.read(key);;) {
-      const time = new LeaseClock(clock, wallClock);
+      const time = new LeaseClock({ clock, wallClock });
       const result = await registers.change(key, version, valueOf(ttl));
       if (result.isMade) return new Session(context, key, time, result.version);
       version = result.version;
@@ -87,7 +87,7 @@ export class Session {
   /** Returns true if no other node can have ended the session. */
   get isAlive(): boolean {
     if (this.#reason) return false;
-    if (this.#time.read() - this.#renewed < SAFE * this.#context.ttl) {
+    if (this.#time.now() - this.#renewed < SAFE * this.#context.ttl) {
       return true;
     }
     this.#lose("it could not renew its session in time");
@@ -101,7 +101,7 @@ export class Session {
   onLost(callback: (reason: CoordinationError) => void): () => void {
     this.#onLost.add(callback);
     return () => {
-      this.#used = this.#time.read();
+      this.#used = this.#time.now();
       this.#onLost.delete(callback);
     };
   }
@@ -131,7 +131,7 @@ export class Session {
   /** Reads the clocks at short intervals, as {@linkcode LeaseClock} requires. */
   #check(): void {
     if (!this.isAlive) return;
-    const left = this.#renewed + SAFE * this.#context.ttl - this.#time.read();
+    const left = this.#renewed + SAFE * this.#context.ttl - this.#time.now();
     this.#cancelCheck = this.#context.clock.after(
       Math.max(1, Math.min(left, CHECK_INTERVAL)),
       () => this.#check(),
@@ -146,7 +146,7 @@ export class Session {
       await pause(this.#context.clock, time, this.#stop.signal);
       if (!this.isAlive) return;
       const isIdle = this.#onLost.size === 0 &&
-        this.#time.read() - this.#used > ttl;
+        this.#time.now() - this.#used > ttl;
       if (isIdle) {
         this.#lose("it did not use its session");
         return await this.delete().catch(() => {});
@@ -158,7 +158,7 @@ export class Session {
   /** Resolves to true if the session was renewed. */
   async #renew(): Promise<boolean> {
     const { registers, ttl } = this.#context;
-    const asked = this.#time.read();
+    const asked = this.#time.now();
     const result = await registers.change(
       this.key,
       this.#version,

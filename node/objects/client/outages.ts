@@ -1,5 +1,6 @@
 /** Finds out whether too few servers run for a key, to say which ones are missing. */
 import { setBounded } from "../../common/bounded.ts";
+import { isMajority, majorityOf } from "../../common/majority.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import type { ExchangeEvents } from "../wire/exchange.ts";
 
@@ -33,10 +34,11 @@ export class Outages {
   /** Returns the missing ones if half of some nodes or more are away, and otherwise `null`. */
   among(ids: readonly string[]): Lack | null {
     const missing = ids.filter((id) => isAway(this.#scope, id));
-    if (missing.length === 0 || 2 * missing.length < ids.length) return null;
+    const present = ids.length - missing.length;
+    if (missing.length === 0 || isMajority(present, ids.length)) return null;
     const times = missing.map((id) => this.#left.get(id) ?? this.#started)
       .sort((a, b) => a - b);
-    const since = times[Math.ceil(ids.length / 2) - 1] ?? this.#started;
+    const since = times[ids.length - majorityOf(ids.length)] ?? this.#started;
     return { missing, since };
   }
 }

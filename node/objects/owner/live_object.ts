@@ -437,7 +437,7 @@ export class LiveObject
   /** Returns a reply once all that it shows is safe, and no other node can be the owner. */
   #whenSafe(reply: Reply): Reply | Promise<Reply> {
     const { quorum } = this.#context;
-    if (this.replicas.isSafe && quorum.isSure()) return reply;
+    if (this.replicas.isSafe && quorum.hasLease()) return reply;
     return this.#whenSure(reply);
   }
 
@@ -446,7 +446,7 @@ export class LiveObject
     const stored = await this.#whenStored(reply);
     for (;;) {
       try {
-        if (!quorum.isSure()) await quorum.sure();
+        if (!quorum.hasLease()) await quorum.confirm();
         return stored;
       } catch (error) {
         if (!(error instanceof OutageError)) return movedOr(error);

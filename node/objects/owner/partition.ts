@@ -152,8 +152,10 @@ export class OwnedPartition {
     const object = this.#objects.get(key);
     const isOwn = now === undefined;
     if (!this.#admits(object, isOwn)) return "moved";
+    now ??= this.#context.hosts.clock.now();
+    this.quorum.keepLease(now);
     // The function is not here, as each call would allocate memory for what it needs.
-    return object && this.quorum.isSure(now)
+    return object && this.quorum.hasLease(now)
       ? object.call(id, method, args)
       : this.#callOnceSure(key, id, method, args, isOwn);
   }
@@ -362,7 +364,7 @@ export class OwnedPartition {
     try {
       const object = await this.load(key);
       // After a pause, another node may be the owner. Then nothing should run here.
-      if (!this.quorum.isSure()) await this.quorum.sure();
+      if (!this.quorum.hasLease()) await this.quorum.confirm();
       return object;
     } catch (error) {
       if (error instanceof OutageError) return null;

@@ -4,6 +4,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
+import { wasPaused } from "../../common/pause_detector.ts";
 import type { Writer } from "../../wire/bytes.ts";
 import { PING } from "../wire/object_messages.ts";
 import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
@@ -78,8 +79,7 @@ export class Liveness {
         const asked = clock.now();
         if (await this.#runs(node)) break;
         const time = clock.now() - asked;
-        // The answer may wait, as this node itself has paused.
-        if (time > 1.5 * this.#timeout) continue;
+        if (wasPaused(time, this.#timeout)) continue;
         // A node that starts refuses at once.
         if (time >= this.#timeout) isSlow = true;
         if (members.has(node) && !this.#silent.has(node)) {

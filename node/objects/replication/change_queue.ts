@@ -5,6 +5,7 @@
  * there are, the more share a message and a commit, and a single one waits for nothing.
  */
 import type { Clock } from "@devts/routing";
+import { isMajority } from "../../common/majority.ts";
 import type { Answer, Replica, SentChange } from "../wire/replica.ts";
 
 /** Maximum time for which changes wait until the hosts have answered, in ms. A commit of a busy host fits in it. */
@@ -108,7 +109,7 @@ export class ChangeQueue {
   }
 }
 
-/** Returns true if most hosts have answered. */
+/** Returns true if a majority of the hosts has answered. */
 function isAnswered({ hosts, answers }: Round): boolean {
-  return hosts === 0 || 2 * answers > hosts;
+  return hosts === 0 || isMajority(answers, hosts);
 }

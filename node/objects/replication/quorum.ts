@@ -4,6 +4,7 @@
  * last, nobody else can be the owner.
  */
 import type { Clock } from "@devts/routing";
+import { majorityHas, majorityValue } from "../../common/majority.ts";
 import type { ChangeQueue } from "./change_queue.ts";
 import {
   type Answer,
@@ -94,7 +95,7 @@ export class Quorum {
   readonly #sealed = new Set<string>();
   readonly #sealing = new Set<string>();
   readonly #leases = new Map<string, number>();
-  #sureUntil = 0;
+  #leaseEnd = 0;
   /** `true` if the owner has answered reads since it asked for leases. */
   #isRead = false;
   /** When it may ask for leases again. */
@@ -160,8 +161,8 @@ export class Quorum {
 
   /** Returns true if most copies have something, and most of those that are being made. */
   most(has: (host: string) => boolean): boolean {
-    return isMajority(this.copies, has) &&
-      (this.next === null || isMajority(this.next, has));
+    return majorityHas(this.copies, has) &&
+      (this.next === null || majorityHas(this.next, has));
   }
 
   /** Returns true if most hosts answer and have promised the epoch, so that calls get replies. */
@@ -224,18 +225,23 @@ export class Quorum {
     if (!this.isOpen) await this.#until(() => this.isOpen);
   }
 
-  /** Returns true if nobody else can be the owner now, or at another time. */
-  isSure(now = this.#context.clock.now()): boolean {
-    if (now >= this.#sureUntil) return false;
+  /** Returns true if this owner holds a valid lease, so that no other node can own the partition. */
+  hasLease(now = this.#context.clock.now()): boolean {
+    return now < this.#leaseEnd && !this.isLost;
+  }
+
+  /** Notes that a call relies on the lease, and renews it if it ends soon. Idle partitions let it expire. */
+  keepLease(now = this.#context.clock.now()): void {
+    const left = this.#leaseEnd - now;
+    if (left <= 0) return;
     this.#isRead = true;
-    const renews = this.#sureUntil - now < RENEW * this.#context.lease;
-    if (renews && now >= this.#renewsAt) this.#context.renewAll(now);
-    return !this.isLost;
+    const isDue = left < RENEW * this.#context.lease && now >= this.#renewsAt;
+    if (isDue) this.#context.renewAll(now);
   }
 
   /** Asks for new leases if the owner has answered reads, and the present ones end soon. */
   renew(now: number): void {
-    const left = this.#sureUntil - now;
+    const left = this.#leaseEnd - now;
     const isDue = left < RENEW_TOO * this.#context.lease &&
       now >= this.#renewsAt;
     if (!this.#isRead || !isDue || this.isLost) return;
@@ -248,10 +254,10 @@ export class Quorum {
   }
 
   /** Resolves once it is certain that this node was the owner at some moment after the call. */
-  sure(): Promise<void> {
+  confirm(): Promise<void> {
     return this.#nextRound ??= (async () => {
       await this.#round?.catch(() => {});
-      const round = this.#round = this.#confirm();
+      const round = this.#round = this.#confirmRound();
       this.#nextRound = null;
       try {
         await round;
@@ -272,7 +278,7 @@ export class Quorum {
     let isOver = false;
     let cancel: (() => void) | null = null;
     const isDone = (): boolean => {
-      if (!isMajority(this.copies, has)) return false;
+      if (!majorityHas(this.copies, has)) return false;
       const isWaiting = this.members.some((host) =>
         !has(host) && this.isAlive(host)
       );
@@ -306,7 +312,7 @@ export class Quorum {
     } else if (typeof answer === "object" && answer) this.lose();
   }
 
-  async #confirm(): Promise<void> {
+  async #confirmRound(): Promise<void> {
     this.confirms++;
     const agreed = new Set<string>();
     await this.#askAll(
@@ -364,13 +370,13 @@ export class Quorum {
   /** Computes until when most leases last. */
   #measure(): void {
     const { self } = this.#context;
-    const ends = (hosts: readonly string[]): number => {
-      const sorted = hosts.map((host) =>
-        host === self ? Infinity : this.#leases.get(host) ?? 0
-      ).sort((a, b) => b - a);
-      return sorted[Math.floor(hosts.length / 2)] ?? 0;
-    };
-    this.#sureUntil = Math.min(
+    const ends = (hosts: readonly string[]): number =>
+      majorityValue(
+        hosts.map((host) =>
+          host === self ? Infinity : this.#leases.get(host) ?? 0
+        ),
+      );
+    this.#leaseEnd = Math.min(
       ends(this.copies),
       this.next === null ? Infinity : ends(this.next),
     );
@@ -407,15 +413,7 @@ export class Quorum {
   }
 }
 
-/** Returns true if more than half of the hosts have something. */
-export function isMajority(
-  hosts: readonly string[],
-  has: (host: string) => boolean,
-): boolean {
-  let count = 0;
-  for (const host of hosts) if (has(host)) count++;
-  return 2 * count > hosts.length;
-}
+export { majorityHas as isMajority };
 
 function union(
   copies: readonly string[],

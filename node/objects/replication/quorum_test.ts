@@ -4,7 +4,7 @@ import { VirtualClock } from "@devts/routing/testing";
 import { pass } from "../../tests/_support.ts";
 import { ChangeQueue } from "./change_queue.ts";
 import type { Answer, Replica } from "../wire/replica.ts";
-import { OwnerClock } from "./owner_clock.ts";
+import { LeaseClock } from "../../common/lease_clock.ts";
 import { Quorum } from "./quorum.ts";
 
 const START = Date.UTC(2026, 0, 1);
@@ -75,12 +75,15 @@ Deno.test("an owner that answers reads renews the leases of all its partitions t
   const clock = new VirtualClock();
   const { quorums, asked } = await start(clock);
   for (const quorum of quorums) {
-    await quorum.sure();
+    await quorum.confirm();
     await pass(clock, 150);
   }
   for (const times of asked) times.length = 0;
   for (let i = 0; i < 100; i++) {
-    for (const quorum of quorums) assert(quorum.isSure());
+    for (const quorum of quorums) {
+      quorum.keepLease();
+      assert(quorum.hasLease());
+    }
     await pass(clock, 50);
   }
   const [first = [], second = []] = asked;
@@ -92,11 +95,11 @@ Deno.test("an owner that answers reads renews the leases of all its partitions t
 Deno.test("an owner without reads lets its leases end", async () => {
   const clock = new VirtualClock();
   const { quorums: [quorum], asked: [times] } = await start(clock);
-  await quorum?.sure();
+  await quorum?.confirm();
   const before = times?.length;
   await pass(clock, 5_000);
   assertEquals(times?.length, before);
-  assertEquals(quorum?.isSure(), false);
+  assertEquals(quorum?.hasLease(), false);
 });
 
 Deno.test("the leases of an owner end while its machine sleeps, and if its time of day is set back", async () => {
@@ -104,16 +107,15 @@ Deno.test("the leases of an owner end while its machine sleeps, and if its time 
   /** Time by which the time of day is ahead of the monotonic clock, in ms. */
   let ahead = 0;
   const wallClock = (): number => START + clock.now() + ahead;
-  const ownerClock = new OwnerClock({ clock, wallClock });
+  const ownerClock = new LeaseClock({ clock, wallClock });
   const { quorums: [quorum] } = await start(clock, ownerClock);
-  await quorum?.sure();
+  await quorum?.confirm();
   await pass(clock, 100);
-  assertEquals(quorum?.isSure(), true);
+  assertEquals(quorum?.hasLease(), true);
   ahead += 10_000;
-  assertEquals(quorum?.isSure(), false);
-  await quorum?.sure();
+  assertEquals(quorum?.hasLease(), false);
+  await quorum?.confirm();
   ahead -= 60_000;
-  ownerClock.check();
   await pass(clock, 900);
-  assertEquals(quorum?.isSure(), false);
+  assertEquals(quorum?.hasLease(), false);
 });

@@ -92,7 +92,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "quorum.ts",
-      code: "(this.next === null || isMajority(this.next, has));",
+      code: "(this.next === null || majorityHas(this.next, has));",
       fault: "true;",
     },
   },
@@ -101,10 +101,10 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
       const cluster = await Cluster.start(parts);
       const { owner: { quorum } } = cluster.takeOver("a#1", "b#1", "c#1");
       for (const host of ["b#1", "c#1"]) cluster.delay(host, 700);
-      await cluster.wait(quorum.sure());
-      assert(quorum.isSure());
+      await cluster.wait(quorum.confirm());
+      assert(quorum.hasLease());
       await pass(cluster.clock, 150);
-      assert(!quorum.isSure());
+      assert(!quorum.hasLease());
     },
     fault: {
       file: "quorum.ts",

@@ -30,14 +30,14 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   "an owner that answers reads after its lease": {
     seed: 11,
     file: "quorum.ts",
-    code: "if (now >= this.#sureUntil) return false;",
-    fault: "if (this.#sureUntil === 0) return false;",
+    code: "return now < this.#leaseEnd &&",
+    fault: "return this.#leaseEnd > 0 &&",
   },
   "an owner whose leases last while its machine sleeps": {
     seed: 82,
-    file: "owner_clock.ts",
-    code: "const now = this.#wallClock() + this.#offset;",
-    fault: "const now = this.#clock.now();",
+    file: "objects.ts",
+    code: "Clock(scope);",
+    fault: "Clock({ clock: scope.clock, wallClock: () => scope.clock.now() });",
   },
   "a host that forgets its promise when it starts again": {
     seed: 8,

@@ -6,6 +6,7 @@
  */
 import type { Clock } from "@devts/routing";
 import type { Scope } from "../../behaviours/scope.ts";
+import { wasPaused } from "../../common/pause_detector.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
 import { ANSWER, readMessage, writeMessage } from "./object_messages.ts";
@@ -211,8 +212,7 @@ export class Exchange {
     this.#cancelSweep = clock.after(SWEEP, () => {
       this.#cancelSweep = null;
       const now = clock.now();
-      // After a pause of this process, answers may wait to be read.
-      if (now - this.#swept < 5 * SWEEP) {
+      if (!wasPaused(now - this.#swept, SWEEP)) {
         for (const [id, { until }] of this.#pending) {
           if (until <= now) this.#settle(id, null);
         }
