@@ -1,8 +1,9 @@
 /**
  * The time of day on which the nodes of a cluster agree. A node asks the others for their time,
- * and uses that of most nodes if its own clock is wrong.
+ * and uses that of the majority if its own clock is wrong.
  */
 import type { Clock } from "@devts/routing";
+import { isMajority } from "../common/majority.ts";
 import { PeerClocks } from "../state/peer_clocks.ts";
 
 /** Time for which a comparison is valid, in ms. */
@@ -44,12 +45,12 @@ export class ClusterTime {
     return this.#context.wallClock() + this.#last.offset;
   }
 
-  /** `true` if the clock of this node differs from most others. */
+  /** `true` if the clock of this node differs from the majority. */
   get isWrong(): boolean {
     return this.#last.offset !== 0;
   }
 
-  /** `true` if most nodes had the same time at the last comparison. */
+  /** `true` if a majority of the nodes had the same time at the last comparison. */
   get isAgreed(): boolean {
     return this.#last.isAgreed;
   }
@@ -74,7 +75,7 @@ export class ClusterTime {
       if (typeof data === "number") clocks.note(from, data, asked);
     }
     const { offset, far, of } = clocks.judge();
-    const isAgreed = of > 0 && (offset !== 0 || far * 2 < of);
+    const isAgreed = of > 0 && (offset !== 0 || isMajority(of - far, of));
     this.#last = { offset, isAgreed, base: this.#base, at: clock.now() };
   }
 

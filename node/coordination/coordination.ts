@@ -24,7 +24,7 @@ import { PREFIX } from "./keys.ts";
 import { type Lease, type Lock, Locks } from "./locks.ts";
 import { memoryRegisters } from "./memory.ts";
 import { type MemoryEvents, noticeOtherMemories } from "./other_memories.ts";
-import { canDecide } from "./paxos/own_vote.ts";
+import { canDecide } from "./paxos/membership.ts";
 import type { OwnRegisters, Registers } from "./registers.ts";
 import { Room, withRoom } from "./room.ts";
 import { type VoterEvents, voterRegisters } from "./paxos/scope_voters.ts";
@@ -62,7 +62,7 @@ const DEFAULT_TTL = 10_000;
 const MIN_TTL = 1_000;
 const MAX_TTL = 600_000;
 /** Maximum time after which a node first asks another voter, in ms. */
-const MAX_ORDER_TIMEOUT = 1_000;
+const MAX_COMMAND_TIMEOUT = 1_000;
 /** Mean interval between two cleanings by any node, in ms. */
 const CLEAN_INTERVAL = 3_600_000;
 /** Maximum interval between two cleanings by one node, in ms. */
@@ -118,12 +118,12 @@ export function coordination(
       noticeOtherMemories(scope, registers);
       return new NodeCoordination(scope, counters, registers, ttl);
     }
-    // The home may be the node whose locks others wait for, and has to be replaced first.
-    const orderTimeout = Math.min(MAX_ORDER_TIMEOUT, ttl / 5);
+    // The proposer may be the node whose locks others wait for, and has to be replaced first.
+    const commandTimeout = Math.min(MAX_COMMAND_TIMEOUT, ttl / 5);
     const own = registers?.(scope) ?? voterRegisters(scope, voters ?? [], {
       storage: options.storage,
       acceptsLoss: options.acceptLoss ?? false,
-      orderTimeout,
+      commandTimeout,
       counters,
     });
     return new NodeCoordination(scope, counters, own, ttl, own, voters);

@@ -86,7 +86,7 @@ Deno.test("three voters agree, and other nodes use them", async () => {
   await wait(lock.release());
 });
 
-Deno.test("a node that closes releases its locks at once, also as the home", async () => {
+Deno.test("a node that closes releases its locks at once, also as the proposer", async () => {
   await using world = virtualWorld();
   const nodes = await start(world, storages(4));
   const one = (i: number): Coordination => at(nodes, i).one;
@@ -106,7 +106,7 @@ Deno.test("a node that closes releases its locks at once, also as the home", asy
   }
 });
 
-Deno.test("another node leads within 1.5 × ttl, also if the leader was the home", async () => {
+Deno.test("another node leads within 1.5 × ttl, also if the leader was the proposer", async () => {
   for (const [round, ttl] of [1_000, 1_000, 1_000, 3_000, 3_000].entries()) {
     await using world = virtualWorld();
     const nodes = await start(world, storages(3), ttl);
@@ -133,7 +133,7 @@ Deno.test("another node leads within 1.5 × ttl, also if the leader was the home
   }
 });
 
-Deno.test("the first node that asks gets the lock of a node that has failed, also if that was the home", async () => {
+Deno.test("the first node that asks gets the lock of a node that has failed, also if that was the proposer", async () => {
   for (const holder of [3, 0]) {
     await using world = virtualWorld();
     const nodes = await start(world, storages(5));
@@ -510,7 +510,7 @@ function localVoters(
       clock,
       wallClock: Date.now,
       random: Math.random,
-      orderTimeout: 1_000,
+      commandTimeout: 1_000,
       counters,
       openTable: () => storage.open({ cluster: "test", name: "one" }),
       others: () => VOTERS,
@@ -543,7 +543,7 @@ async function change(registers: Registers, key: string): Promise<void> {
   await registers.change(key, version, new Uint8Array(1));
 }
 
-Deno.test("two homes do not replace each other again and again", async () => {
+Deno.test("two proposers do not replace each other again and again", async () => {
   const clock = new VirtualClock();
   const counters = newCounts();
   let isCut = false;
@@ -557,7 +557,7 @@ Deno.test("two homes do not replace each other again and again", async () => {
   isCut = true;
   await passFor(clock, change(second, "b"));
   isCut = false;
-  // Each of them has made itself a home.
+  // Each of them has made itself a proposer.
   const before = counters.elections;
   const changing = [first, second].map(async (registers, i) => {
     for (let n = 0; n < 50; n++) await change(registers, `${i}`);

@@ -1,12 +1,13 @@
-/** Asks the voters for a home, and counts their votes. */
-import type { State } from "./home_state.ts";
+/** Asks the voters for a proposer, and counts their votes. */
+import { isMajority } from "../../common/majority.ts";
+import type { State } from "./commands.ts";
 import { PLACES, type Voter } from "./voter.ts";
 import {
   type Configuration,
   decodeVoteAnswer,
   encodeState,
   encodeVote,
-  type Seat,
+  type Member,
   type Vote,
   type VoteAnswer,
   type VotedState,
@@ -18,10 +19,10 @@ export const VOTE_TIMEOUT = 2_500;
 
 /** The vote of a voter that agrees. */
 export type GivenVote = Extract<VoteAnswer, { kind: "ok" }> & {
-  readonly seat: Seat;
+  readonly member: Member;
 };
 
-/** The ballots of a home. */
+/** The ballots of a proposer. */
 export class Ballots {
   /** `true` if a voter had an old copy of its file, until a majority accepts a state. */
   hasOutdated = false;
@@ -29,7 +30,7 @@ export class Ballots {
   readonly #context: VotersContext;
   /** The highest ballot that each voter is known to have accepted, by its uid. */
   readonly #accepted = new Map<string, number>();
-  /** The highest ballot that this home knows of. */
+  /** The highest ballot that this proposer knows of. */
   #top = 0;
 
   constructor(voter: Voter, context: VotersContext) {
@@ -37,7 +38,7 @@ export class Ballots {
     this.#context = context;
   }
 
-  /** Returns a ballot that is higher than all that this home knows of. */
+  /** Returns a ballot that is higher than all that this proposer knows of. */
   next(place: number): number {
     const top = Math.max(this.#top, this.#voter.promised);
     this.#top = (Math.floor(top / PLACES) + 1) * PLACES + place;
@@ -68,37 +69,39 @@ export class Ballots {
     const before = new Map(this.#accepted);
     const votes: GivenVote[] = [];
     const outdated: GivenVote[] = [];
-    const { seats } = voters;
+    const { members } = voters;
     let refused = 0;
-    const count = (seat: Seat, answer: VoteAnswer | null): void => {
+    const count = (member: Member, answer: VoteAnswer | null): void => {
       const isGiven = answer?.kind === "ok";
       // Only `accept` proves that the state is on the disk.
       if (isGiven && vote.kind === "accept") {
-        this.noteAccepted([[seat.uid, vote.ballot]]);
+        this.noteAccepted([[member.uid, vote.ballot]]);
       }
       if (!isGiven) refused++;
-      else if (this.isOutdated({ ...answer, seat }, before)) {
-        outdated.push({ ...answer, seat });
-        if (!waitsForAll) this.warnOfOutdated({ ...answer, seat });
-      } else votes.push({ ...answer, seat });
+      else if (this.isOutdated({ ...answer, member }, before)) {
+        outdated.push({ ...answer, member });
+        if (!waitsForAll) this.warnOfOutdated({ ...answer, member });
+      } else votes.push({ ...answer, member });
       if (answer?.kind === "above") this.skipTo(answer.promised);
       else if (answer?.kind === "newer") {
         this.#voter.adopt(answer.configuration).catch(() => {});
       }
       const missing = refused + outdated.length;
-      if (waitsForAll && votes.length + missing < seats.length) return;
+      if (waitsForAll && votes.length + missing < members.length) return;
       if (waitsForAll && refused === 0) resolve([...votes, ...outdated]);
-      else if (2 * votes.length > seats.length) resolve(votes);
-      else if (2 * missing >= seats.length) resolve(null);
+      else if (isMajority(votes.length, members.length)) resolve(votes);
+      else if (!isMajority(members.length - missing, members.length)) {
+        resolve(null);
+      }
     };
-    const isHere = ({ uid }: Seat): boolean => uid === this.#voter.uid;
+    const isHere = ({ uid }: Member): boolean => uid === this.#voter.uid;
     // The others are asked first, since their answers take longer.
-    for (const seat of seats.filter((seat) => !isHere(seat))) {
-      const request = { ...vote, uid: seat.uid, configuration: voters };
-      this.#askOther(seat.id, request)
-        .then((answer) => count(seat, answer), () => count(seat, null));
+    for (const member of members.filter((member) => !isHere(member))) {
+      const request = { ...vote, uid: member.uid, configuration: voters };
+      this.#askOther(member.id, request)
+        .then((answer) => count(member, answer), () => count(member, null));
     }
-    const own = seats.find(isHere);
+    const own = members.find(isHere);
     if (own) {
       this.#voter.vote({ ...vote, uid: own.uid, configuration: voters })
         .then((answer) => count(own, answer), () => count(own, null));
@@ -107,7 +110,7 @@ export class Ballots {
   }
 
   /**
-   * Asks for promises, also if most disks are lost. Resolves to the newest state among the answers, or to
+   * Asks for promises, also if a majority of the disks are lost. Resolves to the newest state among the answers, or to
    * `null` if a voter that may have its disk has not promised.
    */
   async newestLeft(
@@ -122,7 +125,7 @@ export class Ballots {
       configuration: voters,
     } as const;
     const answers = await Promise.all(
-      voters.seats.map(({ id, uid }) =>
+      voters.members.map(({ id, uid }) =>
         id === this.#voter.id
           ? this.#voter.vote({ ...vote, uid })
           : this.#askOther(id, { ...vote, uid })
@@ -155,7 +158,7 @@ export class Ballots {
     state: Uint8Array | null,
   ): Promise<boolean> {
     const vote = { kind: "copy", configuration, ballot, state } as const;
-    const others = configuration.seats.filter(({ uid }) =>
+    const others = configuration.members.filter(({ uid }) =>
       uid !== this.#voter.uid
     );
     const answers = await Promise.all(
@@ -180,23 +183,23 @@ export class Ballots {
    * Its vote counts again after it has accepted a new state.
    */
   isOutdated(
-    { seat, ballot }: GivenVote,
+    { member, ballot }: GivenVote,
     accepted: ReadonlyMap<string, number> = this.#accepted,
   ): boolean {
-    return ballot < (accepted.get(seat.uid) ?? 0);
+    return ballot < (accepted.get(member.uid) ?? 0);
   }
 
   /** Reports a voter whose vote does not count. */
-  warnOfOutdated({ seat }: GivenVote): void {
+  warnOfOutdated({ member }: GivenVote): void {
     this.hasOutdated = true;
     this.#context.warn(
-      `node "${seat.id}" uses an old copy of the file with its votes, so it has no vote for now. Put back the copies of all voters, or of none`,
+      `node "${member.id}" uses an old copy of the file with its votes, so it has no vote for now. Put back the copies of all voters, or of none`,
     );
   }
 
   /** Encodes a state, with what its voters have accepted. */
   encode({ configuration, table }: State): Uint8Array {
-    const accepted = configuration.seats.map(({ uid }) =>
+    const accepted = configuration.members.map(({ uid }) =>
       [uid, this.#accepted.get(uid) ?? 0] as const
     );
     const { contents, size } = table;

@@ -22,10 +22,10 @@ const KINDS: readonly MessageKind[] = ["vote", "order", "hello"];
 export function voterRegisters(
   scope: Scope<VoterEvents>,
   voters: readonly string[],
-  { storage, acceptsLoss, orderTimeout, counters }: {
+  { storage, acceptsLoss, commandTimeout, counters }: {
     readonly storage: Storage | undefined;
     readonly acceptsLoss: boolean;
-    readonly orderTimeout: number;
+    readonly commandTimeout: number;
     readonly counters: Counts;
   },
 ): VoterRegisters {
@@ -45,7 +45,7 @@ export function voterRegisters(
     wallClock,
     random,
     acceptsLoss,
-    orderTimeout,
+    commandTimeout,
     counters,
     openTable: () =>
       storage?.open({ cluster, name }, scope.logger) ??

@@ -1,14 +1,14 @@
 import { PREFIX } from "../keys.ts";
 import type { Table } from "../table.ts";
 
-/** A version of a session, and the time since which a home knows it. */
+/** A version of a session, and the time since which a proposer knows it. */
 interface Seen {
   readonly version: number;
   readonly at: number;
 }
 
 /**
- * The ages of all sessions in a table. The home sees each renewal, so it can say for how long a
+ * The ages of all sessions in a table. The proposer sees each renewal, so it can say for how long a
  * session has not been renewed, also to a node that asks only once.
  */
 export class SessionAges {

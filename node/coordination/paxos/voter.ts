@@ -73,19 +73,19 @@ export class Voter {
     id: string,
     uid: string,
     now: () => number,
-    nap: Sleep,
+    sleep: Sleep,
   ) {
     this.#table = table;
     this.id = id;
     this.uid = uid;
     this.#now = now;
-    this.#sleep = nap;
+    this.#sleep = sleep;
     this.#acceptedAt = now();
   }
 
   /**
    * Reads the votes of a node. `newUid` is used if there are none. `now` returns a monotonic time
-   * in ms. `nap` is a pause that ends if the storage fails.
+   * in ms. `sleep` is a pause that ends if the storage fails.
    *
    * @returns Rejects if the storage fails, or holds the votes of another node.
    */
@@ -94,7 +94,7 @@ export class Voter {
     id: string,
     newUid: string,
     now: () => number,
-    nap = new Sleep(),
+    sleep = new Sleep(),
   ): Promise<Voter> {
     const rows: StoredRow[] = [];
     for await (const page of table.read()) rows.push(...page);
@@ -104,7 +104,7 @@ export class Voter {
     };
     const own = readerOf(OWN_ROW);
     if (own === null) {
-      const voter = new Voter(table, id, newUid, now, nap);
+      const voter = new Voter(table, id, newUid, now, sleep);
       await voter.#commit([voter.#ownRow(null)]);
       return voter;
     }
@@ -117,7 +117,7 @@ export class Voter {
         `Cannot use the votes of node "${owner}" for node "${id}": never copy them`,
       );
     }
-    const voter = new Voter(table, id, own.text(), now, nap);
+    const voter = new Voter(table, id, own.text(), now, sleep);
     if (own.u8() === 1) voter.#configuration = readConfiguration(own);
     voter.#isBlank = voter.#configuration === null;
     const state = readerOf(STATE_ROW);
@@ -160,7 +160,7 @@ export class Voter {
 
   /** `true` if another disk has its place in the newest configuration, so that it never votes again. */
   get isReplaced(): boolean {
-    return this.#configuration?.seats.every(({ uid }) => uid !== this.uid) ===
+    return this.#configuration?.members.every(({ uid }) => uid !== this.uid) ===
       true;
   }
 
@@ -221,7 +221,7 @@ export class Voter {
 
   /**
    * Accepts a state with other voters, which count from then on. Only for a node that was the only
-   * voter, or that goes on after most disks were lost: its decision needs no others.
+   * voter, or that goes on after a majority of the disks were lost: its decision needs no others.
    */
   async enlarge(
     configuration: Configuration,
@@ -327,7 +327,7 @@ export class Voter {
     this.#accepted = { ballot, n, state };
     this.#acceptedAt = this.#now();
     this.hasAccepted = true;
-    // The same home may continue without asking for a promise.
+    // The same proposer may continue without asking for a promise.
     this.#promised = ballot + PLACES;
   }
 

@@ -1,14 +1,15 @@
 /**
- * Registers on which the voters of a cluster agree. Every node sends its calls to the home; see
- * `home.ts`. A node that is a voter also votes, and becomes the home if others choose it; see
- * `own_vote.ts`.
+ * Registers on which the voters of a cluster agree. Every node sends its calls to the proposer; see
+ * `proposer.ts`. A node that is a voter also votes, and becomes the proposer if others choose it; see
+ * `membership.ts`.
  */
 import { pause } from "@devts/routing/clock";
 import { setBounded } from "../../common/bounded.ts";
+import { majorityHas } from "../../common/majority.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { reasonOf } from "../../errors.ts";
 import { CoordinationError } from "../errors.ts";
-import { OwnVote } from "./own_vote.ts";
+import { Membership } from "./membership.ts";
 import {
   type ChangeResult,
   checkLengths,
@@ -18,24 +19,24 @@ import {
 import { fullError, newChange } from "../table.ts";
 import type { MessageKind, VotersContext } from "./voters_context.ts";
 import {
+  type Command,
+  type CommandAnswer,
+  decodeCommand,
+  decodeCommandAnswer,
   decodeKeys,
-  decodeOrder,
-  decodeOrderAnswer,
   decodeVote,
-  encodeOrder,
-  encodeOrderAnswer,
+  encodeCommand,
+  encodeCommandAnswer,
   encodeVoteAnswer,
-  type Order,
-  type OrderAnswer,
 } from "../wire/voter_messages.ts";
 
-/** Maximum time after which a node asks another home, in ms. */
-const MAX_ORDER_TIMEOUT = 5_000;
-/** Part of the timeout of an order after which the home answers, even without a result. */
-const HOME_PART = 0.8;
-/** Factor between the duration of recent orders and the first timeout of an order. */
+/** Maximum time after which a node asks another proposer, in ms. */
+const MAX_COMMAND_TIMEOUT = 5_000;
+/** Part of the timeout of a command after which the proposer answers, even without a result. */
+const PROPOSER_PART = 0.8;
+/** Factor between the duration of recent commands and the first timeout of a command. */
 const PATIENCE = 3;
-/** Factor by which the measured duration falls with each faster order. */
+/** Factor by which the measured duration falls with each faster command. */
 const FADE = 0.5;
 /** Time after which a call fails, in ms. */
 const CALL_TIMEOUT = 10_000;
@@ -58,11 +59,11 @@ export class VoterRegisters implements Registers {
   readonly #context: VotersContext;
   readonly #ready = Promise.withResolvers<void>();
   readonly #conflict = Promise.withResolvers<string>();
-  readonly #vote: OwnVote;
+  readonly #vote: Membership;
   readonly #stop = new AbortController();
-  /** Place of the voter that executed the last order of this node. */
-  #homePlace = 0;
-  /** Duration of recent orders, in ms. The slowest one counts most. */
+  /** Place of the voter that executed the last command of this node. */
+  #proposerPlace = 0;
+  /** Duration of recent commands, in ms. The slowest one counts most. */
   #latency = 0;
   #isClosed = false;
   /** The last problems that were reported, with the times. */
@@ -73,7 +74,7 @@ export class VoterRegisters implements Registers {
   constructor(context: VotersContext) {
     const voters = context.voters.toSorted();
     this.#context = { ...context, voters };
-    this.#vote = new OwnVote(
+    this.#vote = new Membership(
       { ...this.#context, warn: (...report) => this.#warn(...report) },
       this.#sleep,
     );
@@ -113,10 +114,10 @@ export class VoterRegisters implements Registers {
       return encodeVoteAnswer(await this.#vote.vote(decodeVote(bytes)));
     }
     if (kind === "hello") return this.#vote.answerHello(bytes);
-    const { order, avoid, timeout } = decodeOrder(bytes);
-    const answer = await this.#executeHere(order, avoid, timeout);
-    const founded = this.#vote.home && this.#vote.configuration?.founded;
-    return encodeOrderAnswer(answer, founded ?? 0);
+    const { command, avoid, timeout } = decodeCommand(bytes);
+    const answer = await this.#executeHere(command, avoid, timeout);
+    const founded = this.#vote.proposer && this.#vote.configuration?.founded;
+    return encodeCommandAnswer(answer, founded ?? 0);
   }
 
   get hasLostDisk(): boolean {
@@ -132,7 +133,7 @@ export class VoterRegisters implements Registers {
     const { id, others } = this.#context;
     const voters = this.#voters;
     const present = new Set([id, ...others()]);
-    return 2 * voters.filter((id) => present.has(id)).length > voters.length;
+    return majorityHas(voters, (id) => present.has(id));
   }
 
   /** Stops voting. Calls that wait fail. */
@@ -150,41 +151,41 @@ export class VoterRegisters implements Registers {
    */
   get #voters(): readonly string[] {
     const { configuration, others } = this.#vote;
-    return configuration?.seats.map(({ id }) => id) ??
+    return configuration?.members.map(({ id }) => id) ??
       (others.length > 0 ? others : this.#context.voters);
   }
 
-  // -- Orders --
+  // -- Commands --
 
-  /** Sends an order to one home after the other until it is executed. */
-  async #execute(order: Order): Promise<ChangeResult> {
-    const { clock, random, orderTimeout } = this.#context;
-    // On a slow network or machine, nodes would replace a home that works.
-    const patience = Math.max(PATIENCE * this.#latency, orderTimeout);
-    let timeout = Math.min(patience, MAX_ORDER_TIMEOUT);
+  /** Sends a command to one proposer after the other until it is executed. */
+  async #execute(command: Command): Promise<ChangeResult> {
+    const { clock, random, commandTimeout } = this.#context;
+    // On a slow network or machine, nodes would replace a proposer that works.
+    const patience = Math.max(PATIENCE * this.#latency, commandTimeout);
+    let timeout = Math.min(patience, MAX_COMMAND_TIMEOUT);
     const end = clock.now() + CALL_TIMEOUT;
-    let current = order;
-    let place = this.#homePlace;
-    /** One bit for each place whose voter did not execute the order. */
+    let current = command;
+    let place = this.#proposerPlace;
+    /** One bit for each place whose voter did not execute the command. */
     let avoid = 0;
     let redirects = 0;
     let isSent = false;
     while (!this.#isClosed && clock.now() < end) {
       if (this.#vote.conflict !== null) break;
       // No majority can execute it, and the next step of this voter should not wait for that.
-      if (isForVote(order) && this.#vote.areMostLost) break;
+      if (isForVote(command) && this.#vote.isMajorityLost) break;
       const sent = clock.now();
       const limit = Math.min(timeout, end - sent);
       const asked = this.#voters[place] ?? "";
-      const answer = await this.#sendOrder(asked, current, avoid, limit);
+      const answer = await this.#sendCommand(asked, current, avoid, limit);
       if (answer.kind === "done") {
         this.#latency = Math.max(clock.now() - sent, FADE * this.#latency);
-        this.#homePlace = place;
+        this.#proposerPlace = place;
         return answer.result;
       }
-      if (answer.kind === "full") throw fullError(keyOf(order));
-      // The home may have made the change in an earlier round, even if this node sent it only once.
-      if (answer.kind === "unsure") throw this.#noResult(order, true);
+      if (answer.kind === "full") throw fullError(keyOf(command));
+      // The proposer may have made the change in an earlier round, even if this node sent it only once.
+      if (answer.kind === "unsure") throw this.#noResult(command, true);
       if (this.#voters.length === 1) await this.#vote.learn();
       const voters = this.#voters;
       const isElsewhere = answer.kind === "elsewhere";
@@ -204,7 +205,7 @@ export class VoterRegisters implements Registers {
       avoid |= 1 << place;
       place = (place + 1) % voters.length;
       redirects = 0;
-      timeout = Math.min(2 * timeout, MAX_ORDER_TIMEOUT);
+      timeout = Math.min(2 * timeout, MAX_COMMAND_TIMEOUT);
       await pause(
         this.#context.clock,
         RETRY_PAUSE * random(),
@@ -212,35 +213,35 @@ export class VoterRegisters implements Registers {
       );
     }
     if (this.#isClosed && !isSent) throw this.#closedError();
-    throw this.#noResult(order, isSent || current !== order);
+    throw this.#noResult(command, isSent || current !== command);
   }
 
-  async #sendOrder(
+  async #sendCommand(
     to: string,
-    order: Order,
+    command: Command,
     avoid: number,
     timeout: number,
-  ): Promise<OrderAnswer> {
-    const homeTimeout = Math.ceil(HOME_PART * timeout);
+  ): Promise<CommandAnswer> {
+    const proposerTimeout = Math.ceil(PROPOSER_PART * timeout);
     if (to === this.#context.id) {
-      return await this.#executeHere(order, avoid, homeTimeout);
+      return await this.#executeHere(command, avoid, proposerTimeout);
     }
-    const bytes = encodeOrder(order, avoid, homeTimeout);
+    const bytes = encodeCommand(command, avoid, proposerTimeout);
     const result = await this.#context.send(to, "order", bytes, timeout);
     if (result === "refused") return { kind: "unreachable" };
     if (result === "lost") return { kind: "sent" };
-    const { answer, founded } = decodeOrderAnswer(result);
+    const { answer, founded } = decodeCommandAnswer(result);
     // Before a majority has accepted anything, a founding can be repeated.
     if (answer.kind === "done") this.#vote.founded = founded;
     return answer;
   }
 
   async #executeHere(
-    order: Order,
+    command: Command,
     avoid: number,
     timeout: number,
-  ): Promise<OrderAnswer> {
-    return await this.#vote.home?.run(order, avoid, timeout) ??
+  ): Promise<CommandAnswer> {
+    return await this.#vote.proposer?.run(command, avoid, timeout) ??
       { kind: "unreachable" };
   }
 
@@ -258,13 +259,13 @@ export class VoterRegisters implements Registers {
           await this.#execute({ kind: "read", key: "" });
           return this.#ready.resolve();
         }
-        const order = await this.#vote.step();
+        const command = await this.#vote.step();
         const { conflict } = this.#vote;
         if (conflict !== null) this.#conflict.resolve(conflict);
-        if (order !== null) await this.#execute(order);
+        if (command !== null) await this.#execute(command);
         // After `replace`, it fetches the new configuration without a pause: in a rolling update, the
         // next voter may stop soon.
-        hasHurried = order?.kind === "replace" && !hasHurried;
+        hasHurried = command?.kind === "replace" && !hasHurried;
         if (hasHurried) continue;
       } catch (error) {
         failure = error;
@@ -279,7 +280,7 @@ export class VoterRegisters implements Registers {
       // Also after a failure: a full disk may take small rows, and fail again at the next vote.
       await pause(clock, JOIN_INTERVAL * (0.5 + random() / 2), signal);
       // A node that closes cannot agree either.
-      if (failure !== null && !this.#isClosed && !this.#vote.areMostLost) {
+      if (failure !== null && !this.#isClosed && !this.#vote.isMajorityLost) {
         this.#warn(`cannot agree with others yet: ${reasonOf(failure)}`);
       }
     }
@@ -301,10 +302,10 @@ export class VoterRegisters implements Registers {
     return new CoordinationError("closed", "The coordination is closed");
   }
 
-  #noResult(order: Order, isSent: boolean): CoordinationError {
-    const key = keyOf(order);
+  #noResult(command: Command, isSent: boolean): CoordinationError {
+    const key = keyOf(command);
     const name = key === "" ? "the coordination" : `"${key}"`;
-    return order.kind !== "read" && order.kind !== "keys" && isSent
+    return command.kind !== "read" && command.kind !== "keys" && isSent
       ? new CoordinationError(
         "unsure",
         `Cannot tell whether ${name} was changed: the answer of the voters was lost`,
@@ -319,16 +320,16 @@ export class VoterRegisters implements Registers {
     const { id } = this.#context;
     return `no majority of the voters ${this.#voters.join(", ")} answers${
       this.#voters.includes(id) ? "" : ` node "${id}"`
-    }; check that most of them run, and that these are their ids`;
+    }; check that a majority of them run, and that these are their ids`;
   }
 }
 
-/** Returns true for the orders by which a voter gets its vote. */
-function isForVote({ kind }: Order): boolean {
+/** Returns true for the commands by which a voter gets its vote. */
+function isForVote({ kind }: Command): boolean {
   return kind === "replace" || kind === "copy";
 }
 
-function keyOf(order: Order): string {
-  if (order.kind === "read" || order.kind === "keys") return order.key;
-  return order.kind === "change" ? order.change.key : "";
+function keyOf(command: Command): string {
+  if (command.kind === "read" || command.kind === "keys") return command.key;
+  return command.kind === "change" ? command.change.key : "";
 }

@@ -22,8 +22,8 @@ export interface VotersContext {
   readonly random: () => number;
   /** `true` if the voters go on with the newest of their files, although changes may be missing. */
   readonly acceptsLoss?: boolean;
-  /** Minimum time after which this node asks another home, in ms. It doubles with each attempt. */
-  readonly orderTimeout: number;
+  /** Minimum time after which this node asks another proposer, in ms. It doubles with each attempt. */
+  readonly commandTimeout: number;
   readonly counters: Counts;
   /** Opens the table with the votes of this node. */
   openTable(): Promise<StoredTable>;

@@ -12,13 +12,13 @@ export const LEASE_FAULTS: Readonly<Record<string, PlantedFault>> = {
     from: 871,
     file: "sessions.ts",
     code: "this.#renewed = asked",
-    fault: "this.#renewed = this.#time.read()",
+    fault: "this.#renewed = this.#time.now()",
   },
   "a holder goes by the clock that went further": {
     from: 53,
-    file: "lease_clock.ts",
-    code: "new PauseDetector(clock, wallClock)",
-    fault: "new PauseDetector(clock, () => clock.now())",
+    file: "sessions.ts",
+    code: "new LeaseClock({ clock, wallClock })",
+    fault: "new LeaseClock({ clock, wallClock: () => clock.now() })",
   },
   "a waiting node goes by its monotonic clock": {
     from: 426,
@@ -59,11 +59,11 @@ export const LEASE_FAULTS: Readonly<Record<string, PlantedFault>> = {
   },
 };
 
-/** Faults of voters and homes. */
+/** Faults of voters and proposers. */
 export const VOTER_FAULTS: Readonly<Record<string, PlantedFault>> = {
   "a ballot serves once": {
     from: 36,
-    file: "home.ts",
+    file: "proposer.ts",
     code: "this.#turn = null;\n    const turn",
     fault: "const turn",
   },
@@ -75,13 +75,13 @@ export const VOTER_FAULTS: Readonly<Record<string, PlantedFault>> = {
   },
   "a majority confirms what is read": {
     from: 3,
-    file: "home.ts",
+    file: "proposer.ts",
     code: ": await this.#confirm(turn, turn.last);",
     fault: ": (this.#turn = turn, true);",
   },
-  "a home continues from the newest state": {
+  "a proposer continues from the newest state": {
     from: 6,
-    file: "home.ts",
+    file: "proposer.ts",
     code: "b.ballot > a.ballot ? b : a",
     fault: "a",
   },
@@ -99,7 +99,7 @@ export const VOTER_FAULTS: Readonly<Record<string, PlantedFault>> = {
   },
   "an empty disk is another voter": {
     from: 649,
-    file: "own_vote.ts",
+    file: "membership.ts",
     code: "Math.floor(random() * 2 ** 52).toString(36)",
     fault: "id",
   },
@@ -111,13 +111,13 @@ export const VOTER_FAULTS: Readonly<Record<string, PlantedFault>> = {
   },
   "all voters found a configuration": {
     from: 20,
-    file: "own_vote.ts",
-    code: `seats.some(({ uid }) => uid === "")`,
-    fault: `seats.filter(({ uid }) => uid === "").length > 1`,
+    file: "membership.ts",
+    code: `members.some(({ uid }) => uid === "")`,
+    fault: `members.filter(({ uid }) => uid === "").length > 1`,
   },
   "a founder that has lost its disk is not followed": {
     from: 778,
-    file: "own_vote.ts",
+    file: "membership.ts",
     code: "if (blankAnswers !== this.#blankAnswers) return;",
     fault: "",
   },
@@ -133,7 +133,7 @@ export const VOTER_FAULTS: Readonly<Record<string, PlantedFault>> = {
 export const GROWTH_FAULTS: Readonly<Record<string, PlantedFault>> = {
   "new voters have everything before they count": {
     from: 6,
-    file: "home.ts",
+    file: "proposer.ts",
     code:
       "if (!await this.#ballots.copy(configuration, ballot, bytes)) return false;",
     fault: "",

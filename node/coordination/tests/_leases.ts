@@ -47,7 +47,7 @@ export async function runLeases(
   /** Versions of keys, with the times at which the shared registers got them. */
   const changes = new Map<string, { version: number; at: number }>();
   const knowsAges = seed % 2 === 0;
-  /** Reads a key with its age, as a home whose clock is fast knows it. */
+  /** Reads a key with its age, as a proposer whose clock is fast knows it. */
   async function readShared(key: string): Promise<Register> {
     const register = await shared.read(key);
     const { version, at } = changes.get(key) ?? { version: 0, at: 0 };

@@ -104,7 +104,7 @@ export async function runVoters(
       wallClock: run.wallClock,
       random,
       acceptsLoss,
-      orderTimeout: 200 * (id + 1),
+      commandTimeout: 200 * (id + 1),
       counters: newCounts(),
       async openTable() {
         const table = await storage.open({ cluster: "test", name: "one" });
@@ -123,7 +123,7 @@ export async function runVoters(
         const { promise, resolve } = Promise.withResolvers<MessageResult>();
         run.after(timeout, () => resolve("lost"));
         const other = Number(to.slice(1));
-        // A message may arrive twice. A home that accepts a loss forgets which changes were made, so it
+        // A message may arrive twice. A proposer that accepts a loss forgets which changes were made, so it
         // only recognizes those that are marked as retries.
         const isRepeated = below(30) === 0 && time.now() < HEALED &&
           !(acceptsLoss && kind === "order");
@@ -173,12 +173,12 @@ export async function runVoters(
 
   /** Empties a disk, unless half of the voters or more would then be restoring theirs. */
   function loseDisk(id: number): void {
-    const seated = machines.slice(0, voters.length);
-    const lost = seated.filter(({ isRestoring }) => isRestoring).length;
+    const voting = machines.slice(0, voters.length);
+    const lost = voting.filter(({ isRestoring }) => isRestoring).length;
     // With an empty disk, a node that knows only itself begins again alone.
     const isOnly = id === first &&
       (time.now() < (machines[id]?.updatedAt ?? 0) ||
-        seated.some(({ isVoter }, other) => other !== id && !isVoter));
+        voting.some(({ isVoter }, other) => other !== id && !isVoter));
     if (2 * (lost + 1) < voters.length && !isOnly) crash(id, true);
   }
 

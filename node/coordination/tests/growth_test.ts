@@ -153,13 +153,13 @@ async function slowTable() {
   return { slow, delay };
 }
 
-const seats = ALL.map((id) => ({ id, uid: `uid of ${id}` }));
-const GROWN: Configuration = { n: 2, founded: 5, seats };
+const members = ALL.map((id) => ({ id, uid: `uid of ${id}` }));
+const GROWN: Configuration = { n: 2, founded: 5, members };
 
 Deno.test("new voters are secret until the only one has stored them", async () => {
   const { slow, delay } = await slowTable();
   const voter = await Voter.open(slow, "n0", "uid of n0", () => 0);
-  await voter.adopt({ n: 1, founded: 5, seats: seats.slice(0, 1) });
+  await voter.adopt({ n: 1, founded: 5, members: members.slice(0, 1) });
   const end = delay();
   const growing = voter.enlarge(GROWN, 8, new Uint8Array(1));
   assertEquals(voter.configuration?.n, 1);

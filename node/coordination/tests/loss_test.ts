@@ -5,8 +5,8 @@ import { Disk } from "../../sim/disk.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import {
   decodeHelloAnswer,
+  encodeCommandAnswer,
   encodeHello,
-  encodeOrderAnswer,
   encodeVoteAnswer,
 } from "../wire/voter_messages.ts";
 import { MachineRun, passTime } from "./_machine.ts";
@@ -56,7 +56,7 @@ class Cluster {
       voters,
       random,
       acceptsLoss,
-      orderTimeout: 300,
+      commandTimeout: 300,
       clock: run,
       wallClock: run.wallClock,
       counters: newCounts(),
@@ -96,11 +96,11 @@ class Cluster {
   }
 
   /** Returns the ids of the voters that a node knows, each with its uid. */
-  async seatsOf(id: string): Promise<readonly string[]> {
+  async membersOf(id: string): Promise<readonly string[]> {
     const hello = encodeHello({ isFounder: false });
     const answer = await this.registersOf(id).receive("hello", hello);
-    const { seats = [] } = decodeHelloAnswer(answer).configuration ?? {};
-    return seats.map(({ id, uid }) => `${id} ${uid}`);
+    const { members = [] } = decodeHelloAnswer(answer).configuration ?? {};
+    return members.map(({ id, uid }) => `${id} ${uid}`);
   }
 
   /** Checks that all nodes know the same voters, and that each of them may fail. */
@@ -110,9 +110,9 @@ class Cluster {
     // A voter that has missed a configuration learns it with the next vote.
     const reads = voters.map((id) => this.registersOf(id).read("key"));
     await Promise.allSettled([...reads, this.pass(15_000)]);
-    const seats = await Promise.all(voters.map((id) => this.seatsOf(id)));
-    assertEquals(seats, voters.map(() => seats[0]), text);
-    assertEquals(seats[0]?.length, voters.length, text);
+    const members = await Promise.all(voters.map((id) => this.membersOf(id)));
+    assertEquals(members, voters.map(() => members[0]), text);
+    assertEquals(members[0]?.length, voters.length, text);
     // Only a bare majority is left, so a decision needs each of its votes.
     const count = Math.floor(voters.length / 2);
     for (const id of voters.slice(0, count)) this.kill(id);
@@ -157,7 +157,7 @@ async function loseWhileGrowing(parts: VoterParts): Promise<void> {
     return from === "a" || to === "a" ? 1 : null;
   };
   for (const id of ["b", "c"]) cluster.start(id, THREE);
-  while ((await cluster.seatsOf("a")).length === 1) await cluster.pass(5);
+  while ((await cluster.membersOf("a")).length === 1) await cluster.pass(5);
   asking.clear();
   while (asking.size < 2) await cluster.pass(5);
   await cluster.pass(10);
@@ -167,22 +167,26 @@ async function loseWhileGrowing(parts: VoterParts): Promise<void> {
   await cluster.checkHealed(THREE);
 }
 
-/** Wishes of earlier runs of two voters arrive late. */
-async function wishLate(parts: VoterParts): Promise<void> {
+/** Join requests of earlier runs of two voters arrive late. */
+async function requestLate(parts: VoterParts): Promise<void> {
   const cluster = new Cluster(parts, 1);
   for (const id of THREE) cluster.start(id, THREE);
   await cluster.pass(FOUNDING);
-  const seats = await cluster.seatsOf("a");
+  const members = await cluster.membersOf("a");
   for (const id of ["b", "c"]) {
-    const wish = { isFounder: false, seat: { id, uid: "old" }, voters: THREE };
-    await cluster.registersOf("a").receive("hello", encodeHello(wish));
+    const request = {
+      isFounder: false,
+      member: { id, uid: "old" },
+      voters: THREE,
+    };
+    await cluster.registersOf("a").receive("hello", encodeHello(request));
   }
   await cluster.pass(20_000);
-  assertEquals([await cluster.seatsOf("a"), cluster.warnings], [seats, []]);
+  assertEquals([await cluster.membersOf("a"), cluster.warnings], [members, []]);
 }
 
-Deno.test("voters that accept a loss keep their votes after late wishes", () =>
-  wishLate({ VoterRegisters }));
+Deno.test("voters that accept a loss keep their votes after late join requests", () =>
+  requestLate({ VoterRegisters }));
 
 Deno.test("voters that accept a loss decide together again, however many have lost their disks", async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -218,22 +222,22 @@ Deno.test("voters that accept no loss wait, and name the option", async () => {
   cluster.acceptsLoss = false;
   for (const id of THREE) cluster.start(id, THREE);
   await cluster.pass(FOUNDING);
-  const seats = await cluster.seatsOf("a");
+  const members = await cluster.membersOf("a");
   for (const id of ["b", "c"]) cluster.kill(id);
   for (const id of ["b", "c"]) cluster.start(id, THREE);
   await cluster.pass(30_000);
-  assertEquals(await cluster.seatsOf("a"), seats);
+  assertEquals(await cluster.membersOf("a"), members);
   const named = /lost their votes: "b", "c"\. .* `acceptLoss: true`/;
   assertEquals(cluster.warnings.filter((one) => named.test(one)).length, 3);
 });
 
-Deno.test("a change is unsure if its home is, also at the first attempt", async () => {
+Deno.test("a change is unsure if its proposer is, also at the first attempt", async () => {
   const time = new VirtualClock();
-  const answer = encodeOrderAnswer({ kind: "unsure" }, 1);
+  const answer = encodeCommandAnswer({ kind: "unsure" }, 1);
   const registers = new VoterRegisters({
     id: "client",
     voters: THREE,
-    orderTimeout: 300,
+    commandTimeout: 300,
     counters: newCounts(),
     clock: time,
     wallClock: () => 1,
@@ -255,7 +259,7 @@ Deno.test("a voter that only confirms a state has no old copy if it forgets that
   const ballots = new Ballots(await Voter.open(table, "a", "1", () => 0), {
     id: "a",
     voters: THREE,
-    orderTimeout: 300,
+    commandTimeout: 300,
     counters: newCounts(),
     clock: new VirtualClock(),
     wallClock: () => 1,
@@ -265,9 +269,9 @@ Deno.test("a voter that only confirms a state has no old copy if it forgets that
     warn: () => {},
     send: () => Promise.resolve(answer),
   });
-  const seat = { id: "b", uid: "2" };
-  const voters = { n: 1, founded: 1, seats: [seat] };
-  const forgotten = { kind: "ok", ballot: 0, state: null, seat } as const;
+  const member = { id: "b", uid: "2" };
+  const voters = { n: 1, founded: 1, members: [member] };
+  const forgotten = { kind: "ok", ballot: 0, state: null, member } as const;
   for (const kind of ["confirm", "accept"] as const) {
     await ballots.ask(voters, { kind, ballot: 8, state: null });
     assertEquals(ballots.isOutdated(forgotten), kind === "accept");
@@ -279,25 +283,25 @@ const FAULTS: Readonly<
   Record<string, Mutation & { run(parts: VoterParts): Promise<void> }>
 > = {
   "a node without a vote drops earlier answers if it is checked": {
-    file: "own_vote.ts",
+    file: "membership.ts",
     code: "if (isBlank && follows || mayBeReplaced) this",
     fault: "if (isBlank && follows) this",
     run: loseWhileGrowing,
   },
-  "a wish does not prove that a disk is lost": {
-    file: "own_vote.ts",
-    code: "2 * left.length > seats.length",
+  "a join request does not prove that a disk is lost": {
+    file: "membership.ts",
+    code: "isMajority(left.length, members.length)",
     fault: "false",
-    run: wishLate,
+    run: requestLate,
   },
   "only the first voter with its disk goes on": {
-    file: "own_vote.ts",
-    code: "(left[0] ?? seats[0])?.id === voter.id",
+    file: "membership.ts",
+    code: "(left[0] ?? members[0])?.id === voter.id",
     fault: "true",
     run: search,
   },
   "a voter whose place another disk has got begins again": {
-    file: "own_vote.ts",
+    file: "membership.ts",
     code: "this.#voter?.isReplaced;",
     fault: "false;",
     run: search,

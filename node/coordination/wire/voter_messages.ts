@@ -5,7 +5,7 @@ import type { ChangeResult } from "../registers.ts";
 import type { Change, NoResult } from "../table.ts";
 
 /** A voter with the disk that it had when it became one. */
-export interface Seat {
+export interface Member {
   /** The id of the node. */
   readonly id: string;
   /** A random text that identifies the contents of its disk. */
@@ -18,7 +18,7 @@ export interface Configuration {
   readonly n: number;
   /** Time of the founding, in µs since 1970. Released nodes use ms. */
   readonly founded: number;
-  readonly seats: readonly Seat[];
+  readonly members: readonly Member[];
 }
 
 /** A request for a vote. */
@@ -56,22 +56,22 @@ export type VoteAnswer =
   /** It has no vote: it is new, or its disk was replaced. */
   | { readonly kind: "none" };
 
-/** A request to the home. */
-export type Order =
+/** A request to the proposer. */
+export type Command =
   | { readonly kind: "read"; readonly key: string }
   /** Returns the keys that begin with `key`, as the value of the result. */
   | { readonly kind: "keys"; readonly key: string }
   | { readonly kind: "change"; readonly change: Change }
   /** Gives a voter that has lost its disk its place back. */
-  | { readonly kind: "replace"; readonly seat: Seat }
+  | { readonly kind: "replace"; readonly member: Member }
   /** Writes the state again, so that a new voter gets it. */
   | { readonly kind: "copy" };
 
-/** The answer of the home. */
-export type OrderAnswer =
+/** The answer of the proposer. */
+export type CommandAnswer =
   | { readonly kind: "done"; readonly result: ChangeResult }
   /**
-   * Another voter is the home. The order was not executed, but if it `isSent`, voters may have
+   * Another voter is the proposer. The command was not executed, but if it `isSent`, voters may have
    * accepted its change.
    */
   | {
@@ -90,7 +90,7 @@ export interface Hello {
   /** `true` if the node will found a configuration, if there is none. */
   readonly isFounder: boolean;
   /** The node, if it has no vote and wants one. */
-  readonly seat?: Seat;
+  readonly member?: Member;
   /** The ids of all voters that it expects. */
   readonly voters?: readonly string[];
 }
@@ -109,13 +109,13 @@ export interface HelloAnswer {
 
 /** The only table. Further ones would have other numbers. */
 const SLOT = 0;
-const MAX_SEATS = 7;
+const MAX_MEMBERS = 7;
 /** Maximum length of all that surrounds the table in a state, in bytes. */
 const STATE_ROOM = 512;
 const VOTES = ["prepare", "accept", "confirm", "copy"] as const;
-const ORDERS = ["read", "change", "replace", "copy", "keys"] as const;
+const COMMANDS = ["read", "change", "replace", "copy", "keys"] as const;
 const VOTE_ANSWERS = ["ok", "above", "newer", "none"] as const;
-const ORDER_ANSWERS = [
+const COMMAND_ANSWERS = [
   "done",
   "elsewhere",
   "unsure",
@@ -126,12 +126,12 @@ const ORDER_ANSWERS = [
 
 export function writeConfiguration(
   writer: Writer,
-  { n, founded, seats }: Configuration,
+  { n, founded, members }: Configuration,
 ): void {
   writer.u32(n);
   writer.u64(founded);
-  writer.u8(seats.length);
-  for (const { id, uid } of seats) {
+  writer.u8(members.length);
+  for (const { id, uid } of members) {
     writer.text(id);
     writer.text(uid);
   }
@@ -141,12 +141,12 @@ export function readConfiguration(reader: Reader): Configuration {
   const n = reader.u32();
   const founded = reader.u64();
   const length = reader.u8();
-  if (length > MAX_SEATS) throw malformed(`it names ${length} voters`);
-  const seats = Array.from({ length }, () => ({
+  if (length > MAX_MEMBERS) throw malformed(`it names ${length} voters`);
+  const members = Array.from({ length }, () => ({
     id: reader.text(),
     uid: reader.text(),
   }));
-  return { n, founded, seats };
+  return { n, founded, members };
 }
 
 /** A table and its voters. */
@@ -233,7 +233,7 @@ export function decodeVoteAnswer(bytes: Uint8Array): VoteAnswer {
   return { kind };
 }
 
-/** Encodes the keys that an order asked for. */
+/** Encodes the keys that a command asked for. */
 export function encodeKeys(keys: readonly string[]): Uint8Array {
   const writer = new Writer(1_024);
   for (const key of keys) writer.text(key);
@@ -248,25 +248,26 @@ export function decodeKeys(bytes: Uint8Array): string[] {
 }
 
 /**
- * `avoid` has one bit for each place whose voter did not execute the order. `timeout` is the time
- * that the home has for it, in ms.
+ * `avoid` has one bit for each place whose voter did not execute the command. `timeout` is the time
+ * that the proposer has for it, in ms.
  */
-export function encodeOrder(
-  order: Order,
+export function encodeCommand(
+  command: Command,
   avoid: number,
   timeout: number,
 ): Uint8Array {
   const writer = new Writer(128);
-  writer.u8(ORDERS.indexOf(order.kind));
+  writer.u8(COMMANDS.indexOf(command.kind));
   writer.u16(SLOT);
   writer.u8(avoid);
   writer.u16(timeout);
-  if (order.kind === "read" || order.kind === "keys") writer.text(order.key);
-  else if (order.kind === "replace") {
-    writer.text(order.seat.id);
-    writer.text(order.seat.uid);
-  } else if (order.kind === "change") {
-    const { key, since, value, tag, isRetry } = order.change;
+  if (command.kind === "read" || command.kind === "keys") {
+    writer.text(command.key);
+  } else if (command.kind === "replace") {
+    writer.text(command.member.id);
+    writer.text(command.member.uid);
+  } else if (command.kind === "change") {
+    const { key, since, value, tag, isRetry } = command.change;
     writer.text(key);
     writer.u64(since);
     writer.u48(tag);
@@ -276,23 +277,23 @@ export function encodeOrder(
   return writer.copy();
 }
 
-export function decodeOrder(bytes: Uint8Array): {
-  readonly order: Order;
+export function decodeCommand(bytes: Uint8Array): {
+  readonly command: Command;
   readonly avoid: number;
   readonly timeout: number;
 } {
   const reader = new Reader(bytes);
-  const kind = kindOf(reader, ORDERS);
+  const kind = kindOf(reader, COMMANDS);
   checkSlot(reader);
   const avoid = reader.u8();
   const timeout = reader.u16();
-  if (kind === "copy") return { order: { kind }, avoid, timeout };
+  if (kind === "copy") return { command: { kind }, avoid, timeout };
   if (kind === "read" || kind === "keys") {
-    return { order: { kind, key: reader.text() }, avoid, timeout };
+    return { command: { kind, key: reader.text() }, avoid, timeout };
   }
   if (kind === "replace") {
-    const seat = { id: reader.text(), uid: reader.text() };
-    return { order: { kind, seat }, avoid, timeout };
+    const member = { id: reader.text(), uid: reader.text() };
+    return { command: { kind, member }, avoid, timeout };
   }
   const key = reader.text();
   const since = reader.u64();
@@ -300,18 +301,18 @@ export function decodeOrder(bytes: Uint8Array): {
   const isRetry = reader.u8() === 1;
   const value = reader.bytesOrNull();
   return {
-    order: { kind, change: { key, since, value, tag, isRetry } },
+    command: { kind, change: { key, since, value, tag, isRetry } },
     avoid,
     timeout,
   };
 }
 
-export function encodeOrderAnswer(
-  answer: OrderAnswer,
+export function encodeCommandAnswer(
+  answer: CommandAnswer,
   founded: number,
 ): Uint8Array {
   const writer = new Writer(64);
-  writer.u8(ORDER_ANSWERS.indexOf(answer.kind));
+  writer.u8(COMMAND_ANSWERS.indexOf(answer.kind));
   writer.u64(founded);
   if (answer.kind === "elsewhere") {
     writer.u8(answer.place);
@@ -325,11 +326,11 @@ export function encodeOrderAnswer(
   return writer.copy();
 }
 
-export function decodeOrderAnswer(
+export function decodeCommandAnswer(
   bytes: Uint8Array,
-): { readonly answer: OrderAnswer; readonly founded: number } {
+): { readonly answer: CommandAnswer; readonly founded: number } {
   const reader = new Reader(bytes);
-  const kind = kindOf(reader, ORDER_ANSWERS);
+  const kind = kindOf(reader, COMMAND_ANSWERS);
   const founded = reader.u64();
   if (kind === "elsewhere") {
     const place = reader.u8();
@@ -344,13 +345,13 @@ export function decodeOrderAnswer(
 }
 
 export function encodeHello(
-  { isFounder, seat, voters = [] }: Hello,
+  { isFounder, member, voters = [] }: Hello,
 ): Uint8Array {
   const writer = new Writer(128);
   writer.u8(Number(isFounder));
   // Released nodes ignore the rest, and do not write it.
-  if (seat) {
-    for (const text of [seat.id, seat.uid, ...voters]) writer.text(text);
+  if (member) {
+    for (const text of [member.id, member.uid, ...voters]) writer.text(text);
   }
   return writer.copy();
 }
@@ -359,11 +360,11 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const reader = new Reader(bytes);
   const isFounder = reader.u8() === 1;
   if (reader.done) return { isFounder };
-  const seat = { id: reader.text(), uid: reader.text() };
+  const member = { id: reader.text(), uid: reader.text() };
   const voters: string[] = [];
   while (!reader.done) voters.push(reader.text());
-  if (voters.length > MAX_SEATS) throw malformed("it names too many voters");
-  return { isFounder, seat, voters };
+  if (voters.length > MAX_MEMBERS) throw malformed("it names too many voters");
+  return { isFounder, member, voters };
 }
 
 export function encodeHelloAnswer(answer: HelloAnswer): Uint8Array {

@@ -23,22 +23,22 @@ import {
   writePull,
 } from "./state_messages.ts";
 import {
+  type Command,
+  type CommandAnswer,
+  decodeCommand,
+  decodeCommandAnswer,
   decodeHello,
   decodeHelloAnswer,
   decodeKeys,
-  decodeOrder,
-  decodeOrderAnswer,
   decodeVote,
   decodeVoteAnswer,
+  encodeCommand,
+  encodeCommandAnswer,
   encodeHello,
   encodeHelloAnswer,
   encodeKeys,
-  encodeOrder,
-  encodeOrderAnswer,
   encodeVote,
   encodeVoteAnswer,
-  type Order,
-  type OrderAnswer,
   type Vote,
   type VoteAnswer,
 } from "../../coordination/wire/voter_messages.ts";
@@ -144,7 +144,7 @@ sample(
 const configuration = {
   n: 3,
   founded: 1_700_000_000_123,
-  seats: [{ id: "ada", uid: "1f" }, { id: "bob", uid: "2e" }],
+  members: [{ id: "ada", uid: "1f" }, { id: "bob", uid: "2e" }],
 };
 const VOTES: readonly (readonly [string, Vote])[] = [
   [
@@ -212,13 +212,13 @@ sample(
   decodeVoteAnswer,
 );
 
-const ORDERS: readonly (readonly [string, Order])[] = [
+const COMMANDS: readonly (readonly [string, Command])[] = [
   ["00000005271000076c6f636b2fc3bc", { kind: "read", key: "lock/ü" }],
   ["0400000527100000", { kind: "keys", key: "" }],
   ["030000052710", { kind: "copy" }],
   ["020000052710000361646100023166", {
     kind: "replace",
-    seat: { id: "ada", uid: "1f" },
+    member: { id: "ada", uid: "1f" },
   }],
   ["010000052710000161000000000000000780000000000001000000040001feff", {
     kind: "change",
@@ -229,18 +229,18 @@ const ORDERS: readonly (readonly [string, Order])[] = [
     change: { key: "a", since: 7, value: null, tag: 1, isRetry: false },
   }],
 ];
-for (const [hex, order] of ORDERS) {
-  const change = order.kind === "change" ? order.change.value : null;
+for (const [hex, command] of COMMANDS) {
+  const change = command.kind === "change" ? command.change.value : null;
   sample(
-    `order "${order.kind}"${change === null ? "" : " with a value"}`,
+    `command "${command.kind}"${change === null ? "" : " with a value"}`,
     hex,
-    { order, avoid: 5, timeout: 10_000 },
-    ({ order, avoid, timeout }) => encodeOrder(order, avoid, timeout),
-    decodeOrder,
+    { command, avoid: 5, timeout: 10_000 },
+    ({ command, avoid, timeout }) => encodeCommand(command, avoid, timeout),
+    decodeCommand,
   );
 }
 
-const ORDER_ANSWERS: readonly (readonly [string, OrderAnswer])[] = [
+const COMMAND_ANSWERS: readonly (readonly [string, CommandAnswer])[] = [
   ["000000018bcfe5687b010000000000000009000000040001feff", {
     kind: "done",
     result: { isMade: true, version: 9, value: bytes },
@@ -251,18 +251,18 @@ const ORDER_ANSWERS: readonly (readonly [string, OrderAnswer])[] = [
   ["040000018bcfe5687b", { kind: "unreachable" }],
   ["050000018bcfe5687b", { kind: "sent" }],
 ];
-for (const [hex, answer] of ORDER_ANSWERS) {
+for (const [hex, answer] of COMMAND_ANSWERS) {
   sample(
-    `result "${answer.kind}" of an order`,
+    `result "${answer.kind}" of a command`,
     hex,
     { answer, founded: 1_700_000_000_123 },
-    ({ answer, founded }) => encodeOrderAnswer(answer, founded),
-    decodeOrderAnswer,
+    ({ answer, founded }) => encodeCommandAnswer(answer, founded),
+    decodeCommandAnswer,
   );
 }
 
 sample(
-  "result of an order with the age of a session, which version 0.2.0 ignores",
+  "result of a command with the age of a session, which version 0.2.0 ignores",
   "000000018bcfe5687b000000000000000009000000040001feff00000708",
   {
     answer: {
@@ -271,8 +271,8 @@ sample(
     } as const,
     founded: 1_700_000_000_123,
   },
-  ({ answer, founded }) => encodeOrderAnswer(answer, founded),
-  decodeOrderAnswer,
+  ({ answer, founded }) => encodeCommandAnswer(answer, founded),
+  decodeCommandAnswer,
 );
 
 const voters = ["ada", "bob", "eve"];
@@ -281,11 +281,11 @@ for (
     ["01", { isFounder: true }],
     [
       "0000036164610002316600036164610003626f620003657665",
-      { isFounder: false, seat: { id: "ada", uid: "1f" }, voters },
+      { isFounder: false, member: { id: "ada", uid: "1f" }, voters },
     ],
   ] as const
 ) {
-  const name = "seat" in hello ? "wish to vote" : "question for the voters";
+  const name = "member" in hello ? "join request" : "question for the voters";
   sample(name, hex, hello, encodeHello, decodeHello);
 }
 

@@ -7,7 +7,7 @@
  *   all nodes that were started with more voters, as soon as all of them ask for it.
  * - The disks of all voters are empty. Then the one with the first id founds the configuration.
  *
- * If most disks are lost, no majority can give their places away. With `acceptsLoss`, the first voter
+ * If a majority of the disks are lost, no majority can give their places away. With `acceptsLoss`, the first voter
  * that still has its disk then becomes the only voter, with the newest remaining state. It gives
  * votes to the others. If all disks are lost, the voter with the first id becomes the only one,
  * without data.
@@ -17,10 +17,12 @@
  */
 import type { Sleep } from "../../common/sleep.ts";
 import { setBounded } from "../../common/bounded.ts";
+import { isMajority } from "../../common/majority.ts";
 import { listed } from "../../common/options.ts";
 import { MemoryTable } from "../../storage/memory.ts";
 import type { StoredTable } from "../../storage/types.ts";
 import {
+  type Command,
   type Configuration,
   decodeHello,
   decodeHelloAnswer,
@@ -28,26 +30,25 @@ import {
   encodeHelloAnswer,
   type Hello,
   type HelloAnswer,
-  type Order,
-  type Seat,
+  type Member,
   type Vote,
   type VoteAnswer,
 } from "../wire/voter_messages.ts";
 import { VOTE_TIMEOUT } from "./ballots.ts";
-import { Home } from "./home.ts";
+import { Proposer } from "./proposer.ts";
 import { Voter } from "./voter.ts";
 import type { VotersContext } from "./voters_context.ts";
 
-/** Time for which the wish of a node to vote counts, in ms. */
-const WISH_TIMEOUT = 5_000;
-/** Time for which a wish shows a lost disk, in ms. A node wishes again only after its order has failed. */
+/** Time for which a join request counts, in ms. */
+const JOIN_REQUEST_TIMEOUT = 5_000;
+/** Time for which a join request shows a lost disk, in ms. A node asks again only after its command has failed. */
 const LOSS_TIMEOUT = 15_000;
 /** Time after which a node reports that it still has no vote, in ms. */
 const REPORT_AFTER = 10_000;
 /** Minimum interval at which an only voter looks for another one, in ms. */
 const CHECK_INTERVAL = 5_000;
-/** Number of nodes whose wishes are remembered. */
-const MAX_WISHES = 16;
+/** Number of nodes whose join requests are remembered. */
+const MAX_JOIN_REQUESTS = 16;
 /** The numbers of voters that can decide. */
 const COUNTS: readonly number[] = [1, 3, 5, 7];
 
@@ -58,24 +59,24 @@ export function canDecide(voters: readonly string[]): boolean {
 }
 
 /** A node that wants to vote, and the voters that it expects. */
-interface Wish {
-  readonly seat: Seat;
+interface JoinRequest {
+  readonly member: Member;
   readonly voters: readonly string[];
   readonly at: number;
 }
 
 /** The vote of a node, and what the node knows of other voters. */
-export class OwnVote {
+export class Membership {
   readonly #context: VotersContext;
   readonly #sleep: Sleep;
   #voter: Voter | null = null;
-  #home: Home | null = null;
+  #proposer: Proposer | null = null;
   #table: StoredTable | null = null;
   /** A configuration in which this node has no vote yet. */
   #known: Configuration | null = null;
   /** Number of times that this node has reported an empty disk to a node that may found other voters. */
   #blankAnswers = 0;
-  readonly #wishes = new Map<string, Wish>();
+  readonly #joinRequests = new Map<string, JoinRequest>();
   #checkAt = 0;
   /** Time since which this node waits for a vote beside the only voter. */
   #waitingSince: number | null = null;
@@ -87,10 +88,10 @@ export class OwnVote {
   /** Time of the founding whose voters have answered this node. */
   founded = 0;
 
-  /** `nap` is the pause while nothing is to do. It ends if the storage fails. */
-  constructor(context: VotersContext, nap: Sleep) {
+  /** `sleep` is the pause while nothing is to do. It ends if the storage fails. */
+  constructor(context: VotersContext, sleep: Sleep) {
     this.#context = context;
-    this.#sleep = nap;
+    this.#sleep = sleep;
   }
 
   /** The newest configuration that this node knows. */
@@ -98,38 +99,38 @@ export class OwnVote {
     return this.#voter?.configuration ?? this.#known;
   }
 
-  /** The home of this node; `null` if it has no vote. */
-  get home(): Home | null {
-    const hasVote = this.#home !== null && this.#home.place >= 0;
-    return hasVote && this.conflict === null ? this.#home : null;
+  /** The proposer of this node; `null` if it has no vote. */
+  get proposer(): Proposer | null {
+    const hasVote = this.#proposer !== null && this.#proposer.place >= 0;
+    return hasVote && this.conflict === null ? this.#proposer : null;
   }
 
   /** `true` if this node has its vote, and a copy of the table. */
   get isReady(): boolean {
     const { configuration, accepted } = this.#voter ?? {};
-    return this.home !== null && accepted?.n === configuration?.n;
+    return this.proposer !== null && accepted?.n === configuration?.n;
   }
 
   /** `true` if the cluster has other voters, which this node can use. */
   get isLeftOut(): boolean {
     const { id } = this.#context;
-    const seats = this.#known?.seats ?? [];
-    return this.#voter?.configuration === null && seats.length > 1 &&
-      !seats.some((seat) => seat.id === id);
+    const members = this.#known?.members ?? [];
+    return this.#voter?.configuration === null && members.length > 1 &&
+      !members.some((member) => member.id === id);
   }
 
   /** `true` if this node has lost its disk, and waits for its former place. */
   get hasLostDisk(): boolean {
     const { id } = this.#context;
     return this.#voter?.configuration === null &&
-      this.#known?.seats.some((seat) => seat.id === id) === true;
+      this.#known?.members.some((member) => member.id === id) === true;
   }
 
   /** `true` if `step` has nothing to do, unless the storage fails. */
   get isSettled(): boolean {
     const { configuration, failure } = this.#voter ?? {};
-    return this.isReady && !failure && configuration?.seats.length !== 1 &&
-      !this.areMostLost;
+    return this.isReady && !failure && configuration?.members.length !== 1 &&
+      !this.isMajorityLost;
   }
 
   /**
@@ -140,7 +141,7 @@ export class OwnVote {
     const { voters, acceptsLoss } = this.#context;
     const isFree = acceptsLoss || this.#table instanceof MemoryTable;
     if (isFree || this.#voter === null || this.#voter.configuration) return [];
-    const ids = this.#known?.seats.map(({ id }) => id) ?? this.#voter.others;
+    const ids = this.#known?.members.map(({ id }) => id) ?? this.#voter.others;
     return ids.some((id) => voters.includes(id)) ? [] : ids;
   }
 
@@ -148,27 +149,27 @@ export class OwnVote {
     return this.#context.id === this.#context.voters[0];
   }
 
-  /** `true` if most voters seem to have lost their disks. */
-  get areMostLost(): boolean {
-    return 2 * this.#lost > (this.configuration?.seats.length ?? 0);
+  /** `true` if a majority of the voters seem to have lost their disks. */
+  get isMajorityLost(): boolean {
+    return isMajority(this.#lost, this.configuration?.members.length ?? 0);
   }
 
-  /** Number of voters that seem to have lost their disks, as they wish for a vote with another uid. */
+  /** Number of voters that seem to have lost their disks, as they ask to join with another uid. */
   get #lost(): number {
     const oldest = this.#context.clock.now() - LOSS_TIMEOUT;
-    const seats = this.configuration?.seats ?? [];
-    return seats.filter(({ id, uid }) => {
+    const members = this.configuration?.members ?? [];
+    return members.filter(({ id, uid }) => {
       if (id === this.#context.id) return this.hasLostDisk;
-      const wish = this.#wishes.get(id);
-      return wish && wish.seat.uid !== uid && wish.at > oldest;
+      const request = this.#joinRequests.get(id);
+      return request && request.member.uid !== uid && request.at > oldest;
     }).length;
   }
 
   /**
-   * Makes one step towards the vote of this node, or towards more voters. Resolves to the order that
+   * Makes one step towards the vote of this node, or towards more voters. Resolves to the command that
    * the voters must execute for the next one, or to `null`.
    */
-  async step(): Promise<Order | null> {
+  async step(): Promise<Command | null> {
     const failure = this.#voter?.failure;
     if (failure) {
       this.#context.counters.storageErrors++;
@@ -192,11 +193,11 @@ export class OwnVote {
     if (voter.configuration === null) await this.#findConfiguration(voter);
     const { configuration: known } = this;
     // Another voter may have gone on alone, although this one counts fewer lost disks.
-    const isInDoubt = this.areMostLost ||
-      this.#context.acceptsLoss && this.home !== null && this.#lost > 0;
+    const isInDoubt = this.isMajorityLost ||
+      this.#context.acceptsLoss && this.proposer !== null && this.#lost > 0;
     if (known && isInDoubt && await this.#recover(voter, known)) return null;
     if (this.isReady) {
-      if (voter.configuration?.seats.length !== 1) return null;
+      if (voter.configuration?.members.length !== 1) return null;
       await this.#grow(voter);
       await this.#findConflict(voter);
       return null;
@@ -205,7 +206,7 @@ export class OwnVote {
     if (voter.configuration !== null) return { kind: "copy" };
     const { id } = this.#context;
     if (this.hasLostDisk) {
-      return { kind: "replace", seat: { id, uid: voter.uid } };
+      return { kind: "replace", member: { id, uid: voter.uid } };
     }
     const members = new Set(this.#context.others());
     const { others } = this;
@@ -214,7 +215,7 @@ export class OwnVote {
       this.#context.warn(
         `node "${id}" has used the data of ${names}, and waits: start ${names}, and pass the same voters on all nodes. To begin without that data, start "${id}" with acceptLoss: true`,
       );
-    } else if (this.#known !== null) this.#checkWish(this.#known);
+    } else if (this.#known !== null) this.#reportNoVote(this.#known);
     return null;
   }
 
@@ -235,7 +236,7 @@ export class OwnVote {
 
   async #vote(voter: Voter, vote: Vote): Promise<VoteAnswer> {
     const { uid, kind, configuration } = vote;
-    // A late order of an earlier run of this node may have given its place away.
+    // A late command of an earlier run of this node may have given its place away.
     const mayBeReplaced = this.#context.acceptsLoss && uid !== voter.uid &&
       kind !== "copy" && configuration.founded === voter.configuration?.founded;
     if (mayBeReplaced) {
@@ -247,12 +248,12 @@ export class OwnVote {
 
   /** Answers a node that looks for the configuration. */
   answerHello(bytes: Uint8Array): Uint8Array {
-    const { isFounder, seat, voters = [] } = decodeHello(bytes);
-    if (seat) {
-      const wish = { seat, voters, at: this.#context.clock.now() };
-      setBounded(this.#wishes, seat.id, wish, MAX_WISHES);
-      this.#checkVoters(seat.id, voters);
-      if (this.areMostLost) this.#sleep.wake();
+    const { isFounder, member, voters = [] } = decodeHello(bytes);
+    if (member) {
+      const request = { member, voters, at: this.#context.clock.now() };
+      setBounded(this.#joinRequests, member.id, request, MAX_JOIN_REQUESTS);
+      this.#checkVoters(member.id, voters);
+      if (this.isMajorityLost) this.#sleep.wake();
     }
     const voter = this.#voter;
     // Other nodes may remember a founding that was repeated.
@@ -263,7 +264,7 @@ export class OwnVote {
     // foundings.
     const follows = isFounder && !this.#isFounder;
     // A node that looks for lost disks may replace the voters. Earlier answers must not bring them back.
-    const isCheck = isFounder && !seat && voter?.configuration === null;
+    const isCheck = isFounder && !member && voter?.configuration === null;
     const mayBeReplaced = isCheck && this.#context.acceptsLoss;
     if (isBlank && follows || mayBeReplaced) this.#blankAnswers++;
     const showsUid = isBlank && follows || isCheck && configuration !== null;
@@ -280,7 +281,7 @@ export class OwnVote {
     if (this.#voter?.configuration) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#askAll({ isFounder: false }, ({ configuration }) => {
-      if (configuration === null || configuration.seats.length === 1) return;
+      if (configuration === null || configuration.members.length === 1) return;
       // The others may not be up.
       this.#known = configuration;
       resolve();
@@ -291,13 +292,13 @@ export class OwnVote {
   /** Stops voting. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#home?.close();
+    this.#proposer?.close();
     await this.#table?.close();
   }
 
   async #open(): Promise<void> {
-    this.#home?.close();
-    this.#home = null;
+    this.#proposer?.close();
+    this.#proposer = null;
     this.#voter = null;
     await this.#table?.close();
     const { id, voters, clock, random, warn } = this.#context;
@@ -308,14 +309,14 @@ export class OwnVote {
     const now = (): number => clock.now();
     this.#voter = await Voter.open(table, id, uid, now, this.#sleep);
     const { configuration } = this.#voter;
-    if (configuration && configuration.seats.length > voters.length) {
+    if (configuration && configuration.members.length > voters.length) {
       warn(
         `more than half of the voters ${
           namesOf(configuration)
         } must be up, although this node was started with fewer. Voters cannot be removed: pass all of them`,
       );
     }
-    this.#home = new Home(this.#voter, this.#context);
+    this.#proposer = new Proposer(this.#voter, this.#context);
   }
 
   /** Asks the other nodes for the configuration. If all voters are new, the first one founds it. */
@@ -323,14 +324,14 @@ export class OwnVote {
     const { id, voters, wallClock } = this.#context;
     const isFounder = this.#isFounder;
     const blankAnswers = this.#blankAnswers;
-    const seat = { id, uid: voter.uid };
-    const answers = await this.#askAll({ isFounder, seat, voters });
+    const member = { id, uid: voter.uid };
+    const answers = await this.#askAll({ isFounder, member, voters });
     // An answer may come from a founder that has lost its disk, and has asked again since.
     if (blankAnswers !== this.#blankAnswers) return;
     const found = newestOf(answers);
     if (found !== null) {
-      const hasSeat = found.seats.some(({ uid }) => uid === voter.uid);
-      if (hasSeat) await voter.adopt(found);
+      const hasMember = found.members.some(({ uid }) => uid === voter.uid);
+      if (hasMember) await voter.adopt(found);
       else this.#known = found;
       if (this.others.length > 0) await voter.follow(this.others);
       return;
@@ -344,11 +345,11 @@ export class OwnVote {
         }" has seen some: stop all nodes to begin again`,
       );
     }
-    const seats = voters.map((id) => ({
+    const members = voters.map((id) => ({
       id,
       uid: id === voter.id ? voter.uid : answers.get(id)?.uid ?? "",
     }));
-    if (seats.some(({ uid }) => uid === "")) return;
+    if (members.some(({ uid }) => uid === "")) return;
     // Tokens begin at this time. They rise over the tokens of a lost founding, even if one clock was
     // wrong then or is wrong now, and if there was more than one change per ms.
     const times = [...answers.values()].map(({ time = NaN }) => time)
@@ -356,7 +357,7 @@ export class OwnVote {
     const sorted = [wallClock(), ...times].sort((a, b) => a - b);
     const median = sorted[sorted.length >>> 1] ?? 0;
     const founded = Math.max(1, Math.floor(1_000 * median));
-    await voter.adopt({ n: 1, founded, seats });
+    await voter.adopt({ n: 1, founded, members });
   }
 
   /** Asks all nodes that may know the configuration. */
@@ -380,12 +381,12 @@ export class OwnVote {
   }
 
   /**
-   * Checks whether most voters have lost their disks. If so, and the program accepts the loss, the first
-   * voter with its disk becomes the only one. Resolves to true if no order can be executed now.
+   * Checks whether a majority of the voters have lost their disks. If so, and the program accepts the loss, the first
+   * voter with its disk becomes the only one. Resolves to true if no command can be executed now.
    */
   async #recover(voter: Voter, known: Configuration): Promise<boolean> {
     const { voters, acceptsLoss, warn } = this.#context;
-    // Ask again: since its wish, a node may have got its vote back.
+    // Ask again: since its join request, a node may have got its vote back.
     const answers = await this.#askAll({ isFounder: true });
     const newest = newestOf(answers);
     if (newest?.founded === known.founded && newest.n > known.n) {
@@ -394,48 +395,48 @@ export class OwnVote {
     }
     const uidOf = (id: string): string | undefined =>
       id === voter.id ? voter.uid : answers.get(id)?.uid;
-    const { seats } = known;
-    const left = seats.filter(({ id, uid }) =>
+    const { members } = known;
+    const left = members.filter(({ id, uid }) =>
       [uid, ""].includes(uidOf(id) ?? "")
     );
-    if (2 * left.length > seats.length) {
-      this.#wishes.clear();
+    if (isMajority(left.length, members.length)) {
+      this.#joinRequests.clear();
       return false;
     }
     if (!acceptsLoss) {
       const lost = listed(
-        seats.filter((seat) => !left.includes(seat)).map(({ id }) => id),
+        members.filter((member) => !left.includes(member)).map(({ id }) => id),
       );
       warn(
-        seats.length === 1
+        members.length === 1
           ? `the votes of ${lost}, the only voter, are lost, but other nodes have seen some: stop all nodes to begin again`
-          : `most voters have lost their votes: ${lost}. If you have their files, put them back. To go on with what is left, which may lack the last changes, start all nodes once with \`acceptLoss: true\``,
+          : `a majority of the voters have lost their votes: ${lost}. If you have their files, put them back. To go on with what is left, which may lack the last changes, start all nodes once with \`acceptLoss: true\``,
       );
       return true;
     }
     // A node that does not answer may know a newer configuration.
-    const ids = [...voters, ...seats.map(({ id }) => id)];
-    const isHeir = (left[0] ?? seats[0])?.id === voter.id;
-    if (isHeir && ids.every((id) => uidOf(id) !== undefined)) {
-      this.#home?.outlive(known);
+    const ids = [...voters, ...members.map(({ id }) => id)];
+    const isSuccessor = (left[0] ?? members[0])?.id === voter.id;
+    if (isSuccessor && ids.every((id) => uidOf(id) !== undefined)) {
+      this.#proposer?.forceSingleVoter(known);
     }
     return true;
   }
 
   /** If this node is the only voter, gives votes to those that want to be voters beside it. */
   async #grow(voter: Voter): Promise<void> {
-    const oldest = this.#context.clock.now() - WISH_TIMEOUT;
-    for (const { voters } of this.#wishes.values()) {
+    const oldest = this.#context.clock.now() - JOIN_REQUEST_TIMEOUT;
+    for (const { voters } of this.#joinRequests.values()) {
       if (!voters.includes(voter.id) || !canDecide(voters)) continue;
-      const seats = voters.flatMap((id): Seat[] => {
+      const members = voters.flatMap((id): Member[] => {
         if (id === voter.id) return [{ id, uid: voter.uid }];
-        const wish = this.#wishes.get(id);
-        const isSame = wish?.voters.join("\n") === voters.join("\n");
-        return wish && isSame && wish.at > oldest ? [wish.seat] : [];
+        const request = this.#joinRequests.get(id);
+        const isSame = request?.voters.join("\n") === voters.join("\n");
+        return request && isSame && request.at > oldest ? [request.member] : [];
       });
-      if (seats.length < voters.length) continue;
-      this.#wishes.clear();
-      return void await this.#home?.grow(seats);
+      if (members.length < voters.length) continue;
+      this.#joinRequests.clear();
+      return void await this.#proposer?.grow(members);
     }
   }
 
@@ -449,24 +450,24 @@ export class OwnVote {
     const count = [...others()].length;
     const isDue = now >= this.#checkAt || count > this.#othersThen;
     this.#othersThen = count;
-    if (own?.seats.length !== 1 || !isDue) return;
+    if (own?.members.length !== 1 || !isDue) return;
     this.#checkAt = now + CHECK_INTERVAL;
     const answers = await this.#askAll({ isFounder: false });
     for (const { configuration: other } of answers.values()) {
       if (other === null || other.founded === own.founded) continue;
-      const hasOthers = other.seats.some((seat) => seat.id !== id);
-      const isOlder = other.seats.length > 1 || other.founded < own.founded;
+      const hasOthers = other.members.some((member) => member.id !== id);
+      const isOlder = other.members.length > 1 || other.founded < own.founded;
       if (!hasOthers || !isOlder) continue;
       this.conflict =
         `node "${id}" has begun as the only voter, but the cluster has the voters ${
           namesOf(other)
         }. Both have data of their own, so this node refuses calls. Stop all nodes, keep the storage of the side whose data counts, and move that of the other side away. Then start all with the same voters`;
-      this.#home?.close();
+      this.#proposer?.close();
       this.#context.warn(this.conflict, "error");
       // The other side reports it, too.
       return void await this.#askAll({
         isFounder: false,
-        seat: { id, uid },
+        member: { id, uid },
         voters,
       });
     }
@@ -489,8 +490,10 @@ export class OwnVote {
         }. Pass the same voters on all nodes`,
       );
     }
-    if (this.home === null || !configuration) return;
-    if (configuration.seats.some((seat) => voters.includes(seat.id))) return;
+    if (this.proposer === null || !configuration) return;
+    if (configuration.members.some((member) => voters.includes(member.id))) {
+      return;
+    }
     this.#context.warn(
       `node "${id}" was started with the voters ${
         listed(voters)
@@ -502,11 +505,11 @@ export class OwnVote {
   }
 
   /** Reports why this node gets no vote beside those of the configuration. */
-  #checkWish(configuration: Configuration): void {
-    const { seats } = configuration;
+  #reportNoVote(configuration: Configuration): void {
+    const { members } = configuration;
     const { id, voters, clock } = this.#context;
-    const [only] = seats;
-    if (seats.length === 1 && only && voters.includes(only.id)) {
+    const [only] = members;
+    if (members.length === 1 && only && voters.includes(only.id)) {
       const since = this.#waitingSince ??= clock.now();
       if (clock.now() - since < REPORT_AFTER) return;
       return this.#context.warn(
@@ -537,6 +540,6 @@ function newestOf(
   return newest;
 }
 
-function namesOf({ seats }: Configuration): string {
-  return listed(seats.map(({ id }) => id));
+function namesOf({ members }: Configuration): string {
+  return listed(members.map(({ id }) => id));
 }

@@ -1,36 +1,36 @@
 /**
- * The home is the voter that changes the table for all nodes, in Paxos the proposer. Nodes send it
- * orders: requests to read or change keys. It executes all waiting orders on its copy, and asks the
- * voters to accept the new state. Once a majority has accepted it, the home answers.
+ * The proposer is the voter that changes the table for all nodes, in Paxos the proposer. Nodes send it
+ * commands: requests to read or change keys. It executes all waiting commands on its copy, and asks the
+ * voters to accept the new state. Once a majority has accepted it, the proposer answers.
  *
- * This is CASPaxos (Rystsov, 2018) with one register. A home first prepares a ballot, and takes
+ * This is CASPaxos (Rystsov, 2018) with one register. A proposer first prepares a ballot, and takes
  * over the newest state among the answers of a majority. Each accepted ballot includes the
- * promise for the next one of the same home, so further changes take one round trip. Any voter
- * can become the home at any time. Two homes at a time are slow, but correct.
+ * promise for the next one of the same proposer, so further changes take one round trip. Any voter
+ * can become the proposer at any time. Two proposers at a time are slow, but correct.
  */
 import { pause } from "@devts/routing/clock";
 import { Ballots } from "./ballots.ts";
 import { Table } from "../table.ts";
-import { execute, type State } from "./home_state.ts";
+import { execute, type State } from "./commands.ts";
 import { SessionAges } from "./session_ages.ts";
 import { PLACES, type Voter } from "./voter.ts";
 import {
+  type Command,
+  type CommandAnswer,
   type Configuration,
   decodeState,
-  type Order,
-  type OrderAnswer,
-  type Seat,
+  type Member,
 } from "../wire/voter_messages.ts";
 import type { VotersContext } from "./voters_context.ts";
 
-/** Maximum number of orders that wait, and that travel in one state. */
-const MAX_ORDERS = 4_096;
+/** Maximum number of commands that wait, and that travel in one state. */
+const MAX_COMMANDS = 4_096;
 /** Pause before another attempt, in ms. It doubles with each attempt, up to 16 times that. */
 const RETRY_PAUSE = 10;
-/** Interval at which orders that have waited for too long are answered, in ms. */
+/** Interval at which commands that have waited for too long are answered, in ms. */
 const EXPIRE_INTERVAL = 50;
 
-/** The state that this home may change with its next ballot. */
+/** The state that this proposer may change with its next ballot. */
 interface Turn extends State {
   readonly ballot: number;
   /** The configuration whose voters are asked. */
@@ -40,41 +40,41 @@ interface Turn extends State {
   readonly ages: SessionAges;
 }
 
-/** An order that waits for its answer. */
-interface WaitingOrder {
-  readonly order: Order;
-  /** One bit for each place whose voter did not execute the order. */
+/** A command that waits for its answer. */
+interface WaitingCommand {
+  readonly command: Command;
+  /** One bit for each place whose voter did not execute the command. */
   readonly avoid: number;
   readonly until: number;
   /** `true` if voters may have accepted its change. */
   isSent: boolean;
-  readonly resolve: (answer: OrderAnswer) => void;
+  readonly resolve: (answer: CommandAnswer) => void;
 }
 
 /** Nodes that get votes beside the only voter. */
 interface Growth {
   /** All voters from then on. */
-  readonly seats: readonly Seat[];
+  readonly members: readonly Member[];
   readonly resolve: (isDone: boolean) => void;
 }
 
-/** Executes the orders of all nodes, as long as nodes send them here. */
-export class Home {
+/** Executes the commands of all nodes, as long as nodes send them here. */
+export class Proposer {
   readonly #voter: Voter;
   readonly #context: VotersContext;
   readonly #ballots: Ballots;
   readonly #stop = new AbortController();
-  #waiting: WaitingOrder[] = [];
-  /** The orders that the voters are asked about. */
-  #batch: readonly WaitingOrder[] = [];
+  #waiting: WaitingCommand[] = [];
+  /** The commands that the voters are asked about. */
+  #batch: readonly WaitingCommand[] = [];
   #growth: Growth | null = null;
-  /** A configuration in which most voters have lost their disks, until this voter has replaced it. */
-  #outlived: Configuration | null = null;
+  /** A configuration in which a majority of the voters have lost their disks, until this voter has replaced it. */
+  #abandoned: Configuration | null = null;
   #cancelExpiry: (() => void) | null = null;
   #isRunning = false;
   #isClosed = false;
   #turn: Turn | null = null;
-  /** The ages of the sessions in the last state that a majority has accepted from this home. */
+  /** The ages of the sessions in the last state that a majority has accepted from this proposer. */
   #ages = new SessionAges();
 
   constructor(voter: Voter, context: VotersContext) {
@@ -86,24 +86,29 @@ export class Home {
   /** Position of this voter in the configuration; -1 if it has no vote. */
   get place(): number {
     const { configuration, uid } = this.#voter;
-    return configuration?.seats.findIndex((seat) => seat.uid === uid) ?? -1;
+    return configuration?.members.findIndex((member) => member.uid === uid) ??
+      -1;
   }
 
   /**
-   * Executes an order, unless another voter is the home now. Resolves soon after `timeout` ms at
-   * the latest. `avoid` has one bit for each place whose voter did not execute the order.
+   * Executes a command, unless another voter is the proposer now. Resolves soon after `timeout` ms at
+   * the latest. `avoid` has one bit for each place whose voter did not execute the command.
    */
-  run(order: Order, avoid: number, timeout: number): Promise<OrderAnswer> {
-    if (this.#waiting.length >= MAX_ORDERS || this.place < 0) {
+  run(
+    command: Command,
+    avoid: number,
+    timeout: number,
+  ): Promise<CommandAnswer> {
+    if (this.#waiting.length >= MAX_COMMANDS || this.place < 0) {
       return Promise.resolve({ kind: "unreachable" });
     }
-    const place = this.#otherHome(avoid);
+    const place = this.#otherProposer(avoid);
     if (place !== null) {
       return Promise.resolve({ kind: "elsewhere", place, isSent: false });
     }
-    const { promise, resolve } = Promise.withResolvers<OrderAnswer>();
+    const { promise, resolve } = Promise.withResolvers<CommandAnswer>();
     const until = this.#context.clock.now() + timeout;
-    this.#waiting.push({ order, avoid, until, isSent: false, resolve });
+    this.#waiting.push({ command, avoid, until, isSent: false, resolve });
     this.#cancelExpiry ??= this.#planExpiry();
     if (!this.#isRunning) this.#work();
     return promise;
@@ -113,30 +118,30 @@ export class Home {
    * Gives votes to more nodes, if this one is the only voter. Resolves to false if one of them does
    * not answer.
    */
-  async grow(seats: readonly Seat[]): Promise<boolean> {
+  async grow(members: readonly Member[]): Promise<boolean> {
     const { configuration, accepted } = this.#voter;
-    if (configuration?.seats.length !== 1 || this.#growth) return false;
-    const next = { ...configuration, n: configuration.n + 1, seats };
+    if (configuration?.members.length !== 1 || this.#growth) return false;
+    const next = { ...configuration, n: configuration.n + 1, members };
     const ballot = this.#ballots.next(this.place);
-    // Orders wait for the second copy, so nodes that do not answer must not get that far.
+    // Commands wait for the second copy, so nodes that do not answer must not get that far.
     if (!await this.#ballots.copy(next, ballot, accepted.state)) return false;
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    this.#growth = { seats, resolve };
+    this.#growth = { members, resolve };
     if (this.#isClosed) this.close();
     else if (!this.#isRunning) this.#work();
     return await promise;
   }
 
   /**
-   * Makes this node the only voter, as most voters of a configuration have lost their disks. Changes that
+   * Makes this node the only voter, as a majority of the voters of a configuration have lost their disks. Changes that
    * only these had are lost.
    */
-  outlive(configuration: Configuration): void {
-    this.#outlived = configuration;
+  forceSingleVoter(configuration: Configuration): void {
+    this.#abandoned = configuration;
     if (!this.#isRunning && !this.#isClosed) this.#work();
   }
 
-  /** Answers all orders that wait. */
+  /** Answers all commands that wait. */
   close(): void {
     this.#isClosed = true;
     this.#stop.abort();
@@ -147,12 +152,12 @@ export class Home {
 
   async #work(): Promise<void> {
     this.#isRunning = true;
-    // Orders of the same turn of the event loop travel together.
+    // Commands of the same turn of the event loop travel together.
     await Promise.resolve();
     let failures = 0;
-    while (this.#waiting.length > 0 || this.#growth || this.#outlived) {
+    while (this.#waiting.length > 0 || this.#growth || this.#abandoned) {
       const isDone = await this.#round().catch(() => false);
-      // `#batch` no longer has the orders that have expired meanwhile.
+      // `#batch` no longer has the commands that have expired meanwhile.
       if (!isDone) this.#waiting.unshift(...this.#batch);
       this.#batch = [];
       if (!isDone) this.#endGrowth();
@@ -164,9 +169,9 @@ export class Home {
     this.#isRunning = false;
   }
 
-  /** Executes the waiting orders. Resolves to false if that failed. */
+  /** Executes the waiting commands. Resolves to false if that failed. */
   async #round(): Promise<boolean> {
-    if (this.#outlived) return await this.#goOnAlone(this.#outlived);
+    if (this.#abandoned) return await this.#becomeOnlyVoter(this.#abandoned);
     const voters = this.#voter.configuration;
     if (voters === null || this.place < 0) return false;
     const ready = this.#turn;
@@ -176,7 +181,7 @@ export class Home {
       ? ready
       : await this.#prepare(voters);
     if (turn === null) return false;
-    // Another home has begun to change the voters. A majority has to accept that first.
+    // Another proposer has begun to change the voters. A majority has to accept that first.
     if (turn.configuration.n > voters.n) return await this.#accept(turn, turn);
     const growth = this.#growth;
     if (growth) {
@@ -208,29 +213,31 @@ export class Home {
   }
 
   /**
-   * Returns the place of the voter that took over last, or `null` if it is this one. Two homes at
+   * Returns the place of the voter that took over last, or `null` if it is this one. Two proposers at
    * once would replace each other again and again.
    */
-  #otherHome(avoid: number): number | null {
+  #otherProposer(avoid: number): number | null {
     const { promised } = this.#voter;
     const last = promised % PLACES;
     const isHere = promised === 0 || last === this.place;
     return isHere || (avoid & 1 << last) !== 0 ? null : last;
   }
 
-  /** Sends orders to another home if there is one. */
+  /** Sends commands to another proposer if there is one. */
   #redirect(): void {
     this.#waiting = this.#waiting.filter(({ avoid, isSent, resolve }) => {
-      const place = this.#otherHome(avoid);
+      const place = this.#otherProposer(avoid);
       if (place === null) return true;
       resolve({ kind: "elsewhere", place, isSent });
       return false;
     });
   }
 
-  /** Takes the waiting orders. A change of the voters is executed alone. */
-  #takeBatch(): WaitingOrder[] {
-    const at = this.#waiting.findIndex(({ order }) => order.kind === "replace");
+  /** Takes the waiting commands. A change of the voters is executed alone. */
+  #takeBatch(): WaitingCommand[] {
+    const at = this.#waiting.findIndex(({ command }) =>
+      command.kind === "replace"
+    );
     return at < 0 ? this.#waiting.splice(0) : this.#waiting.splice(at, 1);
   }
 
@@ -239,7 +246,7 @@ export class Home {
     const ballot = this.#ballots.next(this.place);
     const vote = { kind: "prepare", ballot, state: null } as const;
     const { acceptsLoss = false, counters, wallClock, warn } = this.#context;
-    // After a start from copies, the newest file counts, also if most voters have older ones. Later, a
+    // After a start from copies, the newest file counts, also if a majority of the voters have older ones. Later, a
     // voter that hangs must not delay the others.
     const waitsForAll = acceptsLoss &&
       (!this.#voter.hasAccepted || this.#ballots.hasOutdated);
@@ -258,7 +265,7 @@ export class Home {
     };
     this.#ballots.noteAccepted(agreed?.accepted ?? []);
     const outdated = votes.filter((vote) => this.#ballots.isOutdated(vote));
-    const { length: count } = voters.seats;
+    const { length: count } = voters.members;
     const isComplete = waitsForAll && votes.length === count;
     if (outdated.length > 0 && !isComplete) {
       // The next attempt waits for other voters.
@@ -281,7 +288,7 @@ export class Home {
     return { ...state, ballot, voters, last: null, ages: sessions };
   }
 
-  /** Asks the voters to accept a state. If a majority does, this home has the next turn, too. */
+  /** Asks the voters to accept a state. If a majority does, this proposer has the next turn, too. */
   async #accept(turn: Turn, state: State): Promise<boolean> {
     const { ballot, voters } = turn;
     const vote = {
@@ -310,25 +317,25 @@ export class Home {
    * before it, the new ones cannot vote, and after it, this one no longer decides alone. All have the
    * state by then, so each majority of them continues from it.
    */
-  async #enlarge(turn: Turn, { seats }: Growth): Promise<boolean> {
+  async #enlarge(turn: Turn, { members }: Growth): Promise<boolean> {
     const { table, voters: { n, founded } } = turn;
-    const configuration = { n: n + 1, founded, seats };
+    const configuration = { n: n + 1, founded, members };
     const state = { configuration, table };
-    const place = seats.findIndex(({ uid }) => uid === this.#voter.uid);
+    const place = members.findIndex(({ uid }) => uid === this.#voter.uid);
     const ballot = this.#ballots.next(place);
     const bytes = this.#ballots.encode(state);
     if (!await this.#ballots.copy(configuration, ballot, bytes)) return false;
     await this.#voter.enlarge(configuration, ballot, bytes);
-    this.#ballots.noteAccepted(seats.map(({ uid }) => [uid, ballot]));
+    this.#ballots.noteAccepted(members.map(({ uid }) => [uid, ballot]));
     this.#continue({ ...turn, voters: configuration }, state, ballot);
     return true;
   }
 
   /** Replaces the voters by this one. The lost disks never vote again, so no majority can contradict it. */
-  async #goOnAlone(voters: Configuration): Promise<boolean> {
+  async #becomeOnlyVoter(voters: Configuration): Promise<boolean> {
     const { n, founded } = voters;
     const left = await this.#ballots.newestLeft(voters, Math.max(0, this.place))
-      .finally(() => this.#outlived = null);
+      .finally(() => this.#abandoned = null);
     const { id, uid, configuration: own } = this.#voter;
     // The next step of this voter checks again.
     if (left === null || (own?.n ?? 0) > n) return true;
@@ -337,11 +344,11 @@ export class Home {
     table.renew(Math.floor(1_000 * this.#context.wallClock()));
     // The last state may name the next configuration.
     const next = Math.max(n, last?.configuration.n ?? 0) + 1;
-    const configuration = { n: next, founded, seats: [{ id, uid }] };
+    const configuration = { n: next, founded, members: [{ id, uid }] };
     const state = this.#ballots.encode({ configuration, table });
     await this.#voter.enlarge(configuration, this.#ballots.next(0), state);
     this.#context.warn(
-      `most voters have lost their votes, so node "${id}" ${
+      `a majority of the voters have lost their votes, so node "${id}" ${
         last
           ? "goes on with what is left: the last changes may be lost"
           : "begins again without any data"
@@ -350,7 +357,7 @@ export class Home {
     return true;
   }
 
-  /** Checks that no other home has changed the state, so that it can be read. */
+  /** Checks that no other proposer has changed the state, so that it can be read. */
   async #confirm(turn: Turn, ballot: number): Promise<boolean> {
     const { voters } = turn;
     const vote = { kind: "confirm", ballot, state: null } as const;
@@ -367,15 +374,15 @@ export class Home {
     });
   }
 
-  /** Answers orders that have waited for too long. They are not executed again. */
+  /** Answers commands that have waited for too long. They are not executed again. */
   #expire(): void {
     this.#waiting = this.#unexpired(this.#waiting);
     this.#batch = this.#unexpired(this.#batch);
   }
 
-  #unexpired(orders: readonly WaitingOrder[]): WaitingOrder[] {
+  #unexpired(commands: readonly WaitingCommand[]): WaitingCommand[] {
     const now = this.#context.clock.now();
-    return orders.filter(({ until, isSent, resolve }) => {
+    return commands.filter(({ until, isSent, resolve }) => {
       if (!this.#isClosed && now < until) return true;
       resolve({ kind: isSent ? "sent" : "unreachable" });
       return false;
