@@ -15,7 +15,7 @@ class Machine extends VirtualClock {
     return this.monotonic;
   }
 
-  run(time: number): void {
+  elapse(time: number): void {
     this.monotonic += time;
     this.wall += time;
   }
@@ -23,7 +23,7 @@ class Machine extends VirtualClock {
 
 Deno.test("a lease clock counts a pause during which the time of day was set back", () => {
   const machine = new Machine();
-  machine.run(5_000);
+  machine.elapse(5_000);
   machine.wall -= 20_000;
   assertAlmostEquals(machine.leases.now(), 5_000, 3);
 });
@@ -31,7 +31,7 @@ Deno.test("a lease clock counts a pause during which the time of day was set bac
 Deno.test("a lease clock does not run fast if it is read many times per ms", () => {
   const machine = new Machine();
   for (let i = 0; i < 100_000; i++) {
-    machine.run(0.01);
+    machine.elapse(0.01);
     machine.leases.now();
   }
   assertAlmostEquals(machine.leases.now(), 1_000, 3);
@@ -45,7 +45,7 @@ Deno.test("a lease clock never runs slow, whatever sleeps and steps follow each 
     const time = 5_000 * random() ** 4;
     if (random() < 0.3) machine.wall += time;
     else {
-      machine.run(time);
+      machine.elapse(time);
       if (random() < 0.5) machine.wall += 60_000 * (2 * random() - 1);
     }
     assert(machine.leases.now() - before >= Math.max(0, time - 6), `step ${i}`);
