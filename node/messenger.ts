@@ -8,6 +8,7 @@ import {
   warnOfUnknown,
   warnWithLine,
 } from "./behaviours/option_names.ts";
+import { GUEST_MARK } from "./wire/interest_messages.ts";
 import { ClusterKeyring, KEYRING } from "./behaviours/keyring.ts";
 import { NodeContext } from "./context.ts";
 import {
@@ -177,6 +178,13 @@ export class Messenger implements ScopeHost {
 
   neverAwait(name: string): void {
     this.#services.requests.endless.add(name);
+  }
+
+  isGuest(id: string): boolean {
+    const link = this.network.links.get(id);
+    if (link) return link.proven.rights !== undefined;
+    const { table } = this.#services.interest;
+    return !table.has(id) || table.includes(id, GUEST_MARK);
   }
 
   nodesWithout(name: string): ReadonlySet<string> {

@@ -95,6 +95,8 @@ export interface ScopeHost {
   neverAwait(name: string): void;
   /** Returns the other nodes that are known not to handle events with this name. */
   nodesWithout(name: string): ReadonlySet<string>;
+  /** Returns true unless a node is known to be no guest. */
+  isGuest(id: string): boolean;
 }
 
 /** A behaviour, or a set of them, with cleanups. */
@@ -473,6 +475,10 @@ class BehaviourScope extends Closable
 
   nodesWithout(name: string): ReadonlySet<string> {
     return this.#host.nodesWithout(this.#nameOf(name));
+  }
+
+  isGuest(id: string): boolean {
+    return this.#host.isGuest(id);
   }
 
   needsAwait<T>(promise: Promise<T>): Promise<T> {

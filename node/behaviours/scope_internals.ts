@@ -13,6 +13,11 @@ export interface ScopeInternals {
   neverAwait(name: string): void;
   /** Returns the other nodes that are known not to handle an event. */
   nodesWithout(name: string): ReadonlySet<string>;
+  /**
+   * Returns true unless a node is known to be no guest. A right such as `rooms*` covers all events of a
+   * behaviour, so each protocol decides which of its messages it takes from guests.
+   */
+  isGuest(id: string): boolean;
   /** Reports a pause of the process at once, instead of up to 1 s later. */
   checkPause(): void;
   /** Returns the lines of the application that make the calls with a name. */
@@ -66,6 +71,7 @@ function inertInternals(): ScopeInternals {
     work: new BackgroundWork(),
     neverAwait: () => {},
     nodesWithout: () => new Set(),
+    isGuest: () => false,
     checkPause: () => {},
     callsOf: () => new CallSite(),
     beginCall: openCall,

@@ -17,6 +17,8 @@ export interface ClusterTimeContext {
   readonly wallClock: () => number;
   /** Returns the times of day of other nodes, in ms since 1970, as they answer. */
   ask(): AsyncIterable<{ readonly from: string; readonly data: unknown }>;
+  /** Returns true for a node whose clock does not count. */
+  isGuest(id: string): boolean;
 }
 
 /** The result of a comparison of the clocks. */
@@ -68,11 +70,12 @@ export class ClusterTime {
   }
 
   async #compare(): Promise<void> {
-    const { clock, wallClock, ask } = this.#context;
+    const { clock, wallClock, ask, isGuest } = this.#context;
     const clocks = new PeerClocks(wallClock, () => clock.now());
     const asked = clock.now();
     for await (const { from, data } of ask()) {
-      if (typeof data === "number") clocks.note(from, data, asked);
+      if (typeof data !== "number" || isGuest(from)) continue;
+      clocks.note(from, data, asked);
     }
     const { offset, far, of } = clocks.judge();
     const isAgreed = of > 0 && (offset !== 0 || isMajority(of - far, of));

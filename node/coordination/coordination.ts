@@ -243,6 +243,7 @@ class NodeCoordination implements Coordination {
         wallClock,
         ask: () =>
           scope.requestMany("time", undefined, { timeout: TIME_TIMEOUT }),
+        isGuest: (id) => internalsOf(scope).isGuest(id),
       }),
     });
     scope.on("free", (key) => this.#locks.wake(String(key)));

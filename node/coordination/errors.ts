@@ -15,6 +15,8 @@ export type CoordinationFailure =
   | "clock"
   /** A limit was reached, which the message names. Nothing was written. */
   | "full"
+  /** This node is a guest, and guests may not make this change. Nothing was written. */
+  | "forbidden"
   /** The behaviour or its node is closed. */
   | "closed";
 

@@ -125,6 +125,7 @@ function jobsAt(registers = memoryRegisters()) {
     time: new ClusterTime({
       clock,
       wallClock,
+      isGuest: () => false,
       async *ask() {
         yield { from: "bob", data: await Promise.resolve(time.now) };
       },

@@ -16,6 +16,9 @@ export const PREFIX = {
   nothing: "n/",
 } as const;
 
+/** The beginning of the names of the values that hold the tables of objects. */
+export const OBJECT_TABLES = "objects/";
+
 /** Prefixes of all keys that name the session of a holder. */
 export const LOCK_PREFIXES: readonly string[] = [
   PREFIX.lock,

@@ -4,6 +4,7 @@
  * Only the node at the other end of a guest's link knows that it is a guest. So that node
  * filters all that the guest sends and receives. If the router sends straight to each node, a
  * packet is a payload. If it relays, the payload is the end of a packet that the router reads.
+ * It also marks the names that the guest announces, so that nodes behind relays recognize it.
  *
  * A guest must not relay, either. Its neighbour sends it a `welcome`, and from then on the
  * guest sends that neighbour only its own packets.
@@ -27,6 +28,7 @@ import {
   writeRefusal,
   writeWelcome,
 } from "../wire/guest_messages.ts";
+import { markAsGuest } from "../wire/interest_messages.ts";
 import {
   readMembership,
   writeMembership,
@@ -271,11 +273,15 @@ export class GuestFilter {
     to: NodeId | null,
   ): readonly Uint8Array[] {
     const permitted = filterFromGuest(payload, rights);
-    if (permitted.dropped === 0) return permitted.payloads;
+    const isInterest = payload[0] === PAYLOAD_INTEREST;
+    const payloads = isInterest
+      ? permitted.payloads.map(markAsGuest)
+      : permitted.payloads;
+    if (permitted.dropped === 0) return payloads;
     const { counts, diagnostics } = this.#context;
     counts.forbidden += permitted.dropped;
     const { name } = permitted;
-    const names = payload[0] === PAYLOAD_INTEREST ? rights.handle : rights.emit;
+    const names = isInterest ? rights.handle : rights.emit;
     const what = name === "" ? "that" : `"${name}"${hintFor(names, name)}`;
     const why = `guest "${id}" has no right to ${what}`;
     diagnostics.warnSometimes(`dropped a message: ${why}`, {
@@ -285,7 +291,7 @@ export class GuestFilter {
     });
     if (to === this.#context.id) this.#answer(id, permitted, why);
     else if (to !== null) this.#answerFor(to, id, permitted, why);
-    return permitted.payloads;
+    return payloads;
   }
 
   #answer(id: NodeId, permitted: Filtered, why: string): void {

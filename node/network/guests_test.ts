@@ -1,6 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { Protocol, Rights } from "@devts/protocol";
-import { v1 } from "@devts/protocol/v1";
+import type { Rights } from "@devts/protocol";
 import { wrapConnection, wrapTransport } from "@devts/transport";
 import { memory } from "@devts/transport/memory";
 import type {
@@ -15,6 +14,7 @@ import { hopRouter } from "@devts/routing/hop";
 import { peerRouter } from "@devts/routing/peer";
 import { swim } from "@devts/routing/swim";
 import { seededRandom, withLinks } from "@devts/routing/testing";
+import { GUEST, protocolWithGuest } from "../tests/_guests.ts";
 import { type Events, ROUTERS, row } from "../tests/_row.ts";
 import { pass, passFor, passUntil, START } from "../tests/_support.ts";
 import { DeliveryError, RequestError } from "../errors.ts";
@@ -24,8 +24,6 @@ import type { NodeParts } from "../types.ts";
 import { type Tested, virtualWorld, type World } from "../tests/_world.ts";
 
 const RIGHTS: Rights = { emit: ["say", "add"], handle: ["say", "add"] };
-/** As long as the ids of members, so that a packet can be changed to name one of them. */
-const GUEST = "eva";
 const MEMBERS: readonly NodeId[] = ["ada", "bob", "cyd"];
 
 const encoder = new TextEncoder();
@@ -33,24 +31,6 @@ const decoder = new TextDecoder("latin1");
 
 interface GuestEvents extends Events {
   set(value: string): void;
-}
-
-/** Creates a protocol by which nodes whose ids begin with `GUEST` have proved that they are guests. */
-function protocolWithGuest(rights: Rights = RIGHTS): Protocol {
-  const inner = v1();
-  return {
-    ...inner,
-    async introduce(channel, options) {
-      const introduced = await inner.introduce(channel, {
-        ...options,
-        admit: (peer) =>
-          options.admit(peer, peer.id.startsWith(GUEST) ? { rights } : {}),
-      });
-      if (!("peer" in introduced)) return introduced;
-      const isGuest = introduced.peer.id.startsWith(GUEST);
-      return { ...introduced, proven: isGuest ? { rights } : {} };
-    },
-  };
 }
 
 /** The packets between the router of a guest and its links. */
@@ -466,7 +446,10 @@ Deno.test("a node refuses guests if its router cannot read packets", async () =>
       close: () => router.close(),
     };
   };
-  const ada = world.add("ada", { router: make, protocol: protocolWithGuest() });
+  const ada = world.add("ada", {
+    router: make,
+    protocol: protocolWithGuest(RIGHTS),
+  });
   await passFor(world.clock, ada.node.listen("memory://ada"));
   const guest = world.add(GUEST, { router: make });
   await passFor(world.clock, guest.node.join("memory://ada"));
@@ -479,7 +462,7 @@ Deno.test("a node refuses guests if its router cannot read packets", async () =>
 Deno.test("guests that come back leave some links for members", async () => {
   await using world = virtualWorld();
   const { clock, network } = world;
-  const protocol = protocolWithGuest();
+  const protocol = protocolWithGuest(RIGHTS);
   let connections = 0;
   const { node } = world.add("ada", {
     protocol,

@@ -282,6 +282,22 @@ export function filterInterest(
   return kept.length === payload.length ? payload : Uint8Array.from(kept);
 }
 
+/** The entry that a neighbour adds to the names of its guest. */
+export const GUEST_MARK: Subscription = { name: "devts.guest", group: null };
+
+/**
+ * Adds {@linkcode GUEST_MARK} to a valid message of a guest. As the first entry of each list and change,
+ * no limit cuts it off, and the guest cannot remove it.
+ */
+export function markAsGuest(payload: Uint8Array): Uint8Array {
+  if (payload[1] !== FULL && payload[1] !== CHANGE) return payload;
+  const writer = new Writer(payload.length + 16);
+  writer.append(payload.subarray(0, HEADER));
+  writeEntry(writer, GUEST_MARK, 0);
+  writer.append(payload.subarray(HEADER));
+  return writer.view();
+}
+
 function checkPattern(reader: Reader, name: string): void {
   try {
     Pattern.of(name);

@@ -16,6 +16,9 @@ export interface VoterEvents {
   hello(bytes: Wire): Wire;
 }
 
+/** The name of the coordination that objects create for their table alone. */
+export const PRIVATE_VOTERS = "table";
+
 const KINDS: readonly MessageKind[] = ["vote", "order", "hello"];
 
 /** Creates registers on which voters of the cluster agree. */
@@ -30,6 +33,8 @@ export function voterRegisters(
   },
 ): VoterRegisters {
   const { id, cluster, name, codec, clock, wallClock, random } = scope;
+  const internals = internalsOf(scope);
+  const isPrivate = name.endsWith(`/${PRIVATE_VOTERS}`);
   const packer = new Packer(codec);
   if (voters.includes(id) && !storage) {
     throw new TypeError(
@@ -37,7 +42,7 @@ export function voterRegisters(
         'such as storage: sqlite("votes.db")',
     );
   }
-  const usedAt = internalsOf(scope).callsOf("use").line();
+  const usedAt = internals.callsOf("use").line();
   const registers = new VoterRegisters({
     id,
     voters,
@@ -50,12 +55,14 @@ export function voterRegisters(
     openTable: () =>
       storage?.open({ cluster, name }, scope.logger) ??
         Promise.reject(new TypeError("There is no storage")),
-    others: () => scope.members.keys(),
+    others: () =>
+      [...scope.members.keys()].filter((id) => !internals.isGuest(id)),
     async send(to, kind, bytes, timeout) {
       try {
-        return unpack(
-          await scope.request(to, kind, packer.pack(bytes), { timeout }),
-        );
+        const answer = await scope.request(to, kind, packer.pack(bytes), {
+          timeout,
+        });
+        return internals.isGuest(to) ? "lost" : unpack(answer);
       } catch (error) {
         return wasHandled(error) ? "lost" : "refused";
       }
@@ -64,11 +71,15 @@ export function voterRegisters(
       scope.logger[level](message + see(usedAt)),
   });
   for (const kind of KINDS) {
-    internalsOf(scope).neverAwait(kind);
-    scope.on(
-      kind,
-      async (data) => packer.pack(await registers.receive(kind, unpack(data))),
-    );
+    internals.neverAwait(kind);
+    scope.on(kind, async (data, { from }) => {
+      const bytes = unpack(data);
+      return packer.pack(
+        internals.isGuest(from)
+          ? await registers.receiveFromGuest(kind, bytes, isPrivate)
+          : await registers.receive(kind, bytes),
+      );
+    });
   }
   return registers;
 }

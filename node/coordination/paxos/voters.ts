@@ -9,6 +9,7 @@ import { majorityHas } from "../../common/majority.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { reasonOf } from "../../errors.ts";
 import { CoordinationError } from "../errors.ts";
+import { isOpenToGuests } from "./guest_commands.ts";
 import { Membership } from "./membership.ts";
 import {
   type ChangeResult,
@@ -27,6 +28,7 @@ import {
   decodeVote,
   encodeCommand,
   encodeCommandAnswer,
+  encodeHello,
   encodeVoteAnswer,
 } from "../wire/voter_messages.ts";
 
@@ -120,6 +122,26 @@ export class VoterRegisters implements Registers {
     return encodeCommandAnswer(answer, founded ?? 0);
   }
 
+  /**
+   * Handles a message of a guest, which may ask for the configuration and send some commands.
+   *
+   * @param isPrivate `true` if guests may change nothing.
+   */
+  async receiveFromGuest(
+    kind: MessageKind,
+    bytes: Uint8Array,
+    isPrivate: boolean,
+  ): Promise<Uint8Array> {
+    if (kind === "vote") return encodeVoteAnswer({ kind: "none" });
+    // Whatever the guest has sent, it is no founder, and makes no join request.
+    if (kind === "hello") {
+      return this.#vote.answerHello(encodeHello({ isFounder: false }));
+    }
+    return isOpenToGuests(decodeCommand(bytes).command, isPrivate)
+      ? await this.receive(kind, bytes)
+      : encodeCommandAnswer({ kind: "forbidden" }, 0);
+  }
+
   get hasLostDisk(): boolean {
     return this.#vote.hasLostDisk;
   }
@@ -182,6 +204,12 @@ export class VoterRegisters implements Registers {
         this.#latency = Math.max(clock.now() - sent, FADE * this.#latency);
         this.#proposerPlace = place;
         return answer.result;
+      }
+      if (answer.kind === "forbidden") {
+        throw new CoordinationError(
+          "forbidden",
+          `Cannot change "${keyOf(command)}": this node is a guest`,
+        );
       }
       if (answer.kind === "full") throw fullError(keyOf(command));
       // The proposer may have made the change in an earlier round, even if this node sent it only once.

@@ -81,9 +81,9 @@ export type CommandAnswer =
   }
   /**
    * There is no result. `unreachable`: no voter got the change, and none will. `sent`: voters may
-   * have accepted it, or may still do so.
+   * have accepted it, or may still do so. `forbidden`: guests may not send this command.
    */
-  | { readonly kind: NoResult | "unreachable" | "sent" };
+  | { readonly kind: NoResult | "unreachable" | "sent" | "forbidden" };
 
 /** The question for the configuration. */
 export interface Hello {
@@ -122,6 +122,7 @@ const COMMAND_ANSWERS = [
   "full",
   "unreachable",
   "sent",
+  "forbidden",
 ] as const;
 
 export function writeConfiguration(

@@ -4,6 +4,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { wasPaused } from "../../common/pause_detector.ts";
 import type { Writer } from "../../wire/bytes.ts";
 import { PING } from "../wire/object_messages.ts";
@@ -50,9 +51,10 @@ export class Liveness {
     });
   }
 
-  /** Returns true if a node is a member and answers, as far as this node knows. */
+  /** Returns true if a node is a member, no guest, and answers, as far as this node knows. */
   has(node: string): boolean {
-    return this.#scope.members.has(node) && !this.#silent.has(node);
+    return this.#scope.members.has(node) && !this.#silent.has(node) &&
+      !internalsOf(this.#scope).isGuest(node);
   }
 
   /** Resolves to true if a node can own objects. */

@@ -5,6 +5,7 @@
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
 import { CoordinationError } from "../../coordination/errors.ts";
+import { OBJECT_TABLES } from "../../coordination/keys.ts";
 import type { Coordination } from "../../coordination/types.ts";
 import { reasonOf } from "../../errors.ts";
 import { unpack, type Wire } from "../../wire/carried_bytes.ts";
@@ -61,11 +62,13 @@ export class SharedTable {
   #isEditing = false;
   /** `true` if the log has said that the voters have no room for the table. */
   #isFull = false;
+  /** `true` once the voters have refused a change, as this node is a guest. */
+  #isGuest = false;
 
   constructor(context: SharedTableContext) {
     const { scope, exchange } = context;
     this.#context = context;
-    this.#key = `objects/${scope.name}`;
+    this.#key = OBJECT_TABLES + scope.name;
     exchange.on(TABLE, (reader) => {
       this.#adopt(readTable(reader));
       return null;
@@ -142,6 +145,7 @@ export class SharedTable {
    * certain.
    */
   change(edit: TableEdit): Promise<boolean> {
+    if (this.#isGuest) return Promise.resolve(false);
     const done = Promise.withResolvers<boolean>();
     this.#edits.push({ edit, isMade: false, done });
     if (!this.#isEditing) this.#makeEdits();
@@ -205,8 +209,14 @@ export class SharedTable {
   #failed(verb: string, error: unknown): void {
     const { scope } = this.#context;
     if (scope.signal.aborted) return;
-    const isFull = error instanceof CoordinationError &&
-      error.reason === "full";
+    const reason = error instanceof CoordinationError ? error.reason : null;
+    if (reason === "forbidden") {
+      this.#isGuest = true;
+      return scope.logger.warn(
+        "this node is a guest, so it only calls objects: remove its `storage`",
+      );
+    }
+    const isFull = reason === "full";
     const level = isFull && !this.#isFull ? "warn" : "debug";
     this.#isFull ||= isFull;
     scope.logger[level](`cannot ${verb} its table: ${reasonOf(error)}`);

@@ -5,11 +5,21 @@
  * that these calls wait for.
  */
 import type { Clock } from "@devts/routing";
+import {
+  internalsOf,
+  type ScopeInternals,
+} from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { wasPaused } from "../../common/pause_detector.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
-import { ANSWER, readMessage, writeMessage } from "./object_messages.ts";
+import {
+  ANSWER,
+  FROM_GUESTS,
+  readMessage,
+  TO_GUESTS,
+  writeMessage,
+} from "./object_messages.ts";
 
 /** The events of a behaviour that uses an {@linkcode Exchange}. */
 export interface ExchangeEvents {
@@ -57,6 +67,7 @@ export class Exchange {
   /** Number of messages that could not be read. */
   malformed = 0;
   readonly #scope: Scope<ExchangeEvents>;
+  readonly #internals: ScopeInternals;
   readonly #handlers = new Map<number, MessageHandler>();
   readonly #outgoing = new Map<string, Outgoing>();
   readonly #pending = new Map<number, Question>();
@@ -67,6 +78,7 @@ export class Exchange {
 
   constructor(scope: Scope<ExchangeEvents>) {
     this.#scope = scope;
+    this.#internals = internalsOf(scope);
     this.clock = scope.clock;
     this.packer = new Packer(scope.codec);
     this.maxBody = this.packer.capacityOf(scope.maxMessage) - OVERHEAD;
@@ -76,14 +88,14 @@ export class Exchange {
     scope.onSystem("leave", ({ member }) => this.#lose(member.id));
   }
 
-  /** Handles all messages of a kind, from 1 to 255. */
+  /** Handles all messages of a kind, from 1 to 255. Guests reach only those in {@linkcode FROM_GUESTS}. */
   on(kind: number, handler: MessageHandler): void {
     this.#handlers.set(kind, handler);
   }
 
   /** Sends a message without an answer. */
   tell(to: string, kind: number, body: Body): void {
-    if (this.#scope.members.has(to)) this.#add(to, kind, 0, body);
+    if (this.#maySend(to, kind)) this.#add(to, kind, 0, body);
   }
 
   /** Sends a message to all nodes that have this behaviour. */
@@ -100,7 +112,7 @@ export class Exchange {
     body: Body,
     timeout: number,
   ): Promise<Reader | null> {
-    const isSent = !this.#isClosed && this.#scope.members.has(to) &&
+    const isSent = !this.#isClosed && this.#maySend(to, kind) &&
       this.#pending.size < MAX_PENDING;
     if (!isSent) return Promise.resolve(null);
     const id = this.#lastId = (this.#lastId + 1) % 2 ** 48 || 1;
@@ -117,6 +129,11 @@ export class Exchange {
     this.#isClosed = true;
     this.#cancelSweep?.();
     for (const id of this.#pending.keys()) this.#settle(id, null);
+  }
+
+  #maySend(to: string, kind: number): boolean {
+    return this.#scope.members.has(to) &&
+      (TO_GUESTS.has(kind) || !this.#internals.isGuest(to));
   }
 
   #add(to: string, kind: number, id: number, body: Body): void {
@@ -163,10 +180,14 @@ export class Exchange {
   #receive(messages: unknown, from: string): void {
     try {
       const reader = new Reader(unpack(messages));
+      const isGuest = this.#internals.isGuest(from);
       while (!reader.done) {
         const { kind, id, body } = readMessage(reader);
-        if (kind !== ANSWER) this.#handle(kind, id, body, from);
-        else if (this.#pending.get(id)?.to === from) this.#settle(id, body);
+        if (kind === ANSWER) {
+          if (this.#pending.get(id)?.to === from) this.#settle(id, body);
+        } else if (!isGuest || FROM_GUESTS.has(kind)) {
+          this.#handle(kind, id, body, from);
+        }
       }
     } catch (error) {
       this.failed(error);

@@ -1,6 +1,6 @@
 /**
  * The frame and the kinds of messages between nodes with the same objects. Kinds 1 to 10 are questions
- * about copies: see `copy_messages.ts`.
+ * about replicas: see `replica_messages.ts`.
  *
  * ```text
  * message  kind u8 · number of the question u48, 0 if none is asked · length u32 · body
@@ -34,6 +34,20 @@ export const KEYS = 39;
 export const MISSED = 40;
 /** Says whether a node leaves the objects. Its only byte is one of the numbers of {@linkcode Use}. */
 export const LEAVING = 41;
+
+/**
+ * The kinds that a node takes from guests, and those that it sends them. Guests call and watch. They never
+ * own a partition, store a replica, or announce a table.
+ */
+export const FROM_GUESTS: ReadonlySet<number> = new Set(
+  [NUMBER, WATCH, UNWATCH, COUNT, SUSPECT, KEYS, MISSED],
+);
+export const TO_GUESTS: ReadonlySet<number> = new Set([
+  NUMBER,
+  TABLE,
+  EVENT,
+  MISSED,
+]);
 
 /** How a node uses objects: no more, until its work has ended as it drains, or from now on. */
 export const Use = { ended: 0, ending: 1, begun: 2 } as const;

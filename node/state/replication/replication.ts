@@ -183,7 +183,11 @@ export class Replication {
     const withheld = this.#withheld;
     const around = { ...shared, id, clock, members, call, withheld };
     const { replicas = 0, storage } = options;
-    const quorum = this.#quorum = new WriteQuorum({ ...around, replicas });
+    const quorum = this.#quorum = new WriteQuorum({
+      ...around,
+      replicas,
+      isGuest: (id) => internalsOf(scope).isGuest(id),
+    });
     const hasStorage = storage !== undefined;
     const support = { name, hasStorage, replicas: quorum.size };
     const gate = this.#gate = new WriteGate({ ...around, support });

@@ -15,6 +15,7 @@
  * Each acknowledgement covers all earlier writes, so a lost one does no harm.
  */
 import type { Clock } from "@devts/routing";
+import { majorityOf } from "../../common/majority.ts";
 import { checkList } from "../../common/options.ts";
 import {
   BEHIND,
@@ -73,6 +74,8 @@ export interface QuorumOptions {
   readonly store: Store;
   readonly progress: PeerProgress;
   readonly call: Call;
+  /** Returns true for a guest, whose acknowledgement makes no write durable. */
+  isGuest(id: string): boolean;
 }
 
 /** Lets writes wait until enough replicas hold them. */
@@ -213,7 +216,9 @@ export class WriteQuorum {
   /** Returns true if a replica holds more than before. */
   #record(id: string, seq: number): boolean {
     const isNewOfMember = this.#raise(this.#heldByMembers, id, seq);
-    if (this.#counted && !this.#counted.has(id)) return isNewOfMember;
+    const isReplica = this.#counted?.has(id) ??
+      (id === this.#options.id || !this.#options.isGuest(id));
+    if (!isReplica) return isNewOfMember;
     return this.#raise(this.#held, id, seq) || isNewOfMember;
   }
 
@@ -274,7 +279,7 @@ export class WriteQuorum {
   /** Returns the number of replicas that must hold a write, or `MEMBERS`. */
   #needed(durability: Durability): number {
     if (durability === "members") return MEMBERS;
-    return durability === "all" ? this.size : Math.floor(this.size / 2) + 1;
+    return durability === "all" ? this.size : majorityOf(this.size);
   }
 
   #isHeld(seq: number, needed: number): boolean {
