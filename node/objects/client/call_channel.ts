@@ -29,9 +29,9 @@ import {
   writeTableNumber,
 } from "../wire/object_messages.ts";
 import type { Outcome } from "../../types.ts";
-import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import { encodeError } from "../owner/replies.ts";
-import type { OwnerClock } from "../replication/owner_clock.ts";
+import type { LeaseClock } from "../../common/lease_clock.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 
 /** Length of the buffers into which messages are written one after the other, in bytes. */
@@ -47,7 +47,7 @@ export interface CallChannelContext {
   readonly scope: Scope<ExchangeEvents>;
   readonly exchange: Exchange;
   readonly table: SharedTable;
-  readonly ownerClock: OwnerClock;
+  readonly ownerClock: LeaseClock;
   readonly encoder: Encoder;
   /** Identifies this run of the node. */
   readonly caller: string;
@@ -55,7 +55,7 @@ export interface CallChannelContext {
 
 /** The calls of this node, as their channel uses them. */
 export interface CallTarget {
-  /** Calls an object of this node. `now` is a time of its `OwnerClock` after the call has arrived. */
+  /** Calls an object of this node. `now` is a time of its `LeaseClock` after the call has arrived. */
   execute(
     call: ReceivedCall,
     args: readonly unknown[],

@@ -30,8 +30,8 @@ import {
 import { CallNumbers, type CallsOfKey } from "./call_numbers.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
 import { ObjectError, type TimeoutError } from "../errors.ts";
-import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
-import type { OwnerClock } from "../replication/owner_clock.ts";
+import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { LeaseClock } from "../../common/lease_clock.ts";
 import { type OwnerMonitor, SUSPECT_AFTER } from "./owner_monitor.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
@@ -81,7 +81,7 @@ export interface CallsContext {
   readonly scope: Scope<ExchangeEvents>;
   readonly exchange: Exchange;
   readonly table: SharedTable;
-  readonly ownerClock: OwnerClock;
+  readonly ownerClock: LeaseClock;
   readonly counters: ObjectCounts;
   /** Name of the class. */
   readonly title: string;

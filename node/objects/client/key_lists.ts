@@ -12,7 +12,7 @@ import { KEYS } from "../wire/object_messages.ts";
 import { isAway } from "./outages.ts";
 import { NO_SERVER } from "./call_errors.ts";
 import { TimeoutError } from "../errors.ts";
-import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { SharedTable } from "../placement/shared_table.ts";

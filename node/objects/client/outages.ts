@@ -2,7 +2,7 @@
 import { setBounded } from "../../common/bounded.ts";
 import { isMajority, majorityOf } from "../../common/majority.ts";
 import type { Scope } from "../../behaviours/scope.ts";
-import type { ExchangeEvents } from "../wire/exchange.ts";
+import type { ExchangeEvents } from "../exchange.ts";
 
 /** Number of nodes that have left whose times are remembered. */
 const MAX_LEFT = 1_024;

@@ -41,7 +41,7 @@ import {
   writeWatched,
 } from "../wire/watch_messages.ts";
 import type { NameOf } from "../counters.ts";
-import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import type { ObjectEvent } from "../owner/live_object.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { OwnedPartition } from "../owner/partition.ts";

@@ -4,7 +4,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
-import type { ExchangeEvents } from "../wire/exchange.ts";
+import type { ExchangeEvents } from "../exchange.ts";
 import type { OwnedPartition } from "./partition.ts";
 import { OutageError } from "../replication/quorum.ts";
 

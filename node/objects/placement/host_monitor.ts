@@ -1,6 +1,6 @@
 /** What this host knows of the others: which of them answer, and which are draining. */
 import type { Scope } from "../../behaviours/scope.ts";
-import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import { LEAVING, Use } from "../wire/object_messages.ts";
 import { Liveness } from "./liveness.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";

@@ -22,7 +22,7 @@ import { Sleep } from "../../common/sleep.ts";
 import { settledWithin } from "../../drainer.ts";
 import type { ObjectCounts } from "../counters.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
-import type { OwnerClock } from "../replication/owner_clock.ts";
+import type { LeaseClock } from "../../common/lease_clock.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import { PING } from "../wire/object_messages.ts";
 import type { HostFollower } from "./host_monitor.ts";
@@ -94,7 +94,7 @@ type Phase = "serving" | "draining" | "closing";
 /** What an {@linkcode Ownership} needs. */
 export interface OwnershipContext extends PlacementContext {
   readonly placement: Placement;
-  readonly ownerClock: OwnerClock;
+  readonly ownerClock: LeaseClock;
   /** Time after which an unused object is evicted, in ms. */
   readonly idle: number;
   readonly counters: ObjectCounts;
@@ -156,7 +156,8 @@ export class Ownership implements HostFollower {
     const { scope: { clock, signal }, ownerClock, idle } = this.#context;
     for (let round = 0; !signal.aborted; round++) {
       const now = this.ticks.now = clock.now();
-      ownerClock.check();
+      // The lease clock has to be read at short intervals.
+      ownerClock.now();
       const isIdle = this.#isIdle;
       if (!isIdle || now >= this.#checkAt) {
         // The first idle tick may be the first one that is calm enough to rebalance.

@@ -21,7 +21,7 @@ import {
   readTable,
   writeTable,
 } from "../wire/object_table.ts";
-import type { Exchange, ExchangeEvents } from "../wire/exchange.ts";
+import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";
 
 /** Interval at which a node compares its table with another one, in ms. */
@@ -212,7 +212,7 @@ export class SharedTable {
     const reason = error instanceof CoordinationError ? error.reason : null;
     if (reason === "forbidden") {
       this.#isGuest = true;
-      return scope.logger.warn(
+      return void scope.logger.warn(
         "this node is a guest, so it only calls objects: remove its `storage`",
       );
     }

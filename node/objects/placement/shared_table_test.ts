@@ -10,7 +10,7 @@ import {
   memoryRegisters,
 } from "../../coordination/mod.ts";
 import { memoryStorage } from "../../storage/mod.ts";
-import { Exchange, type ExchangeEvents } from "../wire/exchange.ts";
+import { Exchange, type ExchangeEvents } from "../exchange.ts";
 import { KeyedObject, objects } from "../mod.ts";
 import { SharedTable } from "./shared_table.ts";
 

@@ -44,7 +44,7 @@ export interface Hosts {
 
 /** What a {@linkcode Quorum} needs. */
 export interface QuorumContext {
-  /** An `OwnerClock`, except in tests. */
+  /** A `LeaseClock`, except in tests. */
   readonly clock: Clock;
   /** Time for which a host agrees to nobody else, in ms. */
   readonly lease: number;

@@ -32,7 +32,7 @@ import type {
   SentChange,
   Term,
 } from "../wire/replica.ts";
-import type { Exchange } from "../wire/exchange.ts";
+import type { Exchange } from "../exchange.ts";
 
 /** Time after which an owner asks again, in ms. */
 const TIMEOUT = 2_000;

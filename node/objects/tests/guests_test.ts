@@ -170,7 +170,7 @@ Deno.test("a guest does not count as a replica of a map", async () => {
   const prices = ada.use("prices", map<number>({ replicas: 3 }));
   const seen = guest.use("prices", map<number>());
   await pass(clock, 2_000);
-  const options = { durability: "majority", timeout: 2_000 } as const;
+  const options = { durability: "quorum", timeout: 2_000 } as const;
   await assertRejects(
     () => passFor(clock, prices.set("tea", 3, options)),
     WriteError,

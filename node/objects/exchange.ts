@@ -8,18 +8,18 @@ import type { Clock } from "@devts/routing";
 import {
   internalsOf,
   type ScopeInternals,
-} from "../../behaviours/scope_internals.ts";
-import type { Scope } from "../../behaviours/scope.ts";
-import { wasPaused } from "../../common/pause_detector.ts";
-import { Reader, Writer } from "../../wire/bytes.ts";
-import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
+} from "../behaviours/scope_internals.ts";
+import type { Scope } from "../behaviours/scope.ts";
+import { wasPaused } from "../common/pause_detector.ts";
+import { Reader, Writer } from "../wire/bytes.ts";
+import { Packer, unpack, type Wire } from "../wire/carried_bytes.ts";
 import {
   ANSWER,
   FROM_GUESTS,
   readMessage,
   TO_GUESTS,
   writeMessage,
-} from "./object_messages.ts";
+} from "./wire/object_messages.ts";
 
 /** The events of a behaviour that uses an {@linkcode Exchange}. */
 export interface ExchangeEvents {
