@@ -24,3 +24,6 @@ export {
   secretObjects,
   singleObject,
 } from "./objects/objects.ts";
+export { checkNodeBacking, storageOf } from "./coordination/inheritance.ts";
+export type * from "./shared/backend.ts";
+export { connectionOf, isShared, sharedStorage } from "./shared/connection.ts";

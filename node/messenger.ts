@@ -3,6 +3,9 @@
  * types, and checks names against the contract. `services.ts` connects the parts that do the work.
  */
 import { Behaviours, type ScopeHost } from "./behaviours/behaviour.ts";
+import type { NodeInternals } from "./behaviours/node_internals.ts";
+import type { Behaviour } from "./behaviours/scope.ts";
+import { Startup } from "./startup.ts";
 import {
   type OptionNames,
   warnOfUnknown,
@@ -73,6 +76,8 @@ export class Messenger implements ScopeHost {
   readonly publisher: Publisher;
   /** The secrets of the cluster; `null` if it has none. */
   readonly keyring: ClusterKeyring | null;
+  readonly node: NodeInternals;
+  readonly startup: Startup;
   readonly #services: Services;
   readonly #createdAt: number;
   readonly #closed = Promise.withResolvers<void>();
@@ -93,6 +98,14 @@ export class Messenger implements ScopeHost {
     );
     this.validator = this.#services.validator;
     this.publisher = this.#services.publisher;
+    this.node = nodeInternals(parts, this.network, this.behaviours);
+    this.startup = new Startup({
+      context: this.context,
+      network: this.network,
+      node: this.node,
+      schemes: parts.transport.schemes,
+      features: this.behaviours.results,
+    });
     this.keyring = this.#makeKeyring();
     this.validator.exchange = this.#makeContractExchange(parts);
   }
@@ -305,7 +318,9 @@ export class Messenger implements ScopeHost {
   #state(): NodeReport["state"] {
     if (this.context.isClosing() || this.#isLeaving) return "closed";
     if (this.#drained !== null) return "draining";
-    return this.network.isReady ? "ready" : "starting";
+    return this.network.isReady && !this.startup.isPending
+      ? "ready"
+      : "starting";
   }
 
   #subscribe(
@@ -531,6 +546,35 @@ export class Messenger implements ScopeHost {
     context.diagnostics.fire("close", { id: this.id });
     context.diagnostics.close();
   }
+}
+
+/** Returns what features know of their node. */
+function nodeInternals(
+  { storage, voters }: NodeParts,
+  network: Network,
+  behaviours: Behaviours,
+): NodeInternals {
+  // Each maps to its own result. An application has one or two.
+  const shared = new Map<unknown, never>();
+  return {
+    storage,
+    voters,
+    mayListenOutside: network.policy.security !== null ||
+      network.policy.insecure,
+    isLinkedByRouter: Boolean(network.linking),
+    addressesAt: (ips) => network.addressesAt(ips),
+    dial: (id, address) => network.dial(id, address),
+    shared<T>(behaviour: (scope: never) => T): T {
+      if (!shared.has(behaviour)) {
+        const name = `devts.storage${shared.size || ""}`;
+        shared.set(
+          behaviour,
+          behaviours.use(name, behaviour as Behaviour<never>),
+        );
+      }
+      return shared.get(behaviour) as T;
+    },
+  };
 }
 
 const HANDLER_OPTIONS: OptionNames<HandlerOptions> = {

@@ -49,6 +49,7 @@ import type {
   RequestManyOptions,
   RequestOptions,
   ReturnOf,
+  StartOptions,
   StreamName,
   SystemEventName,
   SystemEvents,
@@ -56,6 +57,11 @@ import type {
 
 /** Number of handlers whose lines are looked up, which takes up to 150 µs each. */
 const HANDLERS = 100;
+const START_OPTIONS: OptionNames<StartOptions> = {
+  listen: true,
+  join: true,
+  signal: true,
+};
 const DRAIN_OPTIONS: OptionNames<DrainOptions> = { timeout: true };
 
 /** Returns the messenger of a node. A function, as a method might clash with one of a subclass. */
@@ -190,6 +196,23 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
     const frameRate = limitHits.minReceiveRate;
     const limits = { ...limitHits, members, frameRate };
     return { ...counts, received, limits };
+  }
+
+  /**
+   * Listens, finds the other nodes, and waits until every feature is ready: each result of
+   * {@linkcode Node.use} with a `ready` promise. Until then, `/ready` answers 503, and the log says what
+   * the node waits for. Further calls wait for the same start.
+   *
+   * @throws {StorageError} If the storage cannot be used as it is configured, as with a wrong password.
+   * @throws {JoinError} If other nodes refuse this one, or share its database from another host while it has
+   * no secret.
+   * @throws {ConnectionError} If the node cannot listen.
+   */
+  start(options: StartOptions = {}): Promise<void> {
+    const { startup, logger } = this.#messenger;
+    warnOfUnknown(logger, options, START_OPTIONS);
+    const calledAt = this.#lineOf("start");
+    return this.#whileOpen("start", calledAt, () => startup.start(options));
   }
 
   /**
@@ -932,7 +955,7 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
   }
 
   /** Returns the line that calls a method now. In Bun, it must be called by that method itself. */
-  #lineOf(verb: "listen" | "join"): string | null {
+  #lineOf(verb: "listen" | "join" | "start"): string | null {
     const { callSites } = this.#messenger.context;
     return callSites.lineOf(`${verb}()`, Node.prototype[verb]);
   }

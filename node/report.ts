@@ -8,8 +8,8 @@ import type { LinkReport } from "./network/explain.ts";
 /** A snapshot of a node. */
 export interface NodeReport {
   /**
-   * - `"starting"`: the node neither listens nor has joined.
-   * - `"ready"`: it does.
+   * - `"starting"`: the node neither listens nor has joined, or `start` waits for a feature.
+   * - `"ready"`: it can do its work.
    * - `"draining"`: it finishes its work, and gets no new one.
    * - `"closed"`: it is closed, or about to be.
    */

@@ -1,5 +1,5 @@
 /** Public types of a node: its parts, the options and results of its methods, and system events. */
-import type { Connection, Transport } from "@devts/transport";
+import type { Connection, Listener, Transport } from "@devts/transport";
 import type { Codec, Protocol } from "@devts/protocol";
 import type {
   Clock,
@@ -14,6 +14,7 @@ import type { HandlerContext, HandlerOptions } from "./handler_types.ts";
 import type { LimitCounts, NodeLimits } from "./limits.ts";
 import type { Middleware } from "./events/middleware.ts";
 import type { Security } from "./network/security.ts";
+import type { Storage } from "./storage/types.ts";
 
 export type * from "./contracts/event_types.ts";
 export type * from "./handler_types.ts";
@@ -55,6 +56,24 @@ export interface Member {
   readonly addresses: readonly string[];
   /** Metadata of the node; `undefined` if it has none. */
   readonly meta: unknown;
+}
+
+/** Options of {@linkcode Node.start}. */
+export interface StartOptions {
+  /**
+   * The address to listen on.
+   *
+   * @default {port 7946, or any free one if that is in use: on all interfaces with a secret, and otherwise on loopback}
+   */
+  readonly listen?: string | Listener | undefined;
+  /**
+   * Addresses of other nodes: an array, or one string with commas. Nodes that share a database need none.
+   *
+   * @default {none; with `voters`, port 7946 on this machine}
+   */
+  readonly join?: string | readonly string[] | undefined;
+  /** Ends the wait, but not the start. */
+  readonly signal?: AbortSignal;
 }
 
 /** Conditions that {@linkcode Node.ready} waits for. */
@@ -519,6 +538,10 @@ export interface NodeParts {
   readonly connectionError?: (message: string) => Error;
   /** Metadata of the node. At most 512 bytes once encoded. */
   readonly meta: unknown;
+  /** The storage that features inherit. */
+  readonly storage?: Storage | undefined;
+  /** The voters that features inherit. */
+  readonly voters?: readonly string[] | undefined;
   /** Limits of the node. */
   readonly limits: NodeLimits;
   /**

@@ -77,7 +77,10 @@ const RATE_LIMIT = "@devts/routing/clock";
 
 /** Parts of `node/` that build on a node. Its core works without them. */
 const ON_TOP =
-  /^node\/(?:(?:state|coordination|objects|postgres|storage|sim)\/|internal\.ts)/;
+  /^node\/(?:(?:state|coordination|objects|shared|storage|sim)\/|internal\.ts)/;
+
+/** The core only passes a storage on to the features. */
+const STORAGE_TYPES = "node/storage/types.ts";
 
 /** Matches the folders with formats of messages, which know the types of their neighbours only. */
 const WIRE = /^node\/(?:\w+\/)?wire\//;
@@ -212,6 +215,7 @@ function brokenByPart(
     if (typeOnly || isFormat) return [];
     return [`wire/ imports types only from its neighbours: "${specifier}"`];
   }
+  if (typeOnly && target === STORAGE_TYPES) return [];
   if (path.startsWith("node/") && !ON_TOP.test(path) && ON_TOP.test(target)) {
     return [`the core of node/ does not import from "${specifier}"`];
   }

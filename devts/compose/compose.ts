@@ -9,10 +9,12 @@ import type {
   SlowLink,
 } from "@devts/node";
 import {
+  checkNodeBacking,
   type OptionNames,
   warnOfUnknown,
   warnWithLine,
 } from "@devts/node/internal";
+import type { Storage } from "@devts/node/storage";
 import {
   type LinkPlugin,
   type Plugin,
@@ -52,6 +54,21 @@ export interface NodeOptions {
    * @default {32 random hexadecimal digits}
    */
   readonly id?: string;
+  /**
+   * Where objects, jobs, sessions, documents and `coordination()` store their data: `postgres(url)` for any
+   * number of servers, or `sqlite(path)` for one server, or for several with `voters`. Replicated state
+   * does not inherit it.
+   *
+   * @default {none: features that store data say what to pass}
+   */
+  readonly storage?: Storage | undefined;
+  /**
+   * With `sqlite()` on several servers: the ids of the 3, 5 or 7 that agree on who owns what. Pass the same
+   * list on all nodes.
+   *
+   * @default {this node alone}
+   */
+  readonly voters?: readonly string[] | undefined;
   /**
    * Transport that connects the node to others.
    *
@@ -252,6 +269,8 @@ function refuseUncalled({ transport, codec, protocol }: NodeOptions): void {
 export const OPTIONS: OptionNames<NodeOptions> = {
   cluster: true,
   id: true,
+  storage: true,
+  voters: true,
   transport: true,
   plugins: true,
   linkPlugins: true,
@@ -311,6 +330,7 @@ export function compose(
   }
   refuseText(options);
   refuseUncalled(options);
+  checkNodeBacking(options);
   const { advertise = [], linkPlugins = [], limits = {} } = options;
   const id = options.identity?.id ?? options.id ??
     randomId();
@@ -346,6 +366,8 @@ export function compose(
     ...(security && { security }),
     connectionError: (message) => new ConnectionError(message),
     meta: options.meta,
+    storage: options.storage,
+    voters: options.voters,
     limits,
     slowLink: options.slowLink ?? "drop-newest",
     ...(options.contract && { contract: options.contract }),

@@ -16,6 +16,7 @@ import type { Gathering } from "../events/gathering.ts";
 import type { Stream } from "../streams/stream.ts";
 import type { StreamHandler } from "../streams/streams.ts";
 import { BackgroundWork } from "./background_work.ts";
+import type { NodeInternals } from "./node_internals.ts";
 import type { Behaviour, Scope } from "./scope.ts";
 import { INTERNALS, type ScopeInternals } from "./scope_internals.ts";
 import type {
@@ -45,6 +46,7 @@ const MAX_NAMES = 4_096;
 /** The methods and fields of a node that its behaviours use. */
 export interface ScopeHost {
   readonly context: NodeContext;
+  readonly node: NodeInternals;
   readonly incarnation: number;
   readonly members: ReadonlyMap<string, Member>;
   on(name: string, handler: Handler, options?: HandlerOptions): Disposable;
@@ -463,6 +465,10 @@ class BehaviourScope extends Closable
     const logged = `"${name}": ${details ?? text}`;
     const { diagnostics } = this.#context;
     diagnostics.fault("behaviour", error, `"${name}": ${text}`, fields, logged);
+  }
+
+  get node(): NodeInternals {
+    return this.#host.node;
   }
 
   checkPause(): void {

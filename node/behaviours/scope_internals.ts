@@ -3,10 +3,12 @@ import { CallSite } from "../common/call_sites.ts";
 import { type OpenCall, openCall } from "../common/watched_promise.ts";
 import { describeThrown, reasonOf } from "../errors.ts";
 import { BackgroundWork } from "./background_work.ts";
+import type { NodeInternals } from "./node_internals.ts";
 import type { Scope } from "./scope.ts";
 
 /** What a scope offers beyond its public type. */
 export interface ScopeInternals {
+  readonly node: NodeInternals;
   /** The background work of the behaviour, for which `drain` waits. */
   readonly work: BackgroundWork;
   /** Exempts requests with this name from `drain`: they follow each other until the end. */
@@ -68,6 +70,9 @@ function hasInternals(
 
 function inertInternals(): ScopeInternals {
   return {
+    get node(): never {
+      throw new TypeError("Cannot use this scope: no node has made it");
+    },
     work: new BackgroundWork(),
     neverAwait: () => {},
     nodesWithout: () => new Set(),

@@ -31,9 +31,10 @@ export function listed(ids: readonly string[]): string {
  */
 export function checkStorage(call: string, storage: unknown): void {
   if (typeof storage === "string") {
-    throw new TypeError(
-      `${call}the storage is a string; pass sqlite(${quoted(storage)})`,
-    );
+    // A URL has a password.
+    const isUrl = storage.includes("://");
+    const made = isUrl ? "postgres(url)" : `sqlite(${quoted(storage)})`;
+    throw new TypeError(`${call}the storage is a string; pass ${made}`);
   }
   if (typeof storage !== "function") return;
   throw new TypeError(

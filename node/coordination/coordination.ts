@@ -19,6 +19,7 @@ import {
 } from "./counters.ts";
 import { ClosedError } from "../errors.ts";
 import { CoordinationError } from "./errors.ts";
+import { decidersOf } from "./inheritance.ts";
 import { Jobs } from "./jobs.ts";
 import { PREFIX } from "./keys.ts";
 import { type Lease, type Lock, Locks } from "./locks.ts";
@@ -99,16 +100,18 @@ const ADD_OPTIONS: OptionNames<AddOptions> = { min: true, max: true };
  * @throws {RangeError} If `ttl` is out of its range.
  */
 export function coordination(
-  options: CoordinationOptions,
+  options: CoordinationOptions = {},
 ): Behaviour<Coordination> {
   try {
     checkOptions(options);
   } catch (error) {
     throw optionsError(error, coordination, options, OPTIONS);
   }
-  const { registers, voters, ttl = DEFAULT_TTL } = options;
+  const { ttl = DEFAULT_TTL } = options;
   return (scope: Scope<CoordinationEvents>) => {
     warnOfOptions(scope, options, OPTIONS);
+    const { registers, voters, storage, isSole } = decidersOf(scope, options);
+    if (voters) checkVoters(voters);
     const counters = newCounts();
     // In a large cluster, the clocks of the voters are enough.
     if (!voters || voters.includes(scope.id)) {
@@ -121,7 +124,8 @@ export function coordination(
     // The proposer may be the node whose locks others wait for, and has to be replaced first.
     const commandTimeout = Math.min(MAX_COMMAND_TIMEOUT, ttl / 5);
     const own = registers?.(scope) ?? voterRegisters(scope, voters ?? [], {
-      storage: options.storage,
+      storage,
+      isSole: isSole ?? false,
       acceptsLoss: options.acceptLoss ?? false,
       commandTimeout,
       counters,
@@ -161,8 +165,8 @@ function checkOptions(options: CoordinationOptions): void {
       }: it must be a number from ${MIN_TTL} to ${MAX_TTL} ms`,
     );
   }
-  if ((registers === undefined) === (voters === undefined)) {
-    const isUnset = "voters" in options && !registers;
+  const isUnset = "voters" in options && !voters && !registers;
+  if (isUnset || registers !== undefined && voters !== undefined) {
     throw new TypeError(
       `Cannot coordinate: ${
         isUnset ? UNDEFINED_VOTERS : "pass either voters or registers"

@@ -267,8 +267,8 @@ Deno.test("a job that ends after its lease was lost is done, unless another node
 });
 
 Deno.test("coordination() refuses options that cannot work", () => {
-  assertThrows(() => coordination({}), TypeError);
   const registers = memoryRegisters();
+  assertThrows(() => coordination({ registers, voters: ["a"] }), TypeError);
   for (const ttl of [999, 600_001, NaN]) {
     assertThrows(() => coordination({ registers, ttl }), RangeError);
   }

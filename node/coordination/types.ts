@@ -4,7 +4,7 @@ import type { CoordinationCounters } from "./counters.ts";
 import type { Lease, Lock } from "./locks.ts";
 import type { Registers, RegistersFactory } from "./registers.ts";
 
-/** Options of {@linkcode coordination}: `voters` with `storage`, or `registers`. */
+/** Options of {@linkcode coordination}. Without `voters` and `registers`, the `storage` and `voters` of the node apply. */
 export interface CoordinationOptions {
   /**
    * The ids of the nodes that decide: 1, 3, 5 or 7, and the same list on all nodes. More than half

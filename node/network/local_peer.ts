@@ -110,6 +110,11 @@ export class LocalPeer {
     return this.#addresses.reachableAt(listening);
   }
 
+  /** Returns the addresses to publish before there is a link. `ips` returns those of this machine. */
+  addressesAt(ips: () => readonly string[]): readonly Address[] {
+    return this.#addresses.at(ips);
+  }
+
   /** Returns a listener that no other node can dial, as far as this one knows, and the remedy. */
   get hidden(): OwnAddresses["hidden"] {
     return this.#addresses.hidden;

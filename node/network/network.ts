@@ -39,7 +39,7 @@ import type { NodeParts } from "../types.ts";
 import { PeerHistory } from "./peer_history.ts";
 import { type AddressScope, scopeOfRemote } from "./address.ts";
 import { Bootstrap, candidatesOf } from "./bootstrap.ts";
-import { Dialer } from "./dialer.ts";
+import { Dialer, resultText } from "./dialer.ts";
 import { Explainer } from "./explain.ts";
 import { Framer } from "../wire/framer.ts";
 import { GuestFilter } from "./guests.ts";
@@ -286,6 +286,25 @@ export class Network {
     } finally {
       this.#services.reports.joined();
     }
+  }
+
+  /** `true` if this node has a listener. */
+  get isListening(): boolean {
+    return this.#listeners.addresses.length > 0;
+  }
+
+  /** Returns the addresses at which others can dial this node, if `ips` returns those of its machine. */
+  addressesAt(ips: () => readonly string[]): readonly Address[] {
+    return this.localPeer.addressesAt(ips);
+  }
+
+  /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */
+  async dial(id: NodeId, address: Address): Promise<string | null> {
+    const result = await this.#dialer.dial(address, {
+      expect: id,
+      isProbe: true,
+    });
+    return result.type === "linked" ? null : resultText(result);
   }
 
   /** Replaces the metadata of this node, and announces it. */

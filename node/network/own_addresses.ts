@@ -42,6 +42,13 @@ export class OwnAddresses {
     return reachableAt(this.#listening, ips).slice(0, MAX_ADDRESSES);
   }
 
+  /** Returns the addresses to publish before there is a link. `ips` returns those of this machine. */
+  at(ips: () => readonly string[]): readonly Address[] {
+    if (this.#advertised.length > 0) return this.#advertised;
+    const own = this.#listening.some(isWildcard) ? ips() : [];
+    return reachableAt(this.#listening, own).slice(0, MAX_ADDRESSES);
+  }
+
   /** Returns addresses with the known IP addresses in place of all interfaces. */
   reachableAt(listening: readonly Address[]): readonly Address[] {
     return reachableAt(listening, this.#ips);

@@ -226,7 +226,11 @@ Deno.test("objects() refuses wrong keys and options", async () => {
     assertThrows(() => values.get("one", { timeout: 0 }), RangeError);
     return Promise.resolve();
   });
-  assertThrows(() => objects(Value, {}), TypeError, "pass one of voters");
+  assertThrows(
+    () => objects(Value, { voters: ["a"], registers: memoryRegisters() }),
+    TypeError,
+    "pass one of voters",
+  );
   assertThrows(
     () => new Value(),
     TypeError,

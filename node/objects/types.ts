@@ -8,7 +8,7 @@ import type { KeyedObject } from "./keyed_object.ts";
 import type { Sendable, SendableArguments } from "./sendable.ts";
 import type { WatchHandler } from "./client/watches.ts";
 
-/** Options of {@linkcode objects}. Pass one of `voters`, `registers` and `coordination`. */
+/** Options of {@linkcode objects}. Without `storage` and `voters`, those of the node apply. */
 export interface ObjectsOptions {
   /**
    * The ids of the nodes that agree on who owns what: 1, 3, 5 or 7, and the same list on all nodes.

@@ -99,17 +99,16 @@ const untyped = (options: object): never => options as never;
 await fails(() => void createNode(untyped({ clustr: "shop" }))); // says: write `cluster`
 await fails(() => void createNode("shop" as never)); // says: pass an object with cluster
 await fails(() => void createNode({ cluster: "a", secret: "b" })); // says: make one with
-await fails(() => void rateLimit(untyped({ limit: 5, window: 1_000 }))); // says: pass one of voters
 await fails(() => void rateLimit(untyped({ max: 5 }))); // says: `limit` is missing; there is no option `max`
 one.use("typo 1", objects(Room, untyped({ ...memory(), copie: 1 }))); // says: write `copies`
 one.use("typo 2", jobs(untyped({ ...memory(), attempt: 1 }))); // says: write `attempts`
 one.use("typo 3", sessions(untyped({ ...memory(), time: 1 }))); // says: no option `time`, only voters
 one.use("short", rateLimit({ ...memory(), limit: 1, window: 60 })); // says: a minute is 60_000
 one.use("short 2", jobs({ ...memory(), lease: 30 })); // says: half a minute is 30_000
-await fails(() => void objects(Room, untyped({ voter: ["one"] }))); // says: write `voters`
+one.use("voter 1", objects(Room, untyped({ ...memory(), voter: ["one"] }))); // says: write `voters`
 await fails(() => void objects(Cart as never, memory())); // says: write `class Cart extends KeyedObject`
 await fails(() => void objects(untyped(memory()), untyped({}))); // says: pass their class first
-await fails(() => void coordination(untyped({ voter: ["one"] }))); // says: write `voters`
+one.use("voter 2", coordination(untyped({ ...memory(), voter: ["one"] }))); // says: write `voters`
 await fails(() => void coordination({ registers: memoryRegisters as never })); // says: write memoryRegisters()
 await fails(() => void objects(Room, { storage: Map as never, voters: [] })); // says: call it
 const unset = untyped({ voters: undefined, limit: 1, window: 1_000 });
@@ -198,7 +197,7 @@ await fails(async () => await agreed.set("tea", 3, { since: 7 })); // says: it h
 const around = memory();
 const calls = { registers: around.registers, timeout: 3_000 };
 const rooms = one.use("rooms", objects(Room, around));
-await fails(() => void objects(Room, {})); // says: pass one of voters
+await fails(() => void one.use("bare", objects(Room))); // says: this node has no storage
 await fails(() => void rooms.get("")); // says: it must be a text
 await fails(() => void rooms.get("x".repeat(2_000))); // says: x…" (2000 characters)
 await fails(async () => await rooms.get("lobby").shout("hello")); // says: is no method

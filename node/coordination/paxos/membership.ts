@@ -307,7 +307,14 @@ export class Membership {
     if (this.#isClosed) return await table.close();
     const uid = Math.floor(random() * 2 ** 52).toString(36);
     const now = (): number => clock.now();
-    this.#voter = await Voter.open(table, id, uid, now, this.#sleep);
+    this.#voter = await Voter.open(
+      table,
+      id,
+      uid,
+      now,
+      this.#sleep,
+      this.#context.isSole,
+    );
     const { configuration } = this.#voter;
     if (configuration && configuration.members.length > voters.length) {
       warn(
@@ -454,9 +461,15 @@ export class Membership {
     this.#checkAt = now + CHECK_INTERVAL;
     const answers = await this.#askAll({ isFounder: false });
     for (const { configuration: other } of answers.values()) {
-      if (other === null || other.founded === own.founded) continue;
+      if (other === null) continue;
+      // The file of a single server can be started under two ids.
+      const twin = other.members.find((one) =>
+        one.uid === uid && one.id !== id
+      );
+      if (other.founded === own.founded && !twin) continue;
       const hasOthers = other.members.some((member) => member.id !== id);
-      const isOlder = other.members.length > 1 || other.founded < own.founded;
+      const isOlder = other.members.length > 1 || other.founded < own.founded ||
+        twin !== undefined && twin.id < id;
       if (!hasOthers || !isOlder) continue;
       this.conflict =
         `node "${id}" has begun as the only voter, but the cluster has the voters ${

@@ -25,8 +25,9 @@ const KINDS: readonly MessageKind[] = ["vote", "order", "hello"];
 export function voterRegisters(
   scope: Scope<VoterEvents>,
   voters: readonly string[],
-  { storage, acceptsLoss, commandTimeout, counters }: {
+  { storage, isSole, acceptsLoss, commandTimeout, counters }: {
     readonly storage: Storage | undefined;
+    readonly isSole: boolean;
     readonly acceptsLoss: boolean;
     readonly commandTimeout: number;
     readonly counters: Counts;
@@ -49,6 +50,7 @@ export function voterRegisters(
     clock,
     wallClock,
     random,
+    isSole,
     acceptsLoss,
     commandTimeout,
     counters,

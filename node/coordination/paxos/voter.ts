@@ -31,6 +31,8 @@ const PROMISE_ROW = "0/promised";
 const COPY_ROW = "0/copy";
 /** Row with the ids of the voters that this node has used in place of its own vote. */
 const OTHERS_ROW = "0/others";
+/** Matches the id that a node gets if it has none. */
+const RANDOM_ID = /^[0-9a-f]{32}$/;
 const NO_COPY: StoredRow = { key: COPY_ROW, value: null };
 
 /** The state that a voter has accepted, with its ballot and the number of the configuration. */
@@ -95,6 +97,7 @@ export class Voter {
     newUid: string,
     now: () => number,
     sleep = new Sleep(),
+    isSole = false,
   ): Promise<Voter> {
     const rows: StoredRow[] = [];
     for await (const page of table.read()) rows.push(...page);
@@ -112,13 +115,24 @@ export class Voter {
       throw new TypeError("Cannot read the votes: a newer version wrote them");
     }
     const owner = own.text();
-    if (owner !== id) {
-      throw new TypeError(
-        `Cannot use the votes of node "${owner}" for node "${id}": never copy them`,
-      );
-    }
     const voter = new Voter(table, id, own.text(), now, sleep);
     if (own.u8() === 1) voter.#configuration = readConfiguration(own);
+    if (owner !== id) {
+      const stored = voter.#configuration;
+      // The votes of a single server without a fixed id go with its file.
+      const mayRename = (stored?.members.length ?? 1) === 1 &&
+        (isSole || RANDOM_ID.test(owner));
+      if (!mayRename) {
+        throw new TypeError(
+          `Cannot use the votes of node "${owner}" for node "${id}": give this node the id "${owner}" and the voters that it had, and never copy its file`,
+        );
+      }
+      voter.#configuration = stored &&
+        { ...stored, members: [{ id, uid: voter.uid }] };
+      rows[rows.findIndex(({ key }) => key === OWN_ROW)] = voter.#ownRow(
+        voter.#configuration,
+      );
+    }
     voter.#isBlank = voter.#configuration === null;
     const state = readerOf(STATE_ROW);
     if (state) {

@@ -17,6 +17,8 @@ export interface VotersContext {
   readonly id: string;
   /** The ids of all voters. Nodes that were started before others may name only the first voter. */
   readonly voters: readonly string[];
+  /** `true` if this node is the only voter because it was given none. Its id may differ at each start. */
+  readonly isSole?: boolean;
   readonly clock: Clock;
   readonly wallClock: () => number;
   readonly random: () => number;

@@ -22,11 +22,17 @@ export class HostMonitor {
   #alive: ReadonlySet<string> = new Set();
   /** Other nodes that drain, and whether they still call objects. */
   readonly #draining = new Map<string, boolean>();
+  /** When members left the cluster, in ms. Each table removes those that it does not name. */
+  readonly #leftAt = new Map<string, number>();
 
   constructor(scope: Scope<ExchangeEvents>, exchange: Exchange) {
     this.#id = scope.id;
     scope.onSystem("join", ({ id }) => this.#draining.delete(id));
-    scope.onSystem("leave", ({ member }) => this.#draining.delete(member.id));
+    scope.onSystem("leave", ({ member }) => {
+      this.#draining.delete(member.id);
+      const isHost = this.#hosts.some((host) => nodeOf(host) === member.id);
+      if (isHost) this.#leftAt.set(member.id, scope.clock.now());
+    });
     this.liveness = new Liveness(scope, exchange, {
       changed: () => {
         this.#look();
@@ -59,9 +65,18 @@ export class HostMonitor {
     return this.#alive.has(host) && !this.#draining.has(nodeOf(host));
   }
 
+  /** Returns when a node last left the cluster, in ms, or `-Infinity`. */
+  leftAt(node: string): number {
+    return this.#leftAt.get(node) ?? -Infinity;
+  }
+
   /** Applies a new table. */
   follow({ hosts }: ObjectTable): void {
     this.#hosts = hosts;
+    const nodes = new Set(hosts.map(nodeOf));
+    for (const id of this.#leftAt.keys()) {
+      if (!nodes.has(id)) this.#leftAt.delete(id);
+    }
     this.#look();
   }
 

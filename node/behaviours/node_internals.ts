@@ -1,0 +1,33 @@
+/** What the features of devts know of their node, beyond their scope. */
+import type { Storage } from "../storage/types.ts";
+
+/**
+ * The key under which a storage that all nodes share has the behaviour that connects a node to it. It is the
+ * same in all copies of devts that an application bundles.
+ */
+export const CONNECT: unique symbol = Symbol.for("devts.storage.connect");
+
+/** A node's connection to a shared storage, as `Node.start` uses it. */
+export interface Discoverer {
+  /** Resolves once this node has dialled the others that use the storage. */
+  discover(): Promise<void>;
+  /** What `discover` waits for, for the log. */
+  readonly waitsFor: string;
+}
+
+/** The node of a scope. */
+export interface NodeInternals {
+  /** The options of the node that its features inherit. */
+  readonly storage: Storage | undefined;
+  readonly voters: readonly string[] | undefined;
+  /** `true` if the node may listen outside loopback. */
+  readonly mayListenOutside: boolean;
+  /** `true` if the router opens its own links, so that nobody dials. */
+  readonly isLinkedByRouter: boolean;
+  /** Returns the addresses at which others can dial this node, if `ips` returns those of its machine. */
+  addressesAt(ips: () => readonly string[]): readonly string[];
+  /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */
+  dial(id: string, address: string): Promise<string | null>;
+  /** Returns the result of a behaviour that all features of the node share. The first call creates it. */
+  shared<T>(behaviour: (scope: never) => T): T;
+}

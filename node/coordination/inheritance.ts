@@ -1,0 +1,70 @@
+/** Completes the options of a feature with the `storage` and `voters` of its node. Its own options win. */
+import type { Scope } from "../behaviours/scope.ts";
+import { internalsOf } from "../behaviours/scope_internals.ts";
+import { checkList, checkStorage } from "../common/options.ts";
+import { connectionOf, isShared } from "../shared/connection.ts";
+import type { Storage } from "../storage/types.ts";
+import type { Registers, RegistersFactory } from "./registers.ts";
+import { sharedRegisters } from "./shared_registers.ts";
+
+/** The options that say where a feature stores its data, and who decides. */
+export interface Backing {
+  readonly storage?: Storage;
+  readonly voters?: readonly string[];
+  readonly registers?: Registers | RegistersFactory;
+}
+
+type AnyScope = Pick<Scope, "id" | "name">;
+
+/** @throws {TypeError} If a node cannot have this storage and these voters. */
+export function checkNodeBacking(
+  { storage, voters }: {
+    readonly [K in "storage" | "voters"]?: Backing[K] | undefined;
+  },
+): void {
+  const call = "Cannot create a node: ";
+  checkStorage(call, storage);
+  if (voters === undefined) return;
+  checkList("voters", voters, "a list of ids");
+  if (!isShared(storage)) return;
+  throw new TypeError(
+    `${call}the database decides who owns what, so leave out \`voters\``,
+  );
+}
+
+/** Returns the storage of a feature: its own, or that of its node. */
+export function storageOf(
+  scope: object,
+  options: { readonly storage?: Storage },
+): Storage | undefined {
+  return options.storage ?? internalsOf(scope).node.storage;
+}
+
+/**
+ * Returns who decides for a feature: its own registers or voters, a shared storage, the voters of the node, or
+ * this node alone.
+ *
+ * Inherited voters keep their votes where the feature's own option `voters` would. So an application can move
+ * the option to `createNode`, or back, in a rolling deploy.
+ *
+ * @throws {TypeError} If there is no storage, and nobody else decides.
+ */
+export function decidersOf(
+  scope: AnyScope,
+  options: Backing,
+): Backing & { readonly isSole?: true } {
+  const { node } = internalsOf(scope);
+  const storage = storageOf(scope, options);
+  if (options.registers) return { registers: options.registers };
+  const stored = storage && { storage };
+  if (options.voters) return { voters: options.voters, ...stored };
+  const shared = connectionOf(scope, storage) ??
+    connectionOf(scope, node.storage);
+  if (shared) return { registers: () => sharedRegisters(shared, scope.name) };
+  if (node.voters) return { voters: node.voters, ...stored };
+  if (storage) return { voters: [scope.id], storage, isSole: true };
+  const [name] = scope.name.split("/");
+  throw new TypeError(
+    `Cannot use "${name}": this node has no storage. Pass \`storage\` to createNode(): postgres(url) for any number of servers, sqlite(path) for one, or memoryStorage() in tests`,
+  );
+}

@@ -1,0 +1,167 @@
+/** `Node.start`: listens, finds the other nodes, and waits until every feature is ready. */
+import type { Address, Listener } from "@devts/transport";
+import {
+  CONNECT,
+  type Discoverer,
+  type NodeInternals,
+} from "./behaviours/node_internals.ts";
+import { listed } from "./common/options.ts";
+import type { NodeContext } from "./context.ts";
+import type { Network } from "./network/network.ts";
+import type { StartOptions } from "./types.ts";
+
+/** The cluster port, unless it is in use. */
+const PORT = 7946;
+/** Time after which the log first says what the start waits for, and the longest interval, in ms. */
+const FIRST_REPORT = 2_000;
+const MAX_REPORT = 30_000;
+
+/** What a {@linkcode Startup} needs. */
+export interface StartupContext {
+  readonly context: NodeContext;
+  readonly network: Network;
+  readonly node: NodeInternals;
+  /** The schemes of the transport. */
+  readonly schemes: readonly string[];
+  /** The results of `use`, by name. */
+  readonly features: ReadonlyMap<string, unknown>;
+}
+
+/** The start of a node. */
+export class Startup {
+  readonly #context: StartupContext;
+  #started: Promise<void> | null = null;
+  #hasJoined = false;
+  /** The `ready` promises that are watched, and whether they have resolved. */
+  readonly #settled = new WeakMap<Promise<unknown>, boolean>();
+
+  constructor(context: StartupContext) {
+    this.#context = context;
+  }
+
+  /** `true` if `start` was called, and the node or one of its features is not ready. */
+  get isPending(): boolean {
+    return this.#started !== null &&
+      (!this.#hasJoined || this.#waiting().size > 0);
+  }
+
+  /** Starts the node. Further calls wait for the same start. */
+  start(options: StartOptions): Promise<void> {
+    const { signal } = options;
+    signal?.throwIfAborted();
+    const started = this.#started ??= this.#start(options);
+    return signal ? unlessAborted(started, signal) : started;
+  }
+
+  async #start({ listen, join }: StartOptions): Promise<void> {
+    const { network, node, context: { clock, diagnostics, signal } } =
+      this.#context;
+    const storage = this.#storage();
+    let cancel = (): void => {};
+    const reportAfter = (time: number): void => {
+      cancel = clock.after(time, () => {
+        const what = storage && !this.#hasJoined
+          ? storage.waitsFor
+          : listed([...this.#waiting().keys()]) || "its entry nodes";
+        diagnostics.info(`start() waits for ${what}`);
+        reportAfter(Math.min(2 * time, MAX_REPORT));
+      });
+    };
+    reportAfter(FIRST_REPORT);
+    try {
+      if (listen) await network.listen(listen);
+      else if (!node.isLinkedByRouter && !network.isListening) {
+        await this.#listenAnywhere();
+      }
+      await network.join(this.#entryNodes(join));
+      await storage?.discover();
+      this.#hasJoined = true;
+      for (let left = this.#waiting(); left.size > 0; left = this.#waiting()) {
+        await unlessAborted(Promise.all(left.values()), signal);
+      }
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Returns the connection to the storage of the node, if all nodes share it. */
+  #storage(): Discoverer | null {
+    const { node } = this.#context;
+    const { storage } = node;
+    return storage && isShared(storage) ? node.shared(storage[CONNECT]) : null;
+  }
+
+  /** Listens on the first default address that is free. */
+  async #listenAnywhere(): Promise<void> {
+    let failure: unknown;
+    for (const address of this.#defaultAddresses()) {
+      try {
+        return void await this.#context.network.listen(address);
+      } catch (error) {
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+
+  #defaultAddresses(): readonly (Address | Listener)[] {
+    const { schemes, node, context } = this.#context;
+    const [first = "tcp"] = schemes;
+    const scheme = schemes.includes("tcp") ? "tcp" : first;
+    if (scheme === "memory" || scheme === "virtual") {
+      return [`${scheme}://${context.id}`];
+    }
+    // `[::]` also accepts IPv4, but some containers have no IPv6.
+    const hosts = node.mayListenOutside ? ["[::]", "0.0.0.0"] : ["127.0.0.1"];
+    return [PORT, 0].flatMap((port) =>
+      hosts.map((host) => `${scheme}://${host}:${port}`)
+    );
+  }
+
+  #entryNodes(join: StartOptions["join"]): Address[] {
+    const given = [join ?? []].flat()
+      .flatMap((list) => String(list).split(/[\s,;]+/))
+      .filter((address) => address !== "");
+    const { node: { voters = [], isLinkedByRouter }, schemes } = this.#context;
+    const needsOthers = voters.some((id) => id !== this.#context.context.id);
+    const mayBeHere = needsOthers && !isLinkedByRouter &&
+      schemes.includes("tcp");
+    // The first process on this machine has the default port.
+    return given.length === 0 && mayBeHere
+      ? [`tcp://127.0.0.1:${PORT}`]
+      : given;
+  }
+
+  /** Returns the `ready` promises that have not resolved, by the name of their feature. */
+  #waiting(): Map<string, Promise<unknown>> {
+    const waiting = new Map<string, Promise<unknown>>();
+    for (const [name, feature] of this.#context.features) {
+      const ready: unknown = Reflect.get(Object(feature), "ready");
+      if (!(ready instanceof Promise)) continue;
+      if (!this.#settled.has(ready)) {
+        this.#settled.set(ready, false);
+        ready.then(() => this.#settled.set(ready, true), () => {});
+      }
+      if (!this.#settled.get(ready)) waiting.set(name, ready);
+    }
+    return waiting;
+  }
+}
+
+/** Settles as `work` does, or rejects with the reason of the signal. */
+function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const { promise, resolve, reject } = Promise.withResolvers<T>();
+  const abort = (): void => reject(signal.reason);
+  signal.addEventListener("abort", abort);
+  if (signal.aborted) abort();
+  work.then(resolve, reject).finally(() =>
+    signal.removeEventListener("abort", abort)
+  );
+  return promise;
+}
+
+function isShared(
+  storage: object,
+): storage is { readonly [CONNECT]: (scope: never) => Discoverer } {
+  return CONNECT in storage;
+}
