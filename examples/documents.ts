@@ -37,6 +37,7 @@ await texts.ready;
 const server = new WebSocketServer({ host: "127.0.0.1", port: +ports + +id });
 server.on("connection", (socket, { url = "/" }) => {
   // First check whether this user may edit the text.
-  texts.connect(url.slice(1), socket);
+  const [name = ""] = url.slice(1).split("?"); // without a query such as ?token=
+  texts.connect(name, socket);
 });
 console.log(`serves on ws://127.0.0.1:${+ports + +id}`);

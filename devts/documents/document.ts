@@ -1,161 +1,191 @@
 /**
- * The object that owns a document of Yjs. It stores updates as they come: their order has no effect, and one
- * that comes twice changes nothing. From time to time, it replaces them with the present document, which has
- * no deleted text.
+ * The object that owns a Yjs document. It stores a log of updates, which are commutative and idempotent,
+ * and keeps the log short in two ways:
+ *
+ * - Packing merges the latest updates into one, at a cost that does not depend on the document's size.
+ * - Compaction replaces the log with a snapshot, which has no deleted content. It rebuilds the document,
+ *   so a large one is compacted only when its log has doubled.
  */
 import { KeyedObject } from "@devts/node/objects";
-import { applyUpdate, Doc, encodeStateAsUpdate } from "yjs";
+import { encodeStateAsUpdate, mergeUpdates } from "yjs";
+import { joinParts, lengthOf, PART, type Part, partsOf } from "./parts.ts";
+import { buildDoc } from "./updates.ts";
 
-/** Maximum length of a stored part of an update, in bytes. */
-const PART = 256 * 1_024;
-/** Number of updates after which they are merged. */
-const MERGE_AFTER = 500;
-/** Length of updates after which they are merged, in bytes, unless the document is longer. */
-const MERGE_LENGTH = 4 * PART;
-/** Maximum number of senders of long updates at the same time. */
-const MAX_BEGUN = 32;
+/** Number of updates after which they are packed. */
+const PACK_AFTER = 500;
+/** Length of a log that is compacted instead of packed, in bytes. */
+const SHORT_LOG = 32 * 1_024;
+/** Growth of a log beyond twice its snapshot at which it is compacted, in bytes. */
+const SLACK = 4 * PART;
+/** Maximum number of long updates that arrive at the same time. The oldest one then starts again. */
+const MAX_INCOMPLETE = 32;
+/** Maximum length of a page, in bytes. It fits into one message. */
+const PAGE_LENGTH = 3 * PART;
+/** Maximum number of parts in a page. */
+const PAGE_PARTS = 1_000;
 
-/** A part of an update. Long ones take several, which follow each other. */
-export interface Part {
-  readonly bytes: Uint8Array;
-  /** Number of parts of the update before this one. */
-  readonly index: number;
-  /** `true` if the update goes on in the next part. */
-  readonly goesOn: boolean;
-}
+/**
+ * Tells a document from an earlier, deleted one of the same name. It is `undefined` while the document
+ * is empty, and from owners of 0.3.0.
+ */
+export type Generation = string | undefined;
 
-/** What a document tells those who watch it. */
+/** What a document sends to its watchers. */
 export type DocumentEvent =
-  | { readonly kind: "update"; readonly update: Uint8Array }
-  /** A long update was stored, which watchers read. */
+  | {
+    readonly kind: "update";
+    readonly update: Uint8Array;
+    readonly generation?: Generation;
+  }
+  /** A long update was stored, which watchers must read. */
   | { readonly kind: "long" }
-  /** A copy asks for the presence of all clients. */
+  /** A server asks for the presence of all clients. */
   | { readonly kind: "ask" }
-  | { readonly kind: "presence"; readonly update: Uint8Array };
+  /** Servers of 0.3.0 take `deleted` for a presence, so it has an empty one. */
+  | { readonly kind: "presence" | "deleted"; readonly update: Uint8Array };
+
+/** A page of the log. */
+export interface Page {
+  readonly parts: Part[];
+  /** Name of the last row, after which the next page starts. */
+  readonly last: string;
+  readonly generation?: Generation;
+}
 
 /** A document. */
 export class Document extends KeyedObject<DocumentEvent> {
-  /** Number of updates since the last merge, at most. */
-  #fresh: number;
-  /** Length of all parts, in bytes. */
-  #length: number;
+  /** Number of rows since the last packing or compaction. */
+  #unpacked = this.#unpackedRows().length;
+  /** Length of the log, in bytes. */
+  #length = lengthOf(this.store.list<Part>("part/"));
   /** The first parts of long updates, by caller. */
-  readonly #begun = new Map<string, readonly Part[]>();
-
-  constructor() {
-    super();
-    const parts = this.store.list<Part>("part/");
-    this.#fresh = parts.length;
-    this.#length = lengthOf(parts);
-  }
+  readonly #incomplete = new Map<string, readonly Part[]>();
 
   /**
-   * Stores an update, and sends it to those who watch. A long one comes in parts, which follow each
-   * other. Returns false if the parts before this one are missing: the owner has changed, or too many others
-   * send long updates. Then the caller sends all parts again.
+   * Stores an update, and sends it to the watchers. A long one arrives in consecutive parts.
+   *
+   * @param expected The generation that the update is based on.
+   * @returns The generation, or `true` until the last part. `false` if earlier parts are missing, as after
+   * a failover: the caller starts again. `null` if the document was deleted.
    */
-  update(caller: string, part: Part): boolean {
+  update(
+    caller: string,
+    part: Part,
+    expected?: string | null,
+  ): string | boolean | null {
+    if (expected && expected !== this.store.get("generation")) return null;
     const { index, bytes } = part;
-    const before = index === 0 ? [] : this.#begun.get(caller);
+    const before = index === 0 ? [] : this.#incomplete.get(caller);
     if (before?.length !== index) return false;
-    this.#begun.delete(caller);
+    this.#incomplete.delete(caller);
     const parts = [...before, part];
     if (part.goesOn) {
-      this.#begun.set(caller, parts);
-      const [oldest = ""] = this.#begun.keys();
-      if (this.#begun.size > MAX_BEGUN) this.#begun.delete(oldest);
+      this.#incomplete.set(caller, parts);
+      const [oldest = ""] = this.#incomplete.keys();
+      const isFull = this.#incomplete.size > MAX_INCOMPLETE;
+      if (isFull) this.#incomplete.delete(oldest);
       return true;
     }
     this.#append(parts);
+    const generation = this.#generation();
     this.emit(
-      index === 0 ? { kind: "update", update: bytes } : { kind: "long" },
+      index === 0
+        ? { kind: "update", update: bytes, generation }
+        : { kind: "long" },
     );
-    const merged = this.store.get<number>("merged") ?? 0;
-    const isLong = this.#length > 2 * merged + MERGE_LENGTH;
-    if (++this.#fresh > MERGE_AFTER || isLong) this.#merge();
-    return true;
+    const snapshot = this.store.get<number>("merged") ?? 0;
+    if (this.#length > 2 * snapshot + SLACK) this.#compact();
+    else if (this.#unpacked > PACK_AFTER) this.#pack();
+    return generation;
   }
 
-  /** Returns stored parts after a row, and its name. */
-  read(after: string): { readonly parts: Part[]; readonly last: string } {
-    const rows = this.store.entries<Part>("part/", { after, first: PAGE });
-    const [last = after] = rows.at(-1) ?? [];
-    return { parts: rows.map(([, part]) => part), last };
+  /** Returns the page of the log that follows a row. */
+  read(after: string): Page {
+    const rows = this.store.entries<Part>("part/", {
+      after,
+      first: PAGE_PARTS,
+    });
+    const parts: Part[] = [];
+    let last = after;
+    let length = 0;
+    for (const [name, part] of rows) {
+      length += part.bytes.length;
+      if (length > PAGE_LENGTH) break;
+      parts.push(part);
+      last = name;
+    }
+    if (this.#length === 0) return { parts, last };
+    return { parts, last, generation: this.#generation() };
   }
 
-  /** Sends the presence of clients to those who watch. It is not stored. */
+  /** Deletes all rows, and tells the watchers. */
+  delete(): void {
+    this.store.clear();
+    this.#incomplete.clear();
+    this.#unpacked = this.#length = 0;
+    this.emit({ kind: "deleted", update: new Uint8Array([0]) });
+  }
+
+  /** Sends the presence of clients to the watchers. It is not stored. */
   present(update: Uint8Array): void {
     this.emit({ kind: "presence", update });
   }
 
-  /** Asks all copies for the presence of their clients. */
+  /** Asks all servers for the presence of their clients. */
   ask(): void {
     this.emit({ kind: "ask" });
   }
 
-  #append(parts: readonly Part[]): void {
-    for (const part of parts) this.store.append("part/", part);
+  /** Returns the generation of a document that is not empty. Names of rows never repeat. */
+  #generation(): string {
+    const stored = this.store.get<string>("generation");
+    if (stored !== undefined) return stored;
+    const [[first] = [""]] = this.store.entries("part/", { first: 1 });
+    this.store.set("generation", first);
+    return first;
+  }
+
+  #unpackedRows(): [string, Part][] {
+    const after = this.store.get<string>("packed");
+    return this.store.entries<Part>("part/", { after });
+  }
+
+  #append(parts: readonly Part[]): string {
+    let last = "";
+    for (const part of parts) last = this.store.append("part/", part);
     this.#length += lengthOf(parts);
+    this.#unpacked += parts.length;
+    return last;
   }
 
-  #merge(): void {
+  #pack(): void {
+    if (this.#length <= SHORT_LOG) return this.#compact();
+    const rows = this.#unpackedRows();
+    let packed: Uint8Array;
+    try {
+      packed = mergeUpdates(joinParts(rows.map(([, part]) => part)));
+    } catch {
+      // Compaction skips malformed updates.
+      return this.#compact();
+    }
+    this.#replace(rows, [packed]);
+  }
+
+  #compact(): void {
     const rows = this.store.entries<Part>("part/");
-    const doc = new Doc();
-    doc.transact(() => {
-      for (const update of joinParts(rows.map(([, part]) => part))) {
-        applyUpdate(doc, update);
-      }
-    });
-    const merged = encodeStateAsUpdate(doc);
+    const { doc, pending } = buildDoc(joinParts(rows.map(([, part]) => part)));
+    this.#replace(rows, [encodeStateAsUpdate(doc), ...pending]);
     doc.destroy();
-    for (const [name] of rows) this.store.delete(name);
-    this.#fresh = this.#length = 0;
-    this.#append(partsOf(merged));
-    this.store.set("merged", merged.length);
+    this.store.set("merged", this.#length);
   }
-}
 
-/** Number of parts that a call returns. All together stay below the length of a message. */
-const PAGE = 3;
-
-/** Splits an update into parts. */
-export function partsOf(update: Uint8Array): Part[] {
-  const parts: Part[] = [];
-  for (let at = 0; at < update.length; at += PART) {
-    const goesOn = at + PART < update.length;
-    const bytes = update.subarray(at, at + PART);
-    parts.push({ bytes, index: parts.length, goesOn });
+  #replace(
+    rows: readonly (readonly [string, Part])[],
+    updates: readonly Uint8Array[],
+  ): void {
+    for (const [name] of rows.toReversed()) this.store.delete(name);
+    this.#length -= lengthOf(rows.map(([, part]) => part));
+    this.store.set("packed", this.#append(updates.flatMap(partsOf)));
+    this.#unpacked = 0;
   }
-  return parts;
-}
-
-function lengthOf(parts: readonly Part[]): number {
-  return parts.reduce((sum, { bytes }) => sum + bytes.length, 0);
-}
-
-/** Joins the parts of complete updates. */
-export function joinParts(parts: readonly Part[]): Uint8Array[] {
-  const updates: Uint8Array[] = [];
-  let begun: Uint8Array[] = [];
-  for (const { bytes, index, goesOn } of parts) {
-    // The owner may have merged an update while it was read.
-    if (index === 0) begun = [];
-    begun.push(bytes);
-    if (goesOn) continue;
-    updates.push(begun.length === 1 ? bytes : concat(begun));
-    begun = [];
-  }
-  return updates;
-}
-
-function concat(parts: readonly Uint8Array[]): Uint8Array {
-  const all = new Uint8Array(
-    parts.reduce((sum, { length }) => sum + length, 0),
-  );
-  let at = 0;
-  for (const part of parts) {
-    all.set(part, at);
-    at += part.length;
-  }
-  return all;
 }

@@ -1,21 +1,23 @@
 /** Edits documents with the client of `y-websocket`, at two servers. */
-import { assert, assertEquals, assertThrows, fail } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryRegisters } from "@devts/node/coordination";
-import { type Objects, objects } from "@devts/node/objects";
+import type { ObjectsOptions } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
-import { createEncoder, toUint8Array, writeVarUint } from "lib0/encoding";
-import { writeUpdate } from "y-protocols/sync";
+import { HocuspocusProvider } from "@hocuspocus/provider";
+import { Hono } from "hono";
+import { upgradeWebSocket } from "hono/deno";
 import { WebsocketProvider } from "y-websocket";
-import { applyUpdate, Doc, type Text } from "yjs";
-import { Document, joinParts, type Part, partsOf } from "./document.ts";
-import { type ClientSocket, type Documents, documents } from "./mod.ts";
-import { Replica } from "./replica.ts";
+import { Doc } from "yjs";
+import { type DocumentConnection, type Documents, documents } from "./mod.ts";
 
 /** The client of `y-websocket` leaves a timer behind when it is closed. */
 const options = { sanitizeOps: false, sanitizeResources: false };
-const registers = memoryRegisters();
-const storage = memoryStorage();
+
+/** Returns an empty storage for one server. */
+function inMemory(): ObjectsOptions {
+  return { registers: memoryRegisters(), storage: memoryStorage() };
+}
 
 /** Somebody who edits the text of a document. */
 class Editor implements AsyncDisposable {
@@ -67,9 +69,10 @@ function serve(texts: Documents): Deno.HttpServer<Deno.NetAddr> {
 
 async function withServers(
   check: (ports: readonly [number, number], texts: Documents) => Promise<void>,
+  stored = inMemory(),
 ): Promise<void> {
   await using node = createNode({ cluster: "test", id: "a", logLevel: "none" });
-  const texts = node.use("texts", documents({ registers, storage }));
+  const texts = node.use("texts", documents(stored));
   await using one = serve(texts);
   await using two = serve(texts);
   await check([one.addr.port, two.addr.port], texts);
@@ -104,6 +107,7 @@ Deno.test(
   options,
   async () => {
     const long = "x".repeat(3_000_000);
+    const stored = inMemory();
     await withServers(async ([one, two]) => {
       await using ada = new Editor(one, "long");
       await using bob = new Editor(two, "long");
@@ -111,12 +115,12 @@ Deno.test(
       await bob.until(() => bob.text.length === long.length);
       for (let i = 0; i < 600; i++) ada.text.insert(0, "y");
       await bob.until(() => bob.text.length === long.length + 600);
-    });
+    }, stored);
     await withServers(async ([one]) => {
       await using eve = new Editor(one, "long");
       await eve.until(() => eve.text.length === long.length + 600);
       assertEquals(`${eve.text}`, "y".repeat(600) + long);
-    });
+    }, stored);
   },
 );
 
@@ -154,190 +158,11 @@ Deno.test(
         socket.onopen = () => socket.send(data);
         const { promise, resolve } = Promise.withResolvers<number>();
         socket.onclose = ({ code }) => resolve(code);
-        assertEquals(await promise, 1007);
+        assertEquals(await promise, 4400);
       }
     });
   },
 );
-
-Deno.test("a copy that cannot read its document ends, so that clients get another one", async () => {
-  await using node = createNode({ cluster: "test", logLevel: "none" });
-  const all = node.use("all", objects(Document, { registers, storage }));
-  const fail = (): Promise<never> => Promise.reject(new Error("gone"));
-  const unreachable = { read: fail, present: fail };
-  const failing: typeof all = Object.create(all, {
-    get: { value: () => unreachable },
-    watch: { value: all.watch.bind(all) },
-  });
-  const forgotten = Promise.withResolvers<void>();
-  using _ = new Replica({
-    name: "notes",
-    documents: failing,
-    warn() {},
-    forget: forgotten.resolve,
-  });
-  await forgotten.promise;
-});
-
-/** The WebSocket of a client that sends updates. */
-class Client implements ClientSocket {
-  binaryType = "";
-  readonly readyState = 1;
-  readonly bufferedAmount = 0;
-  readonly #replica: Replica;
-  #receive: (event: { readonly data: unknown }) => void = () => {};
-
-  /** Resolve when the copy is ready, and when it sends the first update. */
-  readonly ready = Promise.withResolvers<void>();
-  readonly updated = Promise.withResolvers<void>();
-
-  /** Connects to a copy of its own. */
-  constructor(name: string, documents: Objects<Document>) {
-    this.#replica = new Replica({ name, documents, warn: fail, forget() {} });
-    this.#replica.add(this, () => {});
-  }
-
-  addEventListener(
-    type: string,
-    listener: (event: { readonly data: unknown }) => void,
-  ): void {
-    if (type === "message") this.#receive = listener;
-  }
-
-  send([kind, type]: Uint8Array): void {
-    if (kind === 0 && type === 0) this.ready.resolve();
-    if (kind === 0 && type === 2) this.updated.resolve();
-  }
-
-  update(update: Uint8Array): void {
-    const encoder = createEncoder();
-    writeVarUint(encoder, 0);
-    writeUpdate(encoder, update);
-    this.#receive({ data: toUint8Array(encoder).slice().buffer });
-  }
-
-  close(): void {}
-
-  [Symbol.dispose](): void {
-    this.#replica[Symbol.dispose]();
-  }
-}
-
-/** Returns the updates of several changes of a text. */
-function updatesOf(...changes: ((text: Text) => void)[]): Uint8Array[] {
-  const doc = new Doc();
-  const updates: Uint8Array[] = [];
-  doc.on("update", (update: Uint8Array) => updates.push(update));
-  for (const change of changes) change(doc.getText("text"));
-  doc.destroy();
-  return updates;
-}
-
-/** Reads the stored text of a document. */
-async function readText(
-  all: Objects<Document>,
-  name: string,
-): Promise<string> {
-  const parts = [];
-  for (let after = "";;) {
-    const page = await all.get(name).read(after);
-    if (page.parts.length === 0) break;
-    parts.push(...page.parts);
-    after = page.last;
-  }
-  const doc = new Doc();
-  for (const update of joinParts(parts)) applyUpdate(doc, update);
-  const text = `${doc.getText("text")}`;
-  doc.destroy();
-  return text;
-}
-
-async function withObjects(
-  check: (all: Objects<Document>) => Promise<void>,
-): Promise<void> {
-  await using node = createNode({ cluster: "test", logLevel: "none" });
-  await check(node.use("all", objects(Document, { registers, storage })));
-}
-
-Deno.test("a copy stores an edit that arrives before an earlier one from another server", () =>
-  withObjects(async (all) => {
-    const [first, second] = updatesOf(
-      (text) => text.insert(0, "a"),
-      (text) => text.insert(1, "b"),
-    );
-    assert(first && second);
-    using client = new Client("early", all);
-    await client.ready.promise;
-    client.update(second);
-    for (const part of partsOf(first)) {
-      await all.get("early").update("other", part);
-    }
-    await client.updated.promise;
-    assertEquals(await readText(all, "early"), "ab");
-  }));
-
-/** Returns the documents as a copy sees them whose updates pause after their first part. */
-function withPause(
-  all: Objects<Document>,
-  name: string,
-  pause: () => Promise<void>,
-): Objects<Document> {
-  const one = all.get(name);
-  const update = async (caller: string, part: Part): Promise<boolean> => {
-    if (part.index === 1) await pause();
-    return await one.update(caller, part);
-  };
-  return Object.create(all, {
-    get: { value: () => Object.create(one, { update: { value: update } }) },
-    watch: { value: all.watch.bind(all) },
-  });
-}
-
-Deno.test("long updates of an ended copy and its successor do not mix", () =>
-  withObjects(async (all) => {
-    const begun = Promise.withResolvers<void>();
-    const stored = Promise.withResolvers<void>();
-    const both = Promise.withResolvers<void>();
-    let count = 0;
-    using _ = all.watch("mixed", {
-      start() {},
-      event({ kind }) {
-        if (kind === "long") (++count === 1 ? stored : both).resolve();
-      },
-    });
-    const ended = withPause(all, "mixed", () => begun.promise);
-    const next = withPause(all, "mixed", () => {
-      begun.resolve();
-      return stored.promise;
-    });
-    using one = new Client("mixed", ended);
-    using two = new Client("mixed", next);
-    const length = 700_000;
-    for (const [client, letter] of [[one, "x"], [two, "y"]] as const) {
-      const change = (text: Text) => text.insert(0, letter.repeat(length));
-      for (const update of updatesOf(change)) client.update(update);
-    }
-    await both.promise;
-    assertEquals((await readText(all, "mixed")).length, 2 * length);
-  }));
-
-Deno.test("a document does not keep long texts that were deleted", () =>
-  withObjects(async (all) => {
-    const length = 200_000;
-    const changes = Array.from({ length: 20 }, () => [
-      (text: Text) => text.insert(0, "x".repeat(length)),
-      (text: Text) => text.delete(0, length),
-    ]);
-    const last = (text: Text): void => text.insert(0, "the end");
-    for (const update of updatesOf(...changes.flat(), last)) {
-      for (const part of partsOf(update)) {
-        await all.get("deleted").update("test", part);
-      }
-    }
-    assertEquals(await readText(all, "deleted"), "the end");
-    const size = all.largest.find(({ key }) => key === "deleted")?.size ?? 0;
-    assert(size < 10 * length, `${size} bytes are stored`);
-  }));
 
 Deno.test(
   "documents() shows the cursors of people who do not move to those who come to another server",
@@ -438,7 +263,7 @@ Deno.test("documents().connect() loads no document for a client that has left", 
 
 Deno.test("documents().connect() says what to pass", async () => {
   await using node = createNode({ cluster: "test", id: "a", logLevel: "none" });
-  const texts = node.use("texts", documents({ registers, storage }));
+  const texts = node.use("texts", documents(inMemory()));
   // A socket of an HTTP server, in a program without types.
   const socket = JSON.parse("{}");
   assertThrows(
@@ -450,7 +275,7 @@ Deno.test("documents().connect() says what to pass", async () => {
 
 Deno.test("documents().connect() disconnects a client whose document has no name", async () => {
   await using node = createNode({ cluster: "test", id: "a", logLevel: "none" });
-  const texts = node.use("texts", documents({ registers, storage }));
+  const texts = node.use("texts", documents(inMemory()));
   await using server = Deno.serve(
     { port: 0, onListen: () => {} },
     (request) => {
@@ -465,6 +290,75 @@ Deno.test("documents().connect() disconnects a client whose document has no name
     );
     const { promise, resolve } = Promise.withResolvers<number>();
     client.onclose = ({ code }) => resolve(code);
-    assertEquals(await promise, 1008);
+    assertEquals(await promise, 4400);
   }
 });
+
+Deno.test("documents() serves the sockets of Hono", options, async () => {
+  await withServers(async ([one], texts) => {
+    const app = new Hono().get(
+      "/:name",
+      upgradeWebSocket((context) => {
+        let connection: DocumentConnection | undefined;
+        const name = context.req.param("name") ?? "";
+        return {
+          onOpen: (_, socket) => connection = texts.connect(name, socket),
+          onMessage: ({ data }) => connection?.receive(data),
+          onClose: () => connection?.closed(),
+        };
+      }),
+    );
+    const local = { hostname: "127.0.0.1", port: 0, onListen() {} };
+    await using server = Deno.serve(local, app.fetch);
+    await using ada = new Editor(server.addr.port, "hono");
+    await using bob = new Editor(one, "hono");
+    ada.text.insert(0, "hello");
+    await bob.until(() => `${bob.text}` === "hello");
+    bob.text.insert(5, " world");
+    await ada.until(() => `${ada.text}` === "hello world");
+  });
+});
+
+Deno.test(
+  "a client of y-websocket stops retrying once its document is deleted",
+  options,
+  async () => {
+    await withServers(async ([one], texts) => {
+      await texts.edit("erased", (doc) => doc.getText("text").insert(0, "a"));
+      await using ada = new Editor(one, "erased");
+      await ada.until(() => `${ada.text}` === "a");
+      const closed = new Promise((resolve) =>
+        ada.provider.on("closed", resolve)
+      );
+      await texts.delete("erased");
+      await closed;
+      assertEquals(ada.provider.shouldConnect, false);
+    });
+  },
+);
+
+Deno.test(
+  "documents() tells the operator what to do about a Hocuspocus client",
+  options,
+  async () => {
+    // The length of the name is in the place of y-websocket's message type.
+    for (const name of ["a", "abc", "meeting notes"]) {
+      const lines: string[] = [];
+      const warn = (line: string): void => void lines.push(line);
+      const logger = { debug() {}, info() {}, warn, error() {} };
+      await using node = createNode({ cluster: "test", id: "a", logger });
+      const texts = node.use("texts", documents(inMemory()));
+      await using server = serve(texts);
+      const { promise, resolve } = Promise.withResolvers<number>();
+      const provider = new HocuspocusProvider({
+        url: `ws://127.0.0.1:${server.addr.port}/notes`,
+        name,
+        onClose: ({ event }) => resolve(event.code),
+      });
+      const code = await promise;
+      provider.destroy();
+      assertEquals(code, 4415);
+      assert(lines.some((line) => line.includes("replace HocuspocusProvider")));
+    }
+  },
+);

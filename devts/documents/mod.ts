@@ -1,112 +1,197 @@
 /**
- * Documents of {@link https://yjs.dev | Yjs} that several people edit at the same time. Tiptap,
+ * {@link https://yjs.dev | Yjs} documents that several people edit at the same time. Tiptap,
  * CodeMirror and other editors connect with the client of `y-websocket`.
  *
- * Add the packages `yjs` and `y-protocols` to your program.
+ * Add the packages `yjs` and `y-protocols` to your application.
  *
  * @module
  */
 import type { Behaviour, Scope } from "@devts/node";
-import { optionsError, warnOfOptions } from "@devts/node/internal";
+import {
+  checkObjectsOptions,
+  isKey,
+  OBJECTS_OPTIONS,
+  type OptionNames,
+  optionsError,
+  warnOfOptions,
+} from "@devts/node/internal";
 import {
   type ObjectCounters,
   type Objects,
   objects,
   type ObjectsOptions,
 } from "@devts/node/objects";
-import {
-  checkObjectsOptions,
-  isKey,
-  OBJECTS_OPTIONS,
-} from "@devts/node/internal";
-import { pause } from "@devts/routing/clock";
+import { type Doc, mergeUpdates } from "yjs";
 import { requireBytes } from "../codec.ts";
+import {
+  Client,
+  type ClientSocket,
+  CloseCode,
+  type DocumentConnection,
+  type HandlerSocket,
+} from "./client.ts";
 import { Document } from "./document.ts";
-import { type ClientSocket, Replica } from "./replica.ts";
+import { DocumentLog } from "./log.ts";
+import { OpenDocument } from "./open_document.ts";
+import { Reports } from "./reports.ts";
+import { buildDoc } from "./updates.ts";
 
-export type { ClientSocket } from "./replica.ts";
+export type {
+  ClientSocket,
+  DocumentConnection,
+  HandlerSocket,
+} from "./client.ts";
 
-/** Time for which a server keeps a document after its last client has left, in ms. */
-const KEEP = 10_000;
-/** Status of a WebSocket that closes because of a rule of the server (RFC 6455). */
-const REFUSED = 1008;
+const MAX_SIZE = 32 * 1_024 ** 2;
 
-/** The documents of all servers. */
+/** Options of {@linkcode documents}. */
+export interface DocumentsOptions extends ObjectsOptions {
+  /**
+   * Size up to which clients can grow a document, in bytes. A client that exceeds it is disconnected.
+   *
+   * @default {32 MiB}
+   */
+  readonly maxSize?: number;
+}
+
+const OPTIONS: OptionNames<DocumentsOptions> = {
+  ...OBJECTS_OPTIONS,
+  maxSize: true,
+};
+
+/** Options of {@linkcode Documents.connect}. */
+export interface ConnectOptions {
+  /**
+   * Ignores the client's edits. It receives those of others, and can show its cursor.
+   *
+   * @default {false}
+   */
+  readonly readOnly?: boolean;
+}
+
+/** Counters of the documents on one node. They are in `/metrics`. */
+export interface DocumentCounters extends ObjectCounters {
+  /** Number of clients that are connected now. */
+  readonly clients: number;
+  /** Number of clients that were disconnected for a wrong name or message. */
+  readonly refusedClients: number;
+  /** Number of updates that were not stored: they were read-only, incomplete, or outlasted by an outage. */
+  readonly droppedUpdates: number;
+  /** Number of presence states that were invalid or exceeded a limit. */
+  readonly droppedPresences: number;
+}
+
+/** The documents of all servers. A name has 1 to 1,024 characters. */
 export interface Documents {
-  /** The counters of the objects behind it. */
-  readonly counters: ObjectCounters;
+  /** The counters of this node. */
+  readonly counters: DocumentCounters;
   /** Resolves once there are enough servers to store documents. */
   readonly ready: Promise<void>;
   /**
-   * Serves the WebSocket of a client that edits a document, at any server. First check whether the
-   * user may do that. You can await the check: a client that is still connected then sends its earlier
-   * edits again.
+   * Serves the WebSocket of a client, on any server. Check the user's rights first. You can await the
+   * check: a client that is still connected then sends its earlier edits again.
    *
-   * @param name Name of the document, with 1 to 1,024 characters. A client with another one is disconnected.
+   * @returns Takes the messages of a socket that has no `addEventListener`, as in Bun and Hono.
    */
-  connect(name: string, socket: ClientSocket): void;
+  connect(
+    name: string,
+    socket: ClientSocket | HandlerSocket,
+    options?: ConnectOptions,
+  ): DocumentConnection;
+  /** Returns a copy of a document, such as for search or export. It is empty if the name is unknown. */
+  read(name: string): Promise<Doc>;
+  /**
+   * Calls `change` with a copy of a document, and stores its edits as those of one more client. Resolves
+   * to the result of `change` once they are committed. If `change` throws, nothing is stored.
+   */
+  edit<T>(name: string, change: (doc: Doc) => T | Promise<T>): Promise<T>;
+  /**
+   * Deletes a document, and disconnects its clients on all servers. A client that connects later with
+   * its own copy creates the document again, so revoke access first.
+   */
+  delete(name: string): Promise<void>;
   /** Iterates over the names of all documents. */
   names(options?: { readonly prefix?: string }): AsyncIterable<string>;
 }
 
 /**
- * Adds documents of Yjs to a node. Each is stored by three servers, and clients of all servers edit it
- * together. A change that was sent to a server that fails is sent again to the next one.
+ * Adds Yjs documents to a node. Clients of all servers edit a document together. If a server fails, its
+ * clients reconnect to another one, and send it the edits that were not committed.
  *
  * @example A server for the client of `y-websocket`
  * ```ts
  * import { createNode } from "@devts/devts";
- * import { memoryRegisters } from "@devts/devts/coordination";
  * import { documents } from "@devts/devts/documents";
  * import { memoryStorage } from "@devts/devts/storage";
  *
- * await using node = createNode({ cluster: "texts" });
- * const registers = memoryRegisters(); // on servers: voters and sqlite()
- * const storage = memoryStorage();
- * const texts = node.use("texts", documents({ registers, storage }));
+ * await using node = createNode({ cluster: "texts", storage: memoryStorage() });
+ * const texts = node.use("texts", documents());
  * await using server = Deno.serve({ port: 0 }, (request) => {
  *   const { socket, response } = Deno.upgradeWebSocket(request);
- *   texts.connect(new URL(request.url).pathname, socket);
+ *   texts.connect(new URL(request.url).pathname.slice(1), socket);
  *   return response;
  * });
  * ```
  */
-export function documents(options: ObjectsOptions): Behaviour<Documents> {
+export function documents(
+  options: DocumentsOptions = {},
+): Behaviour<Documents> {
   try {
     checkObjectsOptions(options, "documents");
+    checkMaxSize(options);
   } catch (error) {
-    throw optionsError(error, documents, options, OBJECTS_OPTIONS);
+    throw optionsError(error, documents, options, OPTIONS);
   }
   return (scope) => {
     requireBytes(scope, "documents()");
-    warnOfOptions(scope, options, OBJECTS_OPTIONS);
+    warnOfOptions(scope, options, OPTIONS);
     return new NodeDocuments(scope, options);
   };
+}
+
+function checkMaxSize({ maxSize = MAX_SIZE }: DocumentsOptions): void {
+  if (Number.isSafeInteger(maxSize) && maxSize >= 1_024) return;
+  throw new RangeError(
+    `Cannot use documents: maxSize must be a number of bytes from 1024, not ${
+      JSON.stringify(maxSize)
+    }`,
+  );
 }
 
 class NodeDocuments implements Documents {
   readonly #scope: Scope;
   readonly #documents: Objects<Document>;
-  readonly #replicas = new Map<string, Replica>();
-  #hasWarned = false;
+  readonly #reports: Reports;
+  readonly #maxSize: number;
+  readonly #open = new Map<string, OpenDocument>();
 
-  constructor(scope: Scope, options: ObjectsOptions) {
+  constructor(scope: Scope, options: DocumentsOptions) {
     this.#scope = scope;
     this.#documents = scope.use("all", objects(Document, options));
+    this.#reports = new Reports(scope);
+    this.#maxSize = options.maxSize ?? MAX_SIZE;
     scope.defer(() => {
-      for (const replica of this.#replicas.values()) replica[Symbol.dispose]();
+      for (const open of this.#open.values()) {
+        open.close(CloseCode.tryAgain, "the server is stopping");
+      }
     });
   }
 
-  get counters(): ObjectCounters {
-    return this.#documents.counters;
+  get counters(): DocumentCounters {
+    let clients = 0;
+    for (const { size } of this.#open.values()) clients += size;
+    return { ...this.#documents.counters, ...this.#reports.counts, clients };
   }
 
   get ready(): Promise<void> {
     return this.#documents.ready;
   }
 
-  connect(name: string, socket: ClientSocket): void {
+  connect(
+    name: string,
+    socket: ClientSocket | HandlerSocket,
+    { readOnly = false }: ConnectOptions = {},
+  ): DocumentConnection {
     if (typeof socket?.send !== "function") {
       const error = new TypeError(
         `Cannot connect a client to the document "${name}": pass the WebSocket itself, such as that of the event \`connection\` of \`ws\``,
@@ -115,51 +200,65 @@ class NodeDocuments implements Documents {
       throw error;
     }
     // A client that has left while its rights were checked would keep the document in memory.
-    if (socket.readyState > 1) return;
-    // The name comes from the client, whose mistakes must not end the server.
-    if (!isKey(name)) {
-      const reason = "The name needs 1 to 1024 characters";
-      const refuse = (): void => socket.close(REFUSED, reason);
-      if (socket.readyState === 1) refuse();
-      else socket.addEventListener("open", refuse);
-      return this.#warnUnnamed(name);
-    }
-    const used = this.#replicas.get(name) ?? this.#open(name);
-    used.add(socket, async () => {
-      const { clock, signal } = this.#scope;
-      await pause(clock, KEEP, signal);
-      if (used.size === 0) this.#forget(name, used);
-    });
+    if (socket.readyState > 1) return { receive() {}, closed() {} };
+    const client = new Client(socket, readOnly);
+    // The name comes from the client, so a wrong one must not throw.
+    if (!isKey(name)) this.#reports.refuse(name, client, "name");
+    else if (this.#scope.signal.aborted) {
+      client.close(CloseCode.tryAgain, "the server is stopping");
+    } else (this.#open.get(name) ?? this.#openDocument(name)).add(client);
+    return client;
+  }
+
+  read(name: string): Promise<Doc> {
+    return this.#scope.forProgram(this.#read(name).then(({ doc }) => doc));
+  }
+
+  edit<T>(name: string, change: (doc: Doc) => T | Promise<T>): Promise<T> {
+    return this.#scope.forProgram(this.#scope.hold(this.#edit(name, change)));
+  }
+
+  delete(name: string): Promise<void> {
+    return this.#scope.forProgram(this.#delete(name));
   }
 
   names(options?: { readonly prefix?: string }): AsyncIterable<string> {
     return this.#documents.keys(options);
   }
 
-  #warnUnnamed(name: string): void {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    this.#scope.logger.warn(
-      `a client was refused, as the name of its document has ${
-        name?.length ?? 0
-      } characters: it must be 1 to 1024; pass connect() a part of the URL`,
-    );
+  async #read(
+    name: string,
+  ): Promise<{ readonly doc: Doc; readonly log: DocumentLog }> {
+    const log = new DocumentLog(this.#documents.get(name));
+    return { doc: buildDoc(await log.readAll()).doc, log };
   }
 
-  #open(name: string): Replica {
-    const replica = new Replica({
+  async #edit<T>(
+    name: string,
+    change: (doc: Doc) => T | Promise<T>,
+  ): Promise<T> {
+    const { doc, log } = await this.#read(name);
+    const updates: Uint8Array[] = [];
+    doc.on("update", (update) => updates.push(update));
+    const result = await doc.transact(() => change(doc));
+    if (updates.length > 0) await log.append(mergeUpdates(updates));
+    return result;
+  }
+
+  async #delete(name: string): Promise<void> {
+    await this.#documents.get(name).delete();
+  }
+
+  #openDocument(name: string): OpenDocument {
+    const open = new OpenDocument({
       name,
+      scope: this.#scope,
       documents: this.#documents,
-      warn: (message) => this.#scope.logger.warn(message),
-      forget: () => this.#forget(name, replica),
+      reports: this.#reports,
+      maxSize: this.#maxSize,
+      closed: () => this.#open.delete(name),
     });
-    this.#replicas.set(name, replica);
-    return replica;
-  }
-
-  #forget(name: string, replica: Replica): void {
-    if (this.#replicas.get(name) !== replica) return;
-    this.#replicas.delete(name);
-    replica[Symbol.dispose]();
+    this.#open.set(name, open);
+    return open;
   }
 }
