@@ -1,9 +1,12 @@
-/** Two web applications with a cart in the session, for tests of their stores. */
+/** Three web applications with a cart in the session, for tests of their stores. */
 
 // @ts-types="@types/express"
 import express from "express";
 // @ts-types="@types/express-session"
 import session from "express-session";
+import cookies from "@fastify/cookie";
+import fastifySession, { type SessionStore } from "@fastify/session";
+import fastify, { type FastifyInstance } from "fastify";
 import { Hono } from "hono";
 import { type Session, sessionMiddleware } from "hono-sessions";
 
@@ -13,6 +16,13 @@ declare module "express-session" {
   interface SessionData {
     user: string;
     cart: Cart;
+  }
+}
+
+declare module "fastify" {
+  interface Session {
+    user?: string;
+    cart?: Cart;
   }
 }
 
@@ -77,6 +87,40 @@ export function honoApp(
   app.get("/logout", (context) => {
     context.get("session").deleteSession();
     return context.text("out");
+  });
+  return app;
+}
+
+/** Returns the same application with Fastify. */
+export function fastifyApp(
+  store: SessionStore,
+  wait: () => Promise<void>,
+): FastifyInstance {
+  const app = fastify();
+  app.register(cookies).register(fastifySession, {
+    store,
+    secret: "test".repeat(8),
+    saveUninitialized: false,
+    cookie: { maxAge: 86_400_000, secure: false },
+  });
+  app.get("/login", async (request) => {
+    await request.session.regenerate();
+    request.session.user = "ada";
+    return "in";
+  });
+  app.get<{ Params: { article: string } }>("/add/:article", async (request) => {
+    const { params, session, url } = request;
+    if (url.endsWith("?slow")) await wait();
+    session.cart = { ...session.cart, [params.article]: 1 };
+    return "added";
+  });
+  app.get(
+    "/cart",
+    ({ session }) => JSON.stringify(session.user ? session.cart ?? {} : null),
+  );
+  app.get("/logout", async ({ session }) => {
+    await session.destroy();
+    return "out";
   });
   return app;
 }

@@ -1,33 +1,18 @@
 /**
- * A store for the package `express-session`, so that a user who logs in at one server can go on at the
- * next.
+ * A store for the packages `express-session` and `@fastify/session`, so that a user who logs in at one
+ * server is logged in at all.
  *
  * @module
  */
+import { changesBetween, GRAIN } from "../sessions/changes.ts";
+import { restored } from "../sessions/json.ts";
 import type { SessionData, Sessions } from "../sessions/mod.ts";
-
-/** Time after which a session without `maxAge` ends, in ms. */
-const DAY = 86_400_000;
+import { DEFAULT_TTL, Snapshot } from "../sessions/snapshot.ts";
 
 /** The result of a method of the store. */
 export type Callback<T = void> = (error: unknown, value?: T) => void;
 
-/** The data of a session when it was read or stored last, as JSON. */
-interface Before {
-  readonly json: string;
-  /** Time without a request after which the session ends, in ms. */
-  readonly ttl: number;
-}
-
-const BEFORE = Symbol("before");
-
-/** A session that was read, or its data. A copy with `{ ...data }` has the property, too. */
-interface ReadSession {
-  /** While a call stores the session, it resolves to what is stored afterwards. */
-  [BEFORE]?: Before | Promise<Before | undefined>;
-}
-
-/** A session of `express-session`. */
+/** A session of `express-session` or `@fastify/session`. */
 export interface ExpressSession {
   /** Its cookie. */
   readonly cookie: { readonly originalMaxAge?: number | null };
@@ -39,24 +24,138 @@ export type StoreClass = abstract new (...args: any[]) => {
   createSession(request: never, session: never): ExpressSession;
 };
 
+/** A store of `@fastify/session`. */
+export interface FastifySessionStore {
+  /** Reads a session. */
+  get(id: string, callback: (error: unknown, session?: never) => void): void;
+  /** Saves what a request has changed. */
+  set(id: string, session: object, callback?: Callback): void;
+  /** Ends a session. */
+  destroy(id: string, callback?: Callback): void;
+}
+
 /**
- * Returns a store for `express-session`. Requests of one user at the same time keep the changes of each
- * other, and none brings back a session after the user has logged out. The same holds for other programs that
- * call `get`, change the data, and pass it to `set`.
+ * The field that links the result of `get`, and copies of it, to its snapshot. It is no symbol, because
+ * Fastify copies only string keys into its own session object.
+ */
+const ORIGIN = "devts:origin";
+
+/** The snapshot that a session object is based on. JSON leaves it out. */
+class Origin {
+  readonly id: string;
+  readonly #snapshot: Promise<Snapshot | undefined>;
+
+  /** @param snapshot Is pending while a save is. */
+  constructor(id: string, snapshot: Promise<Snapshot | undefined>) {
+    this.id = id;
+    this.#snapshot = snapshot;
+  }
+
+  static of(id: string, data: object): Origin {
+    const snapshot = new Snapshot(id, data, ttlOf(data));
+    return new Origin(id, Promise.resolve(snapshot));
+  }
+
+  get snapshot(): Promise<Snapshot | undefined> {
+    return this.#snapshot;
+  }
+
+  toJSON(): undefined {
+    return undefined;
+  }
+}
+
+/** The methods that both middlewares call. */
+class SessionStore implements FastifySessionStore {
+  readonly #sessions: Sessions;
+  /** Takes precedence over the field, which an application may overwrite with that of another session. */
+  readonly #origins = new WeakMap<object, Origin>();
+
+  constructor(sessions: Sessions) {
+    this.#sessions = sessions;
+  }
+
+  get(id: string, callback: (error: unknown, session?: never) => void): void {
+    const read = async (): Promise<SessionData | null> => {
+      const stored = await this.#sessions.get(id);
+      const data = stored && restored<SessionData>(stored);
+      return data && { ...data, [ORIGIN]: Origin.of(id, data) };
+    };
+    settle(read(), callback);
+  }
+
+  set(id: string, session: object, callback?: Callback): void {
+    settle(this.#save(id, session), callback);
+  }
+
+  destroy(id: string, callback?: Callback): void {
+    settle(this.#sessions.end(id), callback);
+  }
+
+  /** Saves the cookie if it has changed. The ttl was renewed when the request read the session. */
+  async touch(id: string, session: ExpressSession): Promise<void> {
+    const before = await this.#originOf(id, session)?.snapshot;
+    const { cookie = {} } = before?.data() ?? {};
+    const after = new Snapshot(id, { cookie: session.cookie }, ttlOf(session));
+    const data = after.data();
+    const drift = Math.abs(expiryOf(data) - expiryOf({ cookie }));
+    const isChanged = drift > after.ttl / GRAIN ||
+      changesBetween(cookie, data.cookie).some(({ path }) =>
+        path[0] !== "expires" && path[0] !== "originalMaxAge"
+      ) ||
+      // Express recomputes the age from the clock, and may lose a millisecond.
+      !(Math.abs(after.ttl - (before?.ttl ?? NaN)) <= after.ttl / 1_000);
+    if (isChanged) await this.#sessions.change(id, { cookie }, data, after.ttl);
+  }
+
+  /** Builds a session of Express from data, without the field that applications would see and copy. */
+  adopt<S extends object>(data: object, build: () => S): S {
+    const field: unknown = Reflect.get(data, ORIGIN);
+    const origin = field instanceof Origin ? field : null;
+    const session = build();
+    Reflect.deleteProperty(session, ORIGIN);
+    const id = String(Reflect.get(session, "id"));
+    this.#origins.set(session, origin ?? Origin.of(id, session));
+    return session;
+  }
+
+  #originOf(id: string, session: object): Origin | undefined {
+    const origins: unknown[] = [
+      this.#origins.get(session),
+      Reflect.get(session, ORIGIN),
+    ];
+    return origins.filter((origin) => origin instanceof Origin)
+      .find((origin) => origin.id === id);
+  }
+
+  async #save(id: string, session: object): Promise<void> {
+    const after = new Snapshot(id, session, ttlOf(session));
+    const before = this.#originOf(id, session)?.snapshot ??
+      Promise.resolve(undefined);
+    const saved = before.then((old) => after.save(this.#sessions, old));
+    // After a save that fails, the next one also sends its changes.
+    const origin = new Origin(id, saved.then(() => after, () => before));
+    this.#origins.set(session, origin);
+    if (ORIGIN in session) Reflect.set(session, ORIGIN, origin);
+    await saved;
+  }
+}
+
+/**
+ * Returns a store for `express-session`. Concurrent requests of one user keep each other's changes, and
+ * none brings a session back after a logout. The same holds for code that calls `get`, changes the data,
+ * and passes it to `set`.
  *
  * @example
  * ```ts
  * import { createNode } from "@devts/devts";
  * import { expressSessionStore } from "@devts/devts/adapters/express-session";
- * import { memoryRegisters } from "@devts/devts/coordination";
  * import { sessions } from "@devts/devts/sessions";
  * import { memoryStorage } from "@devts/devts/storage";
  * import session from "express-session";
  *
- * await using node = createNode({ cluster: "shop" });
- * const registers = memoryRegisters(); // on servers: voters and sqlite()
- * const storage = memoryStorage();
- * const all = node.use("sessions", sessions({ registers, storage }));
+ * await using node = createNode({ cluster: "shop", storage: memoryStorage() });
+ * const all = node.use("sessions", sessions());
  * const middleware = session({
  *   store: expressSessionStore(all, session.Store),
  *   secret: "the key of the cookies",
@@ -74,75 +173,58 @@ export function expressSessionStore<C extends StoreClass>(
   sessions: Sessions,
   Store: C,
 ): InstanceType<C> {
+  const store = new SessionStore(sessions);
   abstract class DevtsStore extends Store {
-    override createSession(
-      request: never,
-      data: never,
-    ): ExpressSession & ReadSession {
-      const { [BEFORE]: before = beforeOf(data) }: ReadSession = data;
-      return Object.assign(super.createSession(request, data), {
-        [BEFORE]: before,
-      });
+    override createSession(request: never, data: never): ExpressSession {
+      return store.adopt(data, () => super.createSession(request, data));
     }
 
     get(id: string, callback: Callback<SessionData | null>): void {
-      const read = async (): Promise<SessionData | null> => {
-        const data = await sessions.get(id);
-        return data && { ...data, [BEFORE]: beforeOf(data) };
-      };
-      settle(read(), callback);
+      store.get(id, callback);
     }
 
-    set(
-      id: string,
-      session: ExpressSession & ReadSession,
-      callback?: Callback,
-    ): void {
-      const before = session[BEFORE];
-      const after = beforeOf(session);
-      const data: SessionData = JSON.parse(after.json);
-      const store = (old: Before | undefined): Promise<unknown> =>
-        old
-          ? sessions.change(id, JSON.parse(old.json), data, after.ttl)
-          : sessions.create(id, data, after.ttl);
-      const call = before instanceof Promise
-        ? before.then(store)
-        : store(before);
-      // After a call that fails, the next one also sends its changes.
-      session[BEFORE] = call.then(() => after, () => before);
-      settle(call, callback);
+    set(id: string, session: ExpressSession, callback?: Callback): void {
+      store.set(id, session, callback);
     }
 
-    touch(
-      id: string,
-      session: ExpressSession & ReadSession,
-      callback?: Callback,
-    ): void {
-      const ttl = ttlOf(session);
-      const extend = async (): Promise<void> => {
-        const before = await session[BEFORE];
-        // The session ends later since the request has read it.
-        if (before?.ttl !== ttl) await sessions.change(id, {}, {}, ttl);
-      };
-      settle(extend(), callback);
+    touch(id: string, session: ExpressSession, callback?: Callback): void {
+      settle(store.touch(id, session), callback);
     }
 
     destroy(id: string, callback?: Callback): void {
-      settle(sessions.end(id), callback);
+      store.destroy(id, callback);
     }
   }
   return Reflect.construct(DevtsStore, []);
 }
 
-function beforeOf(session: { readonly cookie?: unknown }): Before {
-  return { json: JSON.stringify(session), ttl: ttlOf(session) };
+/**
+ * Returns a store for `@fastify/session`, with the guarantees of {@linkcode expressSessionStore}:
+ * `app.register(session, { store: fastifySessionStore(all), secret })`.
+ */
+export function fastifySessionStore(sessions: Sessions): FastifySessionStore {
+  return new SessionStore(sessions);
 }
 
-function ttlOf({ cookie }: { readonly cookie?: unknown }): number {
-  const isCookie = typeof cookie === "object" && cookie !== null &&
-    "originalMaxAge" in cookie;
-  const age = isCookie ? cookie.originalMaxAge : null;
-  return typeof age === "number" ? age : DAY;
+/** Returns a field of a session's cookie. */
+function cookieField(session: object, name: string): unknown {
+  const cookie: unknown = Reflect.get(session, "cookie");
+  const isCookie = typeof cookie === "object" && cookie !== null;
+  return isCookie ? Reflect.get(cookie, name) : undefined;
+}
+
+/** Returns the time at which the cookie expires, in ms since 1970, or `NaN`. */
+function expiryOf(session: object): number {
+  const expires = cookieField(session, "expires");
+  const isTime = typeof expires === "string" || expires instanceof Date;
+  return isTime ? new Date(expires).getTime() : NaN;
+}
+
+function ttlOf(session: object): number {
+  const age = cookieField(session, "originalMaxAge");
+  if (typeof age === "number" && Number.isFinite(age)) return age;
+  const left = expiryOf(session) - Date.now();
+  return Number.isNaN(left) ? DEFAULT_TTL : left;
 }
 
 function settle<T>(

@@ -1,17 +1,18 @@
 /**
- * A store for the package `hono-sessions`, so that a user who logs in at one server can go on at the
- * next.
+ * A store for the package `hono-sessions`, so that a user who logs in at one server is logged in at all.
  *
  * @module
  */
-import { changesBetween, GRAIN, jsonOf } from "../sessions/changes.ts";
+import { changesBetween, GRAIN } from "../sessions/changes.ts";
+import { restored } from "../sessions/json.ts";
 import type { SessionData, Sessions } from "../sessions/mod.ts";
+import { DEFAULT_TTL, Snapshot } from "../sessions/snapshot.ts";
 
 /** A session of `hono-sessions`. */
 export interface HonoSession {
-  /** The values that the program has set. */
+  /** The values that the application has set. */
   _data: Record<string, { value: unknown; flash: boolean }>;
-  /** Time of its end, if it has one. */
+  /** Time of its expiry, if it has one. */
   _expire: string | null;
   /** Whether it ends with this request. */
   _delete: boolean;
@@ -32,93 +33,104 @@ export interface HonoSessionStore {
 }
 
 /**
- * Returns a store for `hono-sessions`. Requests of one user at the same time keep the changes of each
- * other, and none brings back a session after the user has logged out.
+ * Returns a store for `hono-sessions`. Concurrent requests of one user keep each other's changes, and
+ * none brings a session back after a logout.
  *
  * @example
  * ```ts
  * import { createNode } from "@devts/devts";
  * import { honoSessionStore } from "@devts/devts/adapters/hono-sessions";
- * import { memoryRegisters } from "@devts/devts/coordination";
  * import { sessions } from "@devts/devts/sessions";
  * import { memoryStorage } from "@devts/devts/storage";
  * import { Hono } from "hono";
  * import { sessionMiddleware } from "hono-sessions";
  *
- * await using node = createNode({ cluster: "shop" });
- * const registers = memoryRegisters(); // on servers: voters and sqlite()
- * const storage = memoryStorage();
- * const all = node.use("sessions", sessions({ registers, storage }));
- * const hour = 3_600;
- * const store = honoSessionStore(all, { expireAfterSeconds: hour });
+ * await using node = createNode({ cluster: "shop", storage: memoryStorage() });
+ * const store = honoSessionStore(node.use("sessions", sessions()));
  * const app = new Hono();
- * app.use("*", sessionMiddleware({ store, expireAfterSeconds: hour }));
+ * app.use("*", sessionMiddleware({ store, expireAfterSeconds: 3_600 }));
  * ```
  *
- * @param options Pass the same `expireAfterSeconds` as to the middleware.
+ * @param options `expireAfterSeconds` overrides that of the middleware. Without either, it is one day.
  */
 export function honoSessionStore(
   sessions: Sessions,
-  { expireAfterSeconds = 86_400 }: { readonly expireAfterSeconds?: number } =
-    {},
+  { expireAfterSeconds }: { readonly expireAfterSeconds?: number } = {},
 ): HonoSessionStore {
-  const ttl = expireAfterSeconds * 1_000;
-  const grain = ttl / GRAIN;
-  /** The data that each request got. */
-  const before = new WeakMap<object, SessionData>();
+  /** What each request has read. */
+  const snapshots = new WeakMap<object, Snapshot>();
+  /** The error of a read that has failed in this turn of the event loop. */
+  let outage: { readonly error: unknown } | null = null;
+
+  const ttlOf = (session: object): number => {
+    if (expireAfterSeconds !== undefined) return expireAfterSeconds * 1_000;
+    const left = expiryOf(session) - Date.now();
+    return Number.isNaN(left) ? DEFAULT_TTL : Math.ceil(left / 1_000) * 1_000;
+  };
+  const save = async (id: string, session: HonoSession): Promise<void> => {
+    const known = snapshots.get(session);
+    const before = known?.id === id ? known : undefined;
+    // Clients without data need no session.
+    if (!before && Object.keys(session._data).length === 0) return;
+    const ttl = ttlOf(session);
+    const old = before?.data();
+    const grain = Math.max(0, ttl / GRAIN);
+    const after = new Snapshot(id, withSlack(session, old, grain), ttl);
+    if (old && isSame(old, after.data(), grain)) return;
+    await after.save(sessions, before);
+    snapshots.set(session, after);
+  };
   return {
     async getSessionById(id = "") {
-      const data = id === "" ? null : await sessions.get(id);
-      if (data === null) return null;
-      // The middleware changes this object, and returns it to persistSessionData.
-      const session: HonoSession = JSON.parse(JSON.stringify(data));
-      before.set(session, data);
-      return session;
+      try {
+        const data = id === "" ? null : await sessions.get(id);
+        if (data === null) return null;
+        // The middleware changes this object, and returns it to persistSessionData.
+        const session = restored<HonoSession>(data);
+        const ttl = Math.max(1, ttlOf(session));
+        snapshots.set(session, new Snapshot(id, session, ttl));
+        return session;
+      } catch (error) {
+        outage = { error };
+        setTimeout(() => outage = null);
+        throw error;
+      }
     },
     async createSession(id, session) {
-      // The middleware calls persistSessionData at the end of each new session. Visitors without data
-      // need none.
-      if (isEmpty(session)) return;
-      const data = dataOf(session, grain);
-      before.set(session, data);
-      await sessions.create(id, data, ttl);
+      // The middleware takes a failed read for a missing session, and at once creates one. If that
+      // succeeded, the new cookie would log the user out.
+      if (outage && !snapshots.has(session)) throw outage.error;
+      await save(id, session);
     },
-    async persistSessionData(id, session) {
-      const old = before.get(session);
-      if (!old && isEmpty(session)) return;
-      const data = dataOf(session, grain);
-      if (!old) await sessions.create(id, data, ttl);
-      else if (!isSame(old, data, grain)) {
-        await sessions.change(id, old, data, ttl);
-      } else return;
-      before.set(session, data);
-    },
+    persistSessionData: save,
     deleteSession: (id) => sessions.end(id),
   };
 }
 
-function isEmpty({ _data }: HonoSession): boolean {
-  return Object.keys(_data).length === 0;
+/** Returns the time at which the middleware ends a session, in ms since 1970, or `NaN`. */
+function expiryOf(session: object): number {
+  const expire: unknown = Reflect.get(session, "_expire");
+  return typeof expire === "string" ? Date.parse(expire) : NaN;
 }
 
-/**
- * Returns the stored data of a session. The middleware ends it at the time `_expire`. With one that is `grain` ms
- * later, a request that only reads need not store it.
- */
-function dataOf(session: HonoSession, grain: number): SessionData {
-  const { _expire } = session;
-  const end = _expire && new Date(Date.parse(_expire) + grain).toISOString();
-  return jsonOf({ ...session, _expire: end });
+/** Returns a session whose new expiry is `grain` ms later, so that requests that only read need not save it. */
+function withSlack(
+  session: HonoSession,
+  before: SessionData | undefined,
+  grain: number,
+): HonoSession {
+  if (session._expire === before?._expire) return session;
+  const later = new Date(expiryOf(session) + grain);
+  return { ...session, _expire: later.toJSON() };
 }
 
-/** Returns true if a session has the same values, and ends up to `grain` ms later. */
+/** Returns `true` if a session has the same values, and its expiry has moved by less than `grain` ms. */
 function isSame(
   before: SessionData,
   after: SessionData,
   grain: number,
 ): boolean {
-  const endOf = ({ _expire }: SessionData): number =>
-    typeof _expire === "string" ? Date.parse(_expire) : 0;
-  return endOf(after) - endOf(before) < grain &&
-    changesBetween(before._data, after._data).length === 0;
+  const isNear = before._expire === after._expire ||
+    Math.abs(expiryOf(after) - expiryOf(before)) < grain;
+  return isNear && changesBetween(before._data, after._data).length === 0;
 }

@@ -1,4 +1,4 @@
-/** Runs the session middleware of Express and Hono with stores that two servers share. */
+/** Runs the session middleware of Express, Fastify and Hono with stores that two servers share. */
 import { assert, assertEquals, fail } from "@std/assert";
 import { once } from "node:events";
 import { createNode } from "@devts/devts";
@@ -6,9 +6,13 @@ import { memoryRegisters } from "@devts/node/coordination";
 import { memoryStorage } from "@devts/node/storage";
 // @ts-types="@types/express-session"
 import session from "express-session";
-import { expressApp, honoApp } from "../../examples/_session_apps.ts";
+import {
+  expressApp,
+  fastifyApp,
+  honoApp,
+} from "../../examples/_session_apps.ts";
 import { type Sessions, sessions } from "../sessions/mod.ts";
-import { expressSessionStore } from "./express_session.ts";
+import { expressSessionStore, fastifySessionStore } from "./express_session.ts";
 import { honoSessionStore } from "./hono_sessions.ts";
 
 /** Lets a request wait until a test continues it. */
@@ -31,6 +35,8 @@ interface Web {
   readonly gate: Gate;
   /** Returns the number of calls of sessions so far. */
   calls(): number;
+  /** Number of calls for a request without changes; by default 1. */
+  readonly callsPerRead?: number;
 }
 
 /** Keeps the last cookie, as a browser does. */
@@ -50,15 +56,17 @@ function browser(
   };
 }
 
-/** What both frameworks must do. */
-async function check({ get, gate, calls }: Web): Promise<void> {
+/** What all frameworks must do. */
+async function check(
+  { get, gate, calls, callsPerRead = 1 }: Web,
+): Promise<void> {
   assertEquals(await get("/cart"), "null");
   assertEquals(calls(), 0, "a visitor without data has no session");
   await get("/login");
   const before = calls();
   assertEquals(await get("/cart"), "{}");
   assertEquals(await get("/cart"), "{}");
-  assertEquals(calls() - before, 2, "a request without changes only reads");
+  assertEquals(calls() - before, 2 * callsPerRead, "calls without changes");
 
   const slow = get("/add/tea?slow");
   await gate.reached.promise;
@@ -134,12 +142,32 @@ async function withHono(
   });
 }
 
-for (
-  const [name, run] of [["expressSessionStore", withExpress], [
-    "honoSessionStore",
-    withHono,
-  ]] as const
-) {
+async function withFastify(work: (web: Web) => Promise<void>): Promise<void> {
+  await withSessions(async (all) => {
+    const gate = new Gate();
+    const apps = [1, 2].map(() =>
+      fastifyApp(fastifySessionStore(all), () => gate.pass())
+    );
+    const get = browser(async (url, cookie, turn) => {
+      const app = apps[turn % 2] ?? fail();
+      const { body, headers } = await app.inject({ url, headers: { cookie } });
+      const next = headers["set-cookie"];
+      return new Response(body, {
+        headers: next ? { "set-cookie": String(next) } : {},
+      });
+    });
+    // Fastify renews the cookie by saving the session.
+    await work({ get, gate, calls: () => all.counters.calls, callsPerRead: 2 });
+  });
+}
+
+const FRAMEWORKS = {
+  expressSessionStore: withExpress,
+  fastifySessionStore: withFastify,
+  honoSessionStore: withHono,
+};
+
+for (const [name, run] of Object.entries(FRAMEWORKS)) {
   Deno.test(`${name}() shares sessions, and keeps the changes of requests at the same time`, () =>
     run(check));
   Deno.test(`${name}() brings no session back after the user has logged out`, () =>
@@ -211,20 +239,6 @@ Deno.test("honoSessionStore() ends no session early that is only read", () =>
     assert((next?._expire ?? "") >= end);
   }));
 
-Deno.test("sessions() ends a session that nobody uses", () =>
-  withSessions(async (all) => {
-    await all.create("one", { user: "ada" }, 200);
-    const begin = performance.now();
-    while (performance.now() < begin + 400) {
-      assertEquals(await all.get("one"), { user: "ada" });
-    }
-    // Each read renews the session, so the pause between two reads exceeds its ttl.
-    do await new Promise((resolve) => setTimeout(resolve, 250)); while (
-      await all.get("one") !== null
-    );
-    assertEquals(await all.change("one", {}, { user: "bob" }, 200), false);
-  }));
-
 Deno.test("sessions() finds none for a cookie that is no id", () =>
   withSessions(async (all) => {
     const missing: never = undefined as never; // in JavaScript
@@ -233,4 +247,41 @@ Deno.test("sessions() finds none for a cookie that is no id", () =>
       assertEquals(await all.change(id, {}, { user: "ada" }, 1_000), false);
       await all.end(id);
     }
+  }));
+
+Deno.test("honoSessionStore() keeps the cookie during an outage", () =>
+  withSessions(async (all) => {
+    let isDown = false;
+    const store = honoSessionStore({
+      ...all,
+      get: (id) => isDown ? Promise.reject(new Error("down")) : all.get(id),
+    });
+    const app = honoApp(store, () => Promise.resolve())
+      .onError(({ message }, context) => context.text(message, 500));
+    let cookie = "";
+    const get = async (path: string): Promise<string> => {
+      const response = await app.request(path, { headers: { cookie } });
+      cookie = response.headers.get("set-cookie")?.split(";")[0] ?? cookie;
+      return await response.text();
+    };
+    await get("/login");
+    isDown = true;
+    assertEquals(await get("/cart"), "down");
+    isDown = false;
+    assertEquals(await get("/cart"), "{}");
+    // The store forgets the outage in the next turn.
+    await new Promise((resolve) => setTimeout(resolve));
+  }));
+
+Deno.test("a save fails if its session has expired since it was read", () =>
+  withSessions(async (all) => {
+    const store = fastifySessionStore(all);
+    const session = { cookie: { originalMaxAge: 1 } };
+    const save = (): Promise<unknown> =>
+      new Promise((resolve) => store.set("7f3a", session, resolve));
+    assertEquals(await save(), null);
+    do await new Promise((resolve) => setTimeout(resolve, 5)); while (
+      await all.get("7f3a") !== null
+    );
+    assert(String(await save()).includes("it has expired"));
   }));

@@ -1,15 +1,15 @@
 /**
- * The changes of a request to a session. Requests of one user run at the same time, each with its
+ * The changes of a request to a session. Requests of one user run concurrently, each with its
  * own copy of the session. So a request stores only its changes, and not the whole copy.
  */
 
 /**
- * A session may end later than it should by this part of its time: one twentieth. So not every request
- * has to store a new end.
+ * A session may expire late by its ttl divided by this number, so that most requests need not store a
+ * new expiry.
  */
 export const GRAIN = 20;
 
-/** A changed place. `append` adds to the end of a list. `added` is new, unless another request was first. */
+/** A change at a path. `append` adds to the end of an array. `added` is new, unless another request was first. */
 export type Change =
   | { readonly path: readonly string[]; readonly added: unknown }
   | { readonly path: readonly string[]; readonly value: unknown }
@@ -50,7 +50,7 @@ export function changesBetween(
 }
 
 /**
- * Returns an object with these changes. A place that others have deleted stays deleted. If another
+ * Returns an object with these changes. A path that others have deleted stays deleted. If another
  * request has added the same field with a different value, the new fields beside it replace the stored
  * ones. So the additions of two logins do not mix.
  */
@@ -101,7 +101,7 @@ function applied(
   return { ...object, [name]: [...list, ...change.append] };
 }
 
-/** Returns what two requests have added at the same place, with the lists and objects of both. */
+/** Returns what two requests have added at the same path, with the arrays and objects of both. */
 function merged(old: unknown, added: unknown): unknown {
   if (isSame(old, added)) return added;
   if (Array.isArray(old) && Array.isArray(added)) return [...old, ...added];
@@ -111,7 +111,7 @@ function merged(old: unknown, added: unknown): unknown {
   return { ...old, ...added, ...Object.fromEntries(both) };
 }
 
-/** Returns true if two values differ, or two objects have such values at the same place. */
+/** Returns true if two values differ, or two objects have such values at the same path. */
 function isOther(old: unknown, added: unknown): boolean {
   if (old === undefined || isSame(old, added)) return false;
   if (Array.isArray(old) && Array.isArray(added)) return false;
@@ -151,7 +151,7 @@ function isSame(a: unknown, b: unknown): boolean {
   return content !== null && isSame(content, contentOf(b));
 }
 
-/** Compares two objects without allocating, as each request does this for each item of each list. */
+/** Compares two objects without allocating, as each request does this for each element of each array. */
 function hasSameFields(a: Json, b: Json): boolean {
   let unmatched = 0;
   for (const name in a) {
@@ -184,9 +184,4 @@ function is<T>(value: unknown, Class: new (...args: never[]) => T): value is T {
 
 function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value);
-}
-
-/** Returns a copy of an object as JSON carries it, without methods. */
-export function jsonOf(value: object): Json {
-  return JSON.parse(JSON.stringify(value));
 }

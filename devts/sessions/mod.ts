@@ -1,13 +1,15 @@
 /**
- * Web sessions that all servers share. The adapters for
- * {@link https://www.npmjs.com/package/express-session | express-session} and
- * {@link https://www.npmjs.com/package/hono-sessions | hono-sessions} store them here.
+ * Web sessions that all servers share. The adapters for Express, Fastify and Hono store them here.
  *
  * @module
  */
 import type { Behaviour } from "@devts/node";
 import {
+  checkObjectsOptions,
+  isKey,
+  OBJECTS_OPTIONS,
   optionsError,
+  secretObjects,
   warnOfOptions,
   warnWithLine,
 } from "@devts/node/internal";
@@ -18,12 +20,6 @@ import {
   type ObjectsOptions,
 } from "@devts/node/objects";
 import {
-  checkObjectsOptions,
-  isKey,
-  OBJECTS_OPTIONS,
-  secretObjects,
-} from "@devts/node/internal";
-import {
   applyChanges,
   type Change,
   changesBetween,
@@ -33,10 +29,12 @@ import {
 } from "./changes.ts";
 
 /**
- * Difference of the clocks of two servers, in ms. If the owner of a session changes, it ends later by
- * this time, and never too early.
+ * Maximum clock skew between two servers, in ms. After a failover, a session expires this much later,
+ * so that it never expires early.
  */
 const MAX_DRIFT = 60_000;
+/** Longest ttl, in ms: 100 years. Applications pass larger numbers to mean "never". */
+const MAX_TTL = 100 * 365 * 86_400_000;
 
 /** Data of a session: an object with the same values as events carry. */
 export type SessionData = Json;
@@ -47,12 +45,12 @@ export interface Sessions {
   readonly counters: ObjectCounters;
   /** Resolves once there are enough servers to store sessions. */
   readonly ready: Promise<void>;
-  /** Returns the data of a session, or `null` if there is none. Lets it end later, as it is in use. */
+  /** Returns the data of a session, or `null` if there is none. Renews its ttl. */
   get(id: string): Promise<SessionData | null>;
   /**
    * Creates a session, or replaces it.
    *
-   * @param ttl Time without a request after which it ends, in ms.
+   * @param ttl Time without a request after which it expires, in ms. With 0 or less, it ends now.
    */
   create(id: string, data: SessionData, ttl: number): Promise<void>;
   /**
@@ -61,7 +59,7 @@ export interface Sessions {
    *
    * @param before The data that the request got.
    * @param after The data as it is now: a changed copy of `before`.
-   * @param ttl Time without a request after which it ends, in ms.
+   * @param ttl Time without a request after which it expires, in ms. With 0 or less, it ends now.
    * @returns Resolves to false if the session has ended.
    * @throws {TypeError} If `before` and `after` are the same object, or no plain objects.
    */
@@ -76,31 +74,28 @@ export interface Sessions {
 }
 
 /**
- * Adds web sessions to a node. Each lives on one server, and on two others if that one fails.
+ * Adds web sessions to a node. Each has one owner among the servers, and survives its failure.
  *
  * @example
  * ```ts
  * import { createNode } from "@devts/devts";
- * import { memoryRegisters } from "@devts/devts/coordination";
  * import { sessions } from "@devts/devts/sessions";
  * import { memoryStorage } from "@devts/devts/storage";
  * import { assertEquals } from "@std/assert";
  *
- * await using node = createNode({ cluster: "shop" });
- * const registers = memoryRegisters(); // on servers: voters and sqlite()
- * const storage = memoryStorage();
- * const all = node.use("sessions", sessions({ registers, storage }));
+ * await using node = createNode({ cluster: "shop", storage: memoryStorage() });
+ * const all = node.use("sessions", sessions());
  * const hour = 3_600_000;
  * await all.create("7f3a", { user: "ada", cart: {} }, hour);
  *
- * // Two requests at the same time
+ * // Two concurrent requests
  * const [one, two] = [await all.get("7f3a"), await all.get("7f3a")];
  * if (one) await all.change("7f3a", one, { ...one, cart: { tea: 1 } }, hour);
  * if (two) await all.change("7f3a", two, { ...two, cart: { milk: 2 } }, hour);
  * assertEquals(await all.get("7f3a"), { user: "ada", cart: { tea: 1, milk: 2 } });
  * ```
  */
-export function sessions(options: ObjectsOptions): Behaviour<Sessions> {
+export function sessions(options: ObjectsOptions = {}): Behaviour<Sessions> {
   try {
     checkObjectsOptions(options, "sessions");
   } catch (error) {
@@ -135,7 +130,7 @@ export function sessions(options: ObjectsOptions): Behaviour<Sessions> {
               `a session ends after ${ttl} ms: an hour is 3_600_000`,
             );
           }
-          await all.get(id).create(data, ttl);
+          await all.get(id).create(data, clamped(ttl));
         })()),
       change: (id, before, after, ttl) =>
         scope.forProgram((async () => {
@@ -151,7 +146,8 @@ export function sessions(options: ObjectsOptions): Behaviour<Sessions> {
             );
           }
           if (!isKey(id)) return false;
-          return await all.get(id).change(changesBetween(before, after), ttl);
+          const changes = changesBetween(before, after);
+          return await all.get(id).change(changes, clamped(ttl));
         })()),
       end: (id) => isKey(id) ? all.get(id).end() : Promise.resolve(),
     };
@@ -165,6 +161,11 @@ function nameOfSession(id: string): string {
 
 /** Shortest time of sessions that is probably not meant in seconds, in ms. */
 const MIN_TTL = 10_000;
+
+/** Returns a ttl whose end can be the time of an alarm. */
+function clamped(ttl: number): number {
+  return Math.min(Math.max(ttl, 0), MAX_TTL);
+}
 
 function checkTtl(ttl: number): void {
   if (Number.isFinite(ttl)) return;
@@ -185,7 +186,7 @@ function sessionClass(now: () => number): ObjectClass<WebSession> {
 /** One session. */
 class WebSession extends KeyedObject {
   readonly #now: () => number;
-  /** Time at which it ends without another request, by the clock of its owner. */
+  /** Time at which it expires without another request, by the clock of its owner. */
   #until: number;
 
   constructor(now: () => number) {
@@ -230,10 +231,13 @@ class WebSession extends KeyedObject {
     else this.end();
   }
 
-  /** Lets the session end later. Storing each request would be a write for each read. */
+  /** Renews the ttl. The stored expiry has some slack, so that most reads need no commit. */
   #extend(ttl: number): void {
-    this.#until = this.#now() + ttl;
-    const latest = Math.ceil(this.#until + ttl / GRAIN);
+    if (ttl <= 0) return this.end();
+    // Nodes of 0.3.0 send and store any ttl.
+    const time = clamped(ttl);
+    this.#until = this.#now() + time;
+    const latest = Math.ceil(this.#until + time / GRAIN);
     const stored = this.alarm ?? 0;
     const isNear = stored >= this.#until && stored <= latest;
     if (!isNear) this.#storeEnd(latest);

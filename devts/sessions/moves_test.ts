@@ -53,3 +53,28 @@ Deno.test("sessions() ends no session early that has left memory", async () => {
   assertEquals(await clock.settle(all.get("7f3a")), null);
   await clock.settle(node.close());
 });
+
+Deno.test("sessions() renews a session that is used, and takes any finite ttl", async () => {
+  const network = new VirtualNetwork({});
+  const { clock } = network;
+  const node = new Node(simulatedParts(network.machine("a")));
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const all = node.use("sessions", sessions(options));
+  const ttls = { used: 20_000, unused: 20_000, past: -2e12, never: 1e300 };
+  for (const [id, ttl] of Object.entries(ttls)) {
+    await clock.settle(all.create(id, { id }, ttl));
+  }
+  for (let i = 0; i < 4; i++) {
+    await clock.pass(15_000);
+    assertEquals(await clock.settle(all.get("used")), { id: "used" });
+  }
+  const found = Object.keys(ttls).map((id) => all.change(id, {}, {}, -2e12));
+  assertEquals(await clock.settle(Promise.all(found)), [
+    true,
+    false,
+    false,
+    true,
+  ]);
+  assertEquals(await clock.settle(all.get("never")), null);
+  await clock.settle(node.close());
+});
