@@ -67,7 +67,7 @@ export abstract class KeyedObject<E = unknown> {
     return this.#context.signal;
   }
 
-  /** Time of the next alarm, in ms since 1970; `null` if there is none. */
+  /** Time of the next alarm, in ms since 1970; `null` if there is none. An alarm that fires is not the next one. */
   get alarm(): number | null {
     return this.#context.alarm;
   }
@@ -104,7 +104,7 @@ export abstract class KeyedObject<E = unknown> {
     return this.#context.exclusive(work);
   }
 
-  /** Is called at the time of the alarm, at least once. If it fails, it is called again later. */
+  /** Is called at the time of the alarm, at least once, and never while an earlier call runs. If it fails, it is retried. */
   onAlarm(): unknown {
     return;
   }

@@ -1,19 +1,30 @@
 /**
- * The next alarms of the keys that this node owns. Later ones are only on the disks, and are read
- * from time to time.
+ * Fires the alarms of the keys that this node owns. Only the next ones are in memory; later ones are read from
+ * the replicas as their time comes near.
+ *
+ * After downtime, any number of alarms may be due. They are read a page at a time and fired a few at a time, so
+ * the backlog stays on the disk.
  */
 import { pause } from "@devts/routing/clock";
+import TinyQueue from "tinyqueue";
 import type { Scope } from "../../behaviours/scope.ts";
-import type { ExchangeEvents } from "../exchange.ts";
-import type { OwnedPartition } from "./partition.ts";
 import { OutageError } from "../replication/quorum.ts";
+import type { ExchangeEvents } from "../exchange.ts";
+import type { Alarm } from "../wire/replica.ts";
+import type { OwnedPartition } from "./partition.ts";
 
 /** Time within which alarms are in memory, in ms. The next ones are read after half of it. */
 const AHEAD = 600_000;
 /** Longest timer, in ms. */
 const MAX_DELAY = 60_000;
-/** Longest pause before a failed alarm rings again, in ms. */
+/** Longest pause before a failed alarm is retried, in ms. */
 const MAX_PAUSE = 60_000;
+/** Maximum number of alarms that fire at the same time. */
+const MAX_FIRING = 256;
+/** Time after which an alarm no longer counts as firing, so that slow handlers do not block others, in ms. */
+const SLOW = 1_000;
+/** Interval at which a partition with more due alarms checks whether the backlog has cleared, in ms. */
+const BACKLOG_CHECK = 100;
 
 /** An alarm in memory. */
 interface PendingAlarm {
@@ -33,11 +44,14 @@ export class Alarms {
   readonly #owned: ReadonlyMap<number, OwnedPartition>;
   /** The alarms of each partition by key. */
   readonly #partitions = new Map<number, Map<string, PendingAlarm>>();
-  /** All of them and some that were changed, as a heap by the next attempt. */
-  readonly #heap: PendingAlarm[] = [];
+  /** All of them and some that were replaced, by their next attempt. */
+  readonly #queue = new TinyQueue<PendingAlarm>([], (a, b) => a.due - b.due);
   /** Partitions whose alarms are being read. */
   readonly #reading = new Set<OwnedPartition>();
-  #cancel: (() => void) | null = null;
+  /** The alarms that fire, each with the function that cancels its time limit. */
+  readonly #firing = new Map<PendingAlarm, () => void>();
+  #cancelWait: (() => void) | null = null;
+  #isClosed = false;
 
   /** `owned` has the partitions of this node. */
   constructor(
@@ -48,7 +62,7 @@ export class Alarms {
     this.#owned = owned;
   }
 
-  /** Reads the next alarms of all partitions from time to time, until the behaviour ends. */
+  /** Reads the next alarms of all partitions from time to time, until the feature closes. */
   async run(): Promise<void> {
     const { clock, signal } = this.#scope;
     while (!signal.aborted) {
@@ -57,7 +71,7 @@ export class Alarms {
     }
   }
 
-  /** Reads the next alarms of a partition, once most of its copies answer. */
+  /** Reads the next alarms of a partition, once a majority of its replicas answers. */
   async read(own: OwnedPartition): Promise<void> {
     if (this.#reading.has(own)) return;
     this.#reading.add(own);
@@ -69,18 +83,6 @@ export class Alarms {
       );
     }
     this.#reading.delete(own);
-  }
-
-  async #read(own: OwnedPartition): Promise<void> {
-    await own.quorum.opened();
-    const { wallClock } = this.#scope;
-    const { partition } = own.quorum;
-    for (const [key, at] of await own.alarms(wallClock() + AHEAD)) {
-      const present = own.alarmOf(key);
-      if (present === undefined) this.set(partition, key, at);
-      // An object in memory has set its alarm, unless that was too far ahead.
-      else if (present > wallClock()) this.set(partition, key, present);
-    }
   }
 
   /** Sets the alarm of a key; 0 deletes it. */
@@ -101,8 +103,8 @@ export class Alarms {
     if (before?.at === at && before.due === due) return;
     const alarm = { partition, key, at, failures, due };
     alarms.set(key, alarm);
-    this.#push(alarm);
-    if (this.#heap[0] === alarm) this.#wait();
+    this.#queue.push(alarm);
+    if (this.#queue.peek() === alarm) this.#wait();
   }
 
   /** Forgets the alarms of a partition. */
@@ -110,76 +112,96 @@ export class Alarms {
     this.#partitions.delete(partition);
   }
 
-  /** Ends the timer. */
+  /** Cancels all timers. */
   close(): void {
-    this.#cancel?.();
+    this.#isClosed = true;
+    this.#cancelWait?.();
+    for (const cancel of this.#firing.values()) cancel();
     this.#partitions.clear();
   }
 
-  async #ring({ partition, key, at, failures }: PendingAlarm): Promise<void> {
-    const own = this.#owned.get(partition);
-    if (!own || await own.ring(key, at)) return;
-    const wait = Math.min(MAX_PAUSE, 1_000 * 2 ** failures);
-    const due = this.#scope.wallClock() + wait;
-    if (this.#owned.get(partition) !== own) return;
-    this.set(partition, key, at, failures + 1, due);
+  async #read(own: OwnedPartition): Promise<void> {
+    const { clock, wallClock, signal } = this.#scope;
+    for (let last: Alarm | null = null; !signal.aborted;) {
+      const page: readonly Alarm[] = await own.alarms(
+        last,
+        wallClock() + AHEAD,
+      );
+      for (const alarm of page) this.#add(own, alarm);
+      last = page.at(-1) ?? null;
+      if (last === null) return;
+      while (this.#isBacklogged(last) && !signal.aborted) {
+        await pause(clock, BACKLOG_CHECK, signal);
+      }
+    }
   }
 
-  #failed(error: unknown): void {
-    const scope = this.#scope;
-    if (!scope.signal.aborted) scope.fault(error, "an alarm failed");
+  /** Returns true if the alarms after `last` may be due, too, and earlier ones still wait for their turn. */
+  #isBacklogged([, last]: Alarm): boolean {
+    const next = this.#queue.peek()?.due ?? Infinity;
+    return Math.max(last, next) <= this.#scope.wallClock();
+  }
+
+  /** Adds an alarm that a replica has returned. */
+  #add(own: OwnedPartition, [key, stored]: Alarm): void {
+    const { partition } = own.quorum;
+    // A stale replica may have another time. If the earlier one is wrong, its object sets the right one.
+    const pending = this.#partitions.get(partition)?.get(key);
+    if (pending && pending.at <= stored) return;
+    const present = own.alarmOf(key);
+    if (present === undefined) this.set(partition, key, stored);
+    // An object in memory has set its alarm, unless that was too far ahead.
+    else if (!pending) this.set(partition, key, present);
   }
 
   #wait(): void {
     const { clock, wallClock } = this.#scope;
-    this.#cancel?.();
-    this.#cancel = null;
-    const [first] = this.#heap;
-    if (!first) return;
-    const delay = Math.max(0, first.due - wallClock());
-    this.#cancel = clock.after(Math.min(delay, MAX_DELAY), () => {
-      const now = wallClock();
-      for (let next = this.#heap[0]; next && next.due <= now;) {
-        this.#pop();
-        const alarms = this.#partitions.get(next.partition);
-        if (alarms?.get(next.key) === next) {
-          alarms.delete(next.key);
-          this.#ring(next).catch((error) => this.#failed(error));
-        }
-        next = this.#heap[0];
-      }
-      this.#wait();
-    });
+    this.#cancelWait?.();
+    this.#cancelWait = null;
+    const first = this.#queue.peek();
+    if (!first || this.#firing.size >= MAX_FIRING || this.#isClosed) return;
+    const delay = Math.min(Math.max(0, first.due - wallClock()), MAX_DELAY);
+    this.#cancelWait = clock.after(delay, () => this.#fireDue());
   }
 
-  #push(alarm: PendingAlarm): void {
-    const heap = this.#heap;
-    let at = heap.push(alarm) - 1;
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      const other = heap[parent];
-      if (!other || other.due <= alarm.due) break;
-      heap[at] = other;
-      heap[at = parent] = alarm;
+  #fireDue(): void {
+    const now = this.#scope.wallClock();
+    while (this.#firing.size < MAX_FIRING) {
+      const next = this.#queue.peek();
+      if (!next || next.due > now) break;
+      this.#queue.pop();
+      const alarms = this.#partitions.get(next.partition);
+      if (alarms?.get(next.key) !== next) continue;
+      alarms.delete(next.key);
+      this.#fire(next);
+    }
+    this.#wait();
+  }
+
+  async #fire(alarm: PendingAlarm): Promise<void> {
+    const scope = this.#scope;
+    const { partition, key, at, failures } = alarm;
+    const own = this.#owned.get(partition);
+    if (!own) return;
+    this.#firing.set(
+      alarm,
+      scope.clock.after(SLOW, () => this.#release(alarm)),
+    );
+    try {
+      if (await own.fire(key, at) || this.#owned.get(partition) !== own) return;
+      const wait = Math.min(MAX_PAUSE, 1_000 * 2 ** failures);
+      this.set(partition, key, at, failures + 1, scope.wallClock() + wait);
+    } catch (error) {
+      if (!scope.signal.aborted) scope.fault(error, "an alarm failed");
+    } finally {
+      this.#release(alarm);
     }
   }
 
-  #pop(): void {
-    const heap = this.#heap;
-    const last = heap.pop();
-    if (!last || heap.length === 0) return;
-    let at = 0;
-    for (;;) {
-      const left = 2 * at + 1;
-      const right = heap[left + 1];
-      const child = right && right.due < (heap[left]?.due ?? 0)
-        ? left + 1
-        : left;
-      const other = heap[child];
-      if (!other || other.due >= last.due) break;
-      heap[at] = other;
-      at = child;
-    }
-    heap[at] = last;
+  /** Lets the next alarm take the place of one that has fired. */
+  #release(alarm: PendingAlarm): void {
+    const wasFull = this.#firing.size >= MAX_FIRING;
+    this.#firing.get(alarm)?.();
+    if (this.#firing.delete(alarm) && wasFull) this.#wait();
   }
 }

@@ -1,10 +1,10 @@
-import { assertEquals } from "@std/assert";
-import { pass, passFor } from "../../tests/_support.ts";
+import { assertEquals, assertLess, assertMatch } from "@std/assert";
+import { pass, passFor, passUntil } from "../../tests/_support.ts";
 import { virtualWorld } from "../../tests/_world.ts";
 import { memoryRegisters } from "../../coordination/mod.ts";
 import { memoryStorage } from "../../storage/mod.ts";
 import { KeyedObject } from "../keyed_object.ts";
-import { objects } from "../objects.ts";
+import { internalObjects, objects } from "../objects.ts";
 
 const MINUTE = 60_000;
 
@@ -20,7 +20,7 @@ class Bell extends KeyedObject {
   }
 }
 
-Deno.test("an alarm that is far ahead rings once, also if its object stays in use", async () => {
+Deno.test("an alarm that is far ahead fires once, also if its object stays in use", async () => {
   await using world = virtualWorld();
   const { clock } = world;
   const { node } = world.add("a", { wallClock: () => clock.now() });
@@ -37,4 +37,91 @@ Deno.test("an alarm that is far ahead rings once, also if its object stays in us
     await passFor(clock, bell.rung());
     await pass(clock, MINUTE / 2);
   }
+});
+
+Deno.test("while onAlarm runs, `alarm` is null, and the next alarm waits for it", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const { node } = world.add("a", { wallClock: () => clock.now() });
+  const steps: string[] = [];
+  class Batch extends KeyedObject {
+    add(): void {
+      if (this.alarm === null) this.setAlarm(clock.now() + 100);
+    }
+    override async onAlarm(): Promise<void> {
+      steps.push(`starts with ${this.alarm}`);
+      await new Promise<void>((done) => void clock.after(5_000, done));
+      steps.push("ends");
+      // The alarm that was set meanwhile survives a failure.
+      if (steps.length === 2) throw new Error("no connection");
+    }
+  }
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const batch = node.use("batches", objects(Batch, options)).get("mails");
+  await passFor(clock, batch.add());
+  await passUntil(clock, () => steps.length === 1);
+  await passFor(clock, batch.add());
+  await pass(clock, MINUTE);
+  assertEquals(steps, ["starts with null", "ends", "starts with null", "ends"]);
+});
+
+Deno.test("an alarm of a class without onAlarm is a warning, once", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const { node, log } = world.add("a", { wallClock: () => clock.now() });
+  class Reminder extends KeyedObject {
+    start(): void {
+      this.setAlarm(clock.now() + 100);
+    }
+  }
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const reminders = node.use("reminders", objects(Reminder, options));
+  for (const key of ["a", "b"]) {
+    await passFor(clock, reminders.get(key).start());
+  }
+  await pass(clock, 1_000);
+  assertEquals(log.of("warn").length, 1);
+  assertMatch(log.of("warn").join(), /Reminder has no method onAlarm\(\)/);
+});
+
+Deno.test("alarms that came due during downtime fire a few at a time, and their objects are evicted", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const count = 2_000;
+  const fired = new Set<string>();
+  let running = 0;
+  let mostRunning = 0;
+  class Timer extends KeyedObject {
+    set(at: number): void {
+      this.setAlarm(at);
+    }
+    override async onAlarm(): Promise<void> {
+      mostRunning = Math.max(mostRunning, ++running);
+      await new Promise<void>((done) => void clock.after(900, done));
+      running--;
+      fired.add(this.key);
+    }
+  }
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const start = (ahead: number) => {
+    const { node } = world.add("a", { wallClock: () => clock.now() + ahead });
+    const feature = internalObjects(Timer, options, { partitions: 2 });
+    return { node, timers: node.use("timers", feature) };
+  };
+  const first = start(0);
+  await passFor(clock, first.timers.ready);
+  const sets = Array.from(
+    { length: count },
+    (_, n) => first.timers.get(`timer ${n}`).set(60 * MINUTE),
+  );
+  await passFor(clock, Promise.all(sets));
+  await passFor(clock, first.node.close());
+  const { timers } = start(120 * MINUTE);
+  let mostInMemory = 0;
+  await passUntil(clock, () => {
+    mostInMemory = Math.max(mostInMemory, timers.counters.objects);
+    return fired.size === count;
+  });
+  assertEquals(mostRunning, 256);
+  assertLess(mostInMemory, count / 2);
 });

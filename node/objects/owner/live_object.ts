@@ -24,7 +24,7 @@ import {
 } from "./key_store.ts";
 import {
   createObject,
-  type KeyedObject,
+  KeyedObject,
   type ObjectClass,
   type ObjectContext,
 } from "../keyed_object.ts";
@@ -36,7 +36,7 @@ import {
 } from "../replication/key_replication.ts";
 import { errorOf, withoutLines } from "./method_errors.ts";
 import { encodeError, encodeResult } from "./replies.ts";
-import { type CallId, RESULT, Results } from "./results.ts";
+import { type CallId, type ExpiryOf, RESULT, Results } from "./results.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
 
 /** Maximum number of calls of an object that run or whose replies wait. */
@@ -44,6 +44,9 @@ const MAX_CALLS = 1_000;
 
 /** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
 const FIRST_ALARM = Date.UTC(2000, 0, 1);
+
+/** The scopes of classes that the log has reported for lacking `onAlarm`. */
+const withoutOnAlarm = new WeakSet<object>();
 
 /** What objects need from their node. */
 export interface LiveObjectContext
@@ -79,6 +82,7 @@ export interface LoadedKey {
   readonly rows: readonly Row[];
   /** The versions that the copies have. */
   readonly held: ReadonlyMap<string, Version>;
+  readonly expiryOf: ExpiryOf;
 }
 
 /** A method that has not returned yet. */
@@ -103,7 +107,7 @@ export class LiveObject
   /** Time of the last call, in ms. */
   used: number;
   /** Time of the last call before `onIdle`. */
-  #rested = -1;
+  #rested = NaN;
   readonly #context: LiveObjectContext;
   readonly #results = new Results();
   /** `true` once there were results of calls that have changed something. */
@@ -120,8 +124,12 @@ export class LiveObject
   #isAlarmChanged = false;
   /** `true` if there are changes without a version. */
   #hasChanges = false;
-  /** Number of times that the program has set the alarm. */
-  #alarmCalls = 0;
+  /** `true` while `onAlarm` runs. */
+  #isFiring = false;
+  /** `true` while `#alarm` is the one that fires. It stays stored until `onAlarm` has succeeded. */
+  #isAlarmSpent = false;
+  /** `true` once a caller or a watcher has used the object. */
+  #wasCalled = false;
   #isFlushing = false;
   /** `true` until a method has returned, or has reached its first `await`. */
   #isInMethod = false;
@@ -136,19 +144,19 @@ export class LiveObject
   constructor(
     context: LiveObjectContext,
     key: string,
-    { head, rows, held }: LoadedKey,
+    { head, rows, held, expiryOf }: LoadedKey,
   ) {
     this.#context = context;
     this.key = key;
     this.#alarm = head.alarm;
     this.store = new KeyStore(this, context);
-    const now = this.used = context.ticks.now;
+    this.used = context.ticks.now;
     for (const [name, value] of rows) {
       if (value === null) continue;
       const rest = name.slice(1);
       if (name[0] === DATA) this.store.restore(rest, value);
       else if (name[0] === RESULT) {
-        this.#results.restore(rest, value, now);
+        this.#results.restore(rest, value, expiryOf);
         this.#hasResults = true;
       }
     }
@@ -172,7 +180,12 @@ export class LiveObject
   }
 
   get alarm(): number | null {
-    return this.#alarm || null;
+    return this.#isAlarmSpent ? null : this.#alarm || null;
+  }
+
+  /** Time from which no caller asks for a stored result, in ms. */
+  get resultsNeededUntil(): number {
+    return this.#results.neededUntil;
   }
 
   /** The methods that have not returned yet. */
@@ -191,10 +204,14 @@ export class LiveObject
     return this.isSettled && !this.replicas.isBusy;
   }
 
-  /** Returns true if the object has no data, and nobody needs its results. */
-  get isDeleted(): boolean {
-    this.#results.expire(this.#context.clock.now());
-    return this.store.size === 0 && this.#alarm === 0 && this.#results.isEmpty;
+  /** `true` if the object has no data and no alarm. */
+  get isEmpty(): boolean {
+    return this.store.size === 0 && this.#alarm === 0;
+  }
+
+  /** Lets the next eviction remove an object that was loaded for maintenance, unless somebody calls it. */
+  evictSoon(): void {
+    if (!this.#wasCalled) this.used = -Infinity;
   }
 
   /**
@@ -277,31 +294,53 @@ export class LiveObject
     return encodeError(error);
   }
 
-  /**
-   * Calls `onAlarm` if the alarm is still the same. Resolves to false if it failed, and has to be
-   * called again.
-   */
-  async ring(at: number): Promise<boolean> {
-    if (this.#alarm !== at) return true;
-    this.#use();
+  /** Calls `onAlarm` if the alarm is still the same. Resolves to false if it failed, and has to be retried. */
+  async fire(at: number): Promise<boolean> {
+    // The call that runs schedules the next alarm when it ends.
+    if (this.#isFiring) return true;
+    const { ticks, onAlarmSet } = this.#context;
+    if (this.#alarm === at) {
+      this.used = ticks.now;
+      const hasSucceeded = await outsideRequest(() => this.#runOnAlarm());
+      if (!hasSucceeded && this.#alarm === at) return false;
+    }
+    if (!this.#isGone) onAlarmSet(this.key, this.#alarm);
+    return true;
+  }
+
+  async #runOnAlarm(): Promise<boolean> {
     this.#waiting++;
+    this.#isFiring = true;
     try {
-      const before = this.#alarmCalls;
-      const result = outsideRequest(() => this.#instance().onAlarm());
+      // Its constructor may read the alarm.
+      const object = this.#instance();
+      this.#checkOnAlarm();
+      this.#isAlarmSpent = true;
+      const result = object.onAlarm();
       if (isThenable(result)) await this.#returned(result);
       // In one version with the changes of the method, if it has no `await`.
-      if (this.#alarmCalls === before) this.setAlarm(null);
+      if (this.#isAlarmSpent) this.setAlarm(null);
       this.flush();
-      // It may be set to the same time.
-      this.#context.onAlarmSet(this.key, this.#alarm);
       await this.replicas.safe();
       return true;
     } catch (error) {
       this.#hookFailed("onAlarm", error);
       return false;
     } finally {
+      this.#isFiring = this.#isAlarmSpent = false;
       this.#waiting--;
     }
+  }
+
+  /** Warns once for each class that has alarms, but no handler. */
+  #checkOnAlarm(): void {
+    const { Class, scope, warn } = this.#context;
+    const isMissing = this.#object?.onAlarm === KeyedObject.prototype.onAlarm;
+    if (!isMissing || withoutOnAlarm.has(scope)) return;
+    withoutOnAlarm.add(scope);
+    warn(
+      `the alarm of ${this.title} does nothing: ${Class.name} has no method onAlarm(); add one`,
+    );
   }
 
   /**
@@ -456,6 +495,7 @@ export class LiveObject
 
   /** Notes that the object is in use. Returns the time of the last tick, in ms. */
   #use(): number {
+    this.#wasCalled = true;
     return this.used = this.#context.ticks.now;
   }
 
@@ -506,7 +546,8 @@ export class LiveObject
         }\``,
       );
     }
-    this.#alarmCalls++;
+    if (at !== null) this.#checkOnAlarm();
+    this.#isAlarmSpent = false;
     if (time === this.#alarm || !this.change()) return;
     this.#alarm = time;
     this.#isAlarmChanged = true;

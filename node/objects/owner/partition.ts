@@ -1,25 +1,15 @@
 /**
- * A partition that this node owns: the keys of one part of all hashes. It loads objects at their
- * first call, lets idle ones leave memory, and repairs copies that lack something.
+ * A partition that this node owns: the keys of one part of all hashes. It loads objects at their first call, and
+ * evicts idle ones.
  */
 import { pause } from "@devts/routing/clock";
-import { compareText } from "../../storage/sorted_rows.ts";
-import type { Reply } from "../wire/call_messages.ts";
-import {
-  compareVersions,
-  NO_VERSION,
-  type Version,
-} from "../wire/object_versions.ts";
-import type { DiskReplica } from "../replica/disk_replica.ts";
+import { inParallel } from "../../common/in_parallel.ts";
 import type { KeySize } from "../counters.ts";
 import {
-  type Alarm,
-  type Answer,
-  type Head,
-  isOk,
-  type Row,
-} from "../wire/replica.ts";
-import { LiveObject, type LiveObjectContext } from "./live_object.ts";
+  AntiEntropy,
+  type AntiEntropyContext,
+} from "../replication/anti_entropy.ts";
+import { MissingKeys } from "../replication/missing_keys.ts";
 import {
   type Hosts,
   MovedError,
@@ -28,10 +18,23 @@ import {
   Quorum,
   type QuorumContext,
 } from "../replication/quorum.ts";
-import { MissingKeys } from "../replication/missing_keys.ts";
-import { sendPieces } from "../replication/key_replication.ts";
-import type { CallId } from "./results.ts";
+import {
+  isAt,
+  mergeHeads,
+  newestOf,
+  readAlarms,
+  readRows,
+} from "../replication/replica_reads.ts";
 import { WriteNumbers } from "../replication/write_numbers.ts";
+import type { Reply } from "../wire/call_messages.ts";
+import {
+  compareVersions,
+  NO_VERSION,
+  type Version,
+} from "../wire/object_versions.ts";
+import type { Alarm, Head } from "../wire/replica.ts";
+import { LiveObject, type LiveObjectContext } from "./live_object.ts";
+import type { CallId, ExpiryOf } from "./results.ts";
 
 /** Maximum number of calls of a key that wait until it is loaded, or until most copies answer. */
 const MAX_WAITING = 1_000;
@@ -39,22 +42,25 @@ const MAX_WAITING = 1_000;
 const WATCH_TIMEOUT = 5_000;
 /** Pause before a key is loaded again whose rows no host has returned, in ms. */
 const RETRY = 50;
-/** Pause before the next repair if a host still lacks something, in ms. */
-const REPAIR_RETRY = 1_000;
-/** Number of keys that are repaired at the same time. */
-const REPAIRS = 32;
-/** Time that hosts have to list their keys before they are compared again, in ms. */
-const LIST_TIMEOUT = 2_000;
-/** Time without writes, in ms, and number of writes, after which the copies are compared. */
-const COMPARE_AFTER = { calm: 10_000, writes: 100_000 };
+/** Number of keys that are evicted at the same time. */
+const EVICTIONS = 4;
+/** Delay from which an alarm is part of a backlog, in ms. Its object does not stay in memory. */
+const OVERDUE = 10_000;
 
 /** What all partitions of a node have in common. */
 export interface PartitionContext
   extends Omit<LiveObjectContext, "quorum" | "numbers" | "missing"> {
   readonly hosts: QuorumContext;
   readonly counters: { loaded: number; repaired: number };
-  /** Reads the keys on this host: see {@linkcode Copies.read}. */
-  readonly readOwn: DiskReplica["read"];
+  readonly readOwn: AntiEntropyContext["readOwn"];
+}
+
+/** An evicted key whose results callers may still ask for. */
+interface EvictedResults {
+  /** Time from which they do not, in ms. */
+  readonly until: number;
+  /** `true` if the key has nothing else, so that the replicas can remove it then. */
+  readonly isEmpty: boolean;
 }
 
 /** A partition that this node owns. */
@@ -63,9 +69,9 @@ export class OwnedPartition {
   /** `true` while copies are repaired, or the partition is handed over. */
   isBusy = false;
   readonly #context: PartitionContext;
-  readonly #live: LiveObjectContext;
-  readonly #numbers: WriteNumbers;
-  readonly #missing: MissingKeys;
+  readonly #live: LiveObjectContext & AntiEntropyContext;
+  readonly #antiEntropy: AntiEntropy;
+  readonly #evicted = new Map<string, EvictedResults>();
   readonly #objects = new Map<string, LiveObject>();
   readonly #loading = new Map<string, Promise<LiveObject>>();
   /** Number of calls of each key that wait for its copies. */
@@ -73,10 +79,8 @@ export class OwnedPartition {
   #cleaning: Promise<void> | null = null;
   /** `nested`: calls are only let in if a method that runs may have made them. */
   #closing: "no" | "nested" | "yes" = "no";
-  /** Number of writes before the last comparison of all copies. */
-  #compared = 0;
-  /** Time of the next repair, in ms. */
-  #repairAt = 0;
+  /** A time after the leases of all earlier owners have ended, in ms. */
+  #openedAt = Infinity;
 
   constructor(
     context: PartitionContext,
@@ -93,15 +97,25 @@ export class OwnedPartition {
       hosts,
       isFree,
     );
-    const numbers = this.#numbers = new WriteNumbers(epoch, context.ticks);
-    const missing = this.#missing = new MissingKeys(quorum);
-    this.#live = { ...context, quorum, numbers, missing };
+    const numbers = new WriteNumbers(epoch, context.ticks);
+    const missing = new MissingKeys(quorum);
+    const { self } = context.hosts;
+    this.#live = { ...context, self, quorum, numbers, missing };
+    this.#antiEntropy = new AntiEntropy(this.#live, {
+      inMemory: this.#objects,
+      load: (key) => this.#loadBriefly(key),
+    });
     quorum.seal();
   }
 
   /** Number of objects in memory. */
   get size(): number {
     return this.#objects.size;
+  }
+
+  /** `true` if {@linkcode clean} has nothing to do, now or later. */
+  get isClean(): boolean {
+    return this.#objects.size === 0 && this.#evicted.size === 0;
   }
 
   /** Returns the length of the data of all objects in memory. */
@@ -113,29 +127,12 @@ export class OwnedPartition {
 
   /** Returns the alarm of an object in memory, 0 if it has none, and `undefined` for other keys. */
   alarmOf(key: string): number | undefined {
-    const object = this.#objects.get(key);
-    return object && (object.alarm ?? 0);
+    return this.#objects.get(key)?.replicas.head.alarm;
   }
 
-  /** Returns true if it is time to give hosts what they lack, or to compare the copies. */
+  /** `true` if it is time for {@linkcode repair}. */
   get needsRepair(): boolean {
-    if (this.#context.clock.now() < this.#repairAt) return false;
-    return this.quorum.next !== null || this.#missing.isRepairable ||
-      this.#isUncompared;
-  }
-
-  /**
-   * Returns true if all hosts answer, and there were many writes or none for a while. Then the next
-   * owner has less to compare.
-   */
-  get #isUncompared(): boolean {
-    const writes = this.#numbers.last - this.#compared;
-    if (writes === 0 || !this.#missing.isEmpty) return false;
-    const { calm, writes: many } = COMPARE_AFTER;
-    const isDue = writes >= many ||
-      this.#context.ticks.now - this.#numbers.lastAt >= calm;
-    return isDue &&
-      this.quorum.members.every((host) => this.quorum.isAlive(host));
+    return this.#antiEntropy.isDue;
   }
 
   /**
@@ -169,11 +166,15 @@ export class OwnedPartition {
   }
 
   /** Calls `onAlarm` of a key. Resolves to false if it has to be called again. */
-  async ring(key: string, at: number): Promise<boolean> {
+  async fire(key: string, at: number): Promise<boolean> {
     if (!this.#admits(null, false)) return this.quorum.isLost;
     for (;;) {
       try {
-        return await (await this.load(key)).ring(at);
+        const object = await this.load(key);
+        const isOverdue = this.#context.wallClock() - at >= OVERDUE;
+        const hasFired = await object.fire(at);
+        if (isOverdue) object.evictSoon();
+        return hasFired;
       } catch (error) {
         if (error instanceof MovedError) return true;
         if (!(error instanceof OutageError)) throw error;
@@ -199,7 +200,11 @@ export class OwnedPartition {
    */
   async keys(start: string, after: string): Promise<string[]> {
     for (let last = after;;) {
-      const { heads, end } = await this.#list({ start, after: last });
+      const { heads, end } = mergeHeads(
+        await this.quorum.gather((replica, term) =>
+          replica.list(term, start, last)
+        ),
+      );
       if (end === null) return [];
       const keys = [...heads].filter(([, hosts]) => {
         const { size, alarm } = newestOf(hosts.values());
@@ -210,19 +215,17 @@ export class OwnedPartition {
     }
   }
 
-  /** Returns all alarms up to a time. */
-  async alarms(until: number): Promise<readonly Alarm[]> {
-    const lists = await this.quorum.gather((copies, term) =>
-      readAll((after: Alarm | null) => copies.alarms(term, after, until))
-    );
-    return [...lists.values()].flat();
+  /** Returns the next alarms up to a time. There are no more if it is empty. */
+  async alarms(after: Alarm | null, until: number): Promise<readonly Alarm[]> {
+    await this.#opened();
+    return await readAlarms(this.quorum, after, until);
   }
 
   /** Changes the hosts. */
   configure(hosts: Hosts): void {
     const before = this.quorum.members;
     this.quorum.configure(hosts);
-    this.#missing.follow(before);
+    this.#live.missing.follow(before);
     for (const object of this.#objects.values()) object.repair();
   }
 
@@ -235,37 +238,8 @@ export class OwnedPartition {
 
   /** Gives copies what they lack. Resolves to true if all of some hosts have everything. */
   async repair(hosts: readonly string[]): Promise<boolean> {
-    await this.quorum.opened();
-    const { failing } = this.quorum;
-    const before = failing.size;
-    const isUncompared = this.#isUncompared;
-    const missing = this.#missing.take();
-    const lacks = [...missing.values()];
-    try {
-      await this.#repairKeys(
-        lacks.flatMap(({ keys, isAll }) => isAll ? [] : [...keys]),
-      );
-      if (isUncompared || lacks.some(({ isAll }) => isAll)) {
-        await this.#compare();
-      }
-    } catch (error) {
-      for (const [host, { keys, isAll }] of missing) {
-        this.#missing.add(host, keys, isAll);
-      }
-      throw error;
-    }
-    const isComplete = await this.#complete(hosts);
-    const isDone = isComplete &&
-      hosts.every((host) => !this.#missing.has(host));
-    for (const host of failing.keys()) {
-      if (!this.#missing.has(host)) failing.delete(host);
-    }
-    // A host that can store again gets the rest at once.
-    const isBack = failing.size < before;
-    if (!isBack && (!isDone || this.#missing.isRepairable)) {
-      this.#repairAt = this.#context.clock.now() + REPAIR_RETRY;
-    }
-    return isDone;
+    await this.#opened();
+    return await this.#antiEntropy.repair(hosts);
   }
 
   /** Lets objects leave memory that were not used since a time. */
@@ -276,19 +250,39 @@ export class OwnedPartition {
   }
 
   async #clean(before: number): Promise<void> {
-    for (const [key, object] of this.#objects) {
-      if (object.used > before || !object.isIdle) continue;
-      // If that takes time, the object leaves in a later run.
-      object.rest();
-      const isForgotten = object.isIdle && object.isDeleted &&
-        object.replicas.isComplete;
-      if (isForgotten) await this.#forget(key, object);
-      if (!object.isIdle || object.used > before) continue;
-      // It may have left in the meantime, and be loaded again.
-      if (this.#objects.get(key) !== object) continue;
-      object.leave();
-      this.#objects.delete(key);
+    const now = this.#context.clock.now();
+    const keys: string[] = [];
+    for (const [key, { used }] of this.#objects) {
+      if (used <= before) keys.push(key);
     }
+    for (const [key, { until, isEmpty }] of this.#evicted) {
+      if (until > now) continue;
+      if (isEmpty) keys.push(key);
+      else this.#evicted.delete(key);
+    }
+    await inParallel(keys, EVICTIONS, async (key) => {
+      const object = this.#objects.get(key) ??
+        await this.#loadBriefly(key).catch(nullIfUnavailable);
+      if (object) await this.#evict(object, before);
+    });
+  }
+
+  /** Evicts an object if it is idle, and was not used since a time. */
+  async #evict(object: LiveObject, before: number): Promise<void> {
+    const isUnused = (): boolean => object.used <= before && object.isIdle;
+    if (!isUnused()) return;
+    // If that takes time, a later run evicts the object.
+    object.rest();
+    const { key, isEmpty, resultsNeededUntil: until } = object;
+    const isNeeded = until > this.#context.clock.now();
+    const isRemoved = isEmpty && !isNeeded && isUnused() &&
+      object.replicas.isComplete;
+    if (isRemoved) await this.#forget(object);
+    // The ownership may have ended meanwhile.
+    if (!isUnused() || this.#objects.get(key) !== object) return;
+    if (isNeeded) this.#evicted.set(key, { until, isEmpty });
+    object.leave();
+    this.#objects.delete(key);
   }
 
   /** Returns true if a method has not returned yet. */
@@ -401,23 +395,32 @@ export class OwnedPartition {
     }
   }
 
-  /** Reads a key from most copies. */
-  async #read(key: string): Promise<LiveObject> {
+  async #opened(): Promise<void> {
     await this.quorum.opened();
+    this.#openedAt = Math.min(this.#openedAt, this.#context.clock.now());
+  }
+
+  /** Returns the object of a key. If it was not in memory, the next eviction removes it again. */
+  async #loadBriefly(key: string): Promise<LiveObject> {
+    const isInMemory = this.#objects.has(key);
+    const object = await this.load(key);
+    if (!isInMemory) object.evictSoon();
+    return object;
+  }
+
+  /** Reads a key from a majority of its replicas. */
+  async #read(key: string): Promise<LiveObject> {
+    await this.#opened();
     const { counters, clock, signal } = this.#context;
     counters.loaded++;
-    const heads = await this.quorum.gather((copies, term) =>
-      copies.head(term, key)
+    const heads = await this.quorum.gather((replica, term) =>
+      replica.head(term, key)
     );
     const { copies } = this.quorum;
-    // Nothing is taken from hosts that are only getting their copies.
-    const known = copies.flatMap((host) => heads.get(host) ?? []);
-    const head = newestOf(known);
-    const sources = copies.filter((host) => {
-      const version = heads.get(host)?.version;
-      return version && compareVersions(version, head.version) === 0;
-    });
-    const rows = await this.#rows(key, head.version, sources);
+    // Nothing is taken from new replicas that are still being filled.
+    const head = newestOf(copies.flatMap((host) => heads.get(host) ?? []));
+    const sources = copies.filter((host) => isAt(head, heads.get(host)));
+    const rows = await readRows(this.#live, key, head.version, sources);
     if (rows === null) {
       await pause(clock, RETRY, signal);
       throw new OutageError();
@@ -425,285 +428,42 @@ export class OwnedPartition {
     if (this.quorum.isLost) throw new MovedError();
     const held = new Map<string, Version>();
     for (const [host, { version }] of heads) held.set(host, version);
-    const object = new LiveObject(this.#live, key, { head, rows, held });
+    const expiryOf = this.#resultExpiry(key, head);
+    const loaded = { head, rows, held, expiryOf };
+    const object = new LiveObject(this.#live, key, loaded);
     this.#objects.set(key, object);
+    this.#evicted.delete(key);
     return object;
   }
 
-  /** Reads the rows of a version. Resolves to `null` if no host returns all of them. */
-  async #rows(
-    key: string,
-    version: Version,
-    sources: readonly string[],
-  ): Promise<readonly Row[] | null> {
-    if (compareVersions(version, NO_VERSION) === 0) return [];
-    const { self } = this.#context.hosts;
-    const nearest = sources.toSorted((a, b) =>
-      Number(b === self) - Number(a === self)
-    );
-    for (const host of nearest) {
-      const answer = await this.quorum.ask(
-        host,
-        (copies, term) =>
-          readAll((after: Row | null) =>
-            copies.rows(term, key, version, after?.[0] ?? "")
-          ),
-      );
-      if (isOk(answer)) return answer.ok;
+  /** Returns when the stored results of a key expire. They have a timeout but no time, as clocks differ. */
+  #resultExpiry(key: string, { version: [epoch] }: Head): ExpiryOf {
+    // Earlier owners have accepted calls only while they held a lease.
+    if (epoch !== this.quorum.epoch) {
+      return (timeout) => this.#openedAt + timeout;
     }
-    return null;
+    const until = this.#evicted.get(key)?.until ?? -Infinity;
+    return () => until;
   }
 
-  /** Resolves to true if hosts have all that the objects in memory have written so far. */
-  async #complete(hosts: readonly string[]): Promise<boolean> {
-    let isDone = true;
-    await inParallel(this.#objects.values(), async (object) => {
-      const { replicas } = object;
-      if (replicas.isComplete) return;
-      const version = await this.#repairObject(object, hosts);
-      if (!hosts.every((host) => replicas.has(host, version))) isDone = false;
-    });
-    return isDone;
-  }
-
-  /**
-   * Sends what copies of an object lack, and waits for some of their hosts. Resolves to the version that
-   * these have if they answer: later writes do not count.
-   */
-  async #repairObject(
-    object: LiveObject,
-    hosts: readonly string[],
-  ): Promise<Version> {
-    const { clock, signal } = this.#context;
-    object.repair();
-    const { replicas } = object;
-    const { version } = replicas.head;
-    const isAwaited = (host: string): boolean =>
-      replicas.isAwaited(host, version);
-    while (!this.quorum.isLost && hosts.some(isAwaited)) {
-      await pause(clock, 5, signal);
-      if (signal.aborted) throw new MovedError();
-    }
-    return version;
-  }
-
-  /**
-   * Compares the keys of all hosts, and repairs those that differ. After an earlier comparison, only keys
-   * that were written since then can differ.
-   */
-  async #compare(): Promise<void> {
-    const writes = this.#numbers.last;
-    const version: Version = [this.quorum.epoch, writes];
-    const compared = await this.quorum.gather(
-      (copies, term) => copies.compared(term),
-      LIST_TIMEOUT,
-    );
-    const isNew = new Set([...compared.values()].map(String)).size === 1;
-    for (const [host, version] of compared) {
-      const isEmpty = compareVersions(version, NO_VERSION) === 0;
-      if (isEmpty && !isNew) await this.#fill(host);
-    }
-    const range = { start: "", isNew, grace: LIST_TIMEOUT };
-    let hasAll = true;
-    let isEqual = isNew;
-    for (let after = "";;) {
-      const { heads, end, hosts } = await this.#list({ ...range, after });
-      // A host that has not answered may lack everything.
-      for (const host of this.quorum.members) {
-        if (hosts.includes(host) && compared.has(host)) continue;
-        this.#missing.add(host, [], true);
-        hasAll = false;
-      }
-      if (end === null) {
-        const isSafe = hasAll &&
-          (isEqual || await this.#setCompared(version));
-        if (isSafe) this.#compared = writes;
-        return;
-      }
-      isEqual = false;
-      const different: string[] = [];
-      await inParallel(heads, async ([key, known]) => {
-        const newest = newestOf(known.values());
-        const old = hosts.filter((host) => !isAt(newest, known.get(host)));
-        const lacking = old.filter((host) => this.quorum.canRepair(host, key));
-        for (const host of old) {
-          if (lacking.includes(host)) continue;
-          this.#missing.add(host, [key]);
-          hasAll = false;
-        }
-        const isDeleted = newest.size === 0 && newest.alarm === 0;
-        const isForgotten = compareVersions(newest.version, NO_VERSION) === 0;
-        if (lacking.length === 0 && (!isDeleted || isForgotten)) return;
-        const isCopied = !isDeleted &&
-          await this.#copy(key, newest, known, lacking);
-        if (!isCopied) different.push(key);
-      });
-      if (!await this.#repairKeys(different)) hasAll = false;
-      after = end;
-    }
-  }
-
-  /** Sends a new host the keys on this one. If some of them are old, the comparison finds them. */
-  async #fill(host: string): Promise<void> {
-    const { counters, readOwn } = this.#context;
-    const { partition } = this.quorum;
-    for (let after: string | null = ""; after !== null;) {
-      const page = await readOwn(partition, after);
-      await inParallel(page.keys, async (data) => {
-        if (!this.quorum.canRepair(host, data.key)) return;
-        const change = { ...data, from: null };
-        await sendPieces(this.#live, host, change);
-        counters.repaired++;
-      });
-      const isOver = this.quorum.isLost || !this.quorum.isAlive(host) ||
-        this.quorum.failing.has(host);
-      after = isOver ? null : page.end;
-    }
-  }
-
-  /**
-   * Gives hosts a key that most copies have. Resolves to false if its object has to do that, as nobody
-   * knows whether the newest version was acknowledged.
-   */
-  async #copy(
-    key: string,
-    head: Head,
-    known: ReadonlyMap<string, Head>,
-    lacking: readonly string[],
-  ): Promise<boolean> {
-    const { quorum } = this;
-    const { copies } = quorum;
-    const sources = copies.filter((host) => isAt(head, known.get(host)));
-    if (2 * sources.length <= copies.length || this.#objects.has(key)) {
-      return false;
-    }
-    const rows = await this.#rows(key, head.version, sources);
-    if (rows === null) return false;
-    const { counters } = this.#context;
-    const change = { key, from: null, head, rows };
-    const results = await Promise.all(
-      lacking.map((host) => sendPieces(this.#live, host, change)),
-    );
-    counters.repaired++;
-    return results.every((result) => result === "ok");
-  }
-
-  /** Resolves to true if all hosts have noted that they have the same keys. */
-  async #setCompared(version: Version): Promise<boolean> {
-    const answers = await Promise.all(
-      this.quorum.members.map((host) =>
-        this.quorum.ask(
-          host,
-          (copies, term) => copies.setCompared(term, version),
-        )
-      ),
-    );
-    return answers.every(isOk);
-  }
-
-  /** Resolves to true if all hosts have these keys. Notes what others lack. */
-  async #repairKeys(keys: Iterable<string>): Promise<boolean> {
-    let isDone = true;
-    await inParallel(new Set(keys), async (key) => {
-      const object = await this.load(key);
-      this.#context.counters.repaired++;
-      const { members } = this.quorum;
-      const version = await this.#repairObject(object, members);
-      for (const host of members) {
-        if (object.replicas.has(host, version)) continue;
-        this.#missing.add(host, [key]);
-        isDone = false;
-      }
-    });
-    return isDone;
-  }
-
-  /**
-   * Returns a page of the heads on all hosts that answer, in the order of the keys. `end` is its
-   * last key, or `null` if there are no more.
-   */
-  async #list({ start, after, isNew = false, grace }: {
-    readonly start: string;
-    readonly after: string;
-    readonly isNew?: boolean;
-    readonly grace?: number;
-  }): Promise<{
-    readonly heads: ReadonlyMap<string, ReadonlyMap<string, Head>>;
-    readonly end: string | null;
-    readonly hosts: readonly string[];
-  }> {
-    const pages = await this.quorum.gather(
-      (copies, term) => copies.list(term, start, after, isNew),
-      grace,
-    );
-    // Each host has returned all its keys up to its last one.
-    let end: string | null = null;
-    for (const page of pages.values()) {
-      const last = page.at(-1)?.[0];
-      if (last === undefined) continue;
-      if (end === null || compareText(last, end) < 0) end = last;
-    }
-    const heads = new Map<string, Map<string, Head>>();
-    for (const [host, page] of pages) {
-      for (const [key, head] of page) {
-        if (end === null || compareText(key, end) > 0) break;
-        const known = heads.get(key) ?? new Map<string, Head>();
-        heads.set(key, known.set(host, head));
-      }
-    }
-    return { heads, end, hosts: [...pages.keys()] };
-  }
-
-  async #forget(key: string, { replicas }: LiveObject): Promise<void> {
+  /** Lets all replicas remove a deleted key. */
+  async #forget({ key, replicas }: LiveObject): Promise<void> {
     const { version } = replicas.head;
     if (compareVersions(version, NO_VERSION) === 0) return;
     await Promise.all(
       this.quorum.members.map((host) =>
         this.quorum.ask(
           host,
-          (copies, term) => copies.forget(term, key, version),
+          (replica, term) => replica.forget(term, key, version),
         )
       ),
     );
+    this.#antiEntropy.removed();
   }
 }
 
-/** Works on all items, a few at the same time. */
-async function inParallel<T>(
-  items: Iterable<T>,
-  work: (item: T) => Promise<void>,
-): Promise<void> {
-  const left = [...items];
-  const next = async (): Promise<void> => {
-    for (let item = left.pop(); item !== undefined; item = left.pop()) {
-      await work(item);
-    }
-  };
-  await Promise.all(Array.from({ length: REPAIRS }, next));
-}
-
-/** Returns true if a host has listed a key with the version of a head. */
-function isAt({ version }: Head, known: Head | undefined): boolean {
-  return known !== undefined && compareVersions(known.version, version) === 0;
-}
-
-function newestOf(heads: Iterable<Head>): Head {
-  let newest: Head = { version: NO_VERSION, size: 0, alarm: 0 };
-  for (const head of heads) {
-    if (compareVersions(head.version, newest.version) > 0) newest = head;
-  }
-  return newest;
-}
-
-/** Reads pages until one is empty. */
-async function readAll<T>(
-  read: (after: T | null) => Promise<Answer<readonly T[]>>,
-): Promise<Answer<readonly T[]>> {
-  const all: T[] = [];
-  for (;;) {
-    const answer = await read(all.at(-1) ?? null);
-    if (!isOk(answer)) return answer;
-    if (answer.ok.length === 0) return { ok: all };
-    for (const item of answer.ok) all.push(item);
-  }
+/** @throws Errors other than a failover or an outage. */
+function nullIfUnavailable(error: unknown): null {
+  if (error instanceof MovedError || error instanceof OutageError) return null;
+  throw error;
 }

@@ -3,7 +3,7 @@ import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
 import { passFor } from "../../tests/_support.ts";
 import { ChangeQueue } from "../replication/change_queue.ts";
-import type { Replica } from "../wire/replica.ts";
+import type { ComparableReplica } from "../wire/replica.ts";
 import { Encoder } from "../wire/encoded_values.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import { OwnedPartition } from "./partition.ts";
@@ -15,7 +15,7 @@ Deno.test("new copies get all keys, and do not count before their host has said 
   const head = { version: [1, 7] as const, size: 9, alarm: 0 };
   const nothing = (): Promise<null> => Promise.resolve(null);
   /** Returns a host without keys, which is late if it gets new copies. */
-  const hostOf = (host: string): Replica => ({
+  const hostOf = (host: string): ComparableReplica => ({
     seal: () => Promise.resolve({ ok: true }),
     confirm: () => Promise.resolve({ ok: true }),
     list: () =>

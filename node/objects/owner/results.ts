@@ -33,6 +33,9 @@ export interface CallId {
   readonly timeout: number;
 }
 
+/** Returns a time in ms by which the caller of a stored call with this timeout has given up. */
+export type ExpiryOf = (timeout: number) => number;
+
 /** A stored result. */
 interface StoredResult {
   /** Position of its row among those of all results. */
@@ -69,15 +72,24 @@ export class Results {
     return this.#rows.size === 0;
   }
 
-  /** Adds a row that was loaded. */
-  restore(name: string, row: Uint8Array, now: number): void {
+  /** Time from which no caller asks for a result, in ms. */
+  get neededUntil(): number {
+    let until = -Infinity;
+    for (const caller of this.#callers.values()) {
+      if (caller.results.size > 0) until = Math.max(until, caller.until);
+    }
+    return until;
+  }
+
+  /** Adds a row that was loaded. `expiryOf` returns when the caller of a call with a timeout has given up. */
+  restore(name: string, row: Uint8Array, expiryOf: ExpiryOf): void {
     const position = Number(name);
     this.#rows.set(position, row);
     this.#end = Math.max(this.#end, position + 1);
     const reader = new Reader(row);
     const timeout = reader.u48();
     const number = reader.u48();
-    const caller = this.#callerOf(reader.text(), now + timeout);
+    const caller = this.#callerOf(reader.text(), expiryOf(timeout));
     caller.results.set(number, { position, row, start: reader.at });
   }
 

@@ -520,7 +520,7 @@ export class Ownership implements HostFollower {
     if (counters.partitionsWithoutOwner > 0) return false;
     if (scope.clock.now() - this.#restlessAt <= times.calm + TICK) return false;
     return owned.values().every((own) =>
-      own.size === 0 && own.quorum.isOpen && !own.quorum.isLost &&
+      own.isClean && own.quorum.isOpen && !own.quorum.isLost &&
       !own.isBusy && !this.#placement.needsWork(own)
     );
   }

@@ -22,9 +22,11 @@ import {
 import type {
   Alarm,
   Answer,
+  ComparableReplica,
   Head,
   KeyData,
-  Replica,
+  KeyHead,
+  KeyPage,
   Row,
   SentChange,
   Term,
@@ -51,6 +53,8 @@ import { StagedChanges } from "./staged_changes.ts";
 const MAX_IN_TURN = 256;
 /** Maximum number of heads in memory. */
 const MAX_HEADS = 65_536;
+/** Maximum number of alarms in an answer. An owner keeps a page of each partition in memory. */
+const ALARM_PAGE = 128;
 /** Interval at which a disk that cannot be read is reported, in ms. */
 const REPORT = 60_000;
 /** Limits for incomplete changes. `first` exceeds `MAX_DATA`, as a key also stores results of calls. */
@@ -79,12 +83,6 @@ interface Promised {
   hasAlarms: boolean;
 }
 
-/** All data of some keys, and where the next page begins; `null` if there is none. */
-interface KeyPage {
-  readonly keys: readonly KeyData[];
-  readonly end: string | null;
-}
-
 /** Options of {@linkcode Copies}. */
 export interface DiskReplicaContext {
   readonly clock: Clock;
@@ -102,7 +100,7 @@ export interface DiskReplicaContext {
 }
 
 /** The copies on this host. */
-export class DiskReplica implements Replica {
+export class DiskReplica implements ComparableReplica {
   /** Number of the disk. A node with a new disk is another host. */
   readonly uid: number;
   /** The id of the table that the copies belong to; empty if there is none yet. */
@@ -268,8 +266,8 @@ export class DiskReplica implements Replica {
     term: Term,
     start: string,
     after: string,
-    isNew: boolean,
-  ): Promise<Answer<readonly (readonly [key: string, head: Head])[]>> {
+    isNew = false,
+  ): Promise<Answer<readonly KeyHead[]>> {
     return this.#answer(term, async () => {
       if (this.#promised(term.partition).changes === 0) return { ok: [] };
       const { table, piece } = this.#context;
@@ -347,8 +345,12 @@ export class DiskReplica implements Replica {
         : undefined;
       const alarms: Alarm[] = [];
       let size = 0;
-      const page = await table.list(alarmPrefix(term.partition), start);
-      for (const { key } of page) {
+      const page = await table.list(
+        alarmPrefix(term.partition),
+        start,
+        ALARM_PAGE,
+      );
+      for (const { key } of page.slice(0, ALARM_PAGE)) {
         const alarm = alarmOf(key);
         size += 3 * key.length;
         if (alarm[1] > until || size > piece) break;

@@ -56,8 +56,6 @@ class Owner {
       list: nothing,
       alarms: nothing,
       forget: nothing,
-      compared: nothing,
-      setCompared: nothing,
       write: (changes) => {
         const keys = changes.map(({ key }) => key);
         if (index === 0) this.sent.push([this.clock.now(), ...keys]);

@@ -8,7 +8,7 @@ import { memoryStorage } from "../../storage/memory.ts";
 import { Encoder } from "../wire/encoded_values.ts";
 import { ChangeQueue } from "./change_queue.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
-import { isOk, type Replica } from "../wire/replica.ts";
+import { type ComparableReplica, isOk } from "../wire/replica.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
 
@@ -35,7 +35,7 @@ class Hosts {
   /** `true` while the disks of the other hosts are full, and the number of changes that these got then. */
   isFull = false;
   refused = 0;
-  readonly #copies = new Map<string, Replica>();
+  readonly #copies = new Map<string, ComparableReplica>();
   #calls = 0;
 
   async open(next: readonly string[] | null = null): Promise<OwnedPartition> {
@@ -55,7 +55,7 @@ class Hosts {
       this.#copies.set(host, host === "a#1" ? copies : this.#remote(copies));
     }
     const codec = msgpackr();
-    const copiesOf = (host: string): Replica => {
+    const copiesOf = (host: string): ComparableReplica => {
       const copies = this.#copies.get(host);
       assert(copies);
       return copies;
@@ -127,7 +127,7 @@ class Hosts {
     return isOk(answer) ? answer.ok.version[1] : 0;
   }
 
-  #remote(copies: DiskReplica): Replica {
+  #remote(copies: DiskReplica): ComparableReplica {
     const { clock } = this;
     const later = (): Promise<void> =>
       new Promise((resolve) => void clock.after(LATENCY, resolve));

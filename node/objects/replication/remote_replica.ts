@@ -26,8 +26,9 @@ import type { Version } from "../wire/object_versions.ts";
 import type {
   Alarm,
   Answer,
+  ComparableReplica,
   Head,
-  Replica,
+  KeyHead,
   Row,
   SentChange,
   Term,
@@ -41,7 +42,7 @@ const TIMEOUT = 2_000;
 const encoded = new SharedBuffer();
 
 /** The copies on another host. */
-export class RemoteReplica implements Replica {
+export class RemoteReplica implements ComparableReplica {
   readonly #exchange: Exchange;
   readonly #node: string;
   readonly #uid: number;
@@ -81,8 +82,8 @@ export class RemoteReplica implements Replica {
     term: Term,
     start: string,
     after: string,
-    isNew: boolean,
-  ): Promise<Answer<readonly (readonly [string, Head])[]>> {
+    isNew = false,
+  ): Promise<Answer<readonly KeyHead[]>> {
     return this.#ask(LIST, term, [start, after, isNew]);
   }
 
@@ -149,7 +150,7 @@ export class RemoteReplica implements Replica {
 export function serveReplica(
   exchange: Exchange,
   uid: number,
-  copies: Replica,
+  copies: ComparableReplica,
 ): void {
   const serve = <Q extends readonly unknown[], R>(
     question: CopyQuestion<Q, R>,

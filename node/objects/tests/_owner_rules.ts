@@ -48,6 +48,27 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
       fault: "rows.push({ key: `n${id}`, value: null });",
     },
   },
+  "an evicted key keeps a result while its caller may retry": {
+    async check(parts) {
+      const cluster = await Cluster.start(parts);
+      const { owner } = cluster.takeOver("a#1", "b#1", "c#1");
+      const id = { number: 1, lowest: 1, received: [], timeout: 60_000 };
+      const write = (): Promise<unknown> =>
+        cluster.wait(Promise.resolve(
+          owner.call("lobby", { ...id, caller: "y" }, "write", ["first"]),
+        ));
+      await write();
+      await cluster.forget();
+      await cluster.call("write", "second");
+      await write();
+      assertEquals(await cluster.call("read"), "second");
+    },
+    fault: {
+      file: "partition.ts",
+      code: "if (isNeeded) this.#evicted.set(key, { until, isEmpty });",
+      fault: "",
+    },
+  },
   "an owner takes nothing from hosts that are getting their copies": {
     async check(parts) {
       const cluster = await withLeftover(parts);

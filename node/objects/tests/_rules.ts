@@ -13,7 +13,12 @@ import { memoryStorage } from "../../storage/memory.ts";
 import type { Storage } from "../../storage/types.ts";
 import { ChangeQueue } from "../replication/change_queue.ts";
 import type { DiskReplica } from "../replica/disk_replica.ts";
-import { type Change, isOk, type Replica, type Term } from "../wire/replica.ts";
+import {
+  type Change,
+  type ComparableReplica,
+  isOk,
+  type Term,
+} from "../wire/replica.ts";
 import { Encoder } from "../wire/encoded_values.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import type { internalObjects } from "../objects.ts";
@@ -139,7 +144,7 @@ async function versionsAfterLoad(
 ): Promise<readonly string[]> {
   const clock = new VirtualClock();
   const sent: string[] = [];
-  const hostOf = (host: string): Replica => {
+  const hostOf = (host: string): ComparableReplica => {
     const agree = (): Promise<{ ok: true }> => Promise.resolve({ ok: true });
     const n = host === "a#1" ? 5 : 4;
     const head = { version: [1, n] as const, size: 9, alarm: 0 };

@@ -156,11 +156,11 @@ Deno.test("an alarm that is due while its partition is closed for a moment rings
   const running = cluster.send("wait");
   await pass(clock, 10);
   const closed = owner.close(1_000);
-  assertEquals(await owner.ring("lobby", clock.now()), false);
+  assertEquals(await owner.fire("lobby", clock.now()), false);
   released.resolve();
   await cluster.wait(Promise.all([running, closed]));
   owner.lose();
-  assertEquals(await owner.ring("lobby", clock.now()), true);
+  assertEquals(await owner.fire("lobby", clock.now()), true);
 });
 
 Deno.test("an owner repairs and stops although the disk of a host is full", async () => {

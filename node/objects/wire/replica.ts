@@ -31,6 +31,15 @@ export interface Head {
   readonly alarm: number;
 }
 
+/** A key with its head. */
+export type KeyHead = readonly [key: string, head: Head];
+
+/** All data of some keys, and where the next page begins; `null` if there is none. */
+export interface KeyPage {
+  readonly keys: readonly KeyData[];
+  readonly end: string | null;
+}
+
 /** The alarm of a key, in ms since 1970. */
 export type Alarm = readonly [key: string, at: number];
 
@@ -94,25 +103,13 @@ export interface Replica {
     version: Version,
     after: string,
   ): Promise<Answer<readonly Row[]>>;
-  /**
-   * Returns the heads of some keys: those that begin with `start` and come after a key. There are no
-   * more if it is empty. With `isNew`, it returns only keys that were written after the comparison
-   * that {@linkcode compared} names.
-   */
+  /** Returns the heads of the next keys that begin with `start`. There are no more if it is empty. */
   list(
     term: Term,
     start: string,
     after: string,
-    isNew: boolean,
-  ): Promise<Answer<readonly (readonly [key: string, head: Head])[]>>;
-  /**
-   * Returns the version of the last comparison of all copies. Hosts with the same one differ at most in
-   * keys that one of them lists as new.
-   */
-  compared(term: Term): Promise<Answer<Version>>;
-  /** Notes that all copies have all keys whose newest version is this one or an earlier one. */
-  setCompared(term: Term, version: Version): Promise<Answer<true>>;
-  /** Returns some alarms up to a time: those after another one. There are no more if it is empty. */
+  ): Promise<Answer<readonly KeyHead[]>>;
+  /** Returns the next alarms up to a time, ordered by time and key. There are no more if it is empty. */
   alarms(
     term: Term,
     after: Alarm | null,
@@ -124,4 +121,32 @@ export interface Replica {
   ): Promise<readonly Answer<true>[] | null>;
   /** Deletes what is left of a deleted key. */
   forget(term: Term, key: string, version: Version): Promise<Answer<true>>;
+}
+
+/** A replica that anti-entropy can compare with others. */
+export interface ComparableReplica extends Replica {
+  /** With `isNew`, returns only keys that were written after the comparison that {@linkcode compared} names. */
+  list(
+    term: Term,
+    start: string,
+    after: string,
+    isNew?: boolean,
+  ): Promise<Answer<readonly KeyHead[]>>;
+  /**
+   * Returns the version of the last comparison. Replicas with the same one differ at most in keys that one of
+   * them lists as new.
+   */
+  compared(term: Term): Promise<Answer<Version>>;
+  /** Records that all replicas have all keys whose newest version is this one or an earlier one. */
+  setCompared(term: Term, version: Version): Promise<Answer<true>>;
+}
+
+/** @throws {TypeError} If a replica is the only one of its partition, and has nothing to compare. */
+export function comparable(replica: Replica): ComparableReplica {
+  if (isComparable(replica)) return replica;
+  throw new TypeError("Cannot compare a replica that has no peers");
+}
+
+function isComparable(replica: Replica): replica is ComparableReplica {
+  return "compared" in replica;
 }
