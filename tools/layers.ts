@@ -307,6 +307,8 @@ function brokenByOthers(
       `"${name}" only in routing/nats/, ${NATS_REGISTERS}, tests, tools/ and bench/`,
     ];
   }
+  // The one priority queue of all packages.
+  if (folder === "node" && name === "tinyqueue") return [];
   if (LAYERS.has(folder) && !isTest && !/^@std\/[^/]+$/.test(name)) {
     return [`${folder}/ imports "@std/*" only, not "${specifier}"`];
   }
