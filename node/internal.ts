@@ -13,10 +13,11 @@ export {
 export { outsideRequest } from "./common/async_context.ts";
 export { printable } from "./common/printable.ts";
 export { wasPaused } from "./common/pause_detector.ts";
-export { describeThrown } from "./errors.ts";
+export { describeThrown, reasonOf } from "./errors.ts";
 export { loggerOf } from "./node.ts";
 export { carriesBytes } from "./wire/carried_bytes.ts";
-export { isKey } from "./objects/owner/key_store.ts";
+export { quoted } from "./common/options.ts";
+export { isKey, KeyStore } from "./objects/owner/key_store.ts";
 export { type NameOf } from "./objects/counters.ts";
 export {
   checkObjectsOptions,

@@ -1,64 +1,61 @@
-/** The behaviour `jobs()`: adds jobs to a queue, and does them. */
+/** The feature `jobs()`: adds jobs to a queue, and processes them. */
 import type { Behaviour, Scope } from "@devts/node";
 import {
+  checkObjectsOptions,
   optionsError,
+  singleObject,
   warnOfOptions,
   warnOfUnknown,
   warnWithLine,
 } from "@devts/node/internal";
-import {
-  type ObjectCounters,
-  type Objects,
-  TimeoutError,
-} from "@devts/node/objects";
-import { checkObjectsOptions, singleObject } from "@devts/node/internal";
+import type { ObjectCounters, Objects } from "@devts/node/objects";
 import { requireBytes } from "../codec.ts";
-import { addQueue } from "./queues.ts";
+import { Adder } from "./adder.ts";
+import { QueueControl } from "./control.ts";
+import { EndWaits } from "./end_waits.ts";
+import { JobError, QUEUE_FULL } from "./errors.ts";
+import { type HeartbeatEvents, Heartbeats } from "./heartbeats.ts";
+import type { NewJob, QueueEvent, QueueState } from "./messages.ts";
+import { AttemptMetrics } from "./metrics.ts";
+import { OpenResults, type ResultEvents } from "./open_results.ts";
 import {
   ADD_OPTIONS,
-  checkNumber,
-  checkState,
-  checkText,
+  checkJob,
+  INPUT_FIELDS,
   OPTIONS,
+  type QueueRules,
   RESULT_OPTIONS,
   rulesOf,
-  SCHEDULE_OPTIONS,
   WORK_OPTIONS,
 } from "./options.ts";
-import { EndWaits } from "./end_waits.ts";
-import { EndedProcesses, type SignEvents } from "./ended_processes.ts";
-import { OpenResults, type ResultEvents } from "./open_results.ts";
-import { decode, jobOf, Payloads } from "./payloads.ts";
-import { type Queue, QUEUE_KEY, queueClass } from "./queue.ts";
-import type { JobState, QueueEvent, QueueRules } from "./rows.ts";
-import { MAX_SCHEDULES, nextRun, type Schedule } from "./schedule.ts";
-import {
-  type AddOptions,
-  type Job,
-  JobError,
-  type JobHandler,
-  type Jobs,
-  type JobsOptions,
-  type ScheduleOptions,
-  type Work,
-  type WorkOptions,
+import { decode, Payloads } from "./payloads.ts";
+import { type Queue, queueClass } from "./queue.ts";
+import { QueueClient } from "./queue_client.ts";
+import { addQueue, type AnyQueue, type JobTracer } from "./queues.ts";
+import { QUEUE_KEY, type WorkerName } from "./rows.ts";
+import type {
+  AddOptions,
+  JobHandler,
+  JobInput,
+  Jobs,
+  JobsOptions,
+  Work,
+  WorkOptions,
 } from "./types.ts";
 import { Worker } from "./worker.ts";
-import type { WorkerName } from "./workers.ts";
 
-type JobEvents = ResultEvents & SignEvents;
+type JobEvents = ResultEvents & HeartbeatEvents;
 
-/** Number of ids that `list` asks for at a time, and of jobs. */
-const IDS = 200;
-const AT_ONCE = 10;
 /** Explains calls in the order of BullMQ. */
 const NO_NAME = "add(data, options) takes no name: pass the data first";
-/** Time after which a worker should have begun the first job, in ms. */
+/** Time after which a worker should have started the first job, in ms. */
 const FIRST_JOB = 5_000;
+/** Maximum length of a trace context, in characters. */
+const MAX_TRACE = 1_000;
 
 /**
- * Adds a durable queue of jobs to a node. Workers on any node do them. A job runs again if its handler
- * throws or its worker is lost, and never after its end was stored.
+ * Adds a durable queue of jobs to a node. Workers on any node process them. A job is retried if its
+ * handler throws or its worker is lost, and never after its result is committed.
  *
  * @example
  * ```ts
@@ -82,7 +79,7 @@ const FIRST_JOB = 5_000;
  * @throws {RangeError} If a number is out of its range.
  */
 export function jobs<T, R = void>(
-  options: JobsOptions,
+  options: JobsOptions = {},
 ): Behaviour<Jobs<T, R>> {
   let rules: QueueRules;
   try {
@@ -100,62 +97,89 @@ export function jobs<T, R = void>(
         `the lease of these jobs is ${rules.lease} ms: half a minute is 30_000`,
       );
     }
-    return new NodeJobs<T, R>(scope, options, rules);
+    return new NodeJobs<T, R>(partsOf(scope, options, rules));
   };
 }
 
-/** Returns the name of a run of a node. Later ones come later in the order of texts. */
-function newRun({ wallClock, random }: Scope<JobEvents>): string {
+/** The parts of a queue on one node. */
+interface Parts {
+  readonly scope: Scope<JobEvents>;
+  readonly rules: QueueRules;
+  /** Names this process of the node. */
+  readonly process: string;
+  readonly payloads: Payloads;
+  readonly heartbeats: Heartbeats;
+  readonly openResults: OpenResults;
+  readonly queues: Objects<Queue>;
+  readonly client: QueueClient;
+}
+
+function partsOf(
+  scope: Scope<JobEvents>,
+  options: JobsOptions,
+  rules: QueueRules,
+): Parts {
+  const process = newProcessName(scope);
+  const payloads = new Payloads(scope);
+  const heartbeats = new Heartbeats(scope, process);
+  const Class = queueClass({
+    rules,
+    heartbeats,
+    codec: scope.codec,
+    maxLength: payloads.max,
+    wallClock: scope.wallClock,
+    now: () => scope.clock.now(),
+    warn: (message) => scope.logger.warn(message),
+  });
+  const openResults = new OpenResults(scope, payloads.max, options.storage);
+  // A node that stores the queue may own it next.
+  if (options.storage) {
+    heartbeats.listen();
+    openResults.listen();
+    openResults.catchUp();
+  }
+  const queues = scope.use("jobs", singleObject(Class, options, scope.name));
+  const client = new QueueClient(scope, queues, rules);
+  return {
+    scope,
+    rules,
+    process,
+    payloads,
+    heartbeats,
+    openResults,
+    queues,
+    client,
+  };
+}
+
+/** Returns a name for a process of a node. Those of later processes sort after it. */
+function newProcessName({ wallClock, random }: Scope<JobEvents>): string {
   const start = Math.floor(wallClock()).toString(36).padStart(9, "0");
   return `${start}-${Math.floor(random() * 2 ** 48).toString(36)}`;
 }
 
-class NodeJobs<T, R> implements Jobs<T, R> {
+class NodeJobs<T, R> extends QueueControl<T, R>
+  implements Jobs<T, R>, AnyQueue {
+  readonly metrics = new AttemptMetrics();
+  tracer: JobTracer | null = null;
+  readonly #parts: Parts;
   readonly #scope: Scope<JobEvents>;
-  readonly #rules: QueueRules;
-  readonly #payloads: Payloads;
-  readonly #queues: Objects<Queue>;
-  /** Identifies this run of the node. */
-  readonly #run: string;
+  readonly #adder: Adder;
   readonly #workers = new Map<string, Worker>();
-  readonly #openResults: OpenResults;
-  readonly #endedProcesses: EndedProcesses;
+  readonly #endWaits = new EndWaits();
   #lastWorker = 0;
   #expectsWorkers = false;
   /** `true` if the log has said that jobs have no names. */
   #hasNamed = false;
-  readonly #endWaits = new EndWaits();
 
-  constructor(
-    scope: Scope<JobEvents>,
-    options: JobsOptions,
-    rules: QueueRules,
-  ) {
+  constructor(parts: Parts) {
+    const { scope, client, payloads, queues } = parts;
+    super(scope, client, payloads);
+    this.#parts = parts;
     this.#scope = scope;
-    this.#rules = rules;
-    this.#run = newRun(scope);
-    this.#payloads = new Payloads(scope);
-    this.#endedProcesses = new EndedProcesses(scope, this.#run);
-    const maxLength = this.#payloads.max;
-    const Class = queueClass({
-      rules,
-      maxLength,
-      wallClock: scope.wallClock,
-      now: () => scope.clock.now(),
-      endedProcesses: this.#endedProcesses,
-    });
-    const queues = singleObject(Class, options, scope.name);
-    this.#openResults = new OpenResults(scope, maxLength, options.storage);
-    // A node that stores the queue may own it next.
-    if (options.storage) {
-      this.#endedProcesses.listen();
-      this.#openResults.listen();
-      this.#openResults.catchUp();
-    }
-    this.#queues = scope.use("jobs", queues);
-    const watch = this.#queues.watch(QUEUE_KEY, {
-      // Events could be missing: there is another owner, for example.
-      start: () => this.#onEvent({ kind: "wake", id: "" }),
+    this.#adder = new Adder(scope, client, payloads.max);
+    const watch = queues.watch(QUEUE_KEY, {
+      start: (state) => this.#onStart(state),
       event: (event) => this.#onEvent(event),
     });
     scope.defer(() => {
@@ -166,16 +190,12 @@ class NodeJobs<T, R> implements Jobs<T, R> {
     scope.defer(() => shown[Symbol.dispose]());
   }
 
-  get #queue() {
-    return this.#queues.get(QUEUE_KEY);
-  }
-
   get counters(): ObjectCounters {
-    return this.#queues.counters;
+    return this.#parts.queues.counters;
   }
 
   get ready(): Promise<void> {
-    return this.#queues.ready;
+    return this.#parts.queues.ready;
   }
 
   add(
@@ -191,9 +211,7 @@ class NodeJobs<T, R> implements Jobs<T, R> {
     options: AddOptions,
     others: readonly unknown[],
   ): Promise<string> {
-    const { id = crypto.randomUUID(), delay = 0, priority = 0, key = "" } =
-      options;
-    const what = `Cannot add a job to "${this.#scope.name}": `;
+    const what = `Cannot add a job to "${this.name}": `;
     if (others.length > 0) throw new TypeError(what + NO_NAME);
     const { logger } = this.#scope;
     const mayBeName = typeof data === "string" && !this.#hasNamed &&
@@ -203,44 +221,87 @@ class NodeJobs<T, R> implements Jobs<T, R> {
       warnWithLine(logger, NO_NAME);
     }
     warnOfUnknown(logger, options, ADD_OPTIONS);
-    checkText(`${what}its id`, id, 1);
-    checkText(`${what}its key`, key, 0);
-    checkNumber(`${what}its delay`, delay, 0);
-    checkNumber(`${what}its priority`, priority, -Infinity);
-    const bytes = this.#payloads.encode(data, `${what}its data`);
-    const isAdded = await this.#queue.add(id, bytes, { priority, key, delay });
-    if (isAdded && delay === 0) this.#expectWorkers();
-    if (isAdded) return id;
-    throw new JobError(
-      id,
-      `${what}the queue is full: the jobs that have not ended have reached maxJobs, or 256 MiB of data; add workers, raise maxJobs, or pass less data`,
-    );
+    const job = this.#newJob(what, data, options);
+    if (!await this.#adder.add([job])) {
+      throw new JobError(job.id, what + QUEUE_FULL);
+    }
+    if (job.delay === 0) this.#expectWorkers();
+    return job.id;
+  }
+
+  addMany(inputs: Iterable<JobInput<T>>): Promise<string[]> {
+    return this.#scope.forProgram(this.#addMany(inputs));
+  }
+
+  async #addMany(inputs: Iterable<JobInput<T>>): Promise<string[]> {
+    const what = `Cannot add jobs to "${this.name}": `;
+    const form = "pass an array such as [{ data, id }]";
+    if (typeof inputs?.[Symbol.iterator] !== "function") {
+      throw new TypeError(what + form);
+    }
+    const all = Array.from(inputs, (input, at) => {
+      if (typeof input !== "object" || input === null || !("data" in input)) {
+        throw new TypeError(`${what}item ${at} has no data; ${form}`);
+      }
+      warnOfUnknown(this.#scope.logger, input, INPUT_FIELDS);
+      return this.#newJob(
+        `Cannot add item ${at} to "${this.name}": `,
+        input.data,
+        input,
+      );
+    });
+    for (let count = 0; count < all.length;) {
+      const batch = this.#adder.cut(all, count);
+      if (!await this.#adder.add(batch)) {
+        const added = count === 0 ? "none was" : `the first ${count} were`;
+        throw new JobError(
+          batch[0]?.id ?? "",
+          `${what}${QUEUE_FULL}; of ${all.length} jobs, ${added} added`,
+        );
+      }
+      count += batch.length;
+    }
+    if (all.some(({ delay }) => delay === 0)) this.#expectWorkers();
+    return all.map(({ id }) => id);
+  }
+
+  /** Checks and encodes a job. `what` starts the message of an error. */
+  #newJob(what: string, data: T, options: AddOptions): NewJob {
+    checkJob(what, options);
+    const trace = this.tracer?.inject();
+    return {
+      id: options.id ?? crypto.randomUUID(),
+      data: this.#parts.payloads.encode(data, `${what}its data`),
+      priority: options.priority ?? 0,
+      key: options.key ?? "",
+      delay: options.delay ?? 0,
+      replace: options.replace,
+      maxAttempts: options.attempts,
+      backoff: options.backoff,
+      runTimeout: options.runTimeout,
+      trace: trace && trace.length <= MAX_TRACE ? trace : undefined,
+    };
   }
 
   work(handler: JobHandler<T, R>, options: WorkOptions = {}): Work {
     if (typeof handler !== "function") {
       const error = new TypeError(
-        `Cannot do the jobs of "${this.#scope.name}": pass a function that does one`,
+        `Cannot process the jobs of "${this.name}": pass a function that processes one`,
       );
       const given = typeof options === "function" ? {} : options;
       throw optionsError(error, NodeJobs.prototype.work, given, WORK_OPTIONS);
     }
-    const { logger } = this.#scope;
-    warnOfUnknown(logger, options, WORK_OPTIONS);
-    const parts: WorkerName = [this.#scope.id, this.#run, ++this.#lastWorker];
+    const { scope, process, openResults } = this.#parts;
+    warnOfUnknown(scope.logger, options, WORK_OPTIONS);
+    const parts: WorkerName = [scope.id, process, ++this.#lastWorker];
     const name = JSON.stringify(parts);
-    this.#openResults.listen();
+    openResults.listen();
     const worker = new Worker({
+      ...this.#parts,
       name,
       handler,
-      scope: this.#scope,
-      lease: this.#rules.lease,
-      attempts: this.#rules.attempts,
-      payloads: this.#payloads,
-      openResults: this.#openResults,
       handlerSite: new Error("its handler is that of work()"),
-      endedProcesses: this.#endedProcesses,
-      queues: this.#queues,
+      observed: this,
     }, options);
     this.#workers.set(name, worker);
     worker.closed.then(() => this.#workers.delete(name));
@@ -259,18 +320,19 @@ class NodeJobs<T, R> implements Jobs<T, R> {
     id: string,
     { signal }: { readonly signal?: AbortSignal },
   ): Promise<R> {
+    const { client, payloads } = this.#parts;
     for (;;) {
       signal?.throwIfAborted();
       using end = this.#endWaits.add(id, signal);
-      const found = await this.#queue.find(id, true);
+      const found = await client.queue.find(id, true);
       if (!found) {
         throw new JobError(
           id,
-          `There is no job "${id}": it was not added, or ended longer ago than \`keep\``,
+          `There is no job "${id}": it was not added, was removed, or finished longer ago than \`keep\``,
         );
       }
       const { state, error, result } = found.job;
-      if (state === "done") return decode<R>(this.#payloads, result);
+      if (state === "done") return decode<R>(payloads, result);
       if (state === "failed") {
         throw new JobError(id, `The job "${id}" has failed: ${error}`);
       }
@@ -278,124 +340,55 @@ class NodeJobs<T, R> implements Jobs<T, R> {
     }
   }
 
-  get(id: string): Promise<Job<T, R> | null> {
-    return this.#scope.forProgram(this.#get(id));
-  }
-
-  async #get(id: string): Promise<Job<T, R> | null> {
-    const found = await this.#queue.find(id, false);
-    return found && jobOf<T, R>(this.#payloads, found);
-  }
-
-  list(state: JobState): AsyncIterable<Job<T, R>> {
-    try {
-      checkState(this.#scope.name, state);
-    } catch (error) {
-      throw optionsError(error, NodeJobs.prototype.list, {}, {});
-    }
-    return this.#list(state);
-  }
-
-  async *#list(state: JobState): AsyncIterable<Job<T, R>> {
-    for (let after = 0;;) {
-      const page = await this.#queue.list(state, after, IDS);
-      for (let at = 0; at < page.length; at += AT_ONCE) {
-        const ids = page.slice(at, at + AT_ONCE).map(([id]) => id);
-        const jobs = await Promise.all(ids.map((id) => this.#get(id)));
-        for (const job of jobs) if (job?.state === state) yield job;
-      }
-      if (page.length < IDS) return;
-      after = page.at(-1)?.[1] ?? 0;
-    }
-  }
-
-  counts(): Promise<Readonly<Record<JobState, number>>> {
-    return this.#queue.counts();
-  }
-
-  /** Returns the number of jobs that have ended since the queue was loaded, for the live page. */
-  ended(): Promise<number> {
-    return this.#queue.ended();
-  }
-
-  cancel(id: string): Promise<boolean> {
-    return this.#queue.cancel(id);
-  }
-
-  retry(id: string): Promise<boolean> {
-    return this.#queue.retry(id);
-  }
-
-  schedule(
-    name: string,
-    cron: string,
-    options: Partial<ScheduleOptions<T>> = {},
-  ): Promise<void> {
-    return this.#scope.forProgram(this.#schedule(name, cron, options));
-  }
-
-  async #schedule(
-    name: string,
-    cron: string,
-    options: Partial<ScheduleOptions<T>>,
-  ): Promise<void> {
-    warnOfUnknown(this.#scope.logger, options, SCHEDULE_OPTIONS);
-    const { data, timeZone = "UTC", missed = "once" } = options;
-    const what = `Cannot schedule "${cron}"`;
-    checkText(`${what}: its name`, name, 1);
-    if (nextRun({ cron, timeZone }, this.#scope.wallClock()) === null) {
-      throw new TypeError(`${what}: all its times are over`);
-    }
-    const bytes = this.#payloads.encode(data, `${what}: its data`);
-    const schedule: Schedule = { cron, timeZone, data: bytes, missed };
-    // Programs call this when they start. Other servers may start minutes later.
-    for (;;) {
-      try {
-        if (await this.#queue.schedule(name, schedule)) return;
-        break;
-      } catch (error) {
-        if (!(error instanceof TimeoutError)) throw error;
-      }
-    }
-    throw new JobError(
-      name,
-      `${what}: the queue has ${MAX_SCHEDULES} schedules; let one job add the others`,
-    );
-  }
-
-  unschedule(name: string): Promise<void> {
-    return this.#scope.forProgram(
-      this.#queue.schedule(name, null).then(() => {}),
-    );
-  }
-
-  /** Warns if no node has done a job some time after the first one was added. */
+  /** Warns if no node has processed a job some time after the first one was added. */
   #expectWorkers(): void {
     if (this.#expectsWorkers) return;
     this.#expectsWorkers = true;
     const { clock, logger, name } = this.#scope;
+    const { client } = this.#parts;
     const check = async (): Promise<void> => {
-      const { waiting, ...others } = await this.#queue.counts();
+      if (this.#workers.size > 0 || client.isPaused) return;
+      const { waiting, ...others } = await this.counts();
       if (waiting === 0 || Object.values(others).some((n) => n > 0)) return;
       logger.warn(
-        `jobs wait, and no node does them: call work() of "${name}" on one`,
+        `jobs wait, and no node processes them: call work() of "${name}" on one`,
       );
     };
     const cancel = clock.after(FIRST_JOB, () => check().catch(() => {}));
     this.#scope.defer(cancel);
   }
 
-  #onEvent({ kind, id }: QueueEvent): void {
-    if (kind === "ended") return this.#endWaits.wake(id);
-    // The queue has just been loaded, and does not know who waits.
-    if (id === "") this.#endWaits.wakeAll();
-    for (const [name, worker] of this.#workers) {
-      if (kind === "cancel") {
-        worker.stop(
-          id,
-          "the job has ended: it was cancelled, or another worker has done it",
+  /** Catches up after events may have been lost, as in a failover. */
+  #onStart(state: QueueState | null): void {
+    this.#parts.client.follow(state);
+    this.#endWaits.wakeAll();
+    for (const worker of this.#workers.values()) worker.resync();
+  }
+
+  #onEvent(event: QueueEvent): void {
+    const workers = this.#workers;
+    switch (event.kind) {
+      case "tasks":
+        return workers.get(event.id)?.receive(event.tasks, event.turn);
+      case "wake":
+        if (event.id !== "") return workers.get(event.id)?.pull();
+        // The queue has just been loaded, and does not know who waits.
+        this.#endWaits.wakeAll();
+        return workers.forEach((worker) => worker.pull());
+      case "ended":
+        return this.#endWaits.wake(event.id);
+      case "cancel":
+        return workers.forEach((worker) =>
+          worker.stop(
+            event.id,
+            "the job was cancelled or removed, or another worker has done it",
+          )
         );
-      } else if (id === "" || id === name) worker.pull();
+      case "paused":
+        this.#parts.client.isPaused = true;
+        return workers.forEach((worker) => worker.giveBack());
+      case "resumed":
+        this.#parts.client.isPaused = false;
     }
   }
 }

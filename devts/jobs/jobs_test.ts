@@ -154,7 +154,7 @@ Deno.test("the log says once that a job has failed, at its last run", async () =
   assertEquals(failed.length, 1);
   assertStringIncludes(
     failed[0] ?? "",
-    'the job "one" has failed: it threw in run 3: no route',
+    'the job "one" has failed: it threw in attempt 3: no route',
   );
 });
 
@@ -462,7 +462,7 @@ Deno.test("calls of BullMQ in plain JavaScript lead to those of jobs()", () =>
       assertThrows(
         () => Reflect.apply(queue.list, queue, state),
         TypeError,
-        "the state is one of waiting, running, done, failed, not",
+        "the state is one of waiting, running, done, failed, ready, delayed, cancelled, not",
       );
     }
     const named = ["welcome", { id: "u7" }, { attempts: 5 }];

@@ -1,10 +1,10 @@
 /**
  * Results that the queue has not stored yet, as a node keeps them for all workers. A node with a storage
- * also writes them to its disk if they stay, as all servers may end before the queue goes on.
+ * also writes them to its disk if they stay, as all servers may exit before the queue recovers.
  */
 import type { Scope } from "@devts/node";
 import type { Storage, StoredRow, StoredTable } from "@devts/node/storage";
-import type { Result, Task } from "./rows.ts";
+import type { Result, Task } from "./messages.ts";
 
 /** Maximum number of workers whose results are kept, and for how long, in ms. */
 const MAX_WORKERS = 100;
@@ -23,7 +23,7 @@ interface Kept {
 
 /** Results by worker. */
 export class KeptResults {
-  /** Resolves once the results of the last run of this node are here. */
+  /** Resolves once the results of the previous process of this node are here. */
   readonly opened: Promise<void>;
   readonly #scope: Scope;
   /** The results of workers, in the order of their last changes. */

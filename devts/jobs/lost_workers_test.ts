@@ -56,7 +56,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       assert(Number(other.begun[0]) < killed + 2_000);
     },
     {
-      file: "ended_processes.ts",
+      file: "heartbeats.ts",
       code: "silence > LEAVES_WITHIN",
       fault: "true",
     },
@@ -78,7 +78,8 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "queue.ts",
-      code: "this.#lose(workers.endedWith((run) => endedProcesses.has(run)));",
+      code:
+        "this.#lose(workers.exited((process) => heartbeats.hasExited(process)));",
       fault: "",
     },
   ],
@@ -101,9 +102,9 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       }
     },
     {
-      file: "ended_processes.ts",
-      code: "// After a pause of this node, old signs look new.",
-      fault: 'this.#scope.onSystem("join", () => this.#ended.clear());',
+      file: "heartbeats.ts",
+      code: "// After a pause of this node, old heartbeats look new.",
+      fault: 'this.#scope.onSystem("join", () => this.#exited.clear());',
     },
   ],
   "a worker that was paused for less than its lease keeps its jobs": [
@@ -118,7 +119,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       assertEquals(other.begun, []);
     },
     {
-      file: "ended_processes.ts",
+      file: "heartbeats.ts",
       code: "silence > LEAVES_WITHIN",
       fault: "false",
     },
@@ -173,8 +174,8 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       assert(hasStopped);
     },
     {
-      file: "run.ts",
-      code: "usesSignal && signal.aborted && result === undefined",
+      file: "attempt.ts",
+      code: "this.#controller && this.#isStopped && result === undefined",
       fault: "false",
     },
   ],
@@ -198,7 +199,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
         }
       },
       {
-        file: "run.ts",
+        file: "attempt.ts",
         code: "this.task.isRepeated && await openResults.find(this.task)",
         fault: "null",
       },
@@ -238,7 +239,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "queue.ts",
-      code: "(run) => endedProcesses.has(run)",
+      code: "(process) => heartbeats.hasExited(process)",
       fault: "() => true",
     },
   ],
@@ -246,16 +247,17 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     async (create) => {
       const cluster = await Cluster.start(create, "Awx");
       const { clock } = cluster;
-      const id = await cluster.begin(cluster.work("w", 90_000));
+      const own = cluster.work("w", 90_000);
+      const id = await cluster.begin(own);
       cluster.machine("w").stall(45_000);
       await clock.pass(50_000);
       const other = cluster.work("x", 1_000);
       assertEquals(await clock.settle(cluster.queue("A").result(id)), "w");
-      assertEquals(other.begun, []);
+      assertEquals([own.begun.length, other.begun], [1, []]);
     },
     {
-      file: "table.ts",
-      code: "this.#run(id, job, worker);\n    return true;",
+      file: "dispatcher.ts",
+      code: "jobs.assign(entry, worker, now);\n    return true;",
       fault: "return false;",
     },
   ],
@@ -407,7 +409,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "jobs.ts",
-      code: 'this.#onEvent({ kind: "wake", id: "" })',
+      code: "worker.resync()",
       fault: "void 0",
     },
   ],
@@ -434,7 +436,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
 for (const [name, [check, fault]] of Object.entries(RULES)) {
   Deno.test(`${name}, and the test finds it if not`, async () => {
     await check(jobs);
-    const folder = "../../devts/jobs/";
+    const folder = "../../../devts/jobs/";
     const parts = await importMutant({ ...fault, folder }, "jobs.ts");
     assert(hasJobs(parts));
     await assertRejects(() => check(parts.jobs));

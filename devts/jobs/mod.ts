@@ -4,5 +4,5 @@
  * @module
  */
 export * from "./jobs.ts";
-export type { JobState } from "./rows.ts";
-export * from "./types.ts";
+export { JobError, PermanentError, RetryLater } from "./errors.ts";
+export type * from "./types.ts";

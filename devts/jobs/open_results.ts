@@ -1,12 +1,18 @@
 /**
  * Results that the queue has not stored yet: a call is under way, or the queue has no owner. Other nodes
- * keep them. If the worker is lost, the next one asks them for the result, and does the job only if none
+ * keep them. If the worker is lost, the next one asks them for the result, and processes the job only if none
  * has it.
  */
 import type { Scope } from "@devts/node";
+import { wasPaused } from "@devts/node/internal";
 import type { Storage } from "@devts/node/storage";
 import { KeptResults } from "./kept_results.ts";
-import type { End, Result, Task } from "./rows.ts";
+import {
+  type Outcome,
+  type Result,
+  sizeOfOutcome,
+  type Task,
+} from "./messages.ts";
 
 /** All results of a worker that the queue lacks, up to the length of a message. */
 interface Shared {
@@ -30,6 +36,9 @@ const ANNOUNCED_AFTER = 500;
 const SHARE_AFTER = 20;
 /** Time for which other nodes keep results after the queue has everything, in ms. */
 const FORGET_AFTER = 1_000;
+
+/** Bytes by which a result of the maximum length exceeds it with its id. */
+const MARGIN = 1_000;
 
 function lengthOf(results: readonly Result[]): number {
   return results.reduce((sum, { result }) => sum + result.length, 0);
@@ -108,7 +117,7 @@ export class OpenResults {
       const answers = this.#scope.requestMany("result", { id, added }, options);
       for await (const { data } of answers) if (data) return data;
       // If this node was paused, the answers may still wait to be read.
-      if (clock.now() - asked < ASK_TIMEOUT + 1_000) return undefined;
+      if (!wasPaused(clock.now() - asked, ASK_TIMEOUT)) return undefined;
     }
   }
 
@@ -118,12 +127,12 @@ export class OpenResults {
         .find(({ id, added }) => id === job.id && added === job.added);
   }
 
-  /** Prepares to share the results of a worker. `open` returns the ends that the queue lacks. */
-  shareOf(worker: string, open: () => readonly End[]): ResultShare {
+  /** Prepares to share the results of a worker. `open` returns the outcomes that the queue lacks. */
+  shareOf(worker: string, open: () => readonly Outcome[]): ResultShare {
     const results = (): readonly Result[] => {
       let left = this.#maxLength;
-      return open().filter((end) => "result" in end)
-        .filter(({ result }) => (left -= result.length) >= 0);
+      return open().filter((outcome) => "result" in outcome)
+        .filter((result) => (left -= sizeOfOutcome(result)) >= -MARGIN);
     };
     this.#own.add(results);
     return new ResultShare(this.#scope.clock, results, {
@@ -170,11 +179,11 @@ export class ResultShare {
     this.#plan(SHARE_AFTER, true);
   }
 
-  /** Notes that a result has to wait for the next call. It is sent at once if it is dear, or the queue slow. */
-  wait(isDear: boolean): void {
-    if (this.#isDue || !isDear && !this.#isSlow) return;
+  /** Notes that a result has to wait for the next call. It is sent at once if it was expensive, or the queue slow. */
+  wait(isExpensive: boolean): void {
+    if (this.#isDue || !isExpensive && !this.#isSlow) return;
     this.#update();
-    // Further jobs that end in this turn of the event loop share a message.
+    // Further jobs that finish in this turn of the event loop share a message.
     this.#isDue = true;
     this.#clock.soon(() => {
       this.#isDue = false;

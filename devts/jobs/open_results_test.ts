@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { VirtualClock } from "@devts/routing/testing";
 import { ResultShare } from "./open_results.ts";
-import type { Result } from "./rows.ts";
+import type { Result } from "./messages.ts";
 
 Deno.test("results of jobs that end together leave in two messages", () => {
   const clock = new VirtualClock();

@@ -1,26 +1,54 @@
 /** Checks the options of `jobs()` and of its methods. */
-import type { OptionNames } from "@devts/node/internal";
-import { OBJECTS_OPTIONS } from "@devts/node/internal";
-import type { JobState, QueueRules } from "./rows.ts";
+import {
+  OBJECTS_OPTIONS,
+  type OptionNames,
+  quoted,
+} from "@devts/node/internal";
 import type {
   AddOptions,
+  JobFilter,
+  JobInput,
   JobsOptions,
+  JobUpdate,
+  ListOptions,
+  Rate,
   ScheduleOptions,
   WorkOptions,
 } from "./types.ts";
 
 /** Maximum length of an id, a key and the name of a schedule, in characters. */
 const MAX_TEXT = 200;
-/** Maximum length of the open jobs, of those that are done, and of the failed ones, in bytes. */
+/** Maximum size of the open jobs, of those that are done, and of the failed ones, in bytes. */
 const MAX_BYTES = 256 * 2 ** 20;
-const TIMES = new Set(["backoff", "lease", "keep", "keepFailed"]);
+/** Maximum delay of a job, in ms: 100 years. */
+export const MAX_DELAY = 36_525 * 86_400_000;
+/** Maximum time of a timer, in ms: 24 days. */
+const MAX_TIMER = 2 ** 31 - 1;
+
+/** The rules of a queue, the same on all nodes. `JobsOptions` describes all but the last one. */
+export interface QueueRules {
+  readonly concurrency: number;
+  readonly perKey: number;
+  readonly rate: Rate | null;
+  readonly attempts: number;
+  readonly backoff: number;
+  readonly runTimeout: number;
+  readonly lease: number;
+  readonly keep: number;
+  readonly keepFailed: number;
+  readonly maxJobs: number;
+  /** Maximum size of rows in bytes, for each of these: open, done and failed jobs. */
+  readonly maxBytes: number;
+}
 
 /** The names of all options of `jobs()`. */
 export const OPTIONS: OptionNames<JobsOptions> = {
   concurrency: true,
   perKey: true,
+  rate: true,
   attempts: true,
   backoff: true,
+  runTimeout: true,
   lease: true,
   keep: true,
   keepFailed: true,
@@ -30,20 +58,53 @@ export const OPTIONS: OptionNames<JobsOptions> = {
 
 export const ADD_OPTIONS: OptionNames<AddOptions> = {
   id: true,
+  replace: true,
   delay: true,
   priority: true,
   key: true,
+  attempts: true,
+  backoff: true,
+  runTimeout: true,
+};
+
+export const INPUT_FIELDS: OptionNames<JobInput<unknown>> = {
+  data: true,
+  ...ADD_OPTIONS,
+};
+
+export const UPDATE_FIELDS: OptionNames<JobUpdate<unknown>> = {
+  data: true,
+  delay: true,
+  priority: true,
+};
+
+export const LIST_OPTIONS: OptionNames<ListOptions> = {
+  newestFirst: true,
+  offset: true,
+  limit: true,
 };
 
 export const SCHEDULE_OPTIONS: OptionNames<ScheduleOptions<unknown>> = {
   data: true,
   timeZone: true,
   missed: true,
+  overlap: true,
 };
 
 export const RESULT_OPTIONS = { signal: true };
 
 export const WORK_OPTIONS: OptionNames<WorkOptions> = { concurrency: true };
+
+/** What `list` and `removeAll` can select. */
+export const FILTERS: readonly JobFilter[] = [
+  "waiting",
+  "running",
+  "done",
+  "failed",
+  "ready",
+  "delayed",
+  "cancelled",
+];
 
 /**
  * Returns the rules of a queue.
@@ -54,63 +115,160 @@ export function rulesOf(options: JobsOptions): QueueRules {
   const { concurrency = Infinity, perKey = 1, attempts = 3 } = options;
   const { backoff = 1_000, lease = 30_000, maxJobs = 100_000 } = options;
   const { keep = 3_600_000, keepFailed = 604_800_000 } = options;
-  const rules = {
+  const { runTimeout = Infinity, rate = null } = options;
+  const what = "Cannot use jobs: ";
+  for (
+    const [name, value] of Object.entries({
+      concurrency,
+      perKey,
+      attempts,
+      maxJobs,
+    })
+  ) {
+    checkNumber(what + name, value, 1);
+  }
+  checkNumber(`${what}backoff`, backoff, 1, Infinity, " of ms");
+  checkNumber(`${what}lease`, lease, 1, Infinity, " of ms");
+  // A result has to be there for those who wait for it.
+  checkNumber(`${what}keep`, keep, 1_000, Infinity, " of ms");
+  checkNumber(`${what}keepFailed`, keepFailed, 1_000, Infinity, " of ms");
+  checkRunTimeout(`${what}runTimeout`, runTimeout);
+  if (rate !== null) {
+    if (typeof rate !== "object") {
+      throw new TypeError(
+        `${what}rate must be an object such as { limit: 10, window: 1_000 }, not ${
+          shown(rate)
+        }`,
+      );
+    }
+    checkCount(`${what}rate.limit`, rate.limit, 1);
+    checkNumber(`${what}rate.window`, rate.window, 1, MAX_DELAY, " of ms");
+  }
+  return {
     concurrency,
     perKey,
+    rate,
     attempts,
     backoff,
+    runTimeout,
     lease,
     maxJobs,
     keep,
     keepFailed,
     maxBytes: MAX_BYTES,
   };
-  for (const [name, value] of Object.entries(rules)) {
-    // A result has to be there for those who wait for it.
-    const least = name === "keep" || name === "keepFailed" ? 1_000 : 1;
-    if (typeof value === "number" && value >= least) continue;
-    throw new RangeError(
-      `Cannot use jobs: ${name} must be a number${
-        TIMES.has(name) ? " of ms" : ""
-      } from ${least}, not ${JSON.stringify(value)}`,
-    );
-  }
-  return rules;
 }
 
-const STATES: OptionNames<Record<JobState, unknown>> = {
-  waiting: true,
-  running: true,
-  done: true,
-  failed: true,
-};
+/**
+ * Checks the options of a job. `what` starts the message of an error.
+ *
+ * @throws {TypeError | RangeError} If one is malformed.
+ */
+export function checkJob(what: string, options: AddOptions): void {
+  const { id, key, replace, delay, priority, attempts, backoff, runTimeout } =
+    options;
+  if (id !== undefined) checkText(`${what}its id`, id, 1);
+  if (key !== undefined) checkText(`${what}its key`, key, 0);
+  if (replace !== undefined) {
+    checkChoice(`${what}replace`, replace, [true, false]);
+  }
+  if (replace && id === undefined) {
+    throw new TypeError(`${what}replace needs the id of the job to replace`);
+  }
+  if (delay !== undefined) {
+    checkNumber(`${what}its delay`, delay, 0, MAX_DELAY, " of ms");
+  }
+  if (priority !== undefined && !Number.isFinite(priority)) {
+    throw new RangeError(
+      `${what}its priority must be a number, not ${shown(priority)}`,
+    );
+  }
+  if (attempts !== undefined) checkNumber(`${what}its attempts`, attempts, 1);
+  if (backoff !== undefined) {
+    checkNumber(`${what}its backoff`, backoff, 0, MAX_DELAY, " of ms");
+  }
+  if (runTimeout !== undefined) {
+    checkRunTimeout(`${what}its runTimeout`, runTimeout);
+  }
+}
 
-/** @throws {TypeError} If a program in JavaScript passes something else than a state. */
-export function checkState(name: string, state: unknown): void {
-  if (typeof state === "string" && Object.hasOwn(STATES, state)) return;
-  const given = state === undefined ? "undefined" : JSON.stringify(state);
+function checkRunTimeout(what: string, time: number): void {
+  if (time !== Infinity) checkNumber(what, time, 1, MAX_TIMER, " of ms");
+}
+
+/** @throws {TypeError} If a value is none of the choices. */
+export function checkChoice<T>(
+  what: string,
+  value: unknown,
+  choices: readonly T[],
+): asserts value is T {
+  if (choices.some((choice) => choice === value)) return;
   throw new TypeError(
-    `Cannot list the jobs of "${name}": the state is one of ${
-      Object.keys(STATES).join(", ")
-    }, not ${given}`,
+    `${what} is one of ${choices.join(", ")}, not ${shown(value)}`,
   );
 }
 
-/** @throws {TypeError} If a text is missing or too long. */
-export function checkText(what: string, text: string, min: number): void {
+/** @throws {TypeError} If a value is no string, or too long. */
+export function checkText(
+  what: string,
+  text: unknown,
+  min: number,
+): asserts text is string {
   if (
     typeof text === "string" && text.length >= min && text.length <= MAX_TEXT &&
     text.isWellFormed()
   ) return;
   throw new TypeError(
-    `${what} must be a text of ${min} to ${MAX_TEXT} characters`,
+    `${what} must be a string of ${min} to ${MAX_TEXT} characters, not ${
+      shown(text)
+    }`,
   );
 }
 
-/** @throws {RangeError} If a value is no number, or too small. */
-export function checkNumber(what: string, value: number, min: number): void {
-  if (Number.isFinite(value) && value >= min) return;
-  throw new RangeError(
-    `${what} must be a number${min < 0 ? "" : ` from ${min}`}, not ${value}`,
+/** @throws {RangeError} If a value is no number in a range. */
+export function checkNumber(
+  what: string,
+  value: unknown,
+  min: number,
+  max = Infinity,
+  unit = "",
+): void {
+  if (typeof value === "number" && value >= min && value <= max) return;
+  throw outOfRange(what, `a number${unit}`, value, min, max);
+}
+
+/** @throws {RangeError} If a value is no integer in a range. */
+export function checkCount(
+  what: string,
+  value: number,
+  min: number,
+  max = Infinity,
+): void {
+  if (Number.isInteger(value) && value >= min && value <= max) return;
+  throw outOfRange(what, "a whole number", value, min, max);
+}
+
+function outOfRange(
+  what: string,
+  kind: string,
+  value: unknown,
+  min: number,
+  max: number,
+): RangeError {
+  const end = max === MAX_DELAY
+    ? " to 100 years"
+    : max < Infinity
+    ? ` to ${max}`
+    : "";
+  return new RangeError(
+    `${what} must be ${kind} from ${min}${end}, not ${shown(value)}`,
   );
+}
+
+/** Returns a wrong value for an error. Numbers from the environment are strings, which must show. */
+function shown(value: unknown): string {
+  if (typeof value === "string") return `the string ${quoted(value)}`;
+  return typeof value === "object" && value !== null
+    ? "an object"
+    : String(value);
 }

@@ -1,6 +1,7 @@
 /** Data, results and progress as bytes, so that the owner of a queue knows their lengths. */
 import type { Scope } from "@devts/node";
-import type { FoundJob } from "./rows.ts";
+import type { FoundJob } from "./messages.ts";
+import { CANCELLED } from "./rows.ts";
 import type { Job } from "./types.ts";
 
 /** Room for all that surrounds a payload in a message or a row, in bytes. */
@@ -45,12 +46,12 @@ export class Payloads {
   }
 }
 
-/** Decodes a payload. The program names its type, as for the events of a node without a contract. */
+/** Decodes a payload. The application names its type, as for the events of a node without a contract. */
 export function decode<T>(payloads: Payloads, bytes: Uint8Array | null): T {
   return (bytes && payloads.decode(bytes)) as T;
 }
 
-/** Returns a job in the form for programs. */
+/** Returns a job in the form for applications. */
 export function jobOf<T, R>(
   payloads: Payloads,
   { id, job, state, progress }: FoundJob,
@@ -59,8 +60,14 @@ export function jobOf<T, R>(
   return {
     id,
     state,
+    cancelled: state === "failed" && error === CANCELLED,
+    key: job.key,
+    priority: job.priority,
     error,
     added,
+    due: job.due,
+    started: job.started ?? 0,
+    node: job.node ?? "",
     ended,
     attempts: attempts + Number(state === "running"),
     data: decode(payloads, data),

@@ -1,15 +1,15 @@
 /** Tests the object that owns a queue with the calls of single workers. */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
 import type { Scope } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
 import { objects, type Remote } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
-import { EndedProcesses, type SignEvents } from "./ended_processes.ts";
+import { type HeartbeatEvents, Heartbeats } from "./heartbeats.ts";
+import type { Task } from "./messages.ts";
 import type { JobsOptions } from "./mod.ts";
-import { rulesOf } from "./options.ts";
+import { type QueueRules, rulesOf } from "./options.ts";
 import { type Queue, queueClass } from "./queue.ts";
-import type { QueueRules, Task } from "./rows.ts";
 
 const PAUSED = JSON.stringify(["paused", "run", 1]);
 const OTHER = JSON.stringify(["other", "run", 1]);
@@ -28,13 +28,15 @@ async function withQueue(
   await using node = createNode({ cluster: "test", logLevel: "none" });
   const storage = { registers: memoryRegisters(), storage: memoryStorage() };
   let passed = 0;
-  const queues = node.use("queue", (scope: Scope<SignEvents>) => {
+  const queues = node.use("queue", (scope: Scope<HeartbeatEvents>) => {
     const Class = queueClass({
       rules: { ...rulesOf({ ...storage, ...options }), ...options },
       maxLength: 1_000,
       wallClock: () => scope.wallClock() + passed,
       now: () => scope.clock.now() + passed,
-      endedProcesses: new EndedProcesses(scope, "run"),
+      heartbeats: new Heartbeats(scope, "own"),
+      codec: scope.codec,
+      warn: () => {},
     });
     return scope.use("jobs", objects(Class, storage));
   });
@@ -77,8 +79,8 @@ Deno.test("a job that a paused worker has kept waits before its next run", () =>
     assertEquals((await queue.exchange(OTHER, [], 1)).length, 1);
   }));
 
-Deno.test("a job does not wait for the backoff of another one with its key", () =>
-  withQueue({ backoff: 60_000 }, async (queue) => {
+Deno.test("a job reserves its key until its retry, also if a paused worker reports the error", () =>
+  withQueue({ backoff: 60_000 }, async (queue, pass) => {
     const job = { ...JOB, key: "a" };
     await queue.add("1", DATA, job);
     const [first] = await queue.exchange(PAUSED, [], 1);
@@ -89,8 +91,16 @@ Deno.test("a job does not wait for the backoff of another one with its key", () 
     await queue.exchange(PAUSED, [failureOf(first)], 0);
     const { id = "", added = 0 } = second ?? {};
     const done = { id, added, result: DATA };
-    const next = await queue.exchange(OTHER, [done], 3);
-    assertEquals([id, ...next.map(({ id }) => id)], ["2", "3"]);
+    assertEquals(await queue.exchange(OTHER, [done], 3), []);
+    pass(60_000);
+    const retried = await queue.exchange(OTHER, [], 3);
+    await queue.cancel("1");
+    const last = await queue.exchange(OTHER, [], 3);
+    assertEquals([id, ...[...retried, ...last].map(({ id }) => id)], [
+      "2",
+      "1",
+      "3",
+    ]);
   }));
 
 Deno.test("of two workers with a job, the first one that returns ends it, and only the second one may fail", () =>
@@ -136,12 +146,12 @@ Deno.test("a queue deletes old jobs: after a time, above a number, and above a l
     [{}, 4_000, [0, 3]],
     [{}, 6_000, [0, 0]],
     [{ maxJobs: 2 }, 0, [2, 2]],
-    [{ maxBytes: 7 }, 0, [3, 1]],
+    [{ maxBytes: 2_500 }, 0, [3, 2]],
   ] as const;
   for (const [limits, time, left] of cases) {
     await withQueue({ ...rules, ...limits }, async (queue, pass) => {
       for (let n = 0; n < 6; n++) {
-        await queue.add(`${n}`, DATA, JOB);
+        await queue.add(`${n}`, new Uint8Array(800), JOB);
         const [task] = await queue.exchange(OTHER, [], 1);
         const { id = "", added = 0 } = task ?? {};
         const done = { id, added, result: new Uint8Array(2) };
@@ -157,8 +167,8 @@ Deno.test("a queue deletes old jobs: after a time, above a number, and above a l
 });
 
 Deno.test("a queue refuses jobs while the data of its open ones takes too many bytes", () =>
-  withQueue({ maxBytes: 10 }, async (queue) => {
-    const add = (id: string) => queue.add(id, new Uint8Array(4), JOB);
+  withQueue({ maxBytes: 1_000 }, async (queue) => {
+    const add = (id: string) => queue.add(id, new Uint8Array(220), JOB);
     assertEquals([await add("1"), await add("2")], [true, true]);
     const [first, second] = await queue.exchange(OTHER, [], 2);
     assertEquals(await add("3"), false);
@@ -167,4 +177,39 @@ Deno.test("a queue refuses jobs while the data of its open ones takes too many b
     const { id = "", added = 0 } = second ?? {};
     await queue.exchange(OTHER, [{ id, added, result: DATA }], 0);
     assertEquals([await add("3"), await add("4")], [true, false]);
+  }));
+
+Deno.test("ids, keys and errors count towards the size of a queue", () =>
+  withQueue({ maxBytes: 3_000 }, async (queue) => {
+    const long = "語".repeat(199);
+    const add = (n: number) =>
+      queue.add(long + n, DATA, { ...JOB, key: long + n });
+    assertEquals([await add(1), await add(2), await add(3)], [
+      true,
+      true,
+      false,
+    ]);
+    const [task] = await queue.exchange(OTHER, [], 1);
+    await queue.exchange(OTHER, [{
+      ...failureOf(task),
+      error: "e".repeat(1_000),
+    }], 0);
+    const { error = "" } = (await queue.find(long + 1, false))?.job ?? {};
+    assert(error.startsWith("eee") && error.length < 100, error);
+  }));
+
+Deno.test("a queue refuses a retry or larger data above its limits, and changes nothing", () =>
+  withQueue({ maxJobs: 1, maxBytes: 4_000 }, async (queue) => {
+    await queue.add("1", DATA, JOB);
+    await queue.cancel("1");
+    await queue.add("2", DATA, JOB);
+    await assertRejects(() => queue.retry("1"), Error, "the queue is full");
+    const data = new Uint8Array(4_000);
+    await assertRejects(
+      () => queue.update("2", { data }),
+      Error,
+      "the queue is full",
+    );
+    assertEquals((await queue.find("1", false))?.state, "failed");
+    assertEquals((await queue.find("2", false))?.job.data, DATA);
   }));

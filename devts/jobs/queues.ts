@@ -1,13 +1,30 @@
-/** The queues of this process, so that the live page finds them. */
+/** The queues of this process, so that the dashboard, the metrics and telemetry find them. */
+import type { AttemptMetrics } from "./metrics.ts";
+import type { JobContext, QueueStats } from "./types.ts";
 
-/** A failed job, as the page shows it. */
+/** A failed job, as the dashboard shows it. */
 interface FailedJob {
   readonly id: string;
   readonly error: string;
 }
 
+/** Carries a trace from `add` to the handler of the job. */
+export interface JobTracer {
+  /** Returns the trace context of the caller of `add`. One above 1,000 characters is dropped. */
+  inject(): string | undefined;
+  /** Calls a handler within the trace context that was stored with its job, if any. */
+  run(
+    trace: string | undefined,
+    job: JobContext,
+    handle: () => unknown,
+  ): unknown;
+}
+
 /** A queue, whatever its jobs are. */
 export interface AnyQueue {
+  readonly metrics: AttemptMetrics;
+  tracer: JobTracer | null;
+  stats(): Promise<QueueStats>;
   counts(): Promise<Readonly<Record<string, number>>>;
   ended(): Promise<number>;
   list(state: "failed"): AsyncIterable<FailedJob>;

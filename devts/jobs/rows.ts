@@ -1,105 +1,132 @@
-/** Rows and messages of a queue. Data, results and progress are encoded. */
+/**
+ * The stored layout of a queue. A queue is one object with the key `queue`. Each of its rows is a value
+ * that the codec of the node has encoded:
+ *
+ * | row             | value                                                        |
+ * | --------------- | ------------------------------------------------------------ |
+ * | `job/ID`        | a {@linkcode JobRow}                                         |
+ * | `worker/NAME`   | a {@linkcode WorkerRow}; NAME is a {@linkcode WorkerName}    |
+ * | `schedule/NAME` | a {@linkcode ScheduleRow}                                    |
+ * | `paused`        | `true`; the row exists while the queue is paused             |
+ * | `rate`          | a {@linkcode RateRow}, if the queue has a rate limit         |
+ *
+ * Nodes of 0.3.0 read and write the same rows during an upgrade. So later fields are optional, and
+ * `state` gets no further values. Times are in ms since 1970. Data and results are encoded by the codec
+ * once more, and `undefined` takes no bytes.
+ */
+import type { KeyStore } from "@devts/node/internal";
 
-/** State of a job. */
-export type JobState = "waiting" | "running" | "done" | "failed";
+/** Key of the object that owns all jobs of a queue. */
+export const QUEUE_KEY = "queue";
 
-/** A job as it is stored. While it runs, the row of its worker names it, and this one stays the same. */
-export interface JobRow {
-  readonly state: Exclude<JobState, "running">;
-  /** Position among the jobs in the same state. */
+/** Prefixes of row names. */
+export const JOB = "job/";
+export const WORKER = "worker/";
+export const SCHEDULE = "schedule/";
+/** Names of single rows. */
+export const PAUSED = "paused";
+export const RATE = "rate";
+
+/** The `error` that marks a failed row as a cancelled job. */
+export const CANCELLED = "It was cancelled";
+
+/** The options of `add` that are stored with a job. Without them, the rules of the queue apply. */
+export interface JobSettings {
+  readonly maxAttempts?: number | undefined;
+  readonly backoff?: number | undefined;
+  readonly runTimeout?: number | undefined;
+  /** Trace context of the call that added the job. */
+  readonly trace?: string | undefined;
+}
+
+/** A job. While it runs, its state stays `waiting`, and a {@linkcode WorkerRow} names it. */
+export interface JobRow extends JobSettings {
+  readonly state: "waiting" | "done" | "failed";
+  /** Position in the queue. A job gets a new one when it finishes, and when it is retried by hand. */
   readonly number: number;
   readonly priority: number;
   /** Jobs with the same key share a limit. */
   readonly key: string;
-  /** Earliest time of the next run, in ms since 1970; 0 for at once. */
+  /** Earliest time of the next attempt; 0 for at once. */
   readonly due: number;
-  /** Number of runs that have ended. */
+  /** Number of attempts that have finished. */
   readonly attempts: number;
   /** Number of workers that were lost while they had the job. */
   readonly losses: number;
   /** Data of the job; `null` once it is done. */
   readonly data: Uint8Array | null;
-  /** Result of the handler; `null` before. */
+  /** Result of the handler; `null` until the job is done. */
   readonly result: Uint8Array | null;
-  /** Message of the last error. */
+  /** Message of the last error, or an empty string. */
   readonly error: string;
-  /** Time at which it was added, in ms since 1970. */
+  /** Time at which the job was added. It tells the job from an earlier one with the same id. */
   readonly added: number;
-  /** Time of the end, in ms since 1970; 0 before. */
+  /** Time at which the job finished; 0 before. */
   readonly ended: number;
+  /** Start time and node of the last attempt that has finished. */
+  readonly started?: number | undefined;
+  readonly node?: string | undefined;
 }
 
-/** A job for a worker. */
-export interface Task {
-  readonly id: string;
-  readonly key: string;
-  readonly attempt: number;
-  readonly data: Uint8Array;
-  /** Time at which the job was added: an earlier one with the same id has another. */
-  readonly added: number;
-  /** `true` if a worker was lost while it had the job. It may have done it. */
-  readonly isRepeated: boolean;
-}
-
-/**
- * A job that a worker has, with the time at which it was added, or 0 if its run has ended with an error.
- * Earlier versions only know the first two fields.
- */
-export type Held = readonly [
-  id: string,
-  progress: Uint8Array | null,
-  added?: number,
+/** Names a worker, as JSON: its node, the process of that node, and a number. */
+export type WorkerName = readonly [
+  node: string,
+  process: string,
+  number: number,
 ];
 
-/** The result of a job, with the time at which the job was added. */
-export interface Result {
-  readonly id: string;
-  readonly added: number;
-  readonly result: Uint8Array;
+/** The ids of the jobs that a worker has. A number after an id is the time at which it got that job. */
+export type WorkerRow = readonly (string | number)[];
+
+/** When a schedule adds a job, and with which data. */
+export interface Schedule {
+  /** A cron expression in the syntax of Croner, such as `0 2 * * *` for each night at two. */
+  readonly cron: string;
+  /** The expression as the application wrote it, if that differs. */
+  readonly source?: string | undefined;
+  /** Name of the time zone, such as `Europe/Berlin`. */
+  readonly timeZone: string;
+  readonly data: Uint8Array;
+  /** Policy for times that passed while no node was up. */
+  readonly missed: "once" | "skip";
+  /** Policy for times at which the previous job has not finished. */
+  readonly overlap?: "allow" | "skip" | undefined;
 }
 
-/** An error of a run. */
-export interface Failure {
-  readonly id: string;
-  /** Time at which the job was added. */
-  readonly added: number;
-  /** Number of the run. */
-  readonly attempt: number;
-  readonly error: string;
-  /** `true` if the handler has returned, and only its result cannot be stored. */
-  readonly hasReturned: boolean;
+/** A schedule with its state. */
+export interface ScheduleRow extends Schedule {
+  /** Time of the next job. */
+  readonly next: number;
+  /** Id of the previous job. */
+  readonly last?: string | undefined;
 }
 
-/** The end of a run: the result of the handler, or an error. */
-export type End = Result | Failure;
+/** The attempts that have started within the window of the rate limit, in groups, oldest first. */
+export type RateRow = readonly (readonly [
+  first: number,
+  last: number,
+  count: number,
+])[];
+
+/** The rows of a queue by their kind, without the prefixes of their names. */
+export interface StoredRows {
+  readonly jobs: (readonly [id: string, bytes: Uint8Array])[];
+  readonly workers: string[];
+  readonly schedules: string[];
+}
 
 /**
- * Event of a queue. `wake`: the worker `id` may take jobs. If it is empty, the queue was loaded, and knows
- * neither who has room nor who waits. `ended`: the job `id` has ended. `cancel`: its run must stop.
+ * Reads the rows of a queue in one pass. Its time counts towards a failover, and `store.entries` would also
+ * sort, copy and freeze each row.
  */
-export interface QueueEvent {
-  readonly kind: "wake" | "ended" | "cancel";
-  readonly id: string;
-}
-
-/** A job as other nodes see it. */
-export interface FoundJob {
-  readonly id: string;
-  readonly job: JobRow;
-  readonly state: JobState;
-  readonly progress: Uint8Array | null;
-}
-
-/** The rules of a queue, the same on all nodes. `JobsOptions` describes all but the last one. */
-export interface QueueRules {
-  readonly concurrency: number;
-  readonly perKey: number;
-  readonly attempts: number;
-  readonly backoff: number;
-  readonly lease: number;
-  readonly keep: number;
-  readonly keepFailed: number;
-  readonly maxJobs: number;
-  /** Maximum length of data and results in bytes, for each of these: open, done and failed jobs. */
-  readonly maxBytes: number;
+export function rowsByKind(store: KeyStore): StoredRows {
+  const rows: StoredRows = { jobs: [], workers: [], schedules: [] };
+  for (const [stored, bytes] of store.stored()) {
+    const name = stored.slice(1);
+    const rest = name.slice(name.indexOf("/") + 1);
+    if (bytes && name.startsWith(JOB)) rows.jobs.push([rest, bytes]);
+    else if (name.startsWith(WORKER)) rows.workers.push(rest);
+    else if (name.startsWith(SCHEDULE)) rows.schedules.push(rest);
+  }
+  return rows;
 }

@@ -1,6 +1,8 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import type { Store } from "@devts/node/objects";
-import { nextRun, type Schedule, Schedules } from "./schedule.ts";
+import { checkCron, nextRun } from "./cron.ts";
+import type { Schedule } from "./rows.ts";
+import { Schedules } from "./schedule.ts";
 
 /** Returns the next times of a schedule, as texts without seconds. */
 function times(
@@ -59,15 +61,17 @@ Deno.test("a job without hours also runs in an hour that comes twice", () => {
   ]);
 });
 
+const isOpen = (): boolean => false;
+
 /** Returns schedules in memory. */
 function schedules(): Schedules {
   const rows = new Map<string, unknown>();
-  const store: Pick<Store, "entries" | "set" | "delete"> = {
-    entries: () => [],
+  const store: Pick<Store, "get" | "set" | "delete"> = {
+    get: () => undefined,
     delete: (name) => rows.delete(name),
     set: (name, value) => rows.set(name, value),
   };
-  return new Schedules(store);
+  return new Schedules(store, []);
 }
 
 Deno.test("missed runs are made up for once, or skipped", () => {
@@ -83,17 +87,17 @@ Deno.test("missed runs are made up for once, or skipped", () => {
       missed,
     };
     all.set("report", schedule, start);
-    assertEquals(all.take(start + hour / 2 - 1), []);
-    assertEquals(all.take(start + hour / 2 + 100).map(({ id }) => id), [
+    assertEquals(all.take(start + hour / 2 - 1, isOpen), []);
+    assertEquals(all.take(start + hour / 2 + 100, isOpen).map(({ id }) => id), [
       "report@2027-01-01T01:00:00.000Z",
     ]);
     // A server that starts sets it again.
     all.set("report", schedule, start + 5 * hour);
     assertEquals(
-      all.take(start + 5 * hour).map(({ id }) => id),
+      all.take(start + 5 * hour, isOpen).map(({ id }) => id),
       missed === "once" ? ["report@2027-01-01T02:00:00.000Z"] : [],
     );
-    assertEquals(all.take(start + 5 * hour), []);
+    assertEquals(all.take(start + 5 * hour, isOpen), []);
     assertEquals(all.next, start + 5.5 * hour);
   }
 });
@@ -110,9 +114,9 @@ Deno.test("a schedule goes on after a clock was a month ahead, and repeats no ru
       missed: "once",
     } as const;
     all.set("report", { ...times, data: new Uint8Array() }, now - 60_000);
-    assertEquals(all.take(now + ahead).length, 1);
+    assertEquals(all.take(now + ahead, isOpen).length, 1);
     const right = now + 1_000 - Math.min(ahead, 7_200_000);
-    assertEquals(all.take(right), []);
+    assertEquals(all.take(right, isOpen), []);
     assertEquals(
       new Date(all.next).toISOString().slice(0, 13),
       `2027-01-${next}T02`,
@@ -136,7 +140,7 @@ Deno.test("a schedule ends after its last time", () => {
   const times = { cron: "0 0 0 1 1 * 2028", timeZone: "UTC" };
   const start = Date.parse("2027-06-01");
   all.set("once", { ...times, data, missed: "once" }, start);
-  assertEquals(all.take(Date.parse("2028-01-01")).length, 1);
+  assertEquals(all.take(Date.parse("2028-01-01"), isOpen).length, 1);
   assertEquals(all.next, Infinity);
   assertThrows(
     () => nextRun({ cron: "0 0 * * *", timeZone: "Berlin" }, start),
@@ -151,4 +155,59 @@ Deno.test("a time in place of a cron expression leads to the right form", () => 
     TypeError,
     '"30 2 * * *" is half past two',
   );
+});
+
+Deno.test("expressions of Quartz, Spring, AWS and cron-parser mean what they mean there", () => {
+  // A Friday.
+  const start = "2027-01-01T00:00Z";
+  const mondays = ["01-04T12:00", "01-11T12:00"];
+  const cases: Readonly<Record<string, readonly string[]>> = {
+    "0 0 12 ? * MON": mondays,
+    "0 0 12 ? * MON *": mondays,
+    "0 12 ? * MON *": mondays,
+    "cron(0 12 ? * MON *)": mondays,
+    "0 12 ? * 1": mondays,
+    "0 12 * * ? *": ["01-01T12:00", "01-02T12:00"],
+    "0 12 15 * ? 2027": ["01-15T12:00", "02-15T12:00"],
+    "0 0 12 15 * ?": ["01-15T12:00", "02-15T12:00"],
+    "0 15 10 L * ?": ["01-31T10:15", "02-28T10:15"],
+    "0 15 10 ? * FRI#3": ["01-15T10:15", "02-19T10:15"],
+    "0/5 * * * *": ["01-01T00:05", "01-01T00:10"],
+    "0 3/20 * * * ?": ["01-01T00:03", "01-01T00:23"],
+    "0 0 12 1/10 * ?": ["01-01T12:00", "01-11T12:00"],
+    "0 0 0 1 FEB/3 ?": ["02-01T00:00", "05-01T00:00"],
+    " 0\t12  * * mon ": mondays,
+  };
+  for (const [cron, wanted] of Object.entries(cases)) {
+    checkCron(cron, "UTC", Date.parse(start));
+    assertEquals(times(cron, "UTC", start, 2), wanted, cron);
+  }
+});
+
+Deno.test("an expression without one meaning is refused with the cause", () => {
+  const cases = {
+    "0 0 12 ? * 2": "write its name",
+    "cron(0 12 ? * 2-6 *)": "write its name",
+    "H 2 * * *": "hashed",
+    "CRON_TZ=Asia/Tokyo 0 2 * * *": "timeZone",
+    "rate(5 minutes)": "five fields",
+    "0 0 30 2 *": "no time in the future",
+  };
+  for (const [cron, cause] of Object.entries(cases)) {
+    assertThrows(() => checkCron(cron, "UTC", 0), TypeError, cause);
+  }
+});
+
+Deno.test("the data of all schedules has a limit", () => {
+  const all = schedules();
+  const data = new Uint8Array(2 ** 20);
+  const schedule: Schedule = {
+    cron: "0 2 * * *",
+    timeZone: "UTC",
+    missed: "once",
+    data,
+  };
+  for (let n = 0; n < 32; n++) assert(all.set(`${n}`, schedule, 0));
+  assert(!all.set("another", schedule, 0));
+  assert(all.set("7", schedule, 0));
 });

@@ -1,197 +1,254 @@
-/** The stored jobs of a queue, with indexes in memory: by state, by turn and by worker. */
-import type { Store } from "@devts/node/objects";
-import { Line } from "./line.ts";
-import type { JobRow, JobState, QueueRules, Task } from "./rows.ts";
+/** The stored jobs of a queue, with indexes in memory: by status, by turn and by worker. */
+import { Buffer } from "node:buffer";
+import type { KeyStore } from "@devts/node/internal";
+import type { Codec } from "@devts/protocol";
+import { type Entry, JobList } from "./job_list.ts";
+import type { QueueRules } from "./options.ts";
+import { ReadyQueue } from "./ready_queue.ts";
+import {
+  CANCELLED,
+  JOB,
+  type JobRow,
+  type StoredRows,
+  WORKER,
+  type WorkerRow,
+} from "./rows.ts";
+import type { JobFilter, JobStatus } from "./types.ts";
 import { Workers } from "./workers.ts";
 
-/** Beginnings of the names of rows: a job, and the ids of the jobs of a worker. */
-const JOB = "job/";
-const WORKER = "worker/";
+/** The statuses of jobs that have finished. */
+export type Finished = "done" | "failed" | "cancelled";
+
+/** What a {@linkcode JobTable} needs. */
+export interface TableContext {
+  readonly rules: QueueRules;
+  readonly codec: Codec;
+  /** Returns a monotonic time in ms. */
+  readonly now: () => number;
+}
 
 /** The jobs of a queue. */
 export class JobTable {
-  readonly line: Line;
+  readonly ready: ReadyQueue;
   readonly workers: Workers;
-  readonly #store: Store;
-  readonly #rules: QueueRules;
-  /** The numbers of all jobs by state. Those that have ended are in the order of their ends. */
-  readonly #numbers: Readonly<Record<JobState, Map<string, number>>> = {
-    waiting: new Map(),
-    running: new Map(),
-    done: new Map(),
-    failed: new Map(),
+  readonly #store: KeyStore;
+  readonly #context: TableContext;
+  readonly #entries = new Map<string, Entry>();
+  /** The jobs that have not finished. */
+  readonly #open = new JobList();
+  readonly #lists: Readonly<Record<JobFilter, JobList>> = {
+    waiting: this.#open,
+    ready: this.#open,
+    delayed: this.#open,
+    running: this.#open,
+    done: new JobList(),
+    failed: new JobList(),
+    cancelled: new JobList(),
   };
-  /** Length of each job, in bytes. To read it from the row would copy the data. */
-  readonly #lengths = new Map<string, number>();
-  /** Sum of these lengths by state. Running jobs count as waiting, as in their rows. */
-  readonly #totals = { waiting: 0, done: 0, failed: 0 };
+  readonly #counts: Record<JobStatus, number> = {
+    ready: 0,
+    delayed: 0,
+    running: 0,
+    done: 0,
+    failed: 0,
+    cancelled: 0,
+  };
   #last = 0;
 
-  /** Reads the stored jobs. `now` returns a time in ms. */
-  constructor(store: Store, rules: QueueRules, now: () => number) {
+  /** Indexes the stored jobs. */
+  constructor(store: KeyStore, rows: StoredRows, context: TableContext) {
     this.#store = store;
-    this.#rules = rules;
-    this.line = new Line(rules.perKey, this.#numbers.waiting);
-    this.workers = new Workers(now, rules.lease);
-    const jobs = store.entries<JobRow>(JOB)
-      .sort(([, a], [, b]) => a.number - b.number);
-    this.#last = jobs.at(-1)?.[1].number ?? 0;
-    const workerOf = new Map(
-      store.entries<readonly string[]>(WORKER).flatMap(([row, ids]) =>
-        ids.map((id) => [id, row.slice(WORKER.length)])
-      ),
+    this.#context = context;
+    this.ready = new ReadyQueue(context.rules.perKey);
+    this.workers = new Workers(context.now, context.rules.lease);
+    const entries = rows.jobs.map(([id, bytes]) =>
+      entryOf(id, this.#decode(bytes), bytes.length)
     );
-    for (const [row, job] of jobs) {
-      const id = row.slice(JOB.length);
-      const worker = workerOf.get(id);
-      this.#addLength(id, job);
-      if (worker === undefined) this.#enter(id, job);
-      else this.#run(id, job, worker);
+    entries.sort((a, b) => a.number - b.number);
+    this.#last = entries.at(-1)?.number ?? 0;
+    for (const entry of entries) this.#enter(entry);
+    for (const name of rows.workers) {
+      this.#restore(name, store.get<WorkerRow>(WORKER + name) ?? []);
     }
     this.workers.takeChanges();
   }
 
-  /** Returns true if the limits allow another job with data of this length, in bytes. */
-  hasRoomFor(length: number): boolean {
-    const { maxJobs, maxBytes } = this.#rules;
-    return this.count("waiting") + this.count("running") < maxJobs &&
-      this.#totals.waiting + length <= maxBytes;
+  /** Number of jobs in each status. */
+  get counts(): Readonly<Record<JobStatus, number>> {
+    return this.#counts;
   }
 
-  /** Returns true if another job may run. */
-  get isOpen(): boolean {
-    return this.count("running") < this.#rules.concurrency;
+  /** Returns true if the limits allow the open jobs to grow by a number of jobs and bytes. */
+  hasRoom(jobs: number, bytes: number): boolean {
+    const { maxJobs, maxBytes } = this.#context.rules;
+    return (jobs <= 0 || this.#open.length + jobs <= maxJobs) &&
+      (bytes <= 0 || this.#open.size + bytes <= maxBytes);
   }
 
+  /** Returns the entry of a job. */
+  entry(id: string): Entry | undefined {
+    return this.#entries.get(id);
+  }
+
+  /** Returns the row of a job. Its bytes are views of the stored ones. */
   get(id: string): JobRow | undefined {
-    return this.#store.get<JobRow>(JOB + id);
+    const bytes = this.#store.bytesOf(JOB + id);
+    return bytes ? this.#decode(bytes) : undefined;
   }
 
-  /** Returns the state of a job that exists. */
-  stateOf(id: string, job: JobRow): JobState {
-    return this.#numbers.running.has(id) ? "running" : job.state;
-  }
-
-  /** Returns the number of jobs in a state. */
-  count(state: JobState): number {
-    return this.#numbers[state].size;
-  }
-
-  /** Returns the next jobs in a state after a number. */
+  /** Iterates over the jobs that match a filter: see {@linkcode JobList.from}. */
   list(
-    state: JobState,
-    after: number,
-    count: number,
-  ): [id: string, number: number][] {
-    return [...this.#numbers[state]].filter(([, number]) => number > after)
-      .sort(([, a], [, b]) => a - b).slice(0, count);
+    filter: JobFilter,
+    after: number | null = null,
+    isReversed = false,
+  ): Generator<Entry> {
+    return this.#lists[filter].from(
+      after,
+      isReversed,
+      ({ status }) =>
+        filter === "waiting" ? status !== "running" : status === filter,
+    );
   }
 
-  /** Returns a number for a new job, or for one that enters another state. */
+  /** Returns a number for a job that goes to the end of the queue. */
   nextNumber(): number {
     return ++this.#last;
   }
 
-  /** Stores a job that does not run, or no longer. */
+  /** Stores a job, and takes it from its worker. */
   set(id: string, job: JobRow): void {
-    this.#store.set(JOB + id, job);
-    this.#removeLength(id);
-    this.#addLength(id, job);
-    for (const numbers of Object.values(this.#numbers)) numbers.delete(id);
-    if (this.workers.delete(id)) this.line.end(job.key);
-    this.#enter(id, job);
+    this.#unassign(id);
+    this.overwrite(id, job);
   }
 
-  /** Gives the next job to a worker. Returns `null` if none may begin, or its data is too long. */
-  begin(worker: string, maxLength: number): Task | null {
-    const place = this.line.next();
-    if (place === null) return null;
-    const { id, due } = place;
-    const job = this.get(id);
-    if (!job?.data) return null;
-    // If a worker has kept a job, the line still has the place of its last run.
-    if (job.due !== due) {
-      this.line.unhold(job.key); // another job may have waited for this place
-      return this.begin(worker, maxLength);
+  /** Stores a job. If a worker has the id, the job waits until that attempt is over. */
+  overwrite(id: string, job: JobRow): void {
+    const name = JOB + id;
+    this.#store.set(name, job);
+    this.#leave(id);
+    const entry = entryOf(id, job, this.#store.bytesOf(name)?.length ?? 0);
+    if (this.workers.of(id)) entry.status = "running";
+    this.#enter(entry);
+  }
+
+  /** Deletes a job. */
+  delete(id: string): void {
+    this.#store.delete(JOB + id);
+    this.#unassign(id);
+    this.#leave(id);
+    this.#entries.delete(id);
+  }
+
+  /** Gives a waiting job to a worker. */
+  assign(entry: Entry, worker: string, started: number): void {
+    this.#setStatus(entry, "running");
+    this.ready.acquire(entry.key);
+    this.ready.remove(entry);
+    this.workers.add(worker, entry.id, entry.key, started);
+  }
+
+  /** Makes the delayed jobs ready that are due at a time. */
+  advance(now: number): void {
+    for (
+      let due = this.ready.takeDue(now);
+      due;
+      due = this.ready.takeDue(now)
+    ) {
+      this.#setStatus(due, "ready");
     }
-    if (job.data.length > maxLength) {
-      this.line.add(id, job);
-      return null;
-    }
-    this.#run(id, job, worker);
-    const { key, attempts, data, added, losses } = job;
-    const isRepeated = losses > 0;
-    return { id, key, attempt: attempts + 1, data, added, isRepeated };
   }
 
   /**
-   * Lets a worker go on with a job, also if it was taken from it, nobody has begun it again, and the limits
-   * allow it. Returns false if the worker must stop.
+   * Deletes the jobs that finished before a time, and the oldest ones above the limits. Returns the time at
+   * which the next one finished, or `Infinity`.
    */
-  keep(worker: string, id: string, added?: number): boolean {
-    if (this.workers.of(id) === worker) return true;
-    const job = this.#numbers.waiting.has(id) ? this.get(id) : undefined;
-    if (!job || job.added !== added) return false;
-    if (!this.isOpen || !this.line.admits(job.key)) return false;
-    this.#run(id, job, worker);
-    return true;
-  }
-
-  /**
-   * Deletes jobs that have ended before a time, and the oldest ones above the limits. Returns the time at
-   * which the next one ended, or `Infinity`.
-   */
-  forget(state: "done" | "failed", before: number): number {
-    const { maxJobs, maxBytes } = this.#rules;
-    const numbers = this.#numbers[state];
-    for (const id of numbers.keys()) {
-      const job = this.get(id);
-      const isFull = numbers.size > maxJobs || this.#totals[state] > maxBytes;
-      if (job && job.ended > before && !isFull) return job.ended;
-      this.#removeLength(id);
-      numbers.delete(id);
-      this.#store.delete(JOB + id);
+  expire(status: Finished, before: number): number {
+    const { maxJobs, maxBytes } = this.#context.rules;
+    // All rows together must stay below the limit of an object.
+    const maxSize = status === "cancelled" ? maxBytes / 4 : maxBytes;
+    const list = this.#lists[status];
+    for (let oldest = list.first; oldest; oldest = list.first) {
+      const isFull = list.length > maxJobs || list.size > maxSize;
+      if (oldest.ended > before && !isFull) return oldest.ended;
+      this.delete(oldest.id);
     }
     return Infinity;
   }
 
-  /** Stores which jobs the workers have. */
-  storeWorkers(): void {
-    for (const [worker, ids] of this.workers.takeChanges()) {
-      if (ids.length > 0) this.#store.set(WORKER + worker, ids);
+  /** Ends a step: stores which jobs the workers have. */
+  flush(): void {
+    for (const [worker, row] of this.workers.takeChanges()) {
+      if (row.length > 0) this.#store.set(WORKER + worker, row);
       else this.#store.delete(WORKER + worker);
+    }
+    const { waiting, done, failed, cancelled } = this.#lists;
+    for (const list of [waiting, done, failed, cancelled]) list.compact();
+  }
+
+  #decode(bytes: Uint8Array): JobRow {
+    // Only a queue writes these rows.
+    return this.#context.codec.decode(bytes) as JobRow;
+  }
+
+  #restore(worker: string, row: WorkerRow): void {
+    for (const [at, id] of row.entries()) {
+      const entry = typeof id === "string" ? this.#entries.get(id) : undefined;
+      if (!entry || !isWaiting(entry)) continue;
+      const started = row[at + 1];
+      this.assign(entry, worker, typeof started === "number" ? started : 0);
     }
   }
 
-  #addLength(id: string, job: JobRow): void {
-    const length = lengthOf(job);
-    this.#lengths.set(id, length);
-    this.#totals[job.state] += length;
+  #unassign(id: string): void {
+    const assignment = this.workers.delete(id);
+    if (assignment) this.ready.release(assignment.key);
   }
 
-  /** Call it while `#numbers` still has the job in its former state. */
-  #removeLength(id: string): void {
-    const { done, failed } = this.#numbers;
-    const state = done.has(id) ? "done" : failed.has(id) ? "failed" : "waiting";
-    this.#totals[state] -= this.#lengths.get(id) ?? 0;
-    this.#lengths.delete(id);
+  #enter(entry: Entry): void {
+    if (entry.status === "gone") return;
+    this.#entries.set(entry.id, entry);
+    this.#counts[entry.status]++;
+    this.#lists[entry.status].add(entry);
+    if (isWaiting(entry)) this.ready.add(entry);
   }
 
-  #enter(id: string, job: JobRow): void {
-    this.#numbers[job.state].set(id, job.number);
-    if (job.state === "waiting") this.line.add(id, job);
+  #leave(id: string): void {
+    const entry = this.#entries.get(id);
+    if (!entry || entry.status === "gone") return;
+    if (isWaiting(entry)) this.ready.remove(entry);
+    this.#lists[entry.status].remove(entry);
+    this.#setStatus(entry, "gone");
   }
 
-  #run(id: string, job: JobRow, worker: string): void {
-    this.#numbers.waiting.delete(id);
-    this.#numbers.running.set(id, job.number);
-    this.line.begin(job.key);
-    this.workers.add(worker, id);
+  #setStatus(entry: Entry, status: Entry["status"]): void {
+    if (entry.status !== "gone") this.#counts[entry.status]--;
+    if (status !== "gone") this.#counts[status]++;
+    entry.status = status;
   }
 }
 
-/** Returns the length of a job, in bytes. Until the job has ended, only its data counts. */
-function lengthOf({ state, data, result, error }: JobRow): number {
-  if (state === "waiting") return data?.length ?? 0;
-  return (data?.length ?? 0) + (result?.length ?? 0) + error.length;
+/** Returns true if a job has neither started nor finished. */
+export function isWaiting({ status }: Entry): boolean {
+  return status === "ready" || status === "delayed";
+}
+
+function entryOf(id: string, job: JobRow, length: number): Entry {
+  const { number, priority, key, due, added, ended } = job;
+  return {
+    id,
+    number,
+    priority,
+    key,
+    due,
+    added,
+    ended,
+    size: length + Buffer.byteLength(id),
+    isRetry: job.attempts > 0 || job.started !== undefined,
+    status: statusOf(job),
+  };
+}
+
+function statusOf({ state, due, error }: JobRow): JobStatus {
+  if (state === "waiting") return due > 0 ? "delayed" : "ready";
+  return state === "failed" && error === CANCELLED ? "cancelled" : state;
 }

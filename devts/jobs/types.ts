@@ -1,6 +1,28 @@
 /** Public types of `jobs()`. */
 import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
-import type { JobState } from "./rows.ts";
+
+/** State of a job. A cancelled job is `failed`, with {@linkcode Job.cancelled}. */
+export type JobState = "waiting" | "running" | "done" | "failed";
+
+/** State of a job in more detail: a waiting one is `ready` or `delayed`, and a cancelled one is not `failed`. */
+export type JobStatus =
+  | "ready"
+  | "delayed"
+  | "running"
+  | "done"
+  | "failed"
+  | "cancelled";
+
+/** Selects the jobs with a status, or with `waiting` both the ready and the delayed ones. */
+export type JobFilter = JobStatus | "waiting";
+
+/** A rate limit: at most `limit` attempts start in any `window` ms. */
+export interface Rate {
+  /** Number of attempts. */
+  readonly limit: number;
+  /** Length of the window, in ms. */
+  readonly window: number;
+}
 
 /** Options of {@linkcode jobs}. Pass the same ones on all nodes. */
 export interface JobsOptions extends ObjectsOptions {
@@ -11,44 +33,54 @@ export interface JobsOptions extends ObjectsOptions {
    */
   readonly concurrency?: number;
   /**
-   * Maximum number of jobs with the same `key` that run at the same time.
+   * Maximum number of jobs with the same `key` that run at the same time. With 1, later jobs of a key also
+   * wait for the retries of an earlier one.
    *
    * @default {1}
    */
   readonly perKey?: number;
+  /** Rate limit for all nodes together, such as `{ limit: 10, window: 1_000 }`. Retries count, too. */
+  readonly rate?: Rate;
   /**
-   * Number of times that a job runs if its handler throws, before it counts as failed.
+   * Number of attempts after which a job whose handler throws has failed.
    *
    * @default {3}
    */
   readonly attempts?: number;
   /**
-   * Pause before the second run of a job, in ms. Each further one is twice as long, up to an hour.
+   * Delay before the first retry, in ms. It doubles with each further one, up to an hour.
    *
    * @default {1_000}
    */
   readonly backoff?: number;
   /**
-   * Time after which the jobs of a worker that hangs go to others, in ms. Those of a process that ends
+   * Time limit of an attempt, in ms. Afterwards its signal aborts, it counts as an error, and its slot and key
+   * are free, even if the handler never returns.
+   *
+   * @default {Infinity}
+   */
+  readonly runTimeout?: number;
+  /**
+   * Time after which the jobs of a worker that hangs go to others, in ms. Those of a process that exits
    * do after a second. It must be longer than the longest computation of a handler without an `await`.
    *
    * @default {30_000}
    */
   readonly lease?: number;
   /**
-   * Time for which a job and its result are kept after its end, in ms.
+   * Time for which a done or cancelled job is kept, and the id of any finished job stays taken, in ms.
    *
    * @default {3_600_000, one hour}
    */
   readonly keep?: number;
   /**
-   * The same for failed jobs.
+   * Time for which a failed job is kept, in ms.
    *
    * @default {604_800_000, seven days}
    */
   readonly keepFailed?: number;
   /**
-   * Maximum number of jobs that have not ended. With more, `add` rejects.
+   * Maximum number of jobs that have not finished. With more, `add` and `retry` reject.
    *
    * @default {100_000}
    */
@@ -59,12 +91,45 @@ export interface JobsOptions extends ObjectsOptions {
 export interface AddOptions {
   /** Id of the job. If there is a job with this id, no second one is added. */
   readonly id?: string;
-  /** Time until the job may begin, in ms. */
+  /**
+   * Replaces the job with this `id`, in any state: for a debounce, or to move a reminder. A running attempt
+   * finishes first, and its outcome is dropped.
+   */
+  readonly replace?: boolean;
+  /** Time until the job may start, in ms. */
   readonly delay?: number;
-  /** Jobs with a higher priority begin first. */
+  /** Jobs with a higher priority start first. */
   readonly priority?: number;
   /** Jobs with the same key share the limit `perKey`, such as all mails to one user. */
   readonly key?: string;
+  /** Overrides {@linkcode JobsOptions.attempts}. */
+  readonly attempts?: number;
+  /** Overrides {@linkcode JobsOptions.backoff}. */
+  readonly backoff?: number;
+  /** Overrides {@linkcode JobsOptions.runTimeout}. */
+  readonly runTimeout?: number;
+}
+
+/** A job for {@linkcode Jobs.addMany}. */
+export interface JobInput<T> extends AddOptions {
+  /** Data of the job. */
+  readonly data: T;
+}
+
+/** Changes for {@linkcode Jobs.update} and {@linkcode Jobs.retry}. */
+export interface JobUpdate<T> extends Pick<AddOptions, "delay" | "priority"> {
+  /** New data of the job. */
+  readonly data?: T;
+}
+
+/** Options of {@linkcode Jobs.list}. */
+export interface ListOptions {
+  /** Reverses the order. */
+  readonly newestFirst?: boolean;
+  /** Number of jobs to skip. */
+  readonly offset?: number;
+  /** Maximum number of jobs. */
+  readonly limit?: number;
 }
 
 /** Options of {@linkcode Jobs.schedule}. */
@@ -78,26 +143,41 @@ export interface ScheduleOptions<T> {
    */
   readonly timeZone?: string;
   /**
-   * What happens after all nodes were down at the time: one job makes up for all missed ones, or they
-   * are skipped.
+   * Policy for times at which all nodes were down: one job makes up for all missed ones, or they are skipped.
    *
    * @default {"once"}
    */
   readonly missed?: "once" | "skip";
+  /**
+   * Policy for times at which the previous job still waits or runs: another one is added, or skipped.
+   *
+   * @default {"allow"}
+   */
+  readonly overlap?: "allow" | "skip";
+}
+
+/** A schedule, as {@linkcode Jobs.schedules} returns it. */
+export interface JobSchedule<T> extends Required<ScheduleOptions<T>> {
+  /** Name of the schedule. */
+  readonly name: string;
+  /** Its cron expression. */
+  readonly cron: string;
+  /** Time of its next job, in ms since 1970. */
+  readonly next: number;
 }
 
 /** Context of a job, which its handler gets beside the data. */
 export interface JobContext {
-  /** Id of the job: the same for all its runs, so that it can make work idempotent. */
+  /** Id of the job: the same for all its attempts, so that it can be an idempotency key. */
   readonly id: string;
-  /** Key of the job, or an empty text: jobs with the same key share the limit `perKey`. */
+  /** Key of the job, or an empty string. */
   readonly key: string;
-  /** Number of this run, from 1. Runs whose worker was lost do not count. */
+  /** Number of this attempt, from 1. Those that were postponed, or whose worker was lost, do not count. */
   readonly attempt: number;
   /**
-   * Aborts if the job was cancelled, or given to another worker, or if the node closes. A handler that
-   * reads this property, and returns nothing after the signal has aborted, may have stopped early: unless
-   * the job was cancelled, it runs again. If the work is complete, return a value.
+   * Aborts after `runTimeout`, if the job was cancelled or given to another worker, or if the node closes. A
+   * handler that reads this property, and returns nothing after the signal has aborted, may have stopped early:
+   * unless the job was cancelled, it runs again. If the work is complete, return a value.
    */
   readonly signal: AbortSignal;
   /**
@@ -108,7 +188,7 @@ export interface JobContext {
   progress(value: unknown): void;
 }
 
-/** Does a job, and returns its result. If it throws, the job runs again. */
+/** Processes a job, and returns its result. If it throws, the job is retried. */
 export type JobHandler<T, R> = (
   data: T,
   context: JobContext,
@@ -117,7 +197,7 @@ export type JobHandler<T, R> = (
 /** Options of {@linkcode Jobs.work}. */
 export interface WorkOptions {
   /**
-   * Maximum number of jobs that this worker does at the same time.
+   * Maximum number of jobs that this worker processes at the same time.
    *
    * @default {10}
    */
@@ -130,12 +210,18 @@ export interface Work extends AsyncDisposable {
   readonly running: number;
 }
 
-/** A job as it is now. */
+/** A job as it is now. Times are in ms since 1970. */
 export interface Job<T, R> {
   /** Id of the job. */
   readonly id: string;
   /** State of the job. */
   readonly state: JobState;
+  /** `true` if the state is `failed` because of `cancel`. `counts` and `list` leave it out of the failed jobs. */
+  readonly cancelled: boolean;
+  /** Key of the job, or an empty string. */
+  readonly key: string;
+  /** Priority of the job. */
+  readonly priority: number;
   /** Data of the job; `null` once it is done. */
   readonly data: T | null;
   /** Result of the handler, or `null`. */
@@ -144,25 +230,26 @@ export interface Job<T, R> {
   readonly progress: unknown;
   /** Message of the last error, with the lines of the handler that threw it, or "". */
   readonly error: string;
-  /** Number of runs that have begun. */
+  /** Number of attempts that have started. */
   readonly attempts: number;
-  /** Time at which it was added, in ms since 1970. */
+  /** Time at which it was added. */
   readonly added: number;
-  /** Time at which it ended, in ms since 1970; 0 before. */
+  /** Time before which it does not start; 0 if there is none. */
+  readonly due: number;
+  /** Time at which a worker got it for the current or last attempt; 0 before. */
+  readonly started: number;
+  /** Id of the node of that worker; "" before. */
+  readonly node: string;
+  /** Time at which it finished; 0 before. */
   readonly ended: number;
 }
 
-/** Is thrown if a job or a schedule cannot be added, or if a job has failed. */
-export class JobError extends Error {
-  /** Id of the job, or name of the schedule. */
-  readonly id: string;
-
-  /** Creates the error. */
-  constructor(id: string, message: string) {
-    super(message);
-    this.name = "JobError";
-    this.id = id;
-  }
+/** The number of jobs with each status, and further figures for monitoring. */
+export interface QueueStats extends Readonly<Record<JobStatus, number>> {
+  /** `true` while the queue is paused. */
+  readonly paused: boolean;
+  /** Time for which the oldest ready job has been ready, in ms; 0 if there is none. */
+  readonly oldestWait: number;
 }
 
 /**
@@ -172,37 +259,69 @@ export class JobError extends Error {
  * @typeParam R Result of a job.
  */
 export interface Jobs<T, R> {
+  /** Name of the queue, as passed to `node.use`. */
+  readonly name: string;
   /** The counters of the objects behind the queue. */
   readonly counters: ObjectCounters;
   /** Resolves once there are enough nodes to store jobs. */
   readonly ready: Promise<void>;
   /**
-   * Adds a job, and resolves to its id once most copies have stored it.
+   * Adds a job, and resolves to its id once it is committed.
    *
    * @throws {JobError} If the queue is full.
    */
   add(data: T, options?: AddOptions): Promise<string>;
-  /** Does jobs on this node, until the result is disposed or the node drains. */
+  /**
+   * Adds jobs in order, and resolves to their ids. Up to 1,000 jobs with 0.5 MiB are added atomically: all
+   * or none. More take several commits, so give them ids, and repeat the call if it rejects.
+   *
+   * @throws {JobError} If the queue is full.
+   */
+  addMany(jobs: Iterable<JobInput<T>>): Promise<string[]>;
+  /** Processes jobs on this node, until the result is disposed or the node drains. */
   work(handler: JobHandler<T, R>, options?: WorkOptions): Work;
   /**
    * Resolves to the result of a job once it is done.
    *
-   * @throws {JobError} If the job has failed, or is unknown.
+   * @throws {JobError} If the job has failed, was cancelled, or is unknown.
    */
   result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
   /** Returns a job, or `null` if there is none with this id. */
   get(id: string): Promise<Job<T, R> | null>;
-  /** Iterates over the jobs in a state, in the order in which they were added. */
-  list(state: JobState): AsyncIterable<Job<T, R>>;
-  /** Returns the number of jobs in each state. */
+  /** Iterates over jobs, page by page, in the order in which they were added or have finished. */
+  list(state: JobFilter, options?: ListOptions): AsyncIterable<Job<T, R>>;
+  /** Returns the number of jobs in each state, without the cancelled ones. */
   counts(): Promise<Readonly<Record<JobState, number>>>;
-  /** Cancels a job, also one that runs. Returns false if it has ended. */
+  /** Returns the figures for monitoring. */
+  stats(): Promise<QueueStats>;
+  /** Cancels a job, even one that runs. Returns false if it has finished. */
   cancel(id: string): Promise<boolean>;
-  /** Starts a failed job again. Returns false if it has not failed. */
-  retry(id: string): Promise<boolean>;
+  /**
+   * Retries a failed or cancelled job, with all its attempts. Returns false if there is none.
+   *
+   * @throws {JobError} If the queue is full.
+   */
+  retry(id: string, changes?: JobUpdate<T>): Promise<boolean>;
+  /**
+   * Changes a job, and leaves its state as it is. Returns false if it is unknown, running or done.
+   *
+   * @throws {JobError} If the queue is full.
+   */
+  update(id: string, changes: JobUpdate<T>): Promise<boolean>;
+  /** Deletes a job in any state, and aborts it if it runs. Returns false if there is none. */
+  remove(id: string): Promise<boolean>;
+  /** Deletes all jobs in a state, or those added or finished at least `olderThan` ms ago. Returns their number. */
+  removeAll(
+    state: JobFilter,
+    options?: { readonly olderThan?: number },
+  ): Promise<number>;
+  /** Stops starting jobs on all nodes until `resume`, even across restarts. Running ones finish. */
+  pause(): Promise<void>;
+  /** Continues a paused queue. */
+  resume(): Promise<void>;
   /**
    * Adds a job at each time of a cron expression. Every node may call this: a schedule of the same
-   * name is replaced. Resolves once it is stored, and waits for the servers that this needs.
+   * name is replaced. Resolves once it is committed, and waits for the servers that this needs.
    *
    * @throws {TypeError} If the expression or the time zone is malformed.
    * @throws {JobError} If there are 1,000 schedules.
@@ -219,6 +338,8 @@ export interface Jobs<T, R> {
     ...options: undefined extends T ? [options?: Partial<ScheduleOptions<T>>]
       : [options: never]
   ): Promise<void>;
+  /** Returns the schedules with their next times, in the order of their names. */
+  schedules(): Promise<JobSchedule<T>[]>;
   /** Deletes a schedule. Its jobs stay. */
   unschedule(name: string): Promise<void>;
 }

@@ -1,0 +1,146 @@
+/**
+ * The arguments, results and events of the object that owns a queue. Nodes of 0.3.0 know neither the
+ * optional fields, nor the events `tasks`, `paused` and `resumed`.
+ */
+import type { JobRow, JobSettings } from "./rows.ts";
+import type { JobFilter, JobState } from "./types.ts";
+
+/** A job to add. */
+export interface NewJob extends JobSettings {
+  readonly id: string;
+  readonly data: Uint8Array;
+  readonly priority: number;
+  readonly key: string;
+  readonly delay: number;
+  readonly replace?: boolean | undefined;
+}
+
+/** Changes of a job that is not running. */
+export interface JobChanges {
+  readonly data?: Uint8Array | undefined;
+  readonly delay?: number | undefined;
+  readonly priority?: number | undefined;
+}
+
+/** A job for a worker. */
+export interface Task extends Omit<JobSettings, "backoff"> {
+  readonly id: string;
+  readonly key: string;
+  readonly attempt: number;
+  readonly data: Uint8Array;
+  /** Time at which the job was added. It tells the job from an earlier one with the same id. */
+  readonly added: number;
+  /** `true` if a worker was lost while it had the job. That worker may have processed it. */
+  readonly isRepeated: boolean;
+}
+
+/** What a worker tells the queue so that it can get jobs without asking again. */
+export interface Demand {
+  /** Number of jobs that the worker wants to have, including those that it has. */
+  readonly capacity: number;
+  /**
+   * Number of its last call of `renew`. That call releases all jobs that it does not name, so the worker
+   * drops jobs that were pushed in an earlier turn.
+   */
+  readonly turn: number;
+}
+
+/** A job that a worker has, with the time at which it was added, or 0 if its attempt has failed. */
+export type Held = readonly [
+  id: string,
+  progress: Uint8Array | null,
+  added?: number,
+];
+
+/** The result of a job, with the time at which the job was added. */
+export interface Result {
+  readonly id: string;
+  readonly added: number;
+  readonly result: Uint8Array;
+}
+
+/** The error of an attempt. */
+export interface Failure {
+  readonly id: string;
+  /** Time at which the job was added. */
+  readonly added: number;
+  readonly attempt: number;
+  readonly error: string;
+  /** `true` if the job must not be retried: the error is permanent, or the result cannot be stored. */
+  readonly hasReturned: boolean;
+  /** Time until the next attempt in ms, if the handler has chosen it. This attempt does not count. */
+  readonly retryIn?: number | undefined;
+}
+
+/** The outcome of an attempt. */
+export type Outcome = Result | Failure;
+
+/** An event of a queue. */
+export type QueueEvent =
+  /** The worker `id` may take jobs. If `id` is empty, the queue was just loaded, and knows no workers. */
+  | { readonly kind: "wake"; readonly id: string }
+  /** The worker `id` has got jobs. */
+  | {
+    readonly kind: "tasks";
+    readonly id: string;
+    readonly turn: number;
+    readonly tasks: readonly Task[];
+  }
+  /** The job `id` has finished, or was removed. */
+  | { readonly kind: "ended"; readonly id: string }
+  /** The attempt of the job `id` must stop. */
+  | { readonly kind: "cancel"; readonly id: string }
+  | { readonly kind: "paused" | "resumed"; readonly id: "" };
+
+/** What a node learns when it starts to watch a queue. An owner of 0.3.0 sends `null`. */
+export interface QueueState {
+  readonly isPaused: boolean;
+}
+
+/** A job as other nodes see it. */
+export interface FoundJob {
+  readonly id: string;
+  readonly job: JobRow;
+  readonly state: JobState;
+  readonly progress: Uint8Array | null;
+}
+
+/** Selects a page of jobs. */
+export interface PageQuery {
+  readonly filter: JobFilter;
+  readonly newestFirst: boolean;
+  /** Number of the last job of the previous page; `null` for the first page. */
+  readonly after: number | null;
+  readonly offset: number;
+  readonly limit: number;
+}
+
+/** A page of jobs. It may be shorter than its limit, to fit into a message. */
+export interface Page {
+  readonly jobs: readonly FoundJob[];
+  readonly hasMore: boolean;
+}
+
+/** Upper bound for what a job takes in a row or a message besides its bytes and strings. */
+const OVERHEAD = 200;
+
+/** Returns an upper bound for the size of a new job in a row or a message, in bytes. */
+export function sizeOfJob({ id, key, trace = "", data }: NewJob): number {
+  return OVERHEAD + data.length + 3 * (id.length + key.length + trace.length);
+}
+
+/** Returns an upper bound for the size of an outcome in a message, in bytes. */
+export function sizeOfOutcome(outcome: Outcome): number {
+  return OVERHEAD + 3 * outcome.id.length +
+    ("result" in outcome ? outcome.result.length : 3 * outcome.error.length);
+}
+
+/** Returns how many leading items fit into `room` bytes; at least one, if there is any. */
+export function countFitting<T>(
+  items: readonly T[],
+  room: number,
+  sizeOf: (item: T) => number,
+): number {
+  const count = items.findIndex((item) => (room -= sizeOf(item)) < 0);
+  return count < 0 ? items.length : Math.max(1, count);
+}
