@@ -12,6 +12,8 @@ export interface CoordinationCounters {
   readonly storageErrors: number;
   /** Number of names of past jobs that this node deleted early, as there was no room. */
   readonly forgottenJobs: number;
+  /** Number of voters that this node does not reach now. */
+  readonly missingVoters: number;
 }
 
 /** Counters that their owners increase. */
@@ -28,5 +30,6 @@ export function newCounts(): Counts {
     lostSessions: 0,
     storageErrors: 0,
     forgottenJobs: 0,
+    missingVoters: 0,
   };
 }

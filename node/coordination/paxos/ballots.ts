@@ -26,6 +26,8 @@ export type GivenVote = Extract<VoteAnswer, { kind: "ok" }> & {
 export class Ballots {
   /** `true` if a voter had an old copy of its file, until a majority accepts a state. */
   hasOutdated = false;
+  /** The voters that may have their disks, and did not agree in the last round that waited for all. */
+  silent: readonly string[] = [];
   readonly #voter: Voter;
   readonly #context: VotersContext;
   /** The highest ballot that each voter is known to have accepted, by its uid. */
@@ -53,8 +55,8 @@ export class Ballots {
   /**
    * Asks all voters. Resolves to the votes of a majority, or to `null` if there is none.
    *
-   * @param waitsForAll Waits until each voter has answered or failed. If none has failed, the votes of
-   * those with an old copy of their file count, too.
+   * @param waitsForAll Waits until each voter has answered or failed. If each has agreed or has another
+   * disk, the votes of those with an old copy of their file count, too.
    */
   ask(
     voters: Configuration,
@@ -70,6 +72,8 @@ export class Ballots {
     const votes: GivenVote[] = [];
     const outdated: GivenVote[] = [];
     const { members } = voters;
+    const silent: string[] = [];
+    if (waitsForAll) this.silent = silent;
     let refused = 0;
     const count = (member: Member, answer: VoteAnswer | null): void => {
       const isGiven = answer?.kind === "ok";
@@ -77,6 +81,7 @@ export class Ballots {
       if (isGiven && vote.kind === "accept") {
         this.noteAccepted([[member.uid, vote.ballot]]);
       }
+      if (!isGiven && answer?.kind !== "none") silent.push(member.id);
       if (!isGiven) refused++;
       else if (this.isOutdated({ ...answer, member }, before)) {
         outdated.push({ ...answer, member });
@@ -88,7 +93,9 @@ export class Ballots {
       }
       const missing = refused + outdated.length;
       if (waitsForAll && votes.length + missing < members.length) return;
-      if (waitsForAll && refused === 0) resolve([...votes, ...outdated]);
+      const isComplete = waitsForAll && silent.length === 0 &&
+        isMajority(members.length - refused, members.length);
+      if (isComplete) resolve([...votes, ...outdated]);
       else if (isMajority(votes.length, members.length)) resolve(votes);
       else if (!isMajority(members.length - missing, members.length)) {
         resolve(null);

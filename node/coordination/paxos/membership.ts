@@ -1,19 +1,16 @@
 /**
- * Gets and keeps the vote of a node. A voter begins in one of these ways:
- * - It finds its votes on its disk, and continues.
+ * Gets and keeps the vote of a node. A voter starts in one of these ways:
+ * - It finds its votes on its disk. It asks the other voters whether they have replaced this disk
+ *   meanwhile. If so, it deletes its votes, and continues as with an empty disk.
  * - Its disk is empty, and another node knows the configuration, which names this node. Then it has
- *   lost its disk, and asks the others for its former place.
- * - Its disk is empty, and the configuration has a single voter. Then that one gives votes to
- *   all nodes that were started with more voters, as soon as all of them ask for it.
+ *   lost its disk, and asks the others to replace that member.
+ * - Its disk is empty, and the configuration has a single voter. That one adds all nodes that were
+ *   started with more voters, as soon as each has sent a join request.
  * - The disks of all voters are empty. Then the one with the first id founds the configuration.
  *
- * If a majority of the disks are lost, no majority can give their places away. With `acceptsLoss`, the first voter
- * that still has its disk then becomes the only voter, with the newest remaining state. It gives
- * votes to the others. If all disks are lost, the voter with the first id becomes the only one,
- * without data.
- *
- * With `acceptsLoss`, a voter deletes its votes if another disk has got its place. It then begins
- * again with an empty disk.
+ * If a majority of the disks is lost, no quorum can replace them. With `acceptsLoss`, the first voter
+ * that still has its disk then becomes the only voter, with the newest remaining state, and adds the
+ * others. If all disks are lost, the voter with the first id does so, without data.
  */
 import type { Sleep } from "../../common/sleep.ts";
 import { setBounded } from "../../common/bounded.ts";
@@ -77,6 +74,11 @@ export class Membership {
   /** Number of times that this node has reported an empty disk to a node that may found other voters. */
   #blankAnswers = 0;
   readonly #joinRequests = new Map<string, JoinRequest>();
+  /** The other voters that have not shown their configuration since the disk was opened. */
+  #unverified = new Set<string>();
+  /** `false` until those of them that run were asked. */
+  #isVerified = false;
+  #opening: Promise<void> | null = null;
   #checkAt = 0;
   /** Time since which this node waits for a vote beside the only voter. */
   #waitingSince: number | null = null;
@@ -101,7 +103,8 @@ export class Membership {
 
   /** The proposer of this node; `null` if it has no vote. */
   get proposer(): Proposer | null {
-    const hasVote = this.#proposer !== null && this.#proposer.place >= 0;
+    const hasVote = this.#isVerified && this.#proposer !== null &&
+      this.#proposer.place >= 0;
     return hasVote && this.conflict === null ? this.#proposer : null;
   }
 
@@ -130,7 +133,7 @@ export class Membership {
   get isSettled(): boolean {
     const { configuration, failure } = this.#voter ?? {};
     return this.isReady && !failure && configuration?.members.length !== 1 &&
-      !this.isMajorityLost;
+      !this.isMajorityLost && this.#toVerify.length === 0;
   }
 
   /**
@@ -143,6 +146,10 @@ export class Membership {
     if (isFree || this.#voter === null || this.#voter.configuration) return [];
     const ids = this.#known?.members.map(({ id }) => id) ?? this.#voter.others;
     return ids.some((id) => voters.includes(id)) ? [] : ids;
+  }
+
+  get #toVerify(): string[] {
+    return [...this.#unverified].filter((id) => this.#context.isPresent?.(id));
   }
 
   get #isFounder(): boolean {
@@ -175,21 +182,25 @@ export class Membership {
       this.#context.counters.storageErrors++;
       this.#context.warn(`cannot vote: ${failure.message}`);
     }
-    const isReplaced = !failure && this.#context.acceptsLoss &&
-      this.#voter?.isReplaced;
+    const isReplaced = !failure && this.#voter?.isReplaced;
     if (isReplaced) {
       this.#context.warn(
         `node "${this.#context.id}" deletes its old votes, and gets new ones: the other voters have gone on without them`,
       );
       await this.#voter?.clear();
     }
-    if (this.#voter === null || failure || isReplaced) await this.#open();
+    if (this.#voter === null || failure || isReplaced) {
+      await (this.#opening = this.#open());
+    }
     const voter = this.#voter;
     if (voter === null) return null;
     if (this.conflict !== null) {
       this.#context.warn(this.conflict, "error");
       return null;
     }
+    if (this.#toVerify.length > 0) await this.#verify(voter);
+    this.#isVerified = true;
+    if (voter.isReplaced) return null;
     if (voter.configuration === null) await this.#findConfiguration(voter);
     const { configuration: known } = this;
     // Another voter may have gone on alone, although this one counts fewer lost disks.
@@ -221,6 +232,8 @@ export class Membership {
 
   /** Handles the vote that another node asks for. */
   async vote(vote: Vote): Promise<VoteAnswer> {
+    // Others would take the answer "none" for a lost disk, and continue without it.
+    if (this.#context.acceptsLoss) await this.#opening?.catch(() => {});
     const voter = this.#voter;
     // A late copy may be of a founding whose only disk was lost.
     const isKnown = vote.kind !== "copy" ||
@@ -237,7 +250,7 @@ export class Membership {
   async #vote(voter: Voter, vote: Vote): Promise<VoteAnswer> {
     const { uid, kind, configuration } = vote;
     // A late command of an earlier run of this node may have given its place away.
-    const mayBeReplaced = this.#context.acceptsLoss && uid !== voter.uid &&
+    const mayBeReplaced = uid !== voter.uid &&
       kind !== "copy" && configuration.founded === voter.configuration?.founded;
     if (mayBeReplaced) {
       await voter.adopt(configuration);
@@ -301,7 +314,8 @@ export class Membership {
     this.#proposer = null;
     this.#voter = null;
     await this.#table?.close();
-    const { id, voters, clock, random, warn } = this.#context;
+    const { id, voters, clock, random, warn, acceptsLoss = false } =
+      this.#context;
     const table = await this.#context.openTable();
     this.#table = table;
     if (this.#isClosed) return await table.close();
@@ -316,6 +330,11 @@ export class Membership {
       this.#context.isSole,
     );
     const { configuration } = this.#voter;
+    const members = configuration?.members.map((member) => member.id) ?? [];
+    this.#voter.isRestored = acceptsLoss && configuration !== null;
+    this.#unverified = new Set(configuration ? [...voters, ...members] : []);
+    this.#unverified.delete(id);
+    this.#isVerified = false;
     if (configuration && configuration.members.length > voters.length) {
       warn(
         `more than half of the voters ${
@@ -324,6 +343,18 @@ export class Membership {
       );
     }
     this.#proposer = new Proposer(this.#voter, this.#context);
+  }
+
+  /** Adopts a newer configuration of the other voters. Old disks would otherwise form a quorum of their own. */
+  async #verify(voter: Voter): Promise<void> {
+    const answers = await this.#ask(this.#toVerify, { isFounder: false });
+    for (const [id, { configuration }] of answers) {
+      if (configuration === null) continue;
+      this.#unverified.delete(id);
+      if (configuration.founded === voter.configuration?.founded) {
+        await voter.adopt(configuration);
+      }
+    }
   }
 
   /** Asks the other nodes for the configuration. If all voters are new, the first one founds it. */
@@ -368,16 +399,25 @@ export class Membership {
   }
 
   /** Asks all nodes that may know the configuration. */
-  async #askAll(
+  #askAll(
     hello: Hello,
     onAnswer?: (answer: HelloAnswer) => void,
   ): Promise<ReadonlyMap<string, HelloAnswer>> {
-    const { id, voters, others, send } = this.#context;
-    const bytes = encodeHello(hello);
+    const { id, voters, others } = this.#context;
     const asked = new Set([...voters, ...others()]);
     asked.delete(id);
+    return this.#ask([...asked], hello, onAnswer);
+  }
+
+  async #ask(
+    ids: readonly string[],
+    hello: Hello,
+    onAnswer?: (answer: HelloAnswer) => void,
+  ): Promise<ReadonlyMap<string, HelloAnswer>> {
+    const { send } = this.#context;
+    const bytes = encodeHello(hello);
     const answers = new Map<string, HelloAnswer>();
-    await Promise.all([...asked].map(async (other) => {
+    await Promise.all(ids.map(async (other) => {
       const result = await send(other, "hello", bytes, VOTE_TIMEOUT);
       if (typeof result === "string") return;
       const answer = decodeHelloAnswer(result);
@@ -388,7 +428,7 @@ export class Membership {
   }
 
   /**
-   * Checks whether a majority of the voters have lost their disks. If so, and the program accepts the loss, the first
+   * Checks whether a majority of the voters have lost their disks. If so, and the application accepts the loss, the first
    * voter with its disk becomes the only one. Resolves to true if no command can be executed now.
    */
   async #recover(voter: Voter, known: Configuration): Promise<boolean> {

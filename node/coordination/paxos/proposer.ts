@@ -9,9 +9,12 @@
  * can become the proposer at any time. Two proposers at a time are slow, but correct.
  */
 import { pause } from "@devts/routing/clock";
+import { isMajority } from "../../common/majority.ts";
+import { listed } from "../../common/options.ts";
 import { Ballots } from "./ballots.ts";
 import { Table } from "../table.ts";
 import { execute, type State } from "./commands.ts";
+import { configurationAfter, RESTORE_WAIT, versionAt } from "./restore.ts";
 import { SessionAges } from "./session_ages.ts";
 import { PLACES, type Voter } from "./voter.ts";
 import {
@@ -29,6 +32,8 @@ const MAX_COMMANDS = 4_096;
 const RETRY_PAUSE = 10;
 /** Interval at which commands that have waited for too long are answered, in ms. */
 const EXPIRE_INTERVAL = 50;
+/** Time after which restored voters log that they wait for others, in ms. */
+const REPORT_WAIT = 5_000;
 
 /** The state that this proposer may change with its next ballot. */
 interface Turn extends State {
@@ -70,6 +75,8 @@ export class Proposer {
   #growth: Growth | null = null;
   /** A configuration in which a majority of the voters have lost their disks, until this voter has replaced it. */
   #abandoned: Configuration | null = null;
+  /** Since when this restored voter has waited for the others. */
+  #awaitedSince: number | null = null;
   #cancelExpiry: (() => void) | null = null;
   #isRunning = false;
   #isClosed = false;
@@ -243,15 +250,19 @@ export class Proposer {
 
   /** Asks for promises, and takes over the newest accepted state. */
   async #prepare(voters: Configuration): Promise<Turn | null> {
+    const { acceptsLoss = false, counters, wallClock } = this.#context;
+    if (this.#voter.isRestored) this.#ballots.skipTo(versionAt(wallClock()));
     const ballot = this.#ballots.next(this.place);
     const vote = { kind: "prepare", ballot, state: null } as const;
-    const { acceptsLoss = false, counters, wallClock, warn } = this.#context;
-    // After a start from copies, the newest file counts, also if a majority of the voters have older ones. Later, a
+    // After a start from backups, the newest file counts, also if a majority has older ones. Later, a
     // voter that hangs must not delay the others.
     const waitsForAll = acceptsLoss &&
       (!this.#voter.hasAccepted || this.#ballots.hasOutdated);
     const votes = await this.#ballots.ask(voters, vote, waitsForAll);
     if (votes === null) return null;
+    const isComplete = waitsForAll && this.#ballots.silent.length === 0;
+    const isRestore = votes.every(({ isRestored }) => isRestored);
+    if (isRestore && !isComplete && this.#awaitsBackups()) return null;
     counters.elections++;
     const { state: bytes, ballot: last } = votes.reduce((a, b) =>
       b.ballot > a.ballot ? b : a
@@ -259,33 +270,52 @@ export class Proposer {
     const ages = votes.map((vote) => vote.ballot === last ? vote.age ?? 0 : 0);
     const at = this.#context.clock.now() - Math.max(...ages);
     const agreed = bytes && decodeState(bytes);
-    const state = {
-      configuration: agreed?.configuration ?? voters,
-      table: agreed ? Table.of(agreed.table) : new Table(voters.founded),
-    };
+    const table = agreed ? Table.of(agreed.table) : new Table(voters.founded);
+    let configuration = agreed && agreed.configuration.n > voters.n
+      ? agreed.configuration
+      : voters;
     this.#ballots.noteAccepted(agreed?.accepted ?? []);
     const outdated = votes.filter((vote) => this.#ballots.isOutdated(vote));
-    const { length: count } = voters.members;
-    const isComplete = waitsForAll && votes.length === count;
     if (outdated.length > 0 && !isComplete) {
       // The next attempt waits for other voters.
       for (const vote of outdated) this.#ballots.warnOfOutdated(vote);
       return null;
     }
-    if (isComplete) {
-      const now = Math.floor(1_000 * wallClock());
-      if (2 * outdated.length < count) {
-        // All files may be copies of the same moment. Tokens rise above those that were lost.
-        state.table.raise(now);
-      } else {
-        warn(
-          "the voters go on with the newest copy of their files, as `acceptLoss` is set: later changes are lost",
-        );
-        state.table.renew(now);
-      }
+    if (isComplete || isRestore) {
+      const current = votes.length - outdated.length;
+      this.#passLostVersions(table, isMajority(current, voters.members.length));
     }
-    const sessions = this.#ages.next(state.table, at);
-    return { ...state, ballot, voters, last: null, ages: sessions };
+    if (isRestore) {
+      const n = configurationAfter(configuration.n, wallClock());
+      configuration = { ...configuration, n };
+    }
+    const sessions = this.#ages.next(table, at);
+    return { configuration, table, ballot, voters, last: null, ages: sessions };
+  }
+
+  /** Returns true while restored voters should wait for those that have not started, and logs that. */
+  #awaitsBackups(): boolean {
+    const { clock, warn } = this.#context;
+    const waited = clock.now() - (this.#awaitedSince ??= clock.now());
+    if (waited >= REPORT_WAIT) {
+      warn(
+        `waits up to ${RESTORE_WAIT / 1_000} s for the voters ${
+          listed(this.#ballots.silent)
+        }, as \`acceptLoss\` is set and their backups may be newer`,
+      );
+    }
+    return waited < RESTORE_WAIT;
+  }
+
+  /** Lifts the versions of a table above those that may have been lost, so that tokens keep rising. */
+  #passLostVersions(table: Table, isMajorityCurrent: boolean): void {
+    const { wallClock, warn } = this.#context;
+    // All files may still be backups of the same moment.
+    if (isMajorityCurrent) return table.raise(versionAt(wallClock()));
+    warn(
+      "the voters go on with the newest copy of their files, as `acceptLoss` is set: later changes are lost",
+    );
+    table.renew(versionAt(wallClock()));
   }
 
   /** Asks the voters to accept a state. If a majority does, this proposer has the next turn, too. */
@@ -334,6 +364,8 @@ export class Proposer {
   /** Replaces the voters by this one. The lost disks never vote again, so no majority can contradict it. */
   async #becomeOnlyVoter(voters: Configuration): Promise<boolean> {
     const { n, founded } = voters;
+    const now = this.#context.wallClock();
+    this.#ballots.skipTo(versionAt(now));
     const left = await this.#ballots.newestLeft(voters, Math.max(0, this.place))
       .finally(() => this.#abandoned = null);
     const { id, uid, configuration: own } = this.#voter;
@@ -341,9 +373,12 @@ export class Proposer {
     if (left === null || (own?.n ?? 0) > n) return true;
     const last = left.state && decodeState(left.state);
     const table = last ? Table.of(last.table) : new Table(founded);
-    table.renew(Math.floor(1_000 * this.#context.wallClock()));
+    table.renew(versionAt(now));
     // The last state may name the next configuration.
-    const next = Math.max(n, last?.configuration.n ?? 0) + 1;
+    const next = configurationAfter(
+      Math.max(n, last?.configuration.n ?? 0),
+      now,
+    );
     const configuration = { n: next, founded, members: [{ id, uid }] };
     const state = this.#ballots.encode({ configuration, table });
     await this.#voter.enlarge(configuration, this.#ballots.next(0), state);

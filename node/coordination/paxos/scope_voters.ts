@@ -1,5 +1,7 @@
 /** Connects voters to a node: requests carry their messages, and its storage keeps their votes. */
 import { see } from "../../common/call_sites.ts";
+import { LastingProblem } from "../../behaviours/lasting_problem.ts";
+import { listed } from "../../common/options.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { RequestError } from "../../errors.ts";
@@ -59,6 +61,7 @@ export function voterRegisters(
         Promise.reject(new TypeError("There is no storage")),
     others: () =>
       [...scope.members.keys()].filter((id) => !internals.isGuest(id)),
+    isPresent: (id) => scope.members.has(id),
     async send(to, kind, bytes, timeout) {
       try {
         const answer = await scope.request(to, kind, packer.pack(bytes), {
@@ -83,6 +86,23 @@ export function voterRegisters(
       );
     });
   }
+  scope.onSystem("join", ({ id }) => registers.joined(id));
+  // Objects report their missing servers themselves.
+  const report = isPrivate ? null : new LastingProblem(scope);
+  const countMissing = (): void => {
+    const { missing } = registers;
+    counters.missingVoters = missing.length;
+    report?.set(
+      missing.length === 0
+        ? null
+        : `this node does not reach the voters ${
+          listed(missing)
+        }, so fewer further failures are tolerated. Start them, or check the network`,
+    );
+  };
+  countMissing();
+  scope.onSystem("join", countMissing);
+  scope.onSystem("leave", countMissing);
   return registers;
 }
 

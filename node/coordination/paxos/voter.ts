@@ -57,6 +57,8 @@ export class Voter {
   readonly uid: string;
   /** `true` once it has accepted a state since it was opened. */
   hasAccepted = false;
+  /** `true` while its disk may be a backup: from a start with `acceptLoss` until it accepts a state. */
+  isRestored = false;
   readonly #table: StoredTable;
   #configuration: Configuration | null = null;
   #isBlank = true;
@@ -278,6 +280,7 @@ export class Voter {
       ballot: isPrepare ? accepted : ballot,
       state: isPrepare ? state : null,
       age,
+      ...this.isRestored && { isRestored: true },
     };
   }
 
@@ -341,6 +344,7 @@ export class Voter {
     this.#accepted = { ballot, n, state };
     this.#acceptedAt = this.#now();
     this.hasAccepted = true;
+    this.isRestored = false;
     // The same proposer may continue without asking for a promise.
     this.#promised = ballot + PLACES;
   }

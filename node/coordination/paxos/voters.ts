@@ -5,7 +5,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import { setBounded } from "../../common/bounded.ts";
-import { majorityHas } from "../../common/majority.ts";
+import { isMajority } from "../../common/majority.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { reasonOf } from "../../errors.ts";
 import { CoordinationError } from "../errors.ts";
@@ -150,12 +150,21 @@ export class VoterRegisters implements Registers {
     return this.#vote.others;
   }
 
+  /** The voters that are not in the cluster. */
+  get missing(): readonly string[] {
+    const present = new Set([this.#context.id, ...this.#context.others()]);
+    return this.#voters.filter((id) => !present.has(id));
+  }
+
+  /** Handles that a node has joined the cluster. It may know a newer configuration. */
+  joined(id: string): void {
+    if (this.#voters.includes(id)) this.#sleep.wake();
+  }
+
   /** Returns false if no majority of the voters is in the cluster. */
   mayDecide(): boolean {
-    const { id, others } = this.#context;
-    const voters = this.#voters;
-    const present = new Set([id, ...others()]);
-    return majorityHas(voters, (id) => present.has(id));
+    const { length } = this.#voters;
+    return isMajority(length - this.missing.length, length);
   }
 
   /** Stops voting. Calls that wait fail. */

@@ -31,6 +31,8 @@ export interface VotersContext {
   openTable(): Promise<StoredTable>;
   /** Returns the ids of all other nodes. */
   others(): Iterable<string>;
+  /** Returns true if another node is in the cluster. Without it, a voter never asks whether it was replaced. */
+  isPresent?(id: string): boolean;
   /** Sends a message to another node. Never rejects. */
   send(
     to: string,

@@ -165,6 +165,8 @@ async function loseWhileGrowing(parts: VoterParts): Promise<void> {
   cluster.start("a", THREE);
   await cluster.pass(3_000);
   await cluster.checkHealed(THREE);
+  // They would have had a majority of their own until then.
+  assertEquals(cluster.warnings.filter((one) => /old votes/.test(one)), []);
 }
 
 /** Join requests of earlier runs of two voters arrive late. */

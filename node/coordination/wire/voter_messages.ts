@@ -41,13 +41,14 @@ export interface Vote {
 export type VoteAnswer =
   /**
    * It agrees. To `prepare`, it returns the state that it accepted last, with its ballot, and the
-   * time since then in ms.
+   * time since then in ms. `isRestored`: its disk may be a backup, and it has accepted nothing since.
    */
   | {
     readonly kind: "ok";
     readonly ballot: number;
     readonly state: Uint8Array | null;
     readonly age?: number;
+    readonly isRestored?: true;
   }
   /** It has promised a ballot that is higher. */
   | { readonly kind: "above"; readonly promised: number }
@@ -211,7 +212,12 @@ export function encodeVoteAnswer(answer: VoteAnswer): Uint8Array {
   if (answer.kind === "ok") {
     writer.u64(answer.ballot);
     writer.bytesOrNull(answer.state);
-    writeAge(writer, answer.age);
+    // Released nodes ignore the last byte.
+    writeAge(
+      writer,
+      answer.isRestored ? Math.max(1, answer.age ?? 0) : answer.age,
+    );
+    if (answer.isRestored) writer.u8(1);
   } else if (answer.kind === "above") writer.u64(answer.promised);
   else if (answer.kind === "newer") {
     writeConfiguration(writer, answer.configuration);
@@ -225,7 +231,9 @@ export function decodeVoteAnswer(bytes: Uint8Array): VoteAnswer {
   if (kind === "ok") {
     const ballot = reader.u64();
     const state = reader.bytesOrNull();
-    return { kind, ballot, state, ...readAge(reader) };
+    const answer = { kind, ballot, state, ...readAge(reader) };
+    const isRestored = !reader.done && reader.u8() === 1;
+    return isRestored ? { ...answer, isRestored } : answer;
   }
   if (kind === "above") return { kind, promised: reader.u64() };
   if (kind === "newer") {
