@@ -556,6 +556,7 @@ function nodeInternals(
 ): NodeInternals {
   // Each maps to its own result. An application has one or two.
   const shared = new Map<unknown, never>();
+  let storages = 0;
   return {
     storage,
     voters,
@@ -564,9 +565,9 @@ function nodeInternals(
     isLinkedByRouter: Boolean(network.linking),
     addressesAt: (ips) => network.addressesAt(ips),
     dial: (id, address) => network.dial(id, address),
-    shared<T>(behaviour: (scope: never) => T): T {
+    shared<T>(behaviour: (scope: never) => T, own?: string): T {
       if (!shared.has(behaviour)) {
-        const name = `devts.storage${shared.size || ""}`;
+        const name = own ?? `devts.storage${storages++ || ""}`;
         shared.set(
           behaviour,
           behaviours.use(name, behaviour as Behaviour<never>),

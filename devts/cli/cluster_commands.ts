@@ -18,6 +18,7 @@ import { runBench } from "./bench.ts";
 import { joinCluster } from "./cluster_session.ts";
 import { readValue, writeMap } from "./map_file.ts";
 import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
+import { remove } from "./remove.ts";
 import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
 import { servePage } from "../inspect/server.ts";
 import { readText } from "../compose/key_files.ts";
@@ -60,6 +61,12 @@ export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
     "",
     "lists who owns objects, the calls that wait, and the largest keys",
     objects,
+  ),
+  inCluster(
+    "remove",
+    "ID",
+    "retires a storage server for good, running or not, and waits until\nevery key has its replicas again; pass the whole ID",
+    remove,
   ),
   inCluster("emit", "NAME [DATA]", "sends an event", emit),
   inCluster(

@@ -28,6 +28,9 @@ export interface NodeInternals {
   addressesAt(ips: () => readonly string[]): readonly string[];
   /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */
   dial(id: string, address: string): Promise<string | null>;
-  /** Returns the result of a behaviour that all features of the node share. The first call creates it. */
-  shared<T>(behaviour: (scope: never) => T): T;
+  /**
+   * Returns the result of a behaviour that all features of the node share. The first call creates it. Without
+   * a name, it is the next connection to a storage.
+   */
+  shared<T>(behaviour: (scope: never) => T, name?: string): T;
 }

@@ -23,7 +23,7 @@ import { decidersOf } from "./inheritance.ts";
 import { Jobs } from "./jobs.ts";
 import { PREFIX } from "./keys.ts";
 import { type Lease, type Lock, Locks } from "./locks.ts";
-import { memoryRegisters } from "./memory.ts";
+import { areInMemory, memoryRegisters } from "./memory.ts";
 import { type MemoryEvents, noticeOtherMemories } from "./other_memories.ts";
 import { canDecide } from "./paxos/membership.ts";
 import type { OwnRegisters, Registers } from "./registers.ts";
@@ -141,6 +141,12 @@ export function votersOf(one: Coordination): readonly string[] | undefined {
   return others.length > 0 ? others : one.voters;
 }
 
+/** Returns true if a coordination may serve a single node. Registers that are an object do not say it. */
+export function mayBeAlone(one: Coordination): boolean {
+  return one.isAlone === true ||
+    one instanceof NodeCoordination && one.own === undefined;
+}
+
 /** Resolves once this node can use a coordination, also if others run without it. */
 export function usable(one: Coordination): Promise<void> {
   return one instanceof NodeCoordination ? one.usable : one.ready;
@@ -216,7 +222,7 @@ class NodeCoordination implements Coordination {
     readonly voters?: readonly string[],
   ) {
     const { id, clock, wallClock, random } = scope;
-    this.isAlone = own === undefined || voters?.length === 1;
+    this.isAlone = areInMemory(registers) || voters?.length === 1;
     this.counters = counters;
     this.own = own;
     this.#scope = scope;

@@ -12,8 +12,10 @@ export interface ObjectCounters {
   readonly ownedPartitions: number;
   /** Number of partitions of which this node knows no owner that answers now. */
   readonly partitionsWithoutOwner: number;
-  /** Number of partitions of this node whose calls wait, as most of their copies do not answer. */
+  /** Number of partitions of this node whose calls wait, as no majority of their replicas answers. */
   readonly partitionsWithoutCopies: number;
+  /** Number of partitions of this node that have fewer working replicas than configured now. */
+  readonly underReplicatedPartitions: number;
   /** Number of objects in memory now. */
   readonly objects: number;
   /** Number of keys of this node that programs on any node watch now. */
@@ -60,6 +62,7 @@ export function newCounts(): ObjectCounts {
     ownedPartitions: 0,
     partitionsWithoutOwner: 0,
     partitionsWithoutCopies: 0,
+    underReplicatedPartitions: 0,
     objects: 0,
     watchedKeys: 0,
     loaded: 0,

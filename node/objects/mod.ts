@@ -9,6 +9,11 @@ export type { KeySize, ObjectCounters } from "./counters.ts";
 export * from "./errors.ts";
 export { type RowRange, type Store } from "./owner/key_store.ts";
 export { KeyedObject, type ObjectClass } from "./keyed_object.ts";
+export {
+  type RemovalProgress,
+  removeServer,
+  type RemoveServerOptions,
+} from "./remove_server.ts";
 export { objects } from "./objects.ts";
 export type * from "./sendable.ts";
 export type * from "./types.ts";

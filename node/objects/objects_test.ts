@@ -345,7 +345,7 @@ Deno.test("a disk that fails is in the log once, until it has worked again", asy
     await eventually(() => logger.of("error").length === length + failures);
     assertStringIncludes(
       logger.of("error").at(-1) ?? "",
-      "cannot store copies of keys: the disk is full",
+      "cannot store replicas: the disk is full",
     );
   }
 });

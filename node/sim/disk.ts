@@ -28,6 +28,13 @@ export class Disk {
   readonly #tables = new Map<string, Rows>();
   #pending: PendingCommit[] = [];
 
+  /** Returns a backup: another disk with the committed rows. */
+  copy(): Disk {
+    const copy = new Disk();
+    for (const [id, rows] of this.#tables) copy.#tables.set(id, new Map(rows));
+    return copy;
+  }
+
   /** Returns the disk as a storage for the next run of its machine. */
   attach(
     { clock, random }: Pick<VirtualMachine, "clock" | "random">,

@@ -250,7 +250,7 @@ export class Membership {
   async #vote(voter: Voter, vote: Vote): Promise<VoteAnswer> {
     const { uid, kind, configuration } = vote;
     // A late command of an earlier run of this node may have given its place away.
-    const mayBeReplaced = uid !== voter.uid &&
+    const mayBeReplaced = this.#context.acceptsLoss && uid !== voter.uid &&
       kind !== "copy" && configuration.founded === voter.configuration?.founded;
     if (mayBeReplaced) {
       await voter.adopt(configuration);

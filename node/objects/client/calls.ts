@@ -18,7 +18,8 @@ import {
   Encoder,
   lengthOf,
 } from "../wire/encoded_values.ts";
-import { isAway, type Lack, Outages } from "./outages.ts";
+import { isAway } from "../../behaviours/members.ts";
+import { type Lack, Outages } from "./outages.ts";
 import { CallChannel, type CallTarget } from "./call_channel.ts";
 import {
   closedMeanwhile,

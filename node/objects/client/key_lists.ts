@@ -9,7 +9,7 @@ import {
   writeKeysQuestion,
 } from "../wire/key_messages.ts";
 import { KEYS } from "../wire/object_messages.ts";
-import { isAway } from "./outages.ts";
+import { isAway } from "../../behaviours/members.ts";
 import { NO_SERVER } from "./call_errors.ts";
 import { TimeoutError } from "../errors.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";

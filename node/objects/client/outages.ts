@@ -1,6 +1,7 @@
 /** Finds out whether too few servers run for a key, to say which ones are missing. */
 import { setBounded } from "../../common/bounded.ts";
 import { isMajority, majorityOf } from "../../common/majority.ts";
+import { isAway } from "../../behaviours/members.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import type { ExchangeEvents } from "../exchange.ts";
 
@@ -31,7 +32,7 @@ export class Outages {
     });
   }
 
-  /** Returns the missing ones if half of some nodes or more are away, and otherwise `null`. */
+  /** Returns the missing ones if no majority of some nodes is in the cluster, and otherwise `null`. */
   among(ids: readonly string[]): Lack | null {
     const missing = ids.filter((id) => isAway(this.#scope, id));
     const present = ids.length - missing.length;
@@ -41,12 +42,4 @@ export class Outages {
     const since = times[ids.length - majorityOf(ids.length)] ?? this.#started;
     return { missing, since };
   }
-}
-
-/** Returns true if a node is not in the cluster. */
-export function isAway(
-  { id: self, members }: Pick<Scope, "id" | "members">,
-  id: string,
-): boolean {
-  return id !== self && !members.has(id);
 }

@@ -1,18 +1,23 @@
 /** Replicas on the disks of the hosts. Only a host with a replica of a partition may own it. */
 import { pause } from "@devts/routing/clock";
+import { LastingProblem } from "../../behaviours/lasting_problem.ts";
+import { majorityHas } from "../../common/majority.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import type { Storage } from "../../storage/types.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
-import { type Hosts, isMajority } from "../replication/quorum.ts";
+import type { Hosts } from "../replication/quorum.ts";
 import { RemoteReplica, serveReplica } from "../replication/remote_replica.ts";
 import { isOk, type Replica, type Term } from "../wire/replica.ts";
 import { AbsentHosts } from "./absent_hosts.ts";
+import { Evacuation } from "./evacuation.ts";
 import {
   MIXED_BACKENDS,
   type Placement,
   type PlacementContext,
 } from "./placement.ts";
+import { describeShortage } from "./redundancy.ts";
+import { epochAt, withMinEpoch } from "./restore.ts";
 import { ReplicaMover } from "./replica_mover.ts";
 import {
   diskOf,
@@ -34,7 +39,9 @@ const STOP_SPREAD = 100;
 const DROP_INTERVAL = 60_000;
 
 const LOST_TABLE =
-  "the voters know nothing of the copies in its storage, as if they had lost their disks. To begin with empty objects, delete the storage of all nodes";
+  "its storage has data that these voters do not know. If you have changed the option `voters`, `registers` or `coordination`, change it back: the data belongs to the former ones, and `devts backup` and `devts restore` move it. If the voters have lost their disks, restore their backups";
+const REMOVED =
+  "it was removed from the cluster, and only calls. To add it again, start it with an empty storage";
 const OTHER_TABLE =
   "its storage has other objects than those of the voters. To use the latter, move its storage away. To keep its own, stop all nodes, and begin with its storage alone";
 
@@ -43,12 +50,16 @@ export interface DiskPlacementContext extends PlacementContext {
   readonly storage: Storage;
   /** Number of replicas of each partition. */
   readonly copyCount: number;
+  /** Number of hosts that the first start waits for. Further replicas are added as hosts join. */
+  readonly firstCount: number;
   /** `true` if no other node can use the table. */
   readonly isAlone: boolean;
   /** `true` if keys go on without the data of lost disks. */
   readonly acceptsLoss: boolean;
   /** Is called as soon as the disk has promised a partition to an owner. */
   onPromise(partition: number, epoch: number): void;
+  /** Is called if the voters have no table for the data on the disk. */
+  onLostTable(why: string): void;
 }
 
 /** The disk of this host, and its place among the others. */
@@ -62,6 +73,11 @@ export class DiskPlacement implements Placement {
   readonly #remotes = new Map<string, Replica>();
   readonly #mover: ReplicaMover;
   readonly #absent: AbsentHosts;
+  readonly #shortage: LastingProblem;
+  /** `true` while the disk may be a backup, and the table does not account for that. */
+  #isRestored: boolean;
+  /** An epoch above those from before this start. */
+  readonly #startEpoch: number;
   /** When the disk was opened, and when old replicas were last deleted, in ms. */
   readonly #opened: number;
   #dropped: number;
@@ -83,6 +99,10 @@ export class DiskPlacement implements Placement {
       times.away,
       (host) => this.isAlive(host),
     );
+    this.#shortage = new LastingProblem(scope);
+    scope.draining.addEventListener("abort", () => this.#shortage.set(null));
+    this.#startEpoch = epochAt(scope.wallClock());
+    this.#isRestored = context.acceptsLoss && disk.tableId !== "";
     serveReplica(exchange, disk.uid, disk);
   }
 
@@ -100,8 +120,7 @@ export class DiskPlacement implements Placement {
         await storage.open({ cluster, name }, logger),
       ),
       onPromise,
-      onFailure: (error, verb) =>
-        scope.fault(error, `cannot ${verb} copies of keys`),
+      onFailure: (error, verb) => scope.fault(error, `cannot ${verb} replicas`),
     });
     return new DiskPlacement(context, disk);
   }
@@ -111,19 +130,18 @@ export class DiskPlacement implements Placement {
   }
 
   async join(): Promise<void> {
-    const { table, scope, copyCount, isAlone, acceptsLoss } = this.#context;
+    const { table, scope, firstCount, isAlone, acceptsLoss } = this.#context;
     const disk = this.#disk;
     if (scope.signal.aborted) return;
     const { original } = disk;
     if (original !== "" && original !== scope.id && !acceptsLoss) {
       return this.#exclude(
-        `its storage is an old copy of that of node "${original}": delete it, and this node gets copies of its own. If the original is lost, pass \`acceptLoss: true\` to use the copy`,
+        `its storage is an old copy of that of node "${original}": delete it, and this node gets replicas of its own. If the original is lost, pass \`acceptLoss: true\` to use the copy`,
       );
     }
     this.#mayJoin = true;
-    const { partitions } = this.#context.times;
     const id = Math.floor(scope.random() * 2 ** 48).toString(36);
-    const first = { id, number: 0, copies: copyCount, hosts: [] };
+    const first = { id, number: 0, copies: firstCount, hosts: [] };
     /** A member whose disk has the same number. */
     let twin = "";
     /** Time after which this node knows all members, if that matters. */
@@ -143,18 +161,16 @@ export class DiskPlacement implements Placement {
         : 0;
       if (twin !== "" || wait > 0) return null;
       const renamed = before ? withRenamed(old, before, this.self) : old;
-      const raised = copyCount > old.copies
-        ? { ...renamed, copies: copyCount }
-        : renamed;
-      return withHost(raised, this.self, partitions) ??
-        (raised === old ? null : raised);
+      if (renamed.removed?.includes(this.self)) return null;
+      const joined = this.#withSelf(renamed);
+      return joined === old ? null : joined;
     });
     if (twin !== "") {
       // It may be an earlier run of this node, which leaves soon. Then this host tries again.
       if (!await this.#context.hosts.liveness.isReady(twin)) return;
       await disk.setOriginal(twin);
       return this.#exclude(
-        `its storage is a copy of that of node "${twin}", which runs: delete it, and this node gets copies of its own`,
+        `its storage is a copy of that of node "${twin}", which runs: delete it, and this node gets replicas of its own`,
       );
     }
     if (wait > 0) {
@@ -164,7 +180,34 @@ export class DiskPlacement implements Placement {
     const isHost = table.current?.hosts.includes(this.self) === true;
     if (isHost && original !== "") await disk.setOriginal("");
     const mayBeLost = !table.current && disk.tableId !== "";
-    if (mayBeLost && await table.isMissing()) this.#exclude(LOST_TABLE);
+    if (mayBeLost && await table.isMissing()) {
+      this.#exclude(LOST_TABLE);
+      this.#context.onLostTable(LOST_TABLE);
+    }
+  }
+
+  /** Returns the table with this host in it, which is the same one if nothing changes. */
+  #withSelf(table: ObjectTable): ObjectTable {
+    const { copyCount, firstCount, times, scope } = this.#context;
+    const { self } = this;
+    const atLeast = (one: ObjectTable, copies: number): ObjectTable =>
+      copies > one.copies ? { ...one, copies } : one;
+    let joined = this.#withEpochs(atLeast(table, firstCount));
+    joined = withHost(joined, self, times.partitions) ?? joined;
+    if (joined.partitions.length > 0) joined = atLeast(joined, copyCount);
+    const { leaving = [] } = joined;
+    if (!leaving.includes(self) || scope.draining.aborted) return joined;
+    return { ...joined, leaving: leaving.filter((host) => host !== self) };
+  }
+
+  /** Returns a table whose new epochs are above those that this disk has promised, or may have lost. */
+  #withEpochs(table: ObjectTable): ObjectTable {
+    const unknown = table.partitions.map(({ epoch }, n) => {
+      const promised = this.#disk.promisedEpoch(n);
+      return promised > epoch ? promised : 0;
+    });
+    const lost = this.#isRestored ? this.#startEpoch : 0;
+    return withMinEpoch(table, Math.max(lost, ...unknown));
   }
 
   accepts({ id, copies }: ObjectTable): boolean {
@@ -178,7 +221,9 @@ export class DiskPlacement implements Placement {
     return false;
   }
 
-  follow({ id, hosts }: ObjectTable): void {
+  follow({ id, hosts, removed, minEpoch = 0 }: ObjectTable): void {
+    if (minEpoch >= this.#startEpoch) this.#isRestored = false;
+    if (removed?.includes(this.self)) this.#exclude(REMOVED, "warn");
     for (const host of this.#remotes.keys()) {
       if (!hosts.includes(host)) this.#remotes.delete(host);
     }
@@ -204,7 +249,7 @@ export class DiskPlacement implements Placement {
     const { table: { current }, acceptsLoss } = this.#context;
     if (!current || !acceptsLoss) return copies;
     const isKnown = (host: string): boolean => current.hosts.includes(host);
-    if (isMajority(copies, isKnown)) return copies;
+    if (majorityHas(copies, isKnown)) return copies;
     const left = copies.filter(isKnown);
     return left.length > 0 ? left : this.#mover.wanted(current)[n] ?? copies;
   }
@@ -224,12 +269,16 @@ export class DiskPlacement implements Placement {
     return remote;
   }
 
-  beforeClaim(): Promise<boolean> {
-    return Promise.resolve(true);
+  async beforeClaim(): Promise<boolean> {
+    if (!this.#isRestored) return true;
+    await this.#context.table.change((table) =>
+      table && this.accepts(table) ? this.#withEpochs(table) : null
+    );
+    return !this.#isRestored;
   }
 
   hasUsed(partition: number, epoch: number): boolean {
-    return this.#disk.promisedEpoch(partition) >= epoch;
+    return this.#isRestored || this.#disk.promisedEpoch(partition) >= epoch;
   }
 
   async use(term: Term): Promise<boolean> {
@@ -250,9 +299,13 @@ export class DiskPlacement implements Placement {
     if (!hosts.hasDrainingCallers && !mayFollow) return false;
     return table.current?.partitions.some(({ copies, next }) =>
       [copies, next ?? []].some((set) =>
-        set.includes(this.self) && !isMajority(set, (one) => hosts.stays(one))
+        set.includes(this.self) && !majorityHas(set, (one) => hosts.stays(one))
       )
     ) === true;
+  }
+
+  evacuate(isOver: () => boolean): Promise<void> {
+    return new Evacuation(this.#context, this.self, this.#mover).run(isOver);
   }
 
   needsWork(own: OwnedPartition): boolean {
@@ -260,8 +313,14 @@ export class DiskPlacement implements Placement {
   }
 
   async maintain(table: ObjectTable, isCalm: boolean): Promise<void> {
-    const { scope } = this.#context;
-    if (this.#mayJoin && !table.hosts.includes(this.self)) await this.join();
+    const { scope, owned } = this.#context;
+    this.#shortage.set(
+      describeShortage(table, owned, (host) => this.isAlive(host)),
+    );
+    const isOut = !table.hosts.includes(this.self) ||
+      table.leaving?.includes(this.self) === true;
+    const isRemoved = table.removed?.includes(this.self) === true;
+    if (this.#mayJoin && isOut && !isRemoved) await this.join();
     await this.#absent.remove(table);
     await this.#mover.step(table, isCalm);
     if (scope.clock.now() - this.#dropped <= DROP_INTERVAL) return;
@@ -298,9 +357,9 @@ export class DiskPlacement implements Placement {
     }
   }
 
-  #exclude(why: string): void {
+  #exclude(why: string, level: "warn" | "error" = "error"): void {
     if (this.#isExcluded) return;
     this.#isExcluded = true;
-    this.#context.scope.logger.error(`this node owns no objects: ${why}`);
+    this.#context.scope.logger[level](`this node owns no objects: ${why}`);
   }
 }

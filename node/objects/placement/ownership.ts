@@ -18,6 +18,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import { Condition } from "../../common/condition.ts";
+import { isMajority } from "../../common/majority.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { settledWithin } from "../../drainer.ts";
 import type { ObjectCounts } from "../counters.ts";
@@ -212,9 +213,9 @@ export class Ownership implements HostFollower {
    */
   async drain(): Promise<void> {
     this.#advance("draining");
-    await this.#changed.until(() =>
-      this.#phase === "closing" || !this.#has("leaving")
-    );
+    const isClosing = (): boolean => this.#phase === "closing";
+    await this.#changed.until(() => isClosing() || !this.#has("leaving"));
+    await this.#placement.evacuate?.(isClosing);
   }
 
   /**
@@ -342,7 +343,7 @@ export class Ownership implements HostFollower {
     }
     const candidates = placement.candidates(n, entry);
     const alive = candidates.filter((host) => placement.isAlive(host));
-    if (!alive.includes(self) || 2 * alive.length <= candidates.length) {
+    if (!alive.includes(self) || !isMajority(alive.length, candidates.length)) {
       return false;
     }
     if (this.#phase === "draining" && alive.some((one) => hosts.stays(one))) {
@@ -376,7 +377,12 @@ export class Ownership implements HostFollower {
         if (epoch === 0 || owner === "" && last !== "") free.add(n);
         const copies = placement.copiesAfterClaim(n, entry);
         // A table that has lost commits must not make this run use an epoch twice.
-        const after = { ...entry, epoch: Math.max(epoch, this.#slot(n).epoch) };
+        const used = Math.max(
+          epoch,
+          this.#slot(n).epoch,
+          current?.minEpoch ?? 0,
+        );
+        const after = { ...entry, epoch: used };
         changes.set(n, claimedEntry(after, placement.self, copies));
       }
       return current && changes.size > 0
@@ -414,8 +420,10 @@ export class Ownership implements HostFollower {
   /** Returns true if the last owner has stopped, and has given this host an epoch that it has never used. */
   #isHandedToUs(n: number, { owner, epoch, last }: PartitionEntry): boolean {
     const { self } = this.#placement;
+    const minEpoch = this.#context.table.current?.minEpoch ?? 0;
     return owner === self && last !== "" && last !== self &&
-      epoch > this.#slot(n).epoch && !this.#placement.hasUsed(n, epoch);
+      epoch > Math.max(this.#slot(n).epoch, minEpoch) &&
+      !this.#placement.hasUsed(n, epoch);
   }
 
   async #accept(n: number, epoch: number, table: number): Promise<void> {
@@ -498,7 +506,8 @@ export class Ownership implements HostFollower {
     this.#enter(n, { name: "releasing" });
     await this.#context.table.change((current) => {
       const entry = current?.partitions[n];
-      const stopped = entry && stoppedEntry(entry, owner, isFree, successor);
+      const stopped = entry &&
+        stoppedEntry(entry, owner, isFree, successor, current?.minEpoch);
       return current && stopped
         ? withPartitions(current, new Map([[n, stopped]]))
         : null;

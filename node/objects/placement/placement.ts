@@ -87,6 +87,9 @@ export interface Placement {
   /** Returns true while other nodes that drain cannot finish without this host, which has drained for `time` ms. */
   isNeeded(time: number): boolean;
 
+  /** Moves away the data that the stop of this host would make unavailable, until `isOver` returns true. */
+  evacuate?(isOver: () => boolean): Promise<void>;
+
   /** Returns true if {@linkcode maintain} has work to do on a partition. */
   needsWork(own: OwnedPartition): boolean;
   /** Starts background work, such as repairs. `isCalm` is true if no member has come or gone lately. */

@@ -3,13 +3,15 @@
  * consensus: while the table names `next` replicas, a commit needs a majority of both sets.
  */
 import { pause } from "@devts/routing/clock";
+import { majorityHas } from "../../common/majority.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
-import { isMajority, OutageError } from "../replication/quorum.ts";
+import { OutageError } from "../replication/quorum.ts";
 import type { PlacementContext } from "./placement.ts";
 import {
   type ObjectTable,
   type PartitionEntry,
   placement,
+  targetsOf,
   withMadeCopies,
   withPartitions,
 } from "./table.ts";
@@ -44,9 +46,9 @@ export class ReplicaMover {
 
   /** Returns the hosts that should have the replicas of each partition, or `null` where they do. */
   wanted(table: ObjectTable): readonly Next[] {
-    const { id, number, hosts, partitions, copies } = table;
+    const { id, number, partitions, copies } = table;
     if (this.#wanted.number !== number) {
-      const wanted = placement(hosts, partitions.length, copies, id);
+      const wanted = placement(targetsOf(table), partitions.length, copies, id);
       this.#wanted = {
         number,
         hosts: wanted.map((hosts, n) =>
@@ -64,12 +66,13 @@ export class ReplicaMover {
     let left = MAX_BUSY;
     for (const { isBusy } of owned.values()) if (isBusy) left--;
     const count = table.partitions.length;
+    const targets = targetsOf(table);
     const first = this.#cursor + 1;
     for (let i = 0; i < count && left > 0; i++) {
       const n = (first + i) % count;
       const own = owned.get(n);
       if (!own || own.isBusy || !own.quorum.isOpen) continue;
-      const next = this.#nextOf(own, table, isCalm);
+      const next = this.#nextOf(own, table, targets, isCalm);
       if (next !== undefined) changes.set(n, next);
       // Others can be repaired while this one has no majority.
       else if (own.quorum.hasCopies && own.needsRepair) this.#repair(own);
@@ -83,13 +86,14 @@ export class ReplicaMover {
   #nextOf(
     own: OwnedPartition,
     table: ObjectTable,
+    targets: readonly string[],
     isCalm: boolean,
   ): Next | undefined {
     const { quorum } = own;
     const { copies, next } = quorum;
     const isAlive = (host: string): boolean => quorum.isAlive(host);
-    const isKnown = (host: string): boolean => table.hosts.includes(host);
-    if (next && !(isMajority(next, isAlive) && next.every(isKnown))) {
+    const isTarget = (host: string): boolean => targets.includes(host);
+    if (next && !(majorityHas(next, isAlive) && next.every(isTarget))) {
       const now = this.#context.scope.clock.now();
       const since = this.#stuck.get(own) ?? now;
       this.#stuck.set(own, since);
@@ -98,8 +102,8 @@ export class ReplicaMover {
     this.#stuck.delete(own);
     const wanted = this.wanted(table)[quorum.partition];
     if (next || !wanted || !wanted.every(isAlive)) return undefined;
-    // A host that has left the table is replaced at once, others when nobody comes or goes.
-    return isCalm || !copies.every(isKnown) ? wanted : undefined;
+    // A host that has left the table, or is leaving, is replaced at once, others when nobody comes or goes.
+    return isCalm || !copies.every(isTarget) ? wanted : undefined;
   }
 
   async #setNext(changes: ReadonlyMap<number, Next>): Promise<void> {

@@ -4,6 +4,8 @@
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
+import { majorityHas } from "../../common/majority.ts";
+import { votersOf } from "../../coordination/coordination.ts";
 import { CoordinationError } from "../../coordination/errors.ts";
 import { OBJECT_TABLES } from "../../coordination/keys.ts";
 import type { Coordination } from "../../coordination/types.ts";
@@ -22,6 +24,8 @@ import {
   writeTable,
 } from "../wire/object_table.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import { isAway } from "../../behaviours/members.ts";
+import { highestEpoch, withMinEpoch } from "./restore.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";
 
 /** Interval at which a node compares its table with another one, in ms. */
@@ -82,6 +86,19 @@ export class SharedTable {
   /** Sets the parts that follow the table. */
   run(followers: readonly TableFollower[]): void {
     this.#followers = followers;
+  }
+
+  /** The voters that agree on the table; empty if another system does that. */
+  get voters(): readonly string[] {
+    return votersOf(this.#context.coordination) ?? [];
+  }
+
+  /** `false` if a change would fail now, as no majority of the voters is in the cluster. */
+  get hasVoters(): boolean {
+    const { scope } = this.#context;
+    const { voters } = this;
+    return voters.length === 0 ||
+      majorityHas(voters, (id) => !isAway(scope, id));
   }
 
   /** Number of the newest table. */
@@ -173,11 +190,13 @@ export class SharedTable {
     try {
       await coordination.update<Wire | undefined>(this.#key, (value) => {
         const old = value === undefined ? null : decodeTable(unpack(value));
-        // Nodes only follow the table of the voters if its number is above that of the lost ones.
-        const isOld = isBefore(old, known);
-        const table = applyEdits(old, edits) ?? (isOld ? old : null);
-        const last = isOld ? known : old;
-        made = table && { ...table, number: (last?.number ?? 0) + 1 };
+        // If the voters have lost changes, the number and the epochs continue above the lost ones.
+        const lost = isBefore(old, known) ? known : null;
+        const base = old && lost ? withMinEpoch(old, highestEpoch(lost)) : old;
+        const table = applyEdits(base, edits) ?? (lost && base);
+        // After a restore, nodes that kept running may know any number that was given since the backup.
+        const last = Math.max((lost ?? old)?.number ?? 0, table?.minEpoch ?? 0);
+        made = table && { ...table, number: last + 1 };
         if (made === null) return undefined;
         return exchange.packer.pack(encodeTable(made, roomOf(made)));
       });
@@ -228,16 +247,24 @@ function isBefore(
   agreed: ObjectTable | null,
   known: ObjectTable | null,
 ): boolean {
-  return agreed !== null && agreed.id === known?.id &&
-    agreed.number < known.number;
+  if (agreed === null || agreed.id !== known?.id) return false;
+  if (agreed.number !== known.number) return agreed.number < known.number;
+  // Since the loss, they may have made as many other changes. Released nodes pass on only a part of a table.
+  const essence = ({ hosts, partitions }: ObjectTable): string =>
+    JSON.stringify([
+      hosts,
+      partitions.map(({ owner, epoch, copies }) => [owner, epoch, copies]),
+    ]);
+  return essence(agreed) !== essence(known);
 }
 
 /**
  * Returns the length that a table keeps at the voters, in bytes: enough for other hosts, owners and
- * copies. If it grew, a lost host could not be replaced while other values fill the voters.
+ * replicas. If it grew, a lost host could not be replaced while other values fill the voters.
  */
-function roomOf({ hosts, partitions }: ObjectTable): number {
-  return hosts.join("").length + 10 * partitions.length + 512;
+function roomOf({ hosts, partitions, minEpoch }: ObjectTable): number {
+  const perPartition = minEpoch ? 16 : 10;
+  return hosts.join("").length + perPartition * partitions.length + 512;
 }
 
 /** Applies edits one after the other. Returns `null` if none changes the table. */

@@ -1,5 +1,5 @@
 /**
- * The table of all partitions: who owns them, and which hosts have the copies. The nodes of the
+ * The table of all partitions: who owns them, and which hosts have the replicas. The nodes of the
  * cluster agree on it by coordination, and it only changes when nodes come or go.
  *
  * A host is a node with the contents of its disk: `NODE#DISK`. A node with a new disk is another host.
@@ -12,11 +12,11 @@ export interface PartitionEntry {
   readonly owner: string;
   /** Rises with each owner. */
   readonly epoch: number;
-  /** The hosts that have the copies. */
+  /** The hosts that have the replicas. */
   readonly copies: readonly string[];
-  /** The copies that are being made, or `null`. */
+  /** The replicas that it is moving to, or `null`. */
   readonly next: readonly string[] | null;
-  /** The owner before, if it was open and has stopped in order; otherwise empty. */
+  /** The owner before, if it was open and has stopped cleanly; otherwise empty. */
   readonly last: string;
 }
 
@@ -26,11 +26,25 @@ export interface ObjectTable {
   readonly id: string;
   /** Rises with each change. */
   readonly number: number;
-  /** Number of copies of each key. */
+  /** Number of replicas of each key. */
   readonly copies: number;
   readonly hosts: readonly string[];
   /** Empty until there are enough hosts. */
   readonly partitions: readonly PartitionEntry[];
+  /** New owners get higher epochs than this one: see `restore.ts`. */
+  readonly minEpoch?: number;
+  /** Hosts that get no replicas until they start again: see `evacuation.ts`. */
+  readonly leaving?: readonly string[];
+  /** Hosts that never get replicas again: see `removal.ts`. */
+  readonly removed?: readonly string[];
+}
+
+/** Returns the hosts that should have replicas. Those that are leaving count if too few others are left. */
+export function targetsOf(table: ObjectTable): readonly string[] {
+  const { leaving = [], removed = [], copies } = table;
+  const hosts = table.hosts.filter((host) => !removed.includes(host));
+  const staying = hosts.filter((host) => !leaving.includes(host));
+  return staying.length >= copies ? staying : hosts;
 }
 
 /** Returns the id of the node of a host. */
@@ -64,6 +78,7 @@ export function withRenamed(
   return {
     ...table,
     hosts: renameAll(table.hosts),
+    removed: renameAll(table.removed ?? []),
     partitions: table.partitions.map((entry) => ({
       owner: rename(entry.owner),
       epoch: entry.epoch,
@@ -75,7 +90,7 @@ export function withRenamed(
 }
 
 /**
- * Adds a host, in place of another one of its node. With enough hosts for all copies, the table is
+ * Adds a host, in place of another one of its node. With enough hosts for all replicas, the table is
  * founded. Returns `null` if nothing changes.
  */
 export function withHost(
@@ -120,8 +135,8 @@ export interface Owner {
 }
 
 /**
- * Replaces the copies of a partition by those that were made. Returns `null` if the owner or these
- * copies have changed since they were checked.
+ * Replaces the replicas of a partition by those that were made. Returns `null` if the owner or these
+ * replicas have changed since they were checked.
  */
 export function withMadeCopies(
   table: ObjectTable,
@@ -138,7 +153,7 @@ export function withMadeCopies(
 }
 
 /**
- * Returns the entry of a partition that a host claims. As the former owner may have made other copies, those
+ * Returns the entry of a partition that a host claims. As the former owner may have made other replicas, those
  * that are not complete yet are given up.
  */
 export function claimedEntry(
@@ -152,23 +167,25 @@ export function claimedEntry(
 
 /**
  * Returns the entry of a partition whose owner has stopped, or `null` if it was not the owner. Only an
- * owner that was open knows that earlier ones have stopped, too. It can name an heir, which owns the
- * partition at once; with an empty one, the first living host with a copy claims it.
+ * owner that was open knows that earlier ones have stopped, too. It can name a successor, which owns the
+ * partition at once; with an empty one, the first living host with a replica claims it.
  */
 export function stoppedEntry(
   entry: PartitionEntry,
   { host, epoch }: Owner,
   wasOpen: boolean,
-  heir: string,
+  successor: string,
+  minEpoch = 0,
 ): PartitionEntry | null {
   if (entry.owner !== host || entry.epoch !== epoch) return null;
   if (!wasOpen) return { ...entry, owner: "", last: "" };
-  if (heir === "") return { ...entry, owner: "", last: host };
-  return { ...entry, owner: heir, epoch: epoch + 1, next: null, last: host };
+  if (successor === "") return { ...entry, owner: "", last: host };
+  const later = Math.max(epoch, minEpoch) + 1;
+  return { ...entry, owner: successor, epoch: later, next: null, last: host };
 }
 
 /**
- * Returns the hosts that should have the copies of each partition; the first one should own it. If
+ * Returns the hosts that should have the replicas of each partition; the first one should own it. If
  * hosts come or go, only their partitions move. No host owns many more than the others. `id` is that
  * of the table.
  */

@@ -413,8 +413,6 @@ export class Quorum {
   }
 }
 
-export { majorityHas as isMajority };
-
 function union(
   copies: readonly string[],
   next: readonly string[] | null,

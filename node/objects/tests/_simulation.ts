@@ -39,6 +39,11 @@ export interface ObjectParts {
   readonly internalObjects: typeof internalObjects;
 }
 
+/** Returns true for a module with objects, such as one with a planted fault. */
+export function hasParts(module: object): module is ObjectParts {
+  return "KeyedObject" in module && "internalObjects" in module;
+}
+
 const NAME = "values";
 const NODES = ["n0", "n1", "n2", "n3", "n4"];
 const KEYS = ["k0", "k1", "k2"];

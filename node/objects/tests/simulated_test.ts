@@ -4,7 +4,7 @@ import {
   importMutant,
   type Mutation,
 } from "../../coordination/tests/_mutant.ts";
-import { type ObjectParts, runObjects } from "./_simulation.ts";
+import { hasParts, runObjects } from "./_simulation.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 
@@ -92,8 +92,4 @@ for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
       assert(++seed < first + MISSES, `${MISSES} seeds have not found it`);
     }
   });
-}
-
-function hasParts(module: object): module is ObjectParts {
-  return "KeyedObject" in module && "internalObjects" in module;
 }

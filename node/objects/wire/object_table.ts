@@ -3,13 +3,14 @@
  *
  * ```text
  * table      version u8 = 1 · id · number u48 · copies u8 · names u16 and texts · hosts u16 ·
- *            partitions u16 · partition …
+ *            partitions u16 · partition … · [1 u8 · minEpoch u48 · leaving · removed]
  * partition  owner · epoch · last · copies · next
  * copies     length u8 · host …
+ * leaving    length u16 · name …, and so is removed
  * ```
  *
  * A host is the position of its name, from 1 on, or 0 for nobody. The first names are those of the
- * hosts in the table.
+ * hosts in the table. Released nodes ignore the last part, and drop it when they change the table.
  */
 import type { ObjectTable, PartitionEntry } from "../placement/table.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
@@ -66,6 +67,15 @@ export function writeTable(writer: Writer, table: ObjectTable): void {
     writeHosts(copies);
     writeHosts(next ?? []);
   }
+  const { minEpoch = 0, removed = [] } = table;
+  const leaving = table.leaving?.filter((host) => hosts.includes(host)) ?? [];
+  if (minEpoch + leaving.length + removed.length === 0) return;
+  writer.u8(1);
+  writer.u48(minEpoch);
+  for (const list of [leaving, removed]) {
+    writer.u16(list.length);
+    for (const name of list) writer.text(name);
+  }
 }
 
 /** @throws {SyntaxError} If the bytes are no table, or one of a later version. */
@@ -73,13 +83,15 @@ export function readTable(reader: Reader): ObjectTable {
   const version = reader.u8();
   if (version !== VERSION) {
     throw new SyntaxError(
-      `Cannot read the table of the objects: it has version ${version}, and this program reads ${VERSION}; update all nodes`,
+      `Cannot read the table of the objects: it has version ${version}, and this node reads ${VERSION}; upgrade all nodes`,
     );
   }
   const id = reader.text();
   const number = reader.u48();
   const copies = reader.u8();
-  const names = Array.from({ length: reader.u16() }, () => reader.text());
+  const readNames = (): string[] =>
+    Array.from({ length: reader.u16() }, () => reader.text());
+  const names = readNames();
   const nameOf = (): string => names[reader.number() - 1] ?? "";
   const readHosts = (): string[] =>
     Array.from({ length: reader.u8() }, () => nameOf());
@@ -101,5 +113,8 @@ export function readTable(reader: Reader): ObjectTable {
       };
     },
   );
-  return { id, number, copies, hosts, partitions };
+  const table = { id, number, copies, hosts, partitions };
+  if (reader.done || reader.u8() === 0) return table;
+  const minEpoch = reader.u48();
+  return { ...table, minEpoch, leaving: readNames(), removed: readNames() };
 }

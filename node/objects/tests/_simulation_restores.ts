@@ -1,0 +1,142 @@
+/**
+ * An operator makes backups, replaces disks, restarts servers and restores, in random order. Each restore
+ * takes any earlier backup of each server, also from before other restores, and the servers start at different
+ * times. They must become ready, no write since the last restore may be lost, and tokens must never fall.
+ */
+import { assert, assertEquals } from "@std/assert";
+import { seededRandom } from "@devts/routing/testing";
+import { Disk } from "../../sim/disk.ts";
+import type { ObjectParts } from "./_simulation.ts";
+import { bookOf, KEYS, Servers, VOTERS } from "./_servers.ts";
+
+const STEPS = 9;
+
+/** Runs a seed. Rejects with the steps so far if a rule is broken. */
+export async function runRestores(
+  seed: number,
+  { internalObjects, KeyedObject }: ObjectParts,
+): Promise<void> {
+  const operator = new Operator(seed);
+  operator.servers.create = (options) =>
+    internalObjects(bookOf(KeyedObject), options, {
+      partitions: 4,
+      calm: 1_000,
+    });
+  try {
+    await operator.run();
+  } catch (cause) {
+    throw new Error(`Seed ${seed}: ${operator.steps.join("; ")}`, { cause });
+  }
+}
+
+class Operator {
+  readonly servers: Servers;
+  readonly steps: string[] = [];
+  readonly #random: () => number;
+  readonly #backups = new Map<string, Disk[]>();
+  /** The highest token of each key. */
+  #tokens = KEYS.map(() => 0);
+  /** The lines that all books have: those from before the first backup, and those since the last restore. */
+  #expected = [0];
+  #line = 0;
+
+  constructor(seed: number) {
+    this.servers = new Servers(seed);
+    this.#random = seededRandom(seed);
+  }
+
+  async run(): Promise<void> {
+    await this.servers.start(...VOTERS);
+    this.#tokens = await this.servers.write("a", 0);
+    await this.servers.pass(1_000);
+    for (const id of VOTERS) this.#backUp(id);
+    for (let step = 1; step <= STEPS; step++) {
+      const id = this.#pick(VOTERS);
+      const kind = step === STEPS - 2 ? 1 : this.#random();
+      if (kind < 0.25) await this.#restart(id, false);
+      else if (kind < 0.7) await this.#restart(id, true);
+      else await this.#restore();
+      await this.#write(id);
+      for (const one of VOTERS) if (this.#random() < 0.4) this.#backUp(one);
+      await this.#check(this.#pick(VOTERS));
+    }
+  }
+
+  #backUp(id: string): void {
+    const backups = this.#backups.get(id) ?? [];
+    this.steps.push(`backup ${id}${backups.length}`);
+    backups.push(this.servers.disks.get(id)?.copy() ?? new Disk());
+    this.#backups.set(id, backups);
+  }
+
+  async #restart(id: string, losesDisk: boolean): Promise<void> {
+    this.steps.push(`${losesDisk ? "new disk" : "restart"} ${id}`);
+    if (this.#random() < 0.5) await this.servers.drain(id);
+    else this.servers.crash(id);
+    if (losesDisk) this.servers.disks.delete(id);
+    await this.servers.start(id);
+  }
+
+  async #restore(): Promise<void> {
+    const { servers } = this;
+    servers.crash(...VOTERS);
+    await servers.pass(2_000);
+    const chosen = VOTERS.map((id) => {
+      const backups = this.#backups.get(id) ?? [];
+      const backup = this.#pick(backups);
+      servers.disks.set(id, backup.copy());
+      return `${id}${backups.indexOf(backup)}`;
+    });
+    const late = this.#pick(VOTERS);
+    const delay = this.#pick([0, 3_000, 45_000]);
+    this.steps.push(`restore ${chosen}, ${late} after ${delay} ms`);
+    this.#expected = [0];
+    servers.options = { voters: VOTERS, acceptLoss: true };
+    const early = VOTERS.filter((id) => id !== late);
+    await servers.launch(...early);
+    // Two servers may acknowledge a write before the third one starts.
+    const { books } = servers.get(this.#pick(early));
+    const line = ++this.#line;
+    const writes = Promise.allSettled(
+      KEYS.map((key) => books.get(key, { timeout: 100_000 }).write(line)),
+    );
+    await servers.pass(delay);
+    await servers.start(late);
+    const tokens = (await servers.settle(writes)).map((result) => {
+      if (result.status === "rejected") throw result.reason;
+      return result.value;
+    });
+    this.#acknowledged(line, tokens, 1);
+    servers.options = { voters: VOTERS };
+    await servers.drain(...VOTERS);
+    await servers.start(...VOTERS);
+  }
+
+  async #write(id: string): Promise<void> {
+    const line = ++this.#line;
+    this.#acknowledged(line, await this.servers.write(id, line), 0);
+  }
+
+  #acknowledged(line: number, tokens: number[], rise: number): void {
+    for (const [i, token] of tokens.entries()) {
+      const before = this.#tokens[i] ?? 0;
+      assert(token >= before + rise, `the token ${token} follows ${before}`);
+    }
+    this.#tokens = tokens;
+    this.#expected.push(line);
+  }
+
+  async #check(id: string): Promise<void> {
+    for (const lines of await this.servers.read(id)) {
+      const expected = lines.filter((line) => this.#expected.includes(line));
+      assertEquals(expected, this.#expected);
+      assertEquals(lines, lines.toSorted((a, b) => a - b));
+    }
+  }
+
+  #pick<T>(list: readonly T[]): T {
+    const one = list[Math.floor(list.length * this.#random())];
+    assert(one !== undefined);
+    return one;
+  }
+}
