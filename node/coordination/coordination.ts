@@ -290,7 +290,7 @@ class NodeCoordination implements Coordination {
     return this.#registers.ready;
   }
 
-  /** Makes a call of the program, which need not await it. */
+  /** Makes a call of the application, which need not await it. */
   #call<T>(work: () => Promise<T>): Promise<T> {
     return this.#scope.forProgram((async () => await work())());
   }

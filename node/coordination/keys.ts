@@ -10,7 +10,7 @@ export const PREFIX = {
   running: "o/",
   /** The last runs of jobs. */
   job: "j/",
-  /** Values of the program. */
+  /** Values of the application. */
   value: "v/",
   /** Keys that never have a value. */
   nothing: "n/",

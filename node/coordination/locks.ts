@@ -324,9 +324,9 @@ export function nullIfTemporary(error: unknown): null {
 }
 
 /**
- * Makes a signal call `check` whenever the program reads whether it has aborted. After a pause of
+ * Makes a signal call `check` whenever the application reads whether it has aborted. After a pause of
  * the process, its timers are late, so the signal would abort too late by itself. `noticed` is called
- * whenever the program reads that it has aborted.
+ * whenever the application reads that it has aborted.
  */
 export function checkedSignal(
   signal: AbortSignal,

@@ -101,7 +101,7 @@ const MAX_VALUE = 16_384;
 
 const encoder = new TextEncoder();
 
-/** Returns the length of a text in UTF-8. */
+/** Returns the length of a string in UTF-8. */
 export function byteLengthOf(text: string): number {
   for (let i = 0; i < text.length; i++) {
     if (text.charCodeAt(i) >= 0x80) return encoder.encode(text).length;
@@ -111,7 +111,7 @@ export function byteLengthOf(text: string): number {
 
 /** @throws {CoordinationError} If a key or a value is too long. */
 export function checkLengths(key: string, value: Uint8Array | null): void {
-  // Each character has at least one byte, so a very long text is not encoded.
+  // Each character has at least one byte, so a very long string is not encoded.
   if (key.length > MAX_KEY || byteLengthOf(key) > MAX_KEY) {
     throw new CoordinationError(
       "full",

@@ -200,7 +200,7 @@ export class SlotRegisters implements OwnRegisters {
       this.#problem = "";
       return result;
     } catch (error) {
-      // Locks and leaders try again without an error for the program.
+      // Locks and leaders try again without an error for the application.
       this.#report(error instanceof Error && error.cause || error);
       throw error;
     }

@@ -5,7 +5,7 @@ import { KeyedQueue } from "./keyed_queue.ts";
 import type { Register, Registers } from "./registers.ts";
 import type { AddOptions, SetOptions, VersionedValue } from "./types.ts";
 
-/** Values of the program, encoded by the codec of its node. */
+/** Values of the application, encoded by the codec of its node. */
 export class Values {
   readonly #registers: Registers;
   readonly #codec: Codec;

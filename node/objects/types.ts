@@ -27,14 +27,14 @@ export interface ObjectsOptions {
   /**
    * Number of nodes that store each key. With 3, no acknowledged change is lost with one of them. The
    * first nodes wait until that many have a storage. A higher number takes effect when a node starts
-   * with it.
+   * with it. With custom `registers` and no number, one node is enough to start.
    *
    * @default {3, or 1 with a single voter or `memoryRegisters()`}
    */
   readonly copies?: number;
   /**
-   * Lets keys go on without the data of lost disks. Otherwise, the calls of a key fail if most disks
-   * with it are lost. Use it for data that may be lost, such as that of `memoryStorage()`, and to start
+   * Lets keys go on without the data of lost disks. Otherwise, the calls of a key fail if a majority of
+   * its disks is lost. Use it for data that may be lost, such as that of `memoryStorage()`, and to start
    * with copies of the files after all disks were lost.
    *
    * @default {false}

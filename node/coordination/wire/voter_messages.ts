@@ -8,7 +8,7 @@ import type { Change, NoResult } from "../table.ts";
 export interface Member {
   /** The id of the node. */
   readonly id: string;
-  /** A random text that identifies the contents of its disk. */
+  /** A random string that identifies the contents of its disk. */
   readonly uid: string;
 }
 

@@ -60,7 +60,7 @@ interface Situation {
   readonly entry: PartitionEntry | undefined;
   /** The needed nodes that run without these objects. */
   readonly others: string;
-  /** The missing servers if they are no minority. */
+  /** The missing servers if the others are no majority. */
   readonly lack: Lack | null;
   /** The voters if this node knows them, and those that are away. */
   readonly voters: readonly string[];
@@ -119,24 +119,24 @@ function whyNoAnswer(
   if (others !== "") return withoutObjects(others);
   if (lack !== null) return missingServers(lack);
   if (!entry || entry.owner === "") {
-    return `the key has no owner; check that most hosts with its copies run, ${hint}`;
+    return `the key has no owner; check that a majority of its replicas run, ${hint}`;
   }
   const owner = nodeOf(entry.owner);
   if (isMissing) {
-    return `the class of node "${owner}" has no such method; start it with this version of the program, or give the two classes different names in node.use()`;
+    return `the class of node "${owner}" has no such method; start it with this version of the application, or give the two classes different names in node.use()`;
   }
   if (node === "") {
-    return `node "${owner}" owns the key, but cannot execute the call; check that most hosts with its copies run, ${hint}`;
+    return `node "${owner}" owns the key, but cannot execute the call; check that a majority of its replicas run, ${hint}`;
   }
   const runs =
     "the method still runs there, perhaps as it calls `exclusive` inside `exclusive`";
   return entry.copies.every((host) => nodeOf(host) === node)
     ? `node "${node}" has not answered: ${runs}`
-    : `node "${node}" has not answered: check that most hosts with copies of the key run, ${hint}. Otherwise, ${runs}`;
+    : `node "${node}" has not answered: check that a majority of the replicas of the key run, ${hint}. Otherwise, ${runs}`;
 }
 
 function withoutObjects(nodes: string): string {
-  return `these nodes run without these objects: ${nodes}; start them with this version of the program`;
+  return `these nodes run without these objects: ${nodes}; start them with this version of the application`;
 }
 
 /** Says what voters wait for that have never been in the cluster together. */

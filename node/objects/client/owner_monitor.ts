@@ -12,7 +12,7 @@ import { nodeOf } from "../placement/table.ts";
 /** Time without an answer after which an owner is asked whether it runs, in ms. */
 export const SUSPECT_AFTER = 700;
 
-/** Options of {@linkcode Owners}. */
+/** Options of {@linkcode OwnerMonitor}. */
 export interface OwnerMonitorContext {
   readonly scope: Scope<ExchangeEvents>;
   readonly exchange: Exchange;

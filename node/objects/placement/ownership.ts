@@ -567,7 +567,7 @@ export class Ownership implements HostFollower {
     const [first = ""] = entry ? placement.candidates(n, entry) : [];
     if (first === placement.self || !placement.isAlive(first)) return "";
     const isBusy = own.isBusy || own.isRunning || placement.needsWork(own);
-    const canMove = own.quorum.hasCopies && !own.quorum.failing.has(first);
+    const canMove = own.quorum.hasMajority && !own.quorum.failing.has(first);
     return canMove && !isBusy ? first : "";
   }
 

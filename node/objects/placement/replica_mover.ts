@@ -75,7 +75,7 @@ export class ReplicaMover {
       const next = this.#nextOf(own, table, targets, isCalm);
       if (next !== undefined) changes.set(n, next);
       // Others can be repaired while this one has no majority.
-      else if (own.quorum.hasCopies && own.needsRepair) this.#repair(own);
+      else if (own.quorum.hasMajority && own.needsRepair) this.#repair(own);
       else continue;
       left--;
     }

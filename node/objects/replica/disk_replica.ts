@@ -1,5 +1,5 @@
 /**
- * The copies on this host: the data of keys, also of those that other nodes own.
+ * The replicas on this host: the data of keys, also of those that other nodes own.
  *
  * For each partition, the host promises an epoch, and refuses the writes of earlier owners. Promises
  * and data are on the disk before it answers. With each agreement to a write or a question of the
@@ -75,7 +75,7 @@ interface Promised {
   older: number;
   /** The highest number of a table that an owner has named. */
   named: number;
-  /** The version of the last comparison of all copies. */
+  /** The version of the last comparison of all replicas. */
   compared: Version;
   /** Number of changes; 0 if no key is on the disk. */
   changes: number;
@@ -83,7 +83,7 @@ interface Promised {
   hasAlarms: boolean;
 }
 
-/** Options of {@linkcode Copies}. */
+/** Options of {@linkcode DiskReplica}. */
 export interface DiskReplicaContext {
   readonly clock: Clock;
   readonly random: () => number;
@@ -99,11 +99,11 @@ export interface DiskReplicaContext {
   onFailure?(error: unknown, verb: "read" | "store"): void;
 }
 
-/** The copies on this host. */
+/** The replicas on this host. */
 export class DiskReplica implements ComparableReplica {
   /** Number of the disk. A node with a new disk is another host. */
   readonly uid: number;
-  /** The id of the table that the copies belong to; empty if there is none yet. */
+  /** The id of the table that the replicas belong to; empty if there is none yet. */
   #tableId = "";
   /** See `original`. */
   #original = "";
@@ -139,7 +139,7 @@ export class DiskReplica implements ComparableReplica {
     this.#staged = new StagedChanges(context, MAX_STAGED);
   }
 
-  /** Opens the copies on a disk. */
+  /** Opens the replicas on a disk. */
   static async open(context: DiskReplicaContext): Promise<DiskReplica> {
     const { random } = context;
     // A commit in memory is as cheap as a record of the journal.
@@ -149,23 +149,23 @@ export class DiskReplica implements ComparableReplica {
     const [identity = null] = await table.get(["i"]);
     const reader = identity && new Reader(identity);
     const uid = reader?.u48() ?? 1 + Math.floor(random() * (2 ** 48 - 1));
-    const copies = new DiskReplica({ ...context, table }, uid);
+    const disk = new DiskReplica({ ...context, table }, uid);
     if (reader) {
-      copies.#tableId = reader.text();
+      disk.#tableId = reader.text();
       // Disks of earlier versions end here.
-      if (!reader.done) copies.#original = reader.text();
-    } else await table.commit([copies.#identity()]);
+      if (!reader.done) disk.#original = reader.text();
+    } else await table.commit([disk.#identity()]);
     for (const { key, value } of await listAll(table, "p")) {
       const epoch = value ? new Reader(value).u48() : 0;
-      const promised = copies.#promised(Number.parseInt(key.slice(1), 16));
+      const promised = disk.#promised(Number.parseInt(key.slice(1), 16));
       promised.epoch = promised.stored = epoch;
     }
     for (const { key, value } of await listAll(table, "c")) {
-      const promised = copies.#promised(Number.parseInt(key.slice(1), 16));
+      const promised = disk.#promised(Number.parseInt(key.slice(1), 16));
       promised.compared = decodeVersion(value);
     }
     // The first write of a partition has stored a promise, too.
-    await Promise.all([...copies.#promises].map(async ([n, promised]) => {
+    await Promise.all([...disk.#promises].map(async ([n, promised]) => {
       const rows = ["k", "a"].map((kind) =>
         table.list(kind + idOf(n, ""), undefined, 1)
       );
@@ -173,15 +173,15 @@ export class DiskReplica implements ComparableReplica {
       promised.changes = keys.length;
       promised.hasAlarms = alarms.length > 0;
     }));
-    return copies;
+    return disk;
   }
 
-  /** The id of the table that the copies belong to; empty if there is none yet. */
+  /** The id of the table that the replicas belong to; empty if there is none yet. */
   get tableId(): string {
     return this.#tableId;
   }
 
-  /** Binds the copies to a table. */
+  /** Binds the replicas to a table. */
   async join(tableId: string): Promise<void> {
     this.#tableId = tableId;
     await this.#store([this.#identity()]);
@@ -195,7 +195,7 @@ export class DiskReplica implements ComparableReplica {
     return this.#original;
   }
 
-  /** Notes on the disk that it is a copy of that of another node, or with an empty text that it is none. */
+  /** Notes on the disk that it is a copy of that of another node, or with an empty string that it is none. */
   async setOriginal(node: string): Promise<void> {
     this.#original = node;
     await this.#store([this.#identity()]);

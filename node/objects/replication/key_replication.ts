@@ -222,7 +222,7 @@ export class KeyReplication {
   #isSafe(version: Version): boolean {
     const { quorum } = this.#context;
     if (version[0] !== quorum.epoch) return this.#isLoadedSafe;
-    return quorum.most((host) => this.has(host, version));
+    return quorum.majority((host) => this.has(host, version));
   }
 
   #settle(): void {

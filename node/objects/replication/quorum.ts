@@ -1,7 +1,7 @@
 /**
- * The hosts of a partition, as its owner sees them. An owner opens when most of them have promised
- * its epoch. Later, it asks the others, too. Each agreement comes with a lease; while most leases
- * last, nobody else can be the owner.
+ * The replicas of a partition, as its owner sees them. An owner opens when a majority has promised its
+ * epoch, as in the first phase of Paxos. Later, it asks the others, too. Each acknowledgement comes with a
+ * lease; while a majority of the leases lasts, no other node can own the partition.
  */
 import type { Clock } from "@devts/routing";
 import { majorityHas, majorityValue } from "../../common/majority.ts";
@@ -17,7 +17,7 @@ import {
 } from "../wire/replica.ts";
 
 /** Part of a lease that the owner uses, as the clocks of two machines may run at different rates. */
-const SAFE = 0.8;
+const USABLE = 0.8;
 /** Part of a lease that is left when a reading owner asks for the next one. */
 const RENEW = 0.4;
 /** The same for other partitions that it has read. Their questions travel together. */
@@ -30,15 +30,15 @@ const SLACK = 0.1;
 
 /** Pause before a host that has not answered is asked again, in ms. */
 const RETRY = 50;
-/** Time after which the owner gives up if most hosts have not answered, in ms. */
-const PATIENCE = 5_000;
+/** Time after which the owner gives up if no majority has answered, in ms. */
+const OUTAGE_TIMEOUT = 5_000;
 /** Time for which the owner usually waits for the last hosts, in ms. */
 const GRACE = 20;
 
 /** The hosts that store a partition. */
 export interface Hosts {
   readonly copies: readonly string[];
-  /** The copies that are being made, or `null`. */
+  /** The replicas that it is moving to, or `null`. */
   readonly next: readonly string[] | null;
 }
 
@@ -60,10 +60,10 @@ export interface QuorumContext {
   renewAll(now: number): void;
 }
 
-/** Is thrown inside this folder if another node has taken over. */
+/** Is thrown inside this folder after a failover or a handoff. */
 export class MovedError extends Error {}
 
-/** Is thrown inside this folder if most copies of a key do not answer for some seconds. */
+/** Is thrown inside this folder if no majority of the replicas answers for some seconds. */
 export class OutageError extends Error {}
 
 /** @throws Errors that do not mean that another node has taken over. */
@@ -159,15 +159,15 @@ export class Quorum {
     this.#changed();
   }
 
-  /** Returns true if most copies have something, and most of those that are being made. */
-  most(has: (host: string) => boolean): boolean {
+  /** Returns true if a majority of the replicas has something. During a move, that holds for both sets. */
+  majority(has: (host: string) => boolean): boolean {
     return majorityHas(this.copies, has) &&
       (this.next === null || majorityHas(this.next, has));
   }
 
-  /** Returns true if most hosts answer and have promised the epoch, so that calls get replies. */
-  get hasCopies(): boolean {
-    return this.isOpen && this.most((host) => this.isAlive(host));
+  /** Returns true if a majority answers and has promised the epoch, so that calls get replies. */
+  get hasMajority(): boolean {
+    return this.isOpen && this.majority((host) => this.isAlive(host));
   }
 
   /** Returns true if a host answers. */
@@ -204,7 +204,7 @@ export class Quorum {
   /** Asks a host. With `grants`, its agreement comes with a lease. */
   async ask<T>(
     host: string,
-    question: (copies: Replica, term: Term) => Promise<Answer<T>>,
+    question: (replica: Replica, term: Term) => Promise<Answer<T>>,
     grants = false,
   ): Promise<Answer<T>> {
     const { clock } = this.#context;
@@ -217,7 +217,7 @@ export class Quorum {
   }
 
   /**
-   * Resolves once most hosts have promised the epoch. As all that waits for them, it rejects with a
+   * Resolves once a majority has promised the epoch. As all that waits for them, it rejects with a
    * {@linkcode MovedError} if another node has taken over, and with an {@linkcode OutageError} if they do
    * not answer.
    */
@@ -249,7 +249,7 @@ export class Quorum {
     this.#renewsAt = now + RETRY;
     for (const host of this.members) {
       if (host === this.#context.self || !this.isAlive(host)) continue;
-      this.ask(host, (copies, term) => copies.confirm(term), true);
+      this.ask(host, (replica, term) => replica.confirm(term), true);
     }
   }
 
@@ -267,9 +267,9 @@ export class Quorum {
     })();
   }
 
-  /** Asks all hosts until most copies have answered, and waits up to `grace` ms for the others. */
+  /** Asks all hosts until a majority has answered, and waits up to `grace` ms for the others. */
   async gather<T>(
-    question: (copies: Replica, term: Term) => Promise<Answer<T>>,
+    question: (replica: Replica, term: Term) => Promise<Answer<T>>,
     grace = GRACE,
   ): Promise<ReadonlyMap<string, T>> {
     const { clock } = this.#context;
@@ -298,7 +298,7 @@ export class Quorum {
   /** Notes the lease that comes with an agreement. `asked` is a time before the question. */
   #grant(host: string, asked: number): void {
     const { lease } = this.#context;
-    const until = asked + SAFE * lease;
+    const until = asked + USABLE * lease;
     // A slightly shorter lease is right, too, and costs nothing.
     if (until - (this.#leases.get(host) ?? 0) <= SLACK * lease) return;
     this.#leases.set(host, until);
@@ -316,18 +316,18 @@ export class Quorum {
     this.confirms++;
     const agreed = new Set<string>();
     await this.#askAll(
-      (copies, term) => copies.confirm(term),
+      (replica, term) => replica.confirm(term),
       (host) => agreed.add(host),
       {
         grants: true,
-        isDone: () => this.most((host) => agreed.has(host)),
+        isDone: () => this.majority((host) => agreed.has(host)),
       },
     );
   }
 
   /** Asks all hosts, and those without an answer again, until a condition holds. */
   async #askAll<T>(
-    question: (copies: Replica, term: Term) => Promise<Answer<T>>,
+    question: (replica: Replica, term: Term) => Promise<Answer<T>>,
     onAnswer: (host: string, answer: T) => void,
     { isDone, grants = false }: {
       readonly isDone: () => boolean;
@@ -356,18 +356,18 @@ export class Quorum {
     this.#sealing.add(host);
     const answer = await this.ask(
       host,
-      (copies, term) => copies.seal(term, this.#isFree),
+      (replica, term) => replica.seal(term, this.#isFree),
     );
     this.#sealing.delete(host);
     if (!isOk(answer) || !this.members.includes(host)) return;
     this.#sealed.add(host);
-    if (!this.isOpen && this.most((host) => this.#sealed.has(host))) {
+    if (!this.isOpen && this.majority((host) => this.#sealed.has(host))) {
       this.isOpen = true;
     }
     this.#changed();
   }
 
-  /** Computes until when most leases last. */
+  /** Computes until when a majority of the leases lasts. */
   #measure(): void {
     const { self } = this.#context;
     const ends = (hosts: readonly string[]): number =>
@@ -386,7 +386,7 @@ export class Quorum {
   #until(condition: () => boolean): Promise<void> {
     const { clock } = this.#context;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const end = clock.now() + PATIENCE;
+    const end = clock.now() + OUTAGE_TIMEOUT;
     let cancel = (): void => {};
     const check = (isLate = false): void => {
       const isDone = !this.isLost && condition();

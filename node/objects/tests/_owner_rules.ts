@@ -129,8 +129,8 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "quorum.ts",
-      code: "const until = asked + SAFE * lease;",
-      fault: "const until = this.#context.clock.now() + SAFE * lease;",
+      code: "const until = asked + USABLE * lease;",
+      fault: "const until = this.#context.clock.now() + USABLE * lease;",
     },
   },
 };
