@@ -2,8 +2,10 @@
 import type { Behaviour, Scope } from "@devts/node";
 import {
   checkObjectsOptions,
+  isShared,
   optionsError,
   singleObject,
+  storageOf,
   warnOfOptions,
   warnOfUnknown,
   warnWithLine,
@@ -131,9 +133,12 @@ function partsOf(
     now: () => scope.clock.now(),
     warn: (message) => scope.logger.warn(message),
   });
-  const openResults = new OpenResults(scope, payloads.max, options.storage);
+  const storage = storageOf(scope, options);
+  // A shared storage has no tables of one node, and is down whenever the queue cannot commit.
+  const disk = isShared(storage) ? undefined : storage;
+  const openResults = new OpenResults(scope, payloads.max, disk);
   // A node that stores the queue may own it next.
-  if (options.storage) {
+  if (storage) {
     heartbeats.listen();
     openResults.listen();
     openResults.catchUp();
@@ -156,6 +161,14 @@ function partsOf(
 function newProcessName({ wallClock, random }: Scope<JobEvents>): string {
   const start = Math.floor(wallClock()).toString(36).padStart(9, "0");
   return `${start}-${Math.floor(random() * 2 ** 48).toString(36)}`;
+}
+
+/** Returns a UUID of version 7. It starts with the time, so that new rows go to the same pages of an index. */
+function newId(now: number): string {
+  const time = Math.floor(now).toString(16).padStart(12, "0");
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${
+    crypto.randomUUID().slice(15)
+  }`;
 }
 
 class NodeJobs<T, R> extends QueueControl<T, R>
@@ -270,7 +283,7 @@ class NodeJobs<T, R> extends QueueControl<T, R>
     checkJob(what, options);
     const trace = this.tracer?.inject();
     return {
-      id: options.id ?? crypto.randomUUID(),
+      id: options.id ?? newId(this.#scope.wallClock()),
       data: this.#parts.payloads.encode(data, `${what}its data`),
       priority: options.priority ?? 0,
       key: options.key ?? "",
