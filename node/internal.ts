@@ -10,6 +10,8 @@ export {
   warnOfUnknown,
   warnWithLine,
 } from "./behaviours/option_names.ts";
+export { internalsOf } from "./behaviours/scope_internals.ts";
+export { hashPair, hashText } from "./common/hash.ts";
 export { outsideRequest } from "./common/async_context.ts";
 export { printable } from "./common/printable.ts";
 export { wasPaused } from "./common/pause_detector.ts";
@@ -18,7 +20,7 @@ export { loggerOf } from "./node.ts";
 export { carriesBytes } from "./wire/carried_bytes.ts";
 export { quoted } from "./common/options.ts";
 export { isKey, KeyStore } from "./objects/owner/key_store.ts";
-export { type NameOf } from "./objects/counters.ts";
+export { type NameOf, newCounts } from "./objects/counters.ts";
 export {
   checkObjectsOptions,
   OBJECTS_OPTIONS,

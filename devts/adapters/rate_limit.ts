@@ -1,9 +1,17 @@
 /**
- * A store for the packages `express-rate-limit` and `hono-rate-limiter`, so that their limits hold for
- * all servers together.
+ * Stores for the packages `express-rate-limit`, `express-slow-down`, `hono-rate-limiter` and
+ * `@fastify/rate-limit`, so that their limits hold for all servers together. They count as these packages'
+ * own stores do: in a fixed window that starts with a client's first request, including refused requests.
  *
  * @module
  */
+import {
+  type Hit,
+  type HitCounter,
+  HITS,
+  MAX_WINDOW,
+  type Taken,
+} from "../rate_limit/counts.ts";
 import type { RateLimit } from "../rate_limit/mod.ts";
 
 /** The number of requests of a client, and when it is 0 again. */
@@ -18,6 +26,10 @@ export interface ClientHits {
 export interface RateLimitStore {
   /** False: the store counts for all servers. */
   readonly localKeys: boolean;
+  /** Tells the middleware that stores of different limits do not share their keys. */
+  readonly prefix: string;
+  /** Takes the options of the middleware. */
+  init(options: object): void;
   /** Returns the requests of a client. */
   get(key: string): Promise<ClientHits>;
   /** Counts a request. */
@@ -29,23 +41,19 @@ export interface RateLimitStore {
 }
 
 /**
- * Returns a store for `express-rate-limit` or `hono-rate-limiter`. Requests above the limit do not
- * count, so a client that goes on asking is not locked out for longer. The middleware has a limit, too:
- * the lower one holds. While most servers are down, requests fail, unless `rateLimit()` has an
- * `aloneLimit`, or the middleware the option `passOnStoreError`.
+ * Returns a store for `express-rate-limit`, `express-slow-down` or `hono-rate-limiter`. The window is that
+ * of `requests`. Of its limit and the middleware's, the lower one holds.
  *
  * @example
  * ```ts
  * import { createNode } from "@devts/devts";
  * import { rateLimitStore } from "@devts/devts/adapters/rate-limit";
- * import { memoryRegisters } from "@devts/devts/coordination";
  * import { rateLimit } from "@devts/devts/rate-limit";
  * import { rateLimit as limiter } from "express-rate-limit";
  *
  * await using node = createNode({ cluster: "shop" });
  * const rule = { limit: 100, window: 60_000 };
- * const registers = memoryRegisters(); // on servers: voters
- * const requests = node.use("requests", rateLimit({ ...rule, registers }));
+ * const requests = node.use("requests", rateLimit(rule));
  * const middleware = limiter({
  *   limit: rule.limit,
  *   windowMs: rule.window,
@@ -55,27 +63,141 @@ export interface RateLimitStore {
  * ```
  */
 export function rateLimitStore(requests: RateLimit): RateLimitStore {
-  const { limit } = requests.rule;
-  const take = async (key: string, count: number): Promise<ClientHits> => {
-    const { isAllowed, remaining, resetAfter } = await requests.take(
-      key,
-      count,
-    );
+  const counter = hitCounterOf(requests);
+  const hit: Hit = { ...requests.rule, penalty: "none" };
+  /** The lowest number of requests that the middleware is sure to refuse. */
+  let refusedFrom = 0;
+  const count = async (key: string, count: 0 | 1): Promise<ClientHits> => {
+    // A `keyGenerator` in JavaScript may return anything, such as a missing header.
+    const taken = await counter.hit(String(key), count, hit);
     return {
-      // The middleware refuses requests above its own limit, which may be higher.
-      totalHits: isAllowed ? limit - remaining : Number.MAX_SAFE_INTEGER,
-      resetTime: new Date(Date.now() + resetAfter),
+      totalHits: Math.max(hitsOf(taken), taken.isAllowed ? 0 : refusedFrom),
+      resetTime: new Date(Date.now() + taken.resetAfter),
     };
   };
   return {
     localKeys: false,
-    get: (key) => take(key, 0),
-    increment: (key) => take(key, 1),
+    prefix: `${counter.name}:`,
+    init(options): void {
+      const limit: unknown = Reflect.get(options, "limit") ?? -1;
+      refusedFrom = Math.min(
+        typeof limit === "number" ? Math.floor(limit) + 1 : Infinity,
+        Number.MAX_SAFE_INTEGER,
+      );
+    },
+    get: (key) => count(key, 0),
+    increment: (key) => count(key, 1),
     // The response waits for this promise. To count a request too many is safe.
     decrement: (key) => {
-      requests.giveBack(key).catch(() => {});
+      requests.giveBack(String(key)).catch(() => {});
       return Promise.resolve();
     },
-    resetKey: (key) => requests.reset(key),
+    resetKey: (key) => requests.reset(String(key)),
   };
+}
+
+/** A method of a store of `@fastify/rate-limit`. `ttl` is the rest of the window, in ms. */
+export type FastifyStoreMethod = (
+  key: string,
+  callback: (
+    error: Error | null,
+    result?: { current: number; ttl: number },
+  ) => void,
+  timeWindow: number,
+  max: number,
+) => void;
+
+/** A store of `@fastify/rate-limit`. */
+export interface FastifyRateLimitStore {
+  /** Counts a request. */
+  readonly incr: FastifyStoreMethod;
+  /** Returns the count. */
+  readonly read: FastifyStoreMethod;
+  /** Stops counting a request. */
+  readonly decr: FastifyStoreMethod;
+  /** Returns the store of a route with a limit of its own. */
+  child(options: object): FastifyRateLimitStore;
+}
+
+/** Options of `@fastify/rate-limit`. */
+export interface FastifyRateLimitOptions {
+  /** The limit of the rule. */
+  readonly max: number;
+  /** The window of the rule. */
+  readonly timeWindow: number;
+  /** The class of the store. */
+  readonly store: new (options: object) => FastifyRateLimitStore;
+}
+
+/**
+ * Returns the options for `@fastify/rate-limit`: `app.register(limiter, fastifyRateLimitOptions(requests))`.
+ * The rule of `requests` is the default. Routes with their own `max` or `timeWindow` are counted apart.
+ */
+export function fastifyRateLimitOptions(
+  requests: RateLimit,
+): FastifyRateLimitOptions {
+  const counter = hitCounterOf(requests);
+  class Store implements FastifyRateLimitStore {
+    readonly #prefix: string;
+    readonly #penalty: Hit["penalty"];
+
+    constructor(options: object, prefix = "") {
+      this.#prefix = prefix;
+      this.#penalty = Reflect.get(options, "continueExceeding")
+        ? "restart"
+        : Reflect.get(options, "exponentialBackoff")
+        ? "double"
+        : "none";
+    }
+
+    readonly incr = this.#method(1);
+    readonly read = this.#method(0);
+    readonly decr: FastifyStoreMethod = (key, callback, ...rule) => {
+      requests.giveBack(this.#prefix + key)
+        .then(() => this.read(key, callback, ...rule), callback);
+    };
+
+    child(options: object): FastifyRateLimitStore {
+      const { routeInfo, max, timeWindow }: Record<string, unknown> = {
+        ...options,
+      };
+      const { method, url }: Record<string, unknown> = Object(routeInfo);
+      // A limit of `createRateLimit` has no route. Its rule names it alike on all servers.
+      const name = url === undefined ? [max, timeWindow] : [method, url];
+      return new Store(options, `${JSON.stringify(name)} `);
+    }
+
+    #method(count: 0 | 1): FastifyStoreMethod {
+      return (key, callback, timeWindow, max) => {
+        const hit = {
+          limit: Math.min(Math.floor(max), Number.MAX_SAFE_INTEGER),
+          window: Math.min(timeWindow, MAX_WINDOW),
+          penalty: this.#penalty,
+        };
+        counter.hit(this.#prefix + key, count, hit).then((taken) => {
+          const current = Math.max(
+            hitsOf(taken),
+            taken.isAllowed ? 0 : max + 1,
+          );
+          callback(null, { current, ttl: taken.resetAfter });
+        }, callback);
+      };
+    }
+  }
+  const { limit, window } = requests.rule;
+  return { max: limit, timeWindow: window, store: Store };
+}
+
+/** Returns the counter of a limit. One that an application has wrapped or mocked has only `take`. */
+function hitCounterOf(
+  requests: RateLimit & { readonly [HITS]?: HitCounter },
+): HitCounter {
+  return requests[HITS] ?? {
+    name: crypto.randomUUID(),
+    hit: (key, count) => requests.take(key, count),
+  };
+}
+
+function hitsOf({ hits, isAllowed, limit, remaining }: Taken): number {
+  return hits ?? (isAllowed ? limit - remaining : limit + 1);
 }

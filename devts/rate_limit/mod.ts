@@ -5,117 +5,136 @@
  */
 import type { Behaviour } from "@devts/node";
 import {
+  checkObjectsOptions,
+  OBJECTS_OPTIONS,
   type OptionNames,
   optionsError,
   warnOfOptions,
   warnWithLine,
 } from "@devts/node/internal";
-import { memoryRegisters } from "@devts/node/coordination";
-import {
-  type ObjectCounters,
-  type Objects,
-  objects,
-  type ObjectsOptions,
-  type Remote,
-  TimeoutError,
-} from "@devts/node/objects";
-import { checkObjectsOptions, OBJECTS_OPTIONS } from "@devts/node/internal";
+import type { ObjectsOptions } from "@devts/node/objects";
 import { memoryStorage, type Storage } from "@devts/node/storage";
-import { type Count, countClass } from "./count.ts";
-import { Outage } from "./outage.ts";
-import type { RateLimitResult, RateLimitRule } from "./types.ts";
+import {
+  type Counts,
+  Evictions,
+  type HitCounter,
+  HITS,
+  MAX_WINDOW,
+} from "./counts.ts";
+import { keyOf } from "./keys.ts";
+import { MemoryCounts } from "./memory/memory_counts.ts";
+import { StoredCounts } from "./stored/stored_counts.ts";
+import type {
+  RateLimitCounters,
+  RateLimitResult,
+  RateLimitRule,
+} from "./types.ts";
 
-export type { RateLimitResult, RateLimitRule } from "./types.ts";
+export type {
+  RateLimitCounters,
+  RateLimitResult,
+  RateLimitRule,
+} from "./types.ts";
 
-/** Options of {@linkcode rateLimit}. Pass the same ones on all nodes. */
+const MAX_KEYS = 100_000;
+/** Highest `maxKeys`. A `Map` holds 16 million entries, including deleted ones. */
+const MOST_KEYS = 8_000_000;
+
+/**
+ * Options of {@linkcode rateLimit}. Pass the same ones on all nodes. With `storage`, `voters`, `registers`
+ * or `coordination`, the limit is strict: its counts are objects, and need a majority of their replicas.
+ */
 export interface RateLimitOptions extends ObjectsOptions, RateLimitRule {
   /**
-   * Storage for the copies on this node. In memory, the counts survive the loss of any one server, and
-   * are gone when all end.
+   * Storage for the counts, so that they survive a stop of all servers. That of the node is not inherited.
    *
-   * @default {memoryStorage()}
+   * @default {memory}
    */
   readonly storage?: Storage;
   /**
-   * Time limit of a call, in ms. While most servers are not in the cluster, it is 3 seconds at most. After
-   * a call without an answer, it is 100 ms until there is one again.
+   * Time after which a call fails over to the next server, in ms. For a strict limit, time after which it
+   * rejects: while a majority is down, after 3 seconds at most, and then after 100 ms.
    *
-   * @default {30_000}
+   * @default {2_000, or 30_000 for a strict limit}
    */
   readonly timeout?: number;
   /**
-   * Number that each server allows within the window on its own while it does not reach most of the
-   * others. Without it, `take` rejects then.
+   * For a strict limit: number that each server allows on its own while it reaches no majority. Without
+   * it, `take` rejects then.
    */
   readonly aloneLimit?: number;
+  /**
+   * Maximum number of keys that a server counts in memory. Beyond it, the least recently used ones are
+   * forgotten.
+   *
+   * @default {100_000}
+   */
+  readonly maxKeys?: number;
 }
 
 const OPTIONS: OptionNames<RateLimitOptions> = {
   limit: true,
   window: true,
   aloneLimit: true,
+  maxKeys: true,
   ...OBJECTS_OPTIONS,
 };
 
-/** The rate limit of all nodes that use the same name. */
+/** The rate limit of all nodes that use the same name. A key is any string or number, such as a user's id. */
 export interface RateLimit {
-  /** The counters of the objects behind it. */
-  readonly counters: ObjectCounters;
+  /** The counters of this node. */
+  readonly counters: RateLimitCounters;
   /** The rule. */
   readonly rule: RateLimitRule;
-  /** Resolves once there are enough nodes to hold the counts. */
+  /** Resolves once this node can count. */
   readonly ready: Promise<void>;
   /**
-   * Takes from the limit of a user, or of any other text. A refused call does not count.
+   * Takes from the limit of a key. A refused call does not count.
    *
-   * @param count The number to take; 0 only looks.
+   * @param count The number to take; 0 only reads.
    * @throws {RangeError} If the count is no whole number from 0 to the limit.
-   * @throws {TimeoutError} If most servers are down, and there is no `aloneLimit`.
+   * @throws {TimeoutError} If the limit is strict, a majority is down, and there is no `aloneLimit`.
    */
-  take(key: string, count?: number): Promise<RateLimitResult>;
+  take(key: string | number, count?: number): Promise<RateLimitResult>;
   /**
    * Gives back `count` calls, by default 1, such as for a request that failed. You need not await it.
    *
    * @throws {RangeError} If the count is no whole number from 0.
    */
-  giveBack(key: string, count?: number): Promise<void>;
-  /** Forgets what a user has taken. */
-  reset(key: string): Promise<void>;
+  giveBack(key: string | number, count?: number): Promise<void>;
+  /** Forgets what a key has taken. */
+  reset(key: string | number): Promise<void>;
 }
 
 /**
- * Adds a rate limit to a node. It holds for all nodes together: also while servers come and go, and
- * while their clocks differ by up to a minute.
+ * Adds a rate limit with a sliding window to a node. It holds for all nodes together, also while they
+ * come and go. By default it counts in memory, and needs no storage.
  *
  * @example
  * ```ts
  * import { createNode } from "@devts/devts";
- * import { memoryRegisters } from "@devts/devts/coordination";
  * import { rateLimit } from "@devts/devts/rate-limit";
  * import { assertEquals } from "@std/assert";
  *
  * await using node = createNode({ cluster: "shop" });
- * const registers = memoryRegisters(); // on servers: voters
- * const logins = node.use(
- *   "logins",
- *   rateLimit({ limit: 5, window: 60_000, registers }),
- * );
+ * const logins = node.use("logins", rateLimit({ limit: 5, window: 60_000 }));
  * const { isAllowed, remaining } = await logins.take("ada");
  * assertEquals([isAllowed, remaining], [true, 4]);
  * ```
  *
- * @throws {RangeError} If the limit or the window is out of its range.
+ * @throws {RangeError} If a number is out of its range.
+ * @throws {TypeError} If the options contradict each other.
  */
 export function rateLimit(options: RateLimitOptions): Behaviour<RateLimit> {
   try {
     checkRule(options);
     checkObjectsOptions(options, "a rate limit");
+    checkMode(options);
   } catch (error) {
     throw optionsError(error, rateLimit, options, OPTIONS);
   }
-  const { limit, window, storage = memoryStorage() } = options;
-  const { aloneLimit = limit } = options;
-  const rule = { limit, window };
+  const { limit, window, maxKeys = MAX_KEYS } = options;
+  const memory = isStrict(options) ? memoryStorage() : null;
   return (scope) => {
     warnOfOptions(scope, options, OPTIONS);
     if (window < 1_000) {
@@ -124,93 +143,75 @@ export function rateLimit(options: RateLimitOptions): Behaviour<RateLimit> {
         `the window of this limit is ${window} ms: a minute is 60_000`,
       );
     }
-    // Does not step when the clock of the machine is set.
-    const start = scope.wallClock() - scope.clock.now();
-    const now = (): number => Math.floor(start + scope.clock.now());
-    const counts = scope.use(
-      "counts",
-      objects(countClass(rule, now), {
-        // Servers that start again have lost the counts in their memory.
-        acceptLoss: options.storage === undefined,
-        ...options,
-        storage,
-      }),
-    );
-    const outage = new Outage();
-    let own: Objects<Count> | null = null;
-    /** Returns the counts of this server alone. No other one has their name. */
-    const alone = (): Objects<Count> =>
-      own ??= scope.use(
-        `alone ${scope.id}`,
-        objects(countClass({ limit: aloneLimit, window }, now), {
-          registers: memoryRegisters(),
-          storage: memoryStorage(),
-        }),
-      );
-    /** Calls the count of a user. If it has no owner, all callers but the first soon get an error. */
-    const call = <R>(
-      key: string,
-      make: (count: Remote<Count>) => Promise<R>,
-    ): Promise<R> =>
-      outage.call(
-        (options) => make(counts.get(key, options)),
-        () => counts.get(key).take(0),
-      );
-    /** Calls the count of this server alone if the program allows that, and the other one has no owner. */
-    const callAny = async <R>(
-      key: string,
-      make: (count: Remote<Count>) => Promise<R>,
-    ): Promise<R> => {
-      try {
-        return await call(key, make);
-      } catch (error) {
-        const isAlone = error instanceof TimeoutError &&
-          options.aloneLimit !== undefined;
-        if (isAlone) return await make(alone().get(key));
-        throw error;
-      }
-    };
+    const evictions = new Evictions(scope.logger, maxKeys);
+    const counts: Counts = memory
+      ? new StoredCounts(scope, options, evictions, memory)
+      : new MemoryCounts(scope, options, evictions);
     const take = async (
-      key: string,
+      key: string | number,
       count: number,
     ): Promise<RateLimitResult> => {
-      if (!Number.isSafeInteger(count) || count < 0 || count > limit) {
-        throw new RangeError(
-          `Cannot take ${
-            JSON.stringify(count)
-          } from the limit of "${key}": it must be a whole number from 0 to ${limit}`,
-        );
-      }
-      return await callAny(key, (one) => one.take(count));
+      checkCount("take", count, limit);
+      return await counts.take(keyOf(key), count);
     };
-    const giveBack = async (key: string, count: number): Promise<void> => {
-      if (!Number.isSafeInteger(count) || count < 0) {
-        throw new RangeError(
-          `Cannot give ${count} back to the limit of "${key}": it must be a whole number from 0`,
-        );
-      }
-      await callAny(key, (one) => one.giveBack(count));
+    const giveBack = async (
+      key: string | number,
+      count: number,
+    ): Promise<void> => {
+      checkCount("give back", count, Number.MAX_SAFE_INTEGER);
+      await counts.giveBack(keyOf(key), count);
     };
-    return {
-      rule,
+    const reset = async (key: string | number): Promise<void> =>
+      await counts.reset(keyOf(key));
+    const result: RateLimit & { readonly [HITS]: HitCounter } = {
+      rule: { limit, window },
       get counters() {
         return counts.counters;
       },
       ready: counts.ready,
       take: (key, count) => {
         const result = scope.forProgram(take(key, count ?? 1));
-        // With a count, a program may only count, and not limit.
+        // With a count, an application may only meter, and not limit.
         return count === undefined ? scope.needsAwait(result) : result;
       },
       giveBack: (key, count = 1) => scope.forProgram(giveBack(key, count)),
-      reset: (key) => scope.forProgram(call(key, (one) => one.reset())),
+      reset: (key) => scope.forProgram(reset(key)),
+      [HITS]: {
+        name: scope.name,
+        hit: (key, count, hit) => counts.take(keyOf(key), count, hit),
+      },
     };
+    return result;
   };
+}
+
+function isStrict(options: RateLimitOptions): boolean {
+  const { storage, voters, registers, coordination } = options;
+  return (storage ?? voters ?? registers ?? coordination) !== undefined;
+}
+
+/** @throws {TypeError} If an option would have no effect. */
+function checkMode(options: RateLimitOptions): void {
+  const name = (["aloneLimit", "copies", "acceptLoss", "idle"] as const)
+    .find((name) => options[name] !== undefined);
+  if (name === undefined || isStrict(options)) return;
+  throw new TypeError(
+    `Cannot limit a rate: \`${name}\` applies only to a limit with its own \`storage\` or \`voters\`; without them, each server keeps counting in memory`,
+  );
+}
+
+/** The message leaves the key out, as it may be a token. */
+function checkCount(verb: string, count: number, max: number): void {
+  if (Number.isSafeInteger(count) && count >= 0 && count <= max) return;
+  const shown = typeof count === "string" ? JSON.stringify(count) : count;
+  throw new RangeError(
+    `Cannot ${verb} ${shown} calls of a limit: it must be a whole number from 0 to ${max}`,
+  );
 }
 
 /** @throws {RangeError} If a number is out of its range. */
 function checkRule(
-  { limit, window, aloneLimit = limit }: RateLimitOptions,
+  { limit, window, aloneLimit = limit, maxKeys = MAX_KEYS }: RateLimitOptions,
 ): void {
   const given: unknown = limit;
   if (given === undefined) {
@@ -230,9 +231,16 @@ function checkRule(
       `Cannot limit a rate: aloneLimit must be a whole number from 1 to ${limit}, not ${aloneLimit}`,
     );
   }
-  if (!(typeof window === "number" && window >= 1 && window < 2 ** 31)) {
+  if (!Number.isSafeInteger(maxKeys) || maxKeys < 1 || maxKeys > MOST_KEYS) {
     throw new RangeError(
-      `Cannot limit a rate: the window must be a number of ms, such as 60_000 for a minute, not ${
+      `Cannot limit a rate: maxKeys must be a whole number from 1 to ${MOST_KEYS}, not ${
+        JSON.stringify(maxKeys)
+      }`,
+    );
+  }
+  if (!(typeof window === "number" && window >= 1 && window <= MAX_WINDOW)) {
+    throw new RangeError(
+      `Cannot limit a rate: the window must be a number of ms up to 366 days, such as 60_000 for a minute, not ${
         JSON.stringify(window)
       }`,
     );

@@ -1,4 +1,5 @@
 /** The rule of a limit, and the result of a call. */
+import type { ObjectCounters } from "@devts/node/objects";
 
 /** How often something is allowed. */
 export interface RateLimitRule {
@@ -20,4 +21,10 @@ export interface RateLimitResult {
   readonly resetAfter: number;
   /** Time until the same call may be allowed, in ms; 0 if it was. */
   readonly retryAfter: number;
+}
+
+/** Counters of a rate limit on one node. They are in `/metrics`. `objects` counts the keys in memory. */
+export interface RateLimitCounters extends ObjectCounters {
+  /** Number of keys whose count was forgotten early, because the node had `maxKeys`. */
+  readonly evicted: number;
 }

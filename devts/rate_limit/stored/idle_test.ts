@@ -4,7 +4,7 @@ import { Node } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
 import { simulatedParts } from "@devts/node/testing";
 import { VirtualNetwork } from "@devts/routing/testing";
-import { type RateLimit, rateLimit } from "./mod.ts";
+import { type RateLimit, rateLimit } from "../mod.ts";
 
 const MINUTE = 60_000;
 /** Time between two visits: the count leaves memory. */

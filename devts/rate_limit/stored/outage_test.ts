@@ -5,7 +5,7 @@ import { memoryRegisters } from "@devts/node/coordination";
 import { TimeoutError } from "@devts/node/objects";
 import { simulatedParts } from "@devts/node/testing";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
-import { type RateLimit, rateLimit, type RateLimitOptions } from "./mod.ts";
+import { type RateLimit, rateLimit, type RateLimitOptions } from "../mod.ts";
 
 const SERVERS = ["a", "b", "c"];
 

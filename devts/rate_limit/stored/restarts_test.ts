@@ -7,8 +7,8 @@ import {
   type VirtualMachine,
   VirtualNetwork,
 } from "@devts/routing/testing";
-import { FROM, rounds } from "../../tests/harness/seeds.ts";
-import { type RateLimit, rateLimit } from "./mod.ts";
+import { FROM, rounds } from "../../../tests/harness/seeds.ts";
+import { type RateLimit, rateLimit } from "../mod.ts";
 
 const voters = ["a", "b", "c"];
 const LIMIT = 20;

@@ -11,9 +11,9 @@ import {
 import {
   importMutant,
   type Mutation,
-} from "../../node/coordination/tests/_mutant.ts";
-import { FROM, rounds } from "../../tests/harness/seeds.ts";
-import { type RateLimit, rateLimit } from "./mod.ts";
+} from "../../../node/coordination/tests/_mutant.ts";
+import { FROM, rounds } from "../../../tests/harness/seeds.ts";
+import { type RateLimit, rateLimit } from "../mod.ts";
 
 const SERVERS = ["a", "b", "c", "d"];
 const RULE = { limit: 40, window: 20_000 };
@@ -98,7 +98,10 @@ async function check(create: typeof rateLimit, seeds: number): Promise<void> {
 const FAULTS: readonly Omit<Mutation, "file">[] = [
   { code: "const MAX_DRIFT = 60_000;", fault: "const MAX_DRIFT = 0;" },
   { code: "if (reserve > 0)", fault: "if (reserve < 0)" },
-  { code: "if (this.#used === 0)", fault: "if (this.#used > 0)" },
+  {
+    code: "if (this.#tally.slices.length === 0)",
+    fault: "if (this.#tally.slices.length > 0)",
+  },
 ];
 
 Deno.test("rateLimit() never allows more than its limit, whatever the clocks of servers that come and go", () =>
@@ -106,7 +109,7 @@ Deno.test("rateLimit() never allows more than its limit, whatever the clocks of 
 
 for (const { code, fault } of FAULTS) {
   Deno.test(`the test finds ${fault} in place of ${code}`, async () => {
-    const folder = "../../devts/rate_limit/";
+    const folder = "../../../devts/rate_limit/";
     const mutation = { file: "count.ts", code, fault, folder };
     const parts = await importMutant(mutation, "mod.ts");
     assert(hasLimit(parts));
