@@ -6,13 +6,13 @@
  * deno run -A examples/documents.ts 1 # and the same with 2 and 3
  * ```
  *
- * Pages connect with the client of `y-websocket`, such as to the text "notes":
+ * Browsers connect with the client of `y-websocket`, such as to the text "notes":
  *
  * ```ts ignore
  * new WebsocketProvider("ws://127.0.0.1:8001", "notes", doc);
  * ```
  *
- * In a project of your own: `npm install @devts/devts ws`, then `node documents.ts 1`.
+ * In a project of your own: `npm install @devts/devts ws yjs y-protocols`, then `node documents.ts 1`.
  *
  * @module
  */
@@ -26,17 +26,15 @@ import { WebSocketServer } from "ws";
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const voters = ["1", "2", "3"];
 const addresses = voters.map((id) => `tcp://127.0.0.1:${+ports + 10 + +id}`);
-const node = createNode({ cluster: "texts", id });
-exitOnSignal(node);
 const storage = sqlite(`documents-${id}.db`);
-const texts = node.use("texts", documents({ voters, storage }));
-await node.listen(addresses[+id - 1] ?? "");
-await node.join(...addresses);
-await texts.ready;
+const node = createNode({ cluster: "texts", id, voters, storage });
+exitOnSignal(node);
+const texts = node.use("texts", documents());
+await node.start({ listen: addresses[+id - 1], join: addresses });
 
 const server = new WebSocketServer({ host: "127.0.0.1", port: +ports + +id });
 server.on("connection", (socket, { url = "/" }) => {
-  // First check whether this user may edit the text.
+  // First check this user's rights. Pass { readOnly: true } for one who may only read.
   const [name = ""] = url.slice(1).split("?"); // without a query such as ?token=
   texts.connect(name, socket);
 });

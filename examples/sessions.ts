@@ -1,5 +1,5 @@
 /**
- * Sessions with Hono: a user who logs in at one of three servers goes on at the others. Start each in
+ * Sessions with Hono: a user who logs in at one of three servers is logged in at all. Start each in
  * a terminal of its own, with `deno run -A examples/sessions.ts 1`, and the same with 2 and 3. Then:
  *
  * ```sh
@@ -12,21 +12,12 @@
  * @module
  */
 import process from "node:process";
-import { type Behavior, createNode, exitOnSignal } from "@devts/devts";
-import { memoryRegisters } from "@devts/devts/coordination";
+import { createNode, exitOnSignal } from "@devts/devts";
 import { type Sessions, sessions } from "@devts/devts/sessions";
-import { memoryStorage } from "@devts/devts/storage";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { serve } from "@hono/node-server";
 import { Hono } from "hono";
 import { deleteCookie, getCookie, setCookie } from "hono/cookie";
-
-const [id = "1", ports = "8000"] = process.argv.slice(2);
-const voters = ["1", "2", "3"];
-const registers = memoryRegisters(); // for tests, which import this file
-export const shared: Behavior<Sessions> = import.meta.main
-  ? sessions({ voters, storage: sqlite(`sessions-${id}.db`) })
-  : (scope) => sessions({ registers, storage: memoryStorage() })(scope);
 
 export function sessionsApp(all: Sessions): Hono {
   const hour = 3_600_000; // without a request, after which a session ends
@@ -50,11 +41,13 @@ export function sessionsApp(all: Sessions): Hono {
 }
 
 if (import.meta.main) {
-  const node = createNode({ cluster: "sessions", id });
+  const [id = "1", ports = "8000"] = process.argv.slice(2);
+  const voters = ["1", "2", "3"];
+  const storage = sqlite(`sessions-${id}.db`);
+  const node = createNode({ cluster: "sessions", id, voters, storage });
   exitOnSignal(node);
-  const app = sessionsApp(node.use("sessions", shared));
+  const app = sessionsApp(node.use("sessions", sessions()));
   const address = (id: string) => `tcp://127.0.0.1:${+ports + 10 + +id}`;
-  await node.listen(address(id));
-  await node.join(...voters.map(address));
+  await node.start({ listen: address(id), join: voters.map(address) });
   serve({ fetch: app.fetch, hostname: "127.0.0.1", port: +ports + +id });
 }

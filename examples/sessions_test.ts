@@ -4,9 +4,10 @@
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { createNode } from "@devts/devts";
-import type { Sessions } from "@devts/devts/sessions";
+import { type Sessions, sessions } from "@devts/devts/sessions";
+import { memoryStorage } from "@devts/devts/storage";
 import { Servers } from "./_servers.ts";
-import { sessionsApp, shared } from "./sessions.ts";
+import { sessionsApp } from "./sessions.ts";
 
 /** Distance from the port of Express to that of Hono. */
 const HONO = 20;
@@ -146,8 +147,9 @@ Deno.test("sessions.ts keeps a user logged in when a server is killed, and logs 
 });
 
 Deno.test("sessions.ts does not bring a session back if a request ends after the logout", async () => {
-  await using node = createNode({ cluster: "test", logLevel: "none" });
-  const all = node.use("sessions", shared);
+  const storage = memoryStorage();
+  await using node = createNode({ cluster: "test", storage, logLevel: "none" });
+  const all = node.use("sessions", sessions());
   const reached = Promise.withResolvers<void>();
   const gate = Promise.withResolvers<void>();
   const pass = async (): Promise<void> => {

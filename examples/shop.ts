@@ -1,6 +1,6 @@
 /**
  * A shop on three servers, which share the sessions, the carts and a limit of logins. If one of them
- * fails, its customers go on at the others. Start each in a terminal of its own:
+ * fails, its customers continue at the others. Start each in a terminal of its own:
  *
  * ```sh
  * deno run -A examples/shop.ts 1 # and the same with 2 and 3
@@ -40,7 +40,7 @@ interface Item {
   readonly order: string | null;
 }
 
-/** All that a customer has chosen. Requests that are repeated have no further effect. */
+/** All that a customer has chosen. Its methods are idempotent. */
 class Cart extends KeyedObject {
   items(): Record<string, Item> {
     return Object.fromEntries(this.store.entries<Item>("item/"));
@@ -63,13 +63,14 @@ class Cart extends KeyedObject {
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const voters = ["1", "2", "3"];
 const addresses = voters.map((id) => `tcp://127.0.0.1:${+ports + 10 + +id}`);
-const node = createNode({ cluster: "shop", id });
+const storage = sqlite(`shop-${id}.db`);
+const node = createNode({ cluster: "shop", id, voters, storage });
 exitOnSignal(node);
-const data = { voters, storage: sqlite(`shop-${id}.db`) };
 const rule = { limit: 20, window: 60_000 };
-const carts = node.use("carts", objects(Cart, data));
-const logins = node.use("logins", rateLimit({ ...rule, ...data }));
-const store = node.use("sessions", sessions(data));
+const carts = node.use("carts", objects(Cart));
+// With a storage, the limit is strict: not even a crash lets one more login through.
+const logins = node.use("logins", rateLimit({ ...rule, storage }));
+const store = node.use("sessions", sessions());
 
 const app = express();
 app.use(express.urlencoded());
@@ -83,7 +84,7 @@ const limit = limiter({
   limit: rule.limit,
   windowMs: rule.window,
   store: rateLimitStore(logins),
-  keyGenerator: ({ body }) => String(body.user),
+  keyGenerator: ({ body }) => String(body?.user),
 });
 app.post("/login", limit, (request, response, next) => {
   request.session.regenerate((error) => {
@@ -111,6 +112,5 @@ app.post("/logout", ({ session }, response, next) => {
   session.destroy((error) => error ? next(error) : response.sendStatus(204));
 });
 
-await node.listen(addresses[+id - 1] ?? "");
-await node.join(...addresses);
+await node.start({ listen: addresses[+id - 1], join: addresses });
 app.listen(+ports + +id, "127.0.0.1");
