@@ -2,7 +2,7 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { memory } from "@devts/transport/memory";
 import { passFor, passUntil } from "../../tests/_support.ts";
-import { virtualWorld } from "../../tests/_world.ts";
+import { virtualWorld, type World } from "../../tests/_world.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import {
   coordination,
@@ -12,9 +12,11 @@ import {
 import { memoryStorage } from "../../storage/mod.ts";
 import { Exchange, type ExchangeEvents } from "../exchange.ts";
 import { KeyedObject, objects } from "../mod.ts";
+import { encodeTable } from "../wire/object_table.ts";
 import { SharedTable } from "./shared_table.ts";
 
 const IDS = ["n0", "n1", "n2"];
+const EMPTY = { id: "t", number: 0, copies: 1, hosts: [], partitions: [] };
 
 class Note extends KeyedObject {
   read(): string {
@@ -63,9 +65,8 @@ Deno.test("a server with an empty disk gets its copies while the values of the p
   assertStringIncludes(log.of("warn")[0] ?? "", "there is no room");
 });
 
-Deno.test("a node follows the table of voters that have lost the last changes", async () => {
-  await using world = virtualWorld();
-  const { clock } = world;
+/** Starts a node with a table, and returns a function that sets its hosts. */
+function startTable(world: World) {
   const { node } = world.add("n0");
   const one = node.use("one", coordination({ registers: memoryRegisters() }));
   const table = node.use("notes", (scope: Scope<ExchangeEvents>) => {
@@ -73,16 +74,14 @@ Deno.test("a node follows the table of voters that have lost the last changes", 
     return new SharedTable({ scope, exchange, coordination: one });
   });
   const setHosts = (...hosts: readonly string[]): Promise<boolean> =>
-    passFor(
-      clock,
-      table.change(() => ({
-        id: "t",
-        number: 0,
-        copies: 1,
-        hosts,
-        partitions: [],
-      })),
-    );
+    passFor(world.clock, table.change(() => ({ ...EMPTY, hosts })));
+  return { one, table, setHosts };
+}
+
+Deno.test("a node follows the table of voters that have lost the last changes", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const { one, table, setHosts } = startTable(world);
   await setHosts("kept#1");
   const { value } = await passFor(clock, one.get("objects/notes"));
   await setHosts("lost#1");
@@ -91,4 +90,16 @@ Deno.test("a node follows the table of voters that have lost the last changes", 
   await passFor(clock, table.read());
   await passUntil(clock, () => table.number > 3);
   assertEquals(table.current?.hosts, ["kept#1"]);
+});
+
+Deno.test("a node follows the voters if their table has the same number as its own, and differs", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const { one, table, setHosts } = startTable(world);
+  await setHosts("lost#1");
+  const other = { ...EMPTY, number: table.number, hosts: ["other#1"] };
+  await passFor(clock, one.set("objects/notes", encodeTable(other)));
+  await passFor(clock, table.read());
+  await passUntil(clock, () => table.number > other.number);
+  assertEquals(table.current?.hosts, other.hosts);
 });

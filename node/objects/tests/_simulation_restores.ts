@@ -32,6 +32,8 @@ export async function runRestores(
 class Operator {
   readonly servers: Servers;
   readonly steps: string[] = [];
+  /** In half of the seeds, two servers store replicas without being voters. */
+  readonly #ids: readonly string[];
   readonly #random: () => number;
   readonly #backups = new Map<string, Disk[]>();
   /** The highest token of each key. */
@@ -42,23 +44,24 @@ class Operator {
 
   constructor(seed: number) {
     this.servers = new Servers(seed);
+    this.#ids = seed % 2 === 1 ? VOTERS : [...VOTERS, "d", "e"];
     this.#random = seededRandom(seed);
   }
 
   async run(): Promise<void> {
-    await this.servers.start(...VOTERS);
+    await this.servers.start(...this.#ids);
     this.#tokens = await this.servers.write("a", 0);
-    await this.servers.pass(1_000);
-    for (const id of VOTERS) this.#backUp(id);
+    await this.servers.pass(5_000);
+    for (const id of this.#ids) this.#backUp(id);
     for (let step = 1; step <= STEPS; step++) {
-      const id = this.#pick(VOTERS);
+      const id = this.#pick(this.#ids);
       const kind = step === STEPS - 2 ? 1 : this.#random();
       if (kind < 0.25) await this.#restart(id, false);
       else if (kind < 0.7) await this.#restart(id, true);
       else await this.#restore();
       await this.#write(id);
-      for (const one of VOTERS) if (this.#random() < 0.4) this.#backUp(one);
-      await this.#check(this.#pick(VOTERS));
+      for (const one of this.#ids) if (this.#random() < 0.4) this.#backUp(one);
+      await this.#check(this.#pick(this.#ids));
     }
   }
 
@@ -79,22 +82,22 @@ class Operator {
 
   async #restore(): Promise<void> {
     const { servers } = this;
-    servers.crash(...VOTERS);
+    servers.crash(...this.#ids);
     await servers.pass(2_000);
-    const chosen = VOTERS.map((id) => {
+    const chosen = this.#ids.map((id) => {
       const backups = this.#backups.get(id) ?? [];
       const backup = this.#pick(backups);
       servers.disks.set(id, backup.copy());
       return `${id}${backups.indexOf(backup)}`;
     });
-    const late = this.#pick(VOTERS);
+    const late = this.#pick(this.#ids);
     const delay = this.#pick([0, 3_000, 45_000]);
     this.steps.push(`restore ${chosen}, ${late} after ${delay} ms`);
     this.#expected = [0];
     servers.options = { voters: VOTERS, acceptLoss: true };
-    const early = VOTERS.filter((id) => id !== late);
+    const early = this.#ids.filter((id) => id !== late);
     await servers.launch(...early);
-    // Two servers may acknowledge a write before the third one starts.
+    // The others may acknowledge a write before the late one starts.
     const { books } = servers.get(this.#pick(early));
     const line = ++this.#line;
     const writes = Promise.allSettled(
@@ -108,8 +111,8 @@ class Operator {
     });
     this.#acknowledged(line, tokens, 1);
     servers.options = { voters: VOTERS };
-    await servers.drain(...VOTERS);
-    await servers.start(...VOTERS);
+    await servers.drain(...this.#ids);
+    await servers.start(...this.#ids);
   }
 
   async #write(id: string): Promise<void> {

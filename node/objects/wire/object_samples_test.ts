@@ -417,3 +417,20 @@ sample(
   encodeTable,
   decodeTable,
 );
+
+sample(
+  "table after a restore and a removal, whose end released versions ignore",
+  "0100017400000000000703000100056164612331000100000100fa0000000000010005616461233100010005626f622332",
+  {
+    id: "t",
+    number: 7,
+    copies: 3,
+    hosts: ["ada#1"],
+    partitions: [],
+    minEpoch: 250 * 2 ** 32,
+    leaving: ["ada#1"],
+    removed: ["bob#2"],
+  },
+  encodeTable,
+  decodeTable,
+);

@@ -212,6 +212,20 @@ sample(
   decodeVoteAnswer,
 );
 
+sample(
+  "answer of a restored voter, whose last byte released versions ignore",
+  "000000000000000009000000040001feff0000070801",
+  {
+    kind: "ok",
+    ballot: 9,
+    state: bytes,
+    age: 1_800,
+    isRestored: true,
+  } as const,
+  encodeVoteAnswer,
+  decodeVoteAnswer,
+);
+
 const COMMANDS: readonly (readonly [string, Command])[] = [
   ["00000005271000076c6f636b2fc3bc", { kind: "read", key: "lock/ü" }],
   ["0400000527100000", { kind: "keys", key: "" }],
