@@ -1,64 +1,74 @@
 /**
- * Makes many small commits cheap: the changed rows of a commit are stored as one row, the record.
- * Records are numbered. The changed rows themselves stay in memory until there are many of them. Then a
- * checkpoint stores them, each once, with the number of the last record that they make needless. After a
- * crash, the later records are read.
+ * A write-ahead log inside a table, which makes many small commits cheap. A commit stores its rows as one row, a
+ * numbered record, and keeps them in memory. After a crash, the records are replayed.
+ *
+ * A checkpoint writes each changed row to its own place, once, and then deletes the records that it covers. It
+ * proceeds in slices that travel with the next commits, so no commit waits for all of it.
  */
+import type { Clock } from "@devts/routing";
 import { CommitQueue } from "./commit_queue.ts";
-import { compareText } from "./sorted_rows.ts";
 import { packRows, unpackRows } from "./packed.ts";
+import { type Page, PendingRows } from "./pending_rows.ts";
 import type { RandomAccessTable } from "./random_reads.ts";
 import type { StoredRow } from "./types.ts";
 
-/** Key of the number of the last checkpoint, and the beginning of the keys of all records. */
+/** Key of the number of the last record that a checkpoint covers, and the prefix of the keys of all records. */
 const PREFIX = "j";
-/** Maximum number of records after a checkpoint. Later ones replace them. */
-const MAX_RECORDS = 256;
-/** Maximum length of the records after a checkpoint, in bytes. */
-const MAX_LENGTH = 1_048_576;
-/** Maximum number of rows that wait for a checkpoint. It also limits how long one takes. */
-const MAX_ROWS = 2_048;
+/** A checkpoint starts at this number of records, of bytes in them, or of changed rows. */
+const LIMITS = { records: 1_024, length: 4_194_304, rows: 16_384 };
+/** Time after which a record is checkpointed in any case, in ms. It may hold data that was deleted since. */
+const MAX_AGE = 60_000;
+/** Length from which a commit skips the log, as it would be written twice, in bytes. */
+const MAX_RECORD = 1_048_576;
+/** Number of rows of a checkpoint that a commit carries, beyond its own number of rows. */
+const SLICE = 1_024;
+
+/** A checkpoint in progress. */
+interface Checkpoint {
+  /** The rows to write. */
+  readonly rows: PendingRows;
+  /** Number of the last record that it covers, and the keys of all these records. */
+  readonly number: number;
+  readonly records: readonly string[];
+  /** The last row that is written. */
+  after: string | undefined;
+}
 
 /** A table with a journal. Its other rows must not begin with `j`. */
 export class JournaledTable implements RandomAccessTable {
   readonly #table: RandomAccessTable;
-  /** The rows that have changed since the last checkpoint. */
-  #changed = new Map<string, Uint8Array | null>();
-  /** Number of the last record, and of the last checkpoint. */
-  #last: number;
-  #checkpoint: number;
-  /** Length of the records since the last checkpoint, in bytes. */
+  readonly #clock: Clock;
+  /** The rows, the keys and the length in bytes of the records that no checkpoint covers. */
+  #changed = new PendingRows();
+  #records: string[] = [];
   #length = 0;
+  /** Number of the last record. */
+  #last = 0;
+  #checkpoint: Checkpoint | null = null;
+  /** Number of checkpoints that have ended. */
+  #checkpoints = 0;
+  /** `true` if the next commit starts a checkpoint. */
+  #isDue = false;
+  #cancelTimer: (() => void) | null = null;
+  #isClosed = false;
   /** Commits that wait for the one before share the next record. */
   readonly #commits = new CommitQueue<readonly StoredRow[]>(
     (commits) => this.#store(commits.flat()),
   );
 
-  private constructor(table: RandomAccessTable, last: number) {
+  private constructor(table: RandomAccessTable, clock: Clock) {
     this.#table = table;
-    this.#last = this.#checkpoint = last;
+    this.#clock = clock;
   }
 
-  /** Opens a table, and applies the records that it has. */
-  static async open(table: RandomAccessTable): Promise<JournaledTable> {
-    const [start = null] = await table.get([PREFIX]);
-    let last = start ? numberOf(unpackRows(start.slice())) : 0;
-    const records: (readonly StoredRow[])[] = [];
-    for (let after = PREFIX;;) {
-      const page = await table.list(PREFIX, after);
-      for (const { key, value } of page) {
-        after = key;
-        const record = unpackRows(value?.slice() ?? new Uint8Array(0));
-        if (numberOf(record) > last) records.push(record);
-      }
-      if (page.length === 0) break;
-    }
-    records.sort((a, b) => numberOf(a) - numberOf(b));
-    const newest = records.at(-1);
-    if (newest) last = numberOf(newest);
-    const opened = new JournaledTable(table, last);
-    if (newest) await opened.#storeAll(records.flatMap(([, ...rows]) => rows));
-    return opened;
+  /** Opens a table, and replays its records. */
+  static async open(
+    table: RandomAccessTable,
+    clock: Clock,
+  ): Promise<JournaledTable> {
+    const journal = new JournaledTable(table, clock);
+    await journal.#replay();
+    return journal;
   }
 
   /** As that of the table, but the values must not change later. */
@@ -67,12 +77,12 @@ export class JournaledTable implements RandomAccessTable {
   }
 
   async get(keys: readonly string[]): Promise<readonly (Uint8Array | null)[]> {
-    const values = keys.every((key) => this.#changed.has(key))
+    const values = keys.every((key) => this.#pendingValue(key) !== undefined)
       ? []
       : await this.#read(() => this.#table.get(keys));
     return keys.map((key, i) => {
-      const changed = this.#changed.get(key);
-      return changed === undefined ? values[i] ?? null : changed;
+      const pending = this.#pendingValue(key);
+      return pending === undefined ? values[i] ?? null : pending;
     });
   }
 
@@ -82,64 +92,157 @@ export class JournaledTable implements RandomAccessTable {
     limit?: number,
   ): Promise<readonly StoredRow[]> {
     for (let start = after;;) {
-      const page = await this.#read(() =>
+      const rows = await this.#read(() =>
         this.#table.list(prefix, start, limit)
       );
-      const end = page.at(-1)?.key;
-      const rows = page.filter(({ key }) => !this.#changed.has(key));
-      for (const [key, value] of this.#changed) {
-        const isInPage = value !== null && key.startsWith(prefix) &&
-          (start === undefined || compareText(key, start) > 0) &&
-          (end === undefined || compareText(key, end) <= 0);
-        if (isInPage) rows.push({ key, value });
-      }
-      if (rows.length > 0 || end === undefined) {
-        return rows.sort((a, b) => compareText(a.key, b.key));
-      }
-      start = end;
+      let page: Page = { rows, end: rows.at(-1)?.key };
+      page = this.#checkpoint?.rows.applyTo(page, prefix, start) ?? page;
+      page = this.#changed.applyTo(page, prefix, start);
+      if (page.rows.length > 0 || page.end === undefined) return page.rows;
+      start = page.end;
     }
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#commits.settled();
+    this.#cancelTimer?.();
+    if (this.#records.length > 0 || this.#checkpoint) {
+      // If the disk fails, the next start replays the records.
+      await this.#storeAll([]).catch(() => {});
+    }
     await this.#table.close();
   }
 
-  /** Reads from the table. After a checkpoint meanwhile, it reads again: rows may be missing. */
+  async #replay(): Promise<void> {
+    const [covered = null] = await this.#table.get([PREFIX]);
+    this.#last = covered ? numberOf(unpackRows(covered.slice())) : 0;
+    const records: (readonly StoredRow[])[] = [];
+    for (let after = PREFIX;;) {
+      const page = await this.#table.list(PREFIX, after);
+      if (page.length === 0) break;
+      for (const { key, value } of page) {
+        this.#records.push(after = key);
+        const record = unpackRows(value?.slice() ?? new Uint8Array(0));
+        // Version 0.3.0 has not deleted the records that a checkpoint covers.
+        if (numberOf(record) > this.#last) records.push(record);
+      }
+    }
+    for (const record of records.sort((a, b) => numberOf(a) - numberOf(b))) {
+      this.#last = numberOf(record);
+      this.#changed.add(record.slice(1));
+    }
+    if (this.#records.length > 0) await this.#storeAll([]);
+  }
+
+  /** Returns the value of a row that the table may not have yet; `undefined` if it has. */
+  #pendingValue(key: string): Uint8Array | null | undefined {
+    const value = this.#changed.get(key);
+    return value === undefined ? this.#checkpoint?.rows.get(key) : value;
+  }
+
+  /** Reads from the table, and again if a checkpoint has ended meanwhile: its rows may be missing. */
   async #read<T>(read: () => Promise<T>): Promise<T> {
     for (;;) {
-      const before = this.#checkpoint;
+      const before = this.#checkpoints;
       const result = await read();
-      if (before === this.#checkpoint) return result;
+      if (before === this.#checkpoints) return result;
     }
   }
 
+  /** Commits rows as a record, together with the next slice of a checkpoint. */
   async #store(rows: readonly StoredRow[]): Promise<void> {
     const number = this.#last + 1;
-    const record = packRows([numberRow(number), ...rows]);
-    const isFull = number - this.#checkpoint > MAX_RECORDS ||
-      this.#length + record.length > MAX_LENGTH ||
-      this.#changed.size + rows.length > MAX_ROWS;
-    if (isFull) return await this.#storeAll(rows);
-    const key = `${PREFIX}${number % MAX_RECORDS}`;
-    await this.#table.commit([{ key, value: record }]);
-    this.#last = number;
-    this.#length += record.length;
-    for (const { key, value } of rows) this.#changed.set(key, value);
+    const key = PREFIX + number;
+    const record = isLong(rows) ? null : packRows([numberRow(number), ...rows]);
+    if (record === null) return await this.#storeAll(rows);
+    const checkpoint = this.#checkpoint ??= this.#startIfDue();
+    const count = SLICE + rows.length;
+    const slice = checkpoint?.rows.next(checkpoint.after, count) ?? [];
+    const isLast = checkpoint !== null && slice.length < count;
+    const stored = isLast ? [...slice, ...endOf(checkpoint)] : [...slice];
+    if (rows.length > 0) stored.push({ key, value: record });
+    if (stored.length > 0) await this.#table.commit(stored);
+    if (rows.length > 0) {
+      this.#last = number;
+      this.#records.push(key);
+      this.#length += record.length;
+      this.#changed.add(rows);
+      this.#checkpointLater();
+    }
+    if (isLast) this.#endCheckpoint();
+    else if (checkpoint) checkpoint.after = slice.at(-1)?.key;
+    if (this.#checkpoint || this.#isDue) this.#proceed();
   }
 
-  /** Makes a checkpoint with these rows. */
+  /** Commits rows with a whole checkpoint. A replay of earlier records would undo them. */
   async #storeAll(rows: readonly StoredRow[]): Promise<void> {
-    const number = this.#last + 1;
-    const all = new Map(this.#changed);
-    for (const { key, value } of rows) all.set(key, value);
-    const stored = [...all].map(([key, value]) => ({ key, value }));
-    const value = packRows([numberRow(number)]);
-    await this.#table.commit([...stored, { key: PREFIX, value }]);
-    this.#last = this.#checkpoint = number;
-    this.#length = 0;
-    this.#changed = new Map();
+    const all = new PendingRows();
+    all.add(this.#checkpoint?.rows.all() ?? []);
+    all.add(this.#changed.all());
+    all.add(rows);
+    const records = [...this.#checkpoint?.records ?? [], ...this.#records];
+    await this.#table.commit([
+      ...all.all(),
+      ...endOf({ number: this.#last, records }),
+    ]);
+    this.#startOver();
+    this.#endCheckpoint();
   }
+
+  #startIfDue(): Checkpoint | null {
+    const isDue = this.#isDue || this.#records.length >= LIMITS.records ||
+      this.#length >= LIMITS.length || this.#changed.size >= LIMITS.rows;
+    if (!isDue) return null;
+    const rows = this.#changed;
+    const records = this.#records;
+    this.#startOver();
+    return { rows, records, number: this.#last, after: undefined };
+  }
+
+  #startOver(): void {
+    this.#changed = new PendingRows();
+    this.#records = [];
+    this.#length = 0;
+    this.#isDue = false;
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
+  }
+
+  #endCheckpoint(): void {
+    this.#checkpoint = null;
+    this.#checkpoints++;
+  }
+
+  #checkpointLater(): void {
+    this.#cancelTimer ??= this.#clock.after(MAX_AGE, () => {
+      this.#isDue = true;
+      this.#proceed();
+    });
+  }
+
+  /** Lets a checkpoint go on without further commits. After a failure, the next commit continues it. */
+  #proceed(): void {
+    if (!this.#isClosed) this.#commits.add([]).catch(() => {});
+  }
+}
+
+/** Returns the rows that end a checkpoint. */
+function endOf(
+  { number, records }: Pick<Checkpoint, "number" | "records">,
+): StoredRow[] {
+  return [
+    { key: PREFIX, value: packRows([numberRow(number)]) },
+    ...records.map((key) => ({ key, value: null })),
+  ];
+}
+
+function isLong(rows: readonly StoredRow[]): boolean {
+  let length = 0;
+  for (const { key, value } of rows) {
+    length += key.length + (value?.length ?? 0);
+  }
+  return length > MAX_RECORD;
 }
 
 /** Returns the first row of a record, which has its number. */

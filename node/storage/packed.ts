@@ -6,9 +6,15 @@ const REMOVED = 0xffff_ffff;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
+/** A row whose key may be UTF-8 already. */
+export interface RawRow {
+  readonly key: string | Uint8Array;
+  readonly value: Uint8Array | null;
+}
+
 /** Packs rows: for each, the key and the value, both with their length in front. */
 export function packRows(
-  rows: readonly StoredRow[],
+  rows: readonly RawRow[],
 ): Uint8Array<ArrayBuffer> {
   let size = 0;
   for (const { key, value } of rows) {
@@ -61,7 +67,15 @@ export function unpackRows(bytes: Uint8Array<ArrayBuffer>): StoredRow[] {
 }
 
 /** Writes a text as UTF-8, and returns its end. A loop is faster for short ASCII texts. */
-function putText(bytes: Uint8Array, start: number, text: string): number {
+function putText(
+  bytes: Uint8Array,
+  start: number,
+  text: RawRow["key"],
+): number {
+  if (typeof text !== "string") {
+    bytes.set(text, start);
+    return start + text.length;
+  }
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);
     if (code >= 0x80 || i >= 64) {

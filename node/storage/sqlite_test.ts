@@ -482,3 +482,22 @@ Deno.test("sqlite() keeps states apart whose names differ only in case", async (
     await table.close();
   }
 });
+
+Deno.test("a backup of sqlite() has no trace of deleted rows", async () => {
+  await using temporary = await folder();
+  const storage = sqlite(`${temporary.path}/state.db`);
+  const table = await storage.open(IDENTITY);
+  const value = new TextEncoder().encode("secret ".repeat(5_000));
+  await table.commit([{ key: "long", value }, {
+    key: "short",
+    value: value.slice(0, 7),
+  }]);
+  await table.commit([{ key: "long", value: null }, {
+    key: "short",
+    value: null,
+  }]);
+  await storage.backup(`${temporary.path}/copy.db`);
+  await table.close();
+  const copy = await Deno.readTextFile(`${temporary.path}/copy.db`);
+  assert(!copy.includes("secret"));
+});

@@ -7,9 +7,8 @@ import { open, rename, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { platform, versions } from "node:process";
 import { backup, DatabaseSync, type StatementSync } from "node:sqlite";
-import { eachRow, packRows } from "./packed.ts";
+import { eachRow, packRows, type RawRow } from "./packed.ts";
 import { explain, type Failure, failureOf, Refusal } from "./sqlite_errors.ts";
-import type { StoredRow } from "./types.ts";
 
 /** "devt" in ASCII, in the header of every file of this storage. */
 const APPLICATION_ID = 0x64657674;
@@ -290,6 +289,8 @@ function openFile(path: string): DatabaseSync {
     // have no effect.
     opened.exec("PRAGMA fullfsync = ON");
     opened.exec("PRAGMA checkpoint_fullfsync = ON");
+    // Free pages would keep deleted data, also in backups.
+    opened.exec("PRAGMA secure_delete = ON");
     opened.exec(`PRAGMA journal_size_limit = ${LOG_SIZE}`);
     if (isNew(opened)) initialize(opened);
     else if (!isLarge(opened)) checkPages(opened, "1");
@@ -403,8 +404,7 @@ function read(
   { first, next }: Statements,
   after: Uint8Array | null,
 ): Uint8Array<ArrayBuffer> {
-  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-  const rows: StoredRow[] = [];
+  const rows: RawRow[] = [];
   let last = after;
   let size = 0;
   for (const { key, value } of after ? next.iterate(after) : first.iterate()) {
@@ -415,7 +415,7 @@ function read(
       throw new Refusal("malformed", "its rows are not in order");
     }
     last = key;
-    rows.push({ key: decoder.decode(key), value });
+    rows.push({ key, value });
     size += key.length + value.length;
     if (size >= PAGE_SIZE) return packRows(rows);
   }
@@ -429,12 +429,11 @@ function get(
   statements: Statements,
   keys: Uint8Array<ArrayBuffer>,
 ): Uint8Array<ArrayBuffer> {
-  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-  const rows: StoredRow[] = [];
+  const rows: RawRow[] = [];
   eachRow(keys, (key) => {
     const value = statements.get.get(key)?.value;
     rows.push({
-      key: decoder.decode(key),
+      key,
       value: value instanceof Uint8Array ? value : null,
     });
   });
@@ -445,18 +444,17 @@ function list(
   { range }: Statements,
   { prefix, after, limit }: Question & { readonly op: "list" },
 ): Uint8Array<ArrayBuffer> {
-  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
   // No key is between a key and the same one with a zero at its end.
   const start = after && !isBefore(after, prefix)
     ? new Uint8Array([...after, 0])
     : prefix;
-  const rows: StoredRow[] = [];
+  const rows: RawRow[] = [];
   let size = 0;
   for (const { key, value } of range.iterate(start, endOf(prefix))) {
     if (!(key instanceof Uint8Array) || !(value instanceof Uint8Array)) {
       throw new Refusal("malformed", "a row is not bytes");
     }
-    rows.push({ key: decoder.decode(key), value });
+    rows.push({ key, value });
     size += key.length + value.length;
     if (size >= PAGE_SIZE || rows.length >= limit) break;
   }

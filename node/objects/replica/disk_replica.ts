@@ -91,7 +91,7 @@ export interface DiskReplicaContext {
   readonly table: RandomAccessTable;
   /** Time for which an owner may answer alone, in ms. */
   readonly lease: number;
-  /** Maximum length of the rows in an answer, in bytes. A longer row comes alone. */
+  /** Maximum length of the keys or alarms in an answer, in bytes. */
   readonly piece: number;
   /** Called as soon as another owner is promised a partition. */
   onPromise(partition: number, epoch: number): void;
@@ -145,7 +145,7 @@ export class DiskReplica implements ComparableReplica {
     // A commit in memory is as cheap as a record of the journal.
     const table = context.table instanceof MemoryTable
       ? context.table
-      : await JournaledTable.open(context.table);
+      : await JournaledTable.open(context.table, context.clock);
     const [identity = null] = await table.get(["i"]);
     const reader = identity && new Reader(identity);
     const uid = reader?.u48() ?? 1 + Math.floor(random() * (2 ** 48 - 1));
@@ -245,19 +245,15 @@ export class DiskReplica implements ComparableReplica {
   ): Promise<Answer<readonly Row[]>> {
     return this.#answer(term, async () => {
       const id = idOf(term.partition, key);
-      const { table, piece } = this.#context;
       const prefix = rowPrefix(term.partition, key);
       const start = after === "" ? undefined : prefix + after;
-      const page = await table.list(prefix, start);
+      const page = await this.#context.table.list(prefix, start);
       const head = await this.#headOf(id);
       if (compareVersions(head.version, version) !== 0) return "behind";
-      const rows: Row[] = [];
-      let size = 0;
-      for (const { key, value } of page) {
-        size += key.length + (value?.length ?? 0);
-        if (rows.length > 0 && size > piece) break;
-        rows.push([key.slice(prefix.length), value?.slice() ?? null]);
-      }
+      const rows = page.map(({ key, value }): Row => [
+        key.slice(prefix.length),
+        value?.slice() ?? null,
+      ]);
       return { ok: rows };
     });
   }

@@ -193,7 +193,7 @@ Deno.test("a host that gets a partition again while it deletes the old copy show
       table: {
         get: (keys) => table.get(keys),
         commit: (rows) => table.commit(rows),
-        close: () => table.close(),
+        close: () => Promise.resolve(),
         async list(...range) {
           if (--left === 0) await copies.confirm(later);
           return await table.list(...range);
@@ -211,6 +211,7 @@ Deno.test("a host that gets a partition again while it deletes the old copy show
     const alarms = await copies.alarms(later, null, Infinity);
     assertEquals(alarms, { ok: [] }, `step ${step}`);
     await copies.drop(3, 9);
+    await copies.close();
   }
 });
 

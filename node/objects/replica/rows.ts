@@ -9,7 +9,7 @@
  * - `a` PART `/` TIME `/` KEY: an alarm
  * - `c` PART: the version of the last comparison of all copies
  * - `n` PART `/` KEY: a key that was written since then; the last version if it was deleted and forgotten
- * - `j` …: the journal, see `storage/_journal.ts`
+ * - `j` …: the journal, see `storage/journal.ts`
  */
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
 import type { StoredRow } from "../../storage/types.ts";

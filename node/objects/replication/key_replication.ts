@@ -372,7 +372,7 @@ function askToWrite(
 }
 
 /** Splits rows into pieces of a maximum length. A longer row is a piece of its own. */
-function piecesOf(rows: readonly Row[], length: number): Row[][] {
+export function piecesOf(rows: readonly Row[], length: number): Row[][] {
   const pieces: Row[][] = [[]];
   let size = 0;
   for (const row of rows) {

@@ -23,20 +23,25 @@ import {
 } from "../wire/replica_messages.ts";
 import type { Encoded } from "../wire/encoded_values.ts";
 import type { Version } from "../wire/object_versions.ts";
-import type {
-  Alarm,
-  Answer,
-  ComparableReplica,
-  Head,
-  KeyHead,
-  Row,
-  SentChange,
-  Term,
+import {
+  type Alarm,
+  type Answer,
+  type ComparableReplica,
+  type Head,
+  isOk,
+  type KeyHead,
+  type Row,
+  type SentChange,
+  type Term,
 } from "../wire/replica.ts";
+import { piecesOf } from "./key_replication.ts";
 import type { Exchange } from "../exchange.ts";
 
 /** Time after which an owner asks again, in ms. */
 const TIMEOUT = 2_000;
+
+/** Maximum length of the rows in an answer, in bytes. A longer row comes alone. */
+const MAX_ROWS = 65_536;
 
 /** The changes that travel. */
 const encoded = new SharedBuffer();
@@ -164,7 +169,11 @@ export function serveReplica(
   serve(SEAL, (term, isFree) => copies.seal(term, isFree));
   serve(CONFIRM, (term) => copies.confirm(term));
   serve(HEAD, (term, key) => copies.head(term, key));
-  serve(ROWS, (term, ...fields) => copies.rows(term, ...fields));
+  serve(ROWS, async (term, ...fields) => {
+    const page = await copies.rows(term, ...fields);
+    // A page of the disk may not fit into a message.
+    return isOk(page) ? { ok: piecesOf(page.ok, MAX_ROWS)[0] ?? [] } : page;
+  });
   serve(LIST, (term, ...fields) => copies.list(term, ...fields));
   serve(ALARMS, (term, ...fields) => copies.alarms(term, ...fields));
   serve(FORGET, (term, ...fields) => copies.forget(term, ...fields));
