@@ -201,7 +201,7 @@ export class LiveObject
 
   /** Returns true if the object may leave memory: no copy needs it to catch up. */
   get isIdle(): boolean {
-    return this.isSettled && !this.replicas.isBusy;
+    return this.isSettled && !this.replicas.isBusy && !this.replicas.isInFlight;
   }
 
   /** `true` if the object has no data and no alarm. */

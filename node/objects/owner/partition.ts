@@ -32,7 +32,14 @@ import {
   NO_VERSION,
   type Version,
 } from "../wire/object_versions.ts";
-import type { Alarm, Head } from "../wire/replica.ts";
+import {
+  type Alarm,
+  type Answer,
+  type Head,
+  isOk,
+  type Replica,
+  type Term,
+} from "../wire/replica.ts";
 import { LiveObject, type LiveObjectContext } from "./live_object.ts";
 import type { CallId, ExpiryOf } from "./results.ts";
 
@@ -170,14 +177,15 @@ export class OwnedPartition {
     if (!this.#admits(null, false)) return this.quorum.isLost;
     for (;;) {
       try {
-        const object = await this.load(key);
+        const object = await this.#loadOnceSure(key);
+        if (!object || this.#objects.get(key) !== object) continue;
         const isOverdue = this.#context.wallClock() - at >= OVERDUE;
         const hasFired = await object.fire(at);
         if (isOverdue) object.evictSoon();
         return hasFired;
       } catch (error) {
         if (error instanceof MovedError) return true;
-        if (!(error instanceof OutageError)) throw error;
+        throw error;
       }
     }
   }
@@ -226,11 +234,16 @@ export class OwnedPartition {
     const before = this.quorum.members;
     this.quorum.configure(hosts);
     this.#live.missing.follow(before);
+    this.#antiEntropy.diverged();
     for (const object of this.#objects.values()) object.repair();
   }
 
   /** Completes the copies of objects in memory, as their hosts may be back. */
   catchUp(): void {
+    const { quorum } = this;
+    // A host may come back with other data.
+    const isAnyAway = quorum.members.some((host) => !quorum.isAlive(host));
+    if (isAnyAway) this.#antiEntropy.diverged();
     for (const object of this.#objects.values()) {
       if (!object.replicas.isComplete) object.repair();
     }
@@ -281,6 +294,7 @@ export class OwnedPartition {
     // The ownership may have ended meanwhile.
     if (!isUnused() || this.#objects.get(key) !== object) return;
     if (isNeeded) this.#evicted.set(key, { until, isEmpty });
+    if (!object.replicas.isComplete) this.#antiEntropy.diverged();
     object.leave();
     this.#objects.delete(key);
   }
@@ -413,9 +427,7 @@ export class OwnedPartition {
     await this.#opened();
     const { counters, clock, signal } = this.#context;
     counters.loaded++;
-    const heads = await this.quorum.gather((replica, term) =>
-      replica.head(term, key)
-    );
+    const heads = await this.#headsOf(key);
     const { copies } = this.quorum;
     // Nothing is taken from new replicas that are still being filled.
     const head = newestOf(copies.flatMap((host) => heads.get(host) ?? []));
@@ -436,6 +448,21 @@ export class OwnedPartition {
     return object;
   }
 
+  /** Returns the heads of a key on a majority of its replicas, at least. */
+  async #headsOf(key: string): Promise<ReadonlyMap<string, Head>> {
+    const { quorum } = this;
+    const { self } = this.#live;
+    const question = (replica: Replica, term: Term): Promise<Answer<Head>> =>
+      replica.head(term, key);
+    if (this.#antiEntropy.isInSync && quorum.copies.includes(self)) {
+      const own = await quorum.ask(self, question);
+      if (isOk(own) && this.#antiEntropy.isInSync) {
+        return new Map(quorum.members.map((host) => [host, own.ok]));
+      }
+    }
+    return await quorum.gather(question);
+  }
+
   /** Returns when the stored results of a key expire. They have a timeout but no time, as clocks differ. */
   #resultExpiry(key: string, { version: [epoch] }: Head): ExpiryOf {
     // Earlier owners have accepted calls only while they held a lease.
@@ -450,7 +477,7 @@ export class OwnedPartition {
   async #forget({ key, replicas }: LiveObject): Promise<void> {
     const { version } = replicas.head;
     if (compareVersions(version, NO_VERSION) === 0) return;
-    await Promise.all(
+    const answers = await Promise.all(
       this.quorum.members.map((host) =>
         this.quorum.ask(
           host,
@@ -458,7 +485,8 @@ export class OwnedPartition {
         )
       ),
     );
-    this.#antiEntropy.removed();
+    if (answers.every(isOk)) this.#antiEntropy.removed();
+    else this.#antiEntropy.diverged();
   }
 }
 

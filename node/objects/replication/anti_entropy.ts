@@ -5,6 +5,9 @@
  * The owner repairs the keys that it knows to be missing. If it does not know them, as after a failover, it
  * compares the heads of all replicas. Each replica lists the keys that were written since the last comparison,
  * so the next one reads only those.
+ *
+ * After a comparison, the owner has seen every write since, so it knows whether the replicas are still equal.
+ * While they are, it loads keys from its own replica alone.
  */
 import { pause } from "@devts/routing/clock";
 import { inParallel } from "../../common/in_parallel.ts";
@@ -76,6 +79,9 @@ export class AntiEntropy {
   #compareAt = Infinity;
   /** Earliest time of the next repair, in ms. */
   #repairAt = 0;
+  #isInSync = false;
+  /** Number of times that the replicas may have diverged. */
+  #divergences = 0;
 
   constructor(context: AntiEntropyContext, objects: RepairedObjects) {
     this.#context = context;
@@ -88,6 +94,18 @@ export class AntiEntropy {
     if (clock.now() < this.#repairAt) return false;
     return quorum.next !== null || missing.isRepairable ||
       this.#isComparisonDue;
+  }
+
+  /** `true` if all replicas are known to have the same version of each key that is not in memory. */
+  get isInSync(): boolean {
+    return this.#isInSync;
+  }
+
+  /** Notes that the replicas may differ in a key that is not in memory. They are compared once all answer. */
+  diverged(): void {
+    this.#isInSync = false;
+    this.#divergences++;
+    this.#compareAt = -Infinity;
   }
 
   /** Notes that the replicas have removed a deleted key. They keep a tombstone until the next comparison. */
@@ -142,15 +160,16 @@ export class AntiEntropy {
 
   /** Compares the keys of all replicas, and repairs those that differ. */
   async #compare(): Promise<void> {
-    const { numbers, ticks } = this.#context;
-    const writes = numbers.last;
+    const writes = this.#context.numbers.last;
+    const divergences = this.#divergences;
     this.#compareAt = Infinity;
     let isEqual = false;
     try {
       isEqual = await this.#compareUpTo(writes);
     } finally {
       if (isEqual) this.#compared = writes;
-      else this.#compareAt = ticks.now;
+      else this.diverged();
+      this.#isInSync = divergences === this.#divergences;
     }
   }
 

@@ -146,6 +146,12 @@ export class KeyReplication {
       (replica.isCurrent || replica.isCatchingUp);
   }
 
+  /** `true` if a replica is about to acknowledge the last write. */
+  get isInFlight(): boolean {
+    const { version } = this.head;
+    return this.#replicas.keys().some((host) => this.isAwaited(host, version));
+  }
+
   /** Returns true while copies get what they lack. */
   get isBusy(): boolean {
     for (const { isCatchingUp } of this.#replicas.values()) {

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
-import { passFor } from "../../tests/_support.ts";
+import { pass, passFor } from "../../tests/_support.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import type { Reply } from "../wire/call_messages.ts";
@@ -174,6 +174,8 @@ export class Cluster {
 
   /** Lets all objects leave memory. */
   async forget(): Promise<void> {
+    // The last replica acknowledges the last write.
+    await pass(this.clock, 0);
     await this.wait(this.owner.clean(this.clock.now()));
     assertEquals(this.owner.size, 0);
   }

@@ -48,6 +48,38 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
       fault: "rows.push({ key: `n${id}`, value: null });",
     },
   },
+  "an owner reads from its own replica alone only while all replicas are equal":
+    {
+      async check(parts) {
+        const cluster = await Cluster.start(parts);
+        const { owner, away, unreadable } = cluster.takeOver(
+          "a#1",
+          "b#1",
+          "c#1",
+        );
+        await cluster.call("write", "old");
+        await cluster.wait(owner.repair([]));
+        await cluster.forget();
+        for (const host of ["b#1", "c#1"]) unreadable.add(host);
+        const other = cluster.reply("new key", "read");
+        assertEquals(
+          typeof await cluster.wait(Promise.resolve(other)),
+          "object",
+        );
+        unreadable.clear();
+        assertEquals(await cluster.call("read"), "old");
+        away.add("a#1");
+        await cluster.call("write", "new");
+        await cluster.forget();
+        away.clear();
+        assertEquals(await cluster.call("read"), "new");
+      },
+      fault: {
+        file: "partition.ts",
+        code: "if (!object.replicas.isComplete) this.#antiEntropy.diverged();",
+        fault: "",
+      },
+    },
   "an evicted key keeps a result while its caller may retry": {
     async check(parts) {
       const cluster = await Cluster.start(parts);
