@@ -20,7 +20,7 @@ import {
 const USABLE = 0.8;
 /** Part of a lease that is left when a reading owner asks for the next one. */
 const RENEW = 0.4;
-/** The same for other partitions that it has read. Their questions travel together. */
+/** The same for its other partitions. Their questions travel together. */
 const RENEW_TOO = 0.6;
 
 /** Length of all that surrounds the key and the rows of a change, in bytes. */
@@ -56,9 +56,18 @@ export interface QuorumContext {
   copiesOf(host: string): Replica;
   /** The changes that leave for the hosts. */
   readonly changes: ChangeQueue;
-  /** Calls {@linkcode Quorum.renew} of all partitions that this host owns. */
+  /** Calls `renewLeases` for all partitions that this host owns. */
   renewAll(now: number): void;
 }
+
+/** The hosts to ask for a new lease. */
+interface Renewal {
+  readonly hosts: readonly string[];
+  /** `true` if a call has relied on the lease since the last renewal. */
+  readonly isUsed: boolean;
+}
+
+const NO_RENEWAL: Renewal = { hosts: [], isUsed: false };
 
 /** Is thrown inside this folder after a failover or a handoff. */
 export class MovedError extends Error {}
@@ -195,8 +204,7 @@ export class Quorum {
   ): void {
     if (this.isLost) return answered(null);
     this.#context.changes.add(host, change, (answer, asked) => {
-      if (isOk(answer)) this.#grant(host, asked);
-      else this.#refused(host, answer);
+      this.confirmed(host, answer, asked);
       answered(answer);
     });
   }
@@ -230,7 +238,7 @@ export class Quorum {
     return now < this.#leaseEnd && !this.isLost;
   }
 
-  /** Notes that a call relies on the lease, and renews it if it ends soon. Idle partitions let it expire. */
+  /** Notes that a call relies on the lease, and renews all leases if it ends soon. Idle nodes let them expire. */
   keepLease(now = this.#context.clock.now()): void {
     const left = this.#leaseEnd - now;
     if (left <= 0) return;
@@ -239,18 +247,25 @@ export class Quorum {
     if (isDue) this.#context.renewAll(now);
   }
 
-  /** Asks for new leases if the owner has answered reads, and the present ones end soon. */
-  renew(now: number): void {
-    const left = this.#leaseEnd - now;
-    const isDue = left < RENEW_TOO * this.#context.lease &&
+  /** Returns the hosts to ask for a new lease: none unless the present one ends soon. */
+  startRenewal(now: number): Renewal {
+    const { lease, self } = this.#context;
+    const isDue = this.#leaseEnd - now < RENEW_TOO * lease &&
       now >= this.#renewsAt;
-    if (!this.#isRead || !isDue || this.isLost) return;
+    if (!isDue || !this.isOpen || this.isLost) return NO_RENEWAL;
+    const isUsed = this.#isRead;
     this.#isRead = false;
     this.#renewsAt = now + RETRY;
-    for (const host of this.members) {
-      if (host === this.#context.self || !this.isAlive(host)) continue;
-      this.ask(host, (replica, term) => replica.confirm(term), true);
-    }
+    const hosts = this.members.filter((host) =>
+      host !== self && this.isAlive(host)
+    );
+    return { hosts, isUsed };
+  }
+
+  /** Handles an answer that comes with a lease if it agrees. `asked` is a time before the question. */
+  confirmed(host: string, answer: Answer<true>, asked: number): void {
+    if (isOk(answer)) this.#grant(host, asked);
+    else this.#refused(host, answer);
   }
 
   /** Resolves once it is certain that this node was the owner at some moment after the call. */
@@ -314,6 +329,10 @@ export class Quorum {
 
   async #confirmRound(): Promise<void> {
     this.confirms++;
+    // The other leases are renewed in the same message. This one needs answers to questions after the call.
+    const now = this.#context.clock.now();
+    this.#renewsAt = now + RETRY;
+    this.#context.renewAll(now);
     const agreed = new Set<string>();
     await this.#askAll(
       (replica, term) => replica.confirm(term),

@@ -5,6 +5,7 @@ import { pass } from "../../tests/_support.ts";
 import { ChangeQueue } from "./change_queue.ts";
 import type { Answer, Replica } from "../wire/replica.ts";
 import { LeaseClock } from "../../common/lease_clock.ts";
+import { renewLeases } from "./lease_renewal.ts";
 import { Quorum } from "./quorum.ts";
 
 const START = Date.UTC(2026, 0, 1);
@@ -57,7 +58,7 @@ async function start(
         isAlive: () => true,
         copiesOf: () => host,
         changes: new ChangeQueue(ownerClock, () => host),
-        renewAll: (now) => quorums.forEach((one) => one.renew(now)),
+        renewAll: (now) => renewLeases({ copiesOf: () => host }, quorums, now),
       },
       partition,
       1,

@@ -4,6 +4,7 @@ import {
   ALARMS,
   COMPARED,
   CONFIRM,
+  CONFIRM_ALL,
   type CopyQuestion,
   FORGET,
   HEAD,
@@ -68,6 +69,13 @@ export class RemoteReplica implements ComparableReplica {
 
   confirm(term: Term): Promise<Answer<true>> {
     return this.#ask(CONFIRM, term, []);
+  }
+
+  async confirmAll(
+    [first, ...others]: readonly Term[],
+  ): Promise<readonly Answer<true>[] | null> {
+    const answer = first ? await this.#ask(CONFIRM_ALL, first, [others]) : null;
+    return isOk(answer) ? answer.ok : null;
   }
 
   head(term: Term, key: string): Promise<Answer<Head>> {
@@ -168,6 +176,11 @@ export function serveReplica(
     });
   serve(SEAL, (term, isFree) => copies.seal(term, isFree));
   serve(CONFIRM, (term) => copies.confirm(term));
+  serve(CONFIRM_ALL, async (first, others) => ({
+    ok: await Promise.all(
+      [first, ...others].map((term) => copies.confirm(term)),
+    ),
+  }));
   serve(HEAD, (term, key) => copies.head(term, key));
   serve(ROWS, async (term, ...fields) => {
     const page = await copies.rows(term, ...fields);

@@ -1,5 +1,5 @@
 /**
- * The frame and the kinds of messages between nodes with the same objects. Kinds 1 to 10 are questions
+ * The frame and the kinds of messages between nodes with the same objects. Kinds 1 to 11 are questions
  * about replicas: see `replica_messages.ts`.
  *
  * ```text

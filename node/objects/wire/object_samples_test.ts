@@ -21,6 +21,7 @@ import {
   ALARMS,
   COMPARED,
   CONFIRM,
+  CONFIRM_ALL,
   type CopyQuestion,
   FORGET,
   HEAD,
@@ -164,6 +165,10 @@ question("confirm", 2, CONFIRM, ["", []], [
   "01000200000000",
   { above: 2 ** 33 },
 ]);
+question("confirm all", 11, CONFIRM_ALL, [
+  "000000010102000000000003000200000000",
+  [[term]],
+], ["00000000020003", { ok: [{ ok: true }, "unsealed"] }]);
 question("head", 3, HEAD, ["0002c3bc", ["ü"]], [
   "00000000000003010000000000000000000007018bcfe5687b",
   { ok: head },

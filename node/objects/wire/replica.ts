@@ -94,6 +94,11 @@ export interface Replica {
   seal(term: Term, isFree: boolean): Promise<Answer<true>>;
   /** Lets the host confirm that there is no later owner, and that there is none for a while. */
   confirm(term: Term): Promise<Answer<true>>;
+  /**
+   * As `confirm`, for many partitions at the cost of one. Resolves to an answer for each, or to `null`. Without
+   * it, an owner renews only the leases of partitions that are in use.
+   */
+  confirmAll?(terms: readonly Term[]): Promise<readonly Answer<true>[] | null>;
   /** Returns the head of a key. */
   head(term: Term, key: string): Promise<Answer<Head>>;
   /** Returns some rows of a version of a key: those after a name. There are no more if it is empty. */

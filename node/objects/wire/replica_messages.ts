@@ -122,6 +122,19 @@ export const SET_COMPARED: CopyQuestion<[version: Version], true> = {
   ...DONE,
 };
 
+/** As `CONFIRM`, for more terms after the first one. Version 0.3.0 does not answer it. */
+export const CONFIRM_ALL: CopyQuestion<
+  [others: readonly Term[]],
+  readonly Answer<true>[]
+> = {
+  kind: 11,
+  write: (to, others) => writeMany(to, others, (term) => writeTerm(to, term)),
+  read: (from) => [readMany(from, () => readTerm(from))],
+  writeResult: (to, answers) =>
+    writeMany(to, answers, (answer) => writeAnswer(to, answer, nothing)),
+  readResult: (from) => readMany(from, () => readAnswer(from, DONE.readResult)),
+};
+
 /** Writes a question for the host with a disk. */
 export function writeQuestion<Q extends readonly unknown[], R>(
   writer: Writer,
