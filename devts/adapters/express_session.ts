@@ -42,18 +42,22 @@ const ORIGIN = "devts:origin";
 
 /** The snapshot that a session object is based on. JSON leaves it out. */
 class Origin {
-  readonly id: string;
+  readonly #id: string;
   readonly #snapshot: Promise<Snapshot | undefined>;
 
   /** @param snapshot Is pending while a save is. */
   constructor(id: string, snapshot: Promise<Snapshot | undefined>) {
-    this.id = id;
+    this.#id = id;
     this.#snapshot = snapshot;
   }
 
   static of(id: string, data: object): Origin {
     const snapshot = new Snapshot(id, data, ttlOf(data));
     return new Origin(id, Promise.resolve(snapshot));
+  }
+
+  get id(): string {
+    return this.#id;
   }
 
   get snapshot(): Promise<Snapshot | undefined> {

@@ -168,13 +168,13 @@ const FRAMEWORKS = {
 };
 
 for (const [name, run] of Object.entries(FRAMEWORKS)) {
-  Deno.test(`${name}() shares sessions, and keeps the changes of requests at the same time`, () =>
+  Deno.test(`${name}() shares sessions, and keeps the changes of concurrent requests`, () =>
     run(check));
   Deno.test(`${name}() brings no session back after the user has logged out`, () =>
     run(checkLogout));
 }
 
-Deno.test("expressSessionStore() brings no session back for a program that changes its data", () =>
+Deno.test("expressSessionStore() brings no session back for code that changes its data", () =>
   withSessions(async (all) => {
     const store = expressSessionStore(all, session.Store);
     const read = async (): Promise<session.SessionData> => {

@@ -103,7 +103,7 @@ Deno.test(
 );
 
 Deno.test(
-  "documents() keeps a long document after all servers have ended",
+  "documents() keeps a long document after all servers have stopped",
   options,
   async () => {
     const long = "x".repeat(3_000_000);

@@ -52,7 +52,7 @@ Deno.test("rateLimit() allows more once the window is over", () =>
     assertEquals(spans.filter((span) => span < 199), []);
   }));
 
-Deno.test("rateLimit() still knows what was taken after another node has taken over", async () => {
+Deno.test("rateLimit() still knows what was taken after a failover", async () => {
   const registers = memoryRegisters();
   const storage = memoryStorage();
   let allowed = 0;
@@ -69,7 +69,7 @@ Deno.test("rateLimit() still knows what was taken after another node has taken o
   assertEquals(allowed <= 40 && allowed >= 36, true, `${allowed} of 40`);
 });
 
-Deno.test("rateLimit() goes on while three servers start again one after the other", async () => {
+Deno.test("rateLimit() keeps counting through a rolling restart", async () => {
   const voters = ["a", "b", "c"];
   const nodes = new Map<string, Node>();
   const rates = new Map<string, RateLimit>();
@@ -121,7 +121,7 @@ Deno.test("rateLimit() refuses wrong numbers", async () => {
   });
 });
 
-Deno.test("rateLimit() needs an await only where a program may read the result", async () => {
+Deno.test("rateLimit() needs an await only where an application may read the result", async () => {
   const { promise, resolve } = Promise.withResolvers<string>();
   const warn = (line: string): void => {
     if (line.includes("always true")) resolve(line);
@@ -179,4 +179,17 @@ Deno.test("giveBack() refuses a count that would lock a user out", async () => {
     await assertRejects(() => limits.giveBack("ada", count), RangeError);
   }
   assertEquals((await limits.take("ada")).isAllowed, true);
+});
+
+Deno.test("rateLimit() needs neither the storage nor the voters of its node", async () => {
+  const storage = { open: () => Promise.reject(new Error("must stay closed")) };
+  await using node = createNode({
+    ...options,
+    storage,
+    voters: ["one", "b", "c"],
+  });
+  const logins = node.use("logins", rateLimit({ limit: 1, window: 60_000 }));
+  await logins.ready;
+  const results = [await logins.take("ada"), await logins.take("ada")];
+  assertEquals(results.map(({ isAllowed }) => isAllowed), [true, false]);
 });

@@ -12,7 +12,7 @@ function afterBoth(before: Json, one: Json, two: Json): Json {
   );
 }
 
-Deno.test("two logins at the same time do not mix two users", () => {
+Deno.test("two concurrent logins do not mix two users", () => {
   const user = { id: "ada", team: "red", roles: ["admin"], isOwner: true };
   const other = { id: "eve", team: "red", roles: ["guest"] };
   assertEquals(afterBoth({}, { user }, { user: other }), { user: other });
@@ -20,7 +20,7 @@ Deno.test("two logins at the same time do not mix two users", () => {
   assertEquals(afterBoth({}, one ?? {}, two ?? {}), two);
 });
 
-Deno.test("two logins at the same time do not mix two users whose fields are side by side", () => {
+Deno.test("two concurrent logins do not mix two users whose fields are side by side", () => {
   const fields = (id: string, role: string): Json => ({
     id,
     roles: [role],
@@ -36,7 +36,7 @@ Deno.test("two logins at the same time do not mix two users whose fields are sid
   assertEquals(afterBoth({ cart, auth: {} }, one ?? {}, two ?? {}), two);
 });
 
-Deno.test("two logins at the same time do not mix two users whose ids are deeper than their roles", () => {
+Deno.test("two concurrent logins do not mix two users whose ids are deeper than their roles", () => {
   const [one, two] = [["ada", "admin"], ["eve", "guest"]].map(([id, role]) => ({
     auth: { user: { id }, roles: [role] },
   }));

@@ -1,4 +1,4 @@
-/** Sessions that move to another server, or leave memory, in virtual time. */
+/** Sessions that move to another server, or are evicted, in virtual time. */
 import { assert, assertEquals } from "@std/assert";
 import { Node } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
@@ -9,7 +9,7 @@ import { sessions } from "./mod.ts";
 
 const HOUR = 3_600_000;
 
-Deno.test("sessions() changes a session at once after its server has ended", async () => {
+Deno.test("sessions() changes a session at once after its server has stopped", async () => {
   const network = new VirtualNetwork({ latency: 2 });
   const { clock } = network;
   const options = { registers: memoryRegisters(), copies: 3 };
@@ -37,7 +37,7 @@ Deno.test("sessions() changes a session at once after its server has ended", asy
   await clock.settle(Promise.all(nodes.map((node) => node.close())));
 });
 
-Deno.test("sessions() ends no session early that has left memory", async () => {
+Deno.test("sessions() ends no session early that was evicted", async () => {
   const network = new VirtualNetwork({});
   const { clock } = network;
   const node = new Node(simulatedParts(network.machine("a")));

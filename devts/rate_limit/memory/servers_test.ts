@@ -1,6 +1,7 @@
 /** The default rate limit on servers with random ids and no disks, in virtual time. */
 import { assert, assertEquals, assertRejects, fail } from "@std/assert";
 import { Node } from "@devts/node";
+import { json } from "@devts/protocol/json";
 import { simulatedParts } from "@devts/node/testing";
 import {
   seededRandom,
@@ -11,6 +12,7 @@ import {
   importMutant,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
+import { GUEST, protocolWithGuest } from "../../../node/tests/_guests.ts";
 import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { type RateLimit, rateLimit } from "../mod.ts";
 import { CALL, MERGE } from "./messages.ts";
@@ -221,6 +223,33 @@ Deno.test("a node without the limit owns nothing, and its malformed messages are
   await clock.pass(2_000);
   const { malformed, objects, ownedPartitions } = limit.counters;
   assertEquals([malformed, objects, ownedPartitions], [8, 0, 256]);
+});
+
+Deno.test("a guest takes from the limit, and neither owns nor merges counts", async () => {
+  const network = new VirtualNetwork({ seed: 1, latency: 1 });
+  const { clock } = network;
+  const protocol = protocolWithGuest({ emit: ["limit*"], handle: ["limit*"] });
+  const [server, guest] = ["ada", GUEST].map((id) => {
+    const parts = simulatedParts(network.machine(id));
+    const node = new Node({ ...parts, protocol, codec: json() });
+    return { node, limit: node.use("limit", rateLimit(RULE)) };
+  });
+  assert(server && guest);
+  await clock.settle(
+    guest.node.join(await clock.settle(server.node.listen("virtual://ada"))),
+  );
+  const forged = [["user 0", [[1, 60_000, RULE.limit, 0]]]];
+  await clock.settle(guest.node.request("ada", `limit/${MERGE}`, forged));
+  for (const [i, { limit }] of [guest, server].entries()) {
+    for (const user of USERS) {
+      const { remaining } = await clock.settle(limit.take(user));
+      assertEquals(remaining, RULE.limit - 1 - i);
+    }
+  }
+  assertEquals([
+    server.limit.counters.ownedPartitions,
+    guest.limit.counters.objects,
+  ], [256, 0]);
 });
 
 const FAULTS: readonly [Omit<Mutation, "folder">, typeof deploy][] = [

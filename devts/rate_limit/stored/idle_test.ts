@@ -1,4 +1,4 @@
-/** Rate limits of users who come back after the count has left memory, in virtual time. */
+/** Rate limits of users who come back after their count was evicted, in virtual time. */
 import { assertEquals } from "@std/assert";
 import { Node } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
@@ -7,7 +7,7 @@ import { VirtualNetwork } from "@devts/routing/testing";
 import { type RateLimit, rateLimit } from "../mod.ts";
 
 const MINUTE = 60_000;
-/** Time between two visits: the count leaves memory. */
+/** Time between two visits: the count is evicted. */
 const REST = 70_000;
 
 /** Calls `visit` for each visit. */

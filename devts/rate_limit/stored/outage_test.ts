@@ -1,4 +1,4 @@
-/** Rate limits while most servers are down, in virtual time. */
+/** Rate limits while a majority of the servers is down, in virtual time. */
 import { assert, assertEquals, assertRejects, fail } from "@std/assert";
 import { Node } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
@@ -57,7 +57,7 @@ class Servers {
   }
 }
 
-Deno.test("rateLimit() rejects soon while two of three servers are down, and goes on after their restart", async () => {
+Deno.test("rateLimit() rejects soon while two of three servers are down, and recovers after their restart", async () => {
   const servers = await Servers.start({});
   const { clock, machines } = servers.network;
   assertEquals((await servers.take()).isAllowed, true);
@@ -78,7 +78,7 @@ Deno.test("rateLimit() rejects soon while two of three servers are down, and goe
   assertEquals((await servers.take()).isAllowed, true);
 });
 
-Deno.test("rateLimit() only logs a failed call that the program does not await", async () => {
+Deno.test("rateLimit() only logs a failed call that the application does not await", async () => {
   const servers = await Servers.start({});
   servers.kill();
   const limit = servers.limits.get("a");
@@ -89,7 +89,7 @@ Deno.test("rateLimit() only logs a failed call that the program does not await",
   await servers.network.clock.pass(1_000);
 });
 
-Deno.test("rateLimit() lets a server decide alone if the program wants it", async () => {
+Deno.test("rateLimit() lets a server decide alone with an aloneLimit", async () => {
   const servers = await Servers.start({ aloneLimit: 2 });
   servers.kill();
   await servers.take();
@@ -101,7 +101,7 @@ Deno.test("rateLimit() lets a server decide alone if the program wants it", asyn
   assertEquals((await servers.take()).isAllowed, true);
 });
 
-Deno.test("rateLimit() refuses no call while another server takes over from a single failed one", async () => {
+Deno.test("rateLimit() refuses no call during the failover from a single server", async () => {
   const servers = await Servers.start({});
   const { clock, machines } = servers.network;
   const limit = servers.limits.get("a");

@@ -60,7 +60,7 @@ class Servers {
   }
 }
 
-Deno.test("rateLimit() goes on with the counts of the last server after two have lost their memory", async () => {
+Deno.test("rateLimit() continues with the counts of the last server after two have lost their memory", async () => {
   const servers = new Servers(1);
   await servers.ready("at first");
   assertEquals(await servers.takeAll("ada"), LIMIT);
@@ -73,7 +73,7 @@ Deno.test("rateLimit() goes on with the counts of the last server after two have
   assertEquals(await servers.takeAll("bob"), LIMIT);
 });
 
-Deno.test("rateLimit() goes on once all servers run, however soon they were restarted one after the other", async () => {
+Deno.test("rateLimit() continues once all servers run, however soon they were restarted one after the other", async () => {
   for (let seed = FROM; seed < FROM + rounds(6); seed++) {
     const random = seededRandom(seed);
     const time = (): number => 5_000 * random() ** 3;

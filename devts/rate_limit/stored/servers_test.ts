@@ -56,7 +56,7 @@ async function run(create: typeof rateLimit, seed: number): Promise<Allowed[]> {
     limits.get(id)?.take("ada").then(({ isAllowed }) => {
       if (isAllowed) allowed.push([begin, clock.now()]);
     }, () => {});
-    // After a rest, the count has left memory.
+    // After a rest, the count was evicted.
     clock.after(random() < 0.02 ? 3_000 : 300 * random(), call);
   };
   call();
