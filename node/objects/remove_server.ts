@@ -47,9 +47,9 @@ interface RemovalEvents {
 }
 
 /**
- * Retires a storage server for good, whether it runs or not. Resolves when the objects, jobs, sessions and
+ * Retires a storage server permanently, whether it runs or not. Resolves when the objects, jobs, sessions and
  * documents of the cluster have all their replicas on other servers. If the server runs, it only calls from
- * then on. It is safe to repeat an interrupted removal.
+ * then on. It is idempotent: after an interruption, call it again.
  *
  * @example Before a server is switched off
  * ```ts ignore

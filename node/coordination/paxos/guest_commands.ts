@@ -1,4 +1,4 @@
-/** What guests may ask of the voters. They never vote, change the voters, or change a table of objects. */
+/** Limits the commands of guests. They never vote, change the voters, or change a table of objects. */
 import { OBJECT_TABLES, PREFIX } from "../keys.ts";
 import type { Command } from "../wire/voter_messages.ts";
 

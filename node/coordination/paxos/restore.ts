@@ -1,5 +1,5 @@
 /**
- * Numbers for voters that continue after a loss. What was decided after their backups is on no disk, so
+ * Numbers for voters that continue after a loss. Commits after their backups are on no disk, so
  * only the time of day can lift new ballots, versions and configurations above the lost ones. Each number
  * also stays above all that the disks still know.
  */

@@ -12,7 +12,7 @@ import { nodeOf, type ObjectTable } from "./table.ts";
 /** Number of removed hosts that a table remembers, so that they do not join again. */
 const MAX_REMOVED = 16;
 
-/** How far a server is removed from one feature. */
+/** The progress of a removal in one feature. */
 export interface RemovalStatus {
   /** `true` if the server stores this feature, or was removed from it. */
   readonly isKnown: boolean;
