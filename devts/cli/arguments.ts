@@ -9,6 +9,7 @@ export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
     ...[
       ...["join", "cluster", "authority", "timeout", "listen", "port", "count"],
       ...["rate", "size", "seconds", "days", "emit", "handle"],
+      ...["id", "key", "delay", "priority"],
     ].map((name) => [name, []] as const),
   ]);
 

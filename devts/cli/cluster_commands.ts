@@ -16,6 +16,7 @@ import {
 } from "./arguments.ts";
 import { runBench } from "./bench.ts";
 import { joinCluster } from "./cluster_session.ts";
+import { JOB_COMMANDS } from "./jobs.ts";
 import { readValue, writeMap } from "./map_file.ts";
 import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
 import { remove } from "./remove.ts";
@@ -67,6 +68,9 @@ export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
     "ID",
     "retires a storage server for good, running or not, and waits until\nevery key has its replicas again; pass the whole ID",
     remove,
+  ),
+  ...JOB_COMMANDS.map(({ name, args, about, run }) =>
+    inCluster(name, args, about, run)
   ),
   inCluster("emit", "NAME [DATA]", "sends an event", emit),
   inCluster(

@@ -27,14 +27,22 @@ const READERS: ReadonlyMap<string, (text: string) => unknown> = new Map<
 export function writeMap(entries: Iterable<[string, unknown]>): string {
   const fields = Array.from(entries, ([key, value]) => {
     try {
-      const text = decoder.decode(codec.encode(replaced(value)));
-      return `${JSON.stringify(key)}:${text}`;
+      return `${JSON.stringify(key)}:${writeValue(value)}`;
     } catch (error) {
       const why = error instanceof Error ? error.message : error;
       throw new TypeError(`Cannot write key "${key}" as JSON: ${why}`);
     }
   });
   return `{${fields.join(",")}}`;
+}
+
+/**
+ * Returns a value as JSON.
+ *
+ * @throws {TypeError} If it cannot be restored from JSON.
+ */
+export function writeValue(value: unknown): string {
+  return decoder.decode(codec.encode(replaced(value)));
 }
 
 /** Restores a value of a parsed JSON object. */

@@ -13,6 +13,7 @@ import {
 import type { ObjectCounters, Objects } from "@devts/node/objects";
 import { requireBytes } from "../codec.ts";
 import { Adder } from "./adder.ts";
+import { offerCommands } from "./commands.ts";
 import { QueueControl } from "./control.ts";
 import { EndWaits } from "./end_waits.ts";
 import { JobError, QUEUE_FULL } from "./errors.ts";
@@ -201,6 +202,7 @@ class NodeJobs<T, R> extends QueueControl<T, R>
     });
     const shown = addQueue(scope.cluster, scope.id, scope.name, this);
     scope.defer(() => shown[Symbol.dispose]());
+    offerCommands(scope, this);
   }
 
   get counters(): ObjectCounters {

@@ -1,0 +1,383 @@
+// deno-lint-ignore-file no-console -- writes for a person
+
+/** The commands `devts jobs …`, which show and repair queues. */
+import type { Node, Scope } from "@devts/node";
+import { printable, quoted, reasonOf } from "@devts/node/internal";
+import { type CommandEvents, commandScope } from "../jobs/commands.ts";
+import { FILTERS } from "../jobs/options.ts";
+import type { AddOptions, Job, JobFilter, JobStatus } from "../jobs/types.ts";
+import { type Arguments, hintFor, parseJson, UsageError } from "./arguments.ts";
+import { readValue, writeValue } from "./map_file.ts";
+import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
+
+type AnyJob = Job<unknown, unknown>;
+
+/** A node in the cluster, and the arguments of a command. */
+interface Session extends Arguments {
+  readonly node: Node;
+  /** Time limit in ms. */
+  readonly timeout: number;
+}
+
+/** A command that needs a {@linkcode Session}. */
+interface JobCommand {
+  readonly name: string;
+  readonly args: string;
+  readonly about: string;
+  readonly run: (session: Session) => Promise<void>;
+}
+
+/** A queue, and a node that has it. */
+interface Target {
+  readonly scope: Scope<CommandEvents>;
+  readonly server: string;
+  readonly queue: string;
+  readonly options: { readonly timeout: number };
+}
+
+const STATUSES: readonly JobStatus[] = [
+  "failed",
+  "running",
+  "ready",
+  "delayed",
+  "done",
+  "cancelled",
+];
+/** Maximum length of data and errors in a table, in characters. */
+const CELL = 50;
+
+/** The commands for jobs. */
+export const JOB_COMMANDS: readonly JobCommand[] = [
+  {
+    name: "jobs list",
+    args: "[QUEUE] [STATE]",
+    about:
+      `lists the queues, or the newest --count N jobs (20) in each STATE:\n${
+        FILTERS.join(", ")
+      }`,
+    run: (session) =>
+      session.args.length === 0 ? listQueues(session) : listJobs(session),
+  },
+  {
+    name: "jobs show",
+    args: "QUEUE JOB",
+    about: "prints a job with its data and its error",
+    run: show,
+  },
+  {
+    name: "jobs add",
+    args: "QUEUE [DATA]",
+    about:
+      "adds a job, and prints its id; takes --id JOB, --key KEY,\n--delay MS and --priority N",
+    run: add,
+  },
+  {
+    name: "jobs retry",
+    args: "QUEUE JOB [DATA]",
+    about: "retries a failed job, with other DATA if given",
+    run: retry,
+  },
+  {
+    name: "jobs remove",
+    args: "QUEUE JOB",
+    about: "deletes a job in any state",
+    run: remove,
+  },
+  {
+    name: "jobs pause",
+    args: "QUEUE",
+    about: "stops starting jobs on all nodes",
+    run: (session) => setPaused(session, true),
+  },
+  {
+    name: "jobs resume",
+    args: "QUEUE",
+    about: "continues a paused queue",
+    run: (session) => setPaused(session, false),
+  },
+];
+
+async function listQueues(session: Session): Promise<void> {
+  const all = await Promise.all(
+    (await findQueues(session)).map(async (target) => {
+      const { scope, server, queue, options } = target;
+      return {
+        queue,
+        ...await scope.request(server, "stats", { queue }, options),
+      };
+    }),
+  );
+  if (session.isJson) return printJson(all);
+  printTable(
+    ["queue", ...STATUSES, "oldest wait", ""],
+    all.map((stats) => [
+      stats.queue,
+      ...STATUSES.map((status) => String(stats[status])),
+      `${Math.round(stats.oldestWait / 1_000)} s`,
+      stats.paused ? "paused" : "",
+    ]),
+  );
+}
+
+async function listJobs(session: Session): Promise<void> {
+  const [, given] = session.args;
+  const filter = FILTERS.find((state) => state === given);
+  if (given !== undefined && !filter) {
+    const hint = hintFor(given, FILTERS) || `: use ${FILTERS.join(", ")}`;
+    throw new UsageError(`Unknown state ${quoted(given)}${hint}`);
+  }
+  const count = session.number("count", 20);
+  const target = await findQueue(session);
+  const all: (readonly [JobFilter, AnyJob])[] = [];
+  for (const state of filter ? [filter] : STATUSES) {
+    const jobs = await readJobs(target, state, count);
+    for (const job of jobs.slice(0, count)) all.push([state, job]);
+    if (jobs.length > count) {
+      console.error(
+        `There are more than ${count} ${state} jobs: raise --count`,
+      );
+    }
+  }
+  if (session.isJson) return printJson(all.map(([, job]) => exported(job)));
+  printTable(
+    ["id", "state", "attempts", "added", "data", "error"],
+    all.map(([state, { id, attempts, added, data, error }]) => [
+      id,
+      state,
+      String(attempts),
+      timeOf(added),
+      cell(data === null ? "" : textOf(data)),
+      cell(error),
+    ]),
+  );
+}
+
+/** Returns the newest jobs in a state: up to `count`, and one more to show that there are. */
+async function readJobs(
+  target: Target,
+  state: JobFilter,
+  count: number,
+): Promise<AnyJob[]> {
+  const { scope, server, queue } = target;
+  // Jobs that arrive meanwhile move the others to the next page.
+  const jobs = new Map<string, AnyJob>();
+  for (let offset = 0; jobs.size <= count;) {
+    const options = { newestFirst: true, offset, limit: count + 1 - jobs.size };
+    const page = await scope.request(
+      server,
+      "list",
+      { queue, state, options },
+      target.options,
+    );
+    if (page.length === 0) break;
+    for (const job of page) jobs.set(job.id, job);
+    offset += page.length;
+    showProgress("Reading jobs", jobs.size / count);
+  }
+  showProgress("Reading jobs", 1);
+  return [...jobs.values()];
+}
+
+async function show(session: Session): Promise<void> {
+  const job = await getJob(await findQueue(session), session.args[1] ?? "");
+  if (session.isJson) return printJson(exported(job));
+  const fields: Readonly<Record<string, string>> = {
+    id: job.id,
+    state: job.cancelled ? "cancelled" : job.state,
+    key: job.key,
+    priority: job.priority === 0 ? "" : String(job.priority),
+    attempts: String(job.attempts),
+    added: timeOf(job.added),
+    due: job.state === "waiting" ? timeOf(job.due) : "",
+    started: timeOf(job.started),
+    node: job.node,
+    ended: timeOf(job.ended),
+    data: job.state === "done" ? "" : textOf(job.data),
+    progress: job.progress === null ? "" : textOf(job.progress),
+    result: job.state === "done" ? textOf(job.result) : "",
+    error: job.error,
+  };
+  for (const [name, text] of Object.entries(fields)) {
+    if (text !== "") {
+      console.log(
+        name.padEnd(10) + printable(text).replaceAll("\n", "\n        "),
+      );
+    }
+  }
+}
+
+async function add(session: Session): Promise<void> {
+  const data = dataOf(session.args[1]);
+  const [id, key] = [session.text("id"), session.text("key")];
+  const given: AddOptions = {
+    ...id === undefined ? {} : { id },
+    ...key === undefined ? {} : { key },
+    delay: numberOf(session, "delay"),
+    priority: numberOf(session, "priority"),
+  };
+  const target = await findQueue(session);
+  const { scope, server, queue, options } = target;
+  const before = id === undefined
+    ? null
+    : await scope.request(server, "get", { queue, id }, options);
+  const added = await scope.request(server, "add", {
+    queue,
+    data,
+    options: given,
+  }, options);
+  if (before && before.added === (await getJob(target, added)).added) {
+    throw new Error(
+      `Cannot add the job ${
+        quoted(added)
+      }: there is one with this id, which is ${before.state}; retry it, or remove it first`,
+    );
+  }
+  if (session.isJson) printJson({ id: added });
+  else console.log(printable(added));
+}
+
+async function retry(session: Session): Promise<void> {
+  const [, id = "", text] = session.args;
+  const changes = text === undefined ? {} : { data: dataOf(text) };
+  const target = await findQueue(session);
+  const { scope, server, queue, options } = target;
+  if (!await scope.request(server, "retry", { queue, id, changes }, options)) {
+    const { state } = await getJob(target, id);
+    throw new Error(
+      `Cannot retry the job ${quoted(id)}: it has not failed, but is ${state}`,
+    );
+  }
+  report(
+    session,
+    { id, retried: true },
+    `The job ${quoted(id)} waits for a worker again.`,
+  );
+}
+
+async function remove(session: Session): Promise<void> {
+  const [, id = ""] = session.args;
+  const { scope, server, queue, options } = await findQueue(session);
+  if (!await scope.request(server, "remove", { queue, id }, options)) {
+    throw noJob(queue, id);
+  }
+  report(session, { id, removed: true }, `Removed the job ${quoted(id)}.`);
+}
+
+async function setPaused(session: Session, isPaused: boolean): Promise<void> {
+  const { scope, server, queue, options } = await findQueue(session);
+  await scope.request(server, "pause", { queue, isPaused }, options);
+  const text = isPaused
+    ? `Paused ${quoted(queue)}: running jobs finish, and no others start.`
+    : `Resumed ${quoted(queue)}.`;
+  report(session, { queue, paused: isPaused }, text);
+}
+
+/** Returns the queues of all nodes, in the order of their names. */
+async function findQueues({ node, timeout }: Session): Promise<Target[]> {
+  const scope = node.use("jobs", commandScope);
+  const options = { timeout };
+  const targets = new Map<string, Target>();
+  // One node that hangs must not hold up the command.
+  const replies = scope.requestMany("queues", undefined, {
+    timeout,
+    idleTimeout: Math.min(timeout, 2_000),
+  });
+  for await (const { from: server, data } of replies) {
+    for (const queue of data) {
+      if (!targets.has(queue)) {
+        targets.set(queue, { scope, server, queue, options });
+      }
+    }
+  }
+  if (targets.size > 0) {
+    return [...targets.values()].sort((a, b) => a.queue < b.queue ? -1 : 1);
+  }
+  throw new Error(
+    "No node reports a queue: check that the application uses jobs() with this version of devts, and that this node is no guest",
+  );
+}
+
+/** Returns the queue that the first argument names. */
+async function findQueue(session: Session): Promise<Target> {
+  const [name = ""] = session.args;
+  const all = await findQueues(session);
+  const found = all.find(({ queue }) => queue === name);
+  if (found) return found;
+  const names = all.map(({ queue }) => queue);
+  const hint = hintFor(name, names) || `: the queues are ${names.join(", ")}`;
+  throw new Error(printable(`There is no queue ${quoted(name)}${hint}`));
+}
+
+async function getJob(
+  { scope, server, queue, options }: Target,
+  id: string,
+): Promise<AnyJob> {
+  const job = await scope.request(server, "get", { queue, id }, options);
+  if (job) return job;
+  throw noJob(queue, id);
+}
+
+function noJob(queue: string, id: string): Error {
+  return new Error(
+    `There is no job ${quoted(id)} in ${
+      quoted(queue)
+    }: pass its whole id, as "jobs list" prints it`,
+  );
+}
+
+function report({ isJson }: Session, result: object, text: string): void {
+  if (isJson) printJson(result);
+  else console.log(printable(text));
+}
+
+function numberOf({ text }: Session, name: string): number {
+  const value = Number(text(name) ?? 0);
+  if (Number.isFinite(value)) return value;
+  throw new UsageError(`--${name} must be a number`);
+}
+
+/** Reads data as `textOf` writes it. A mistake in JSON must not turn the data of a job into a string. */
+function dataOf(text: string | undefined): unknown {
+  if (text === undefined) return undefined;
+  try {
+    return readValue(parseJson(text));
+  } catch (error) {
+    if (!/^\s*'?[{["]/.test(text)) return text;
+    throw new UsageError(
+      `DATA is no valid JSON: ${
+        reasonOf(error)
+      }; put it in single quotes, such as '{"to":"ada"}'`,
+    );
+  }
+}
+
+/** Returns a value as JSON, with stand-ins for dates, bytes and the like where possible. */
+function textOf(value: unknown): string {
+  try {
+    return value === undefined ? "" : writeValue(value);
+  } catch {
+    return jsonOf(value);
+  }
+}
+
+function exported(job: AnyJob): AnyJob {
+  const plain = (value: unknown): unknown =>
+    JSON.parse(textOf(value) || "null");
+  return {
+    ...job,
+    data: plain(job.data),
+    result: plain(job.result),
+    progress: plain(job.progress),
+  };
+}
+
+function timeOf(time: number): string {
+  return time > 0 ? new Date(time).toISOString().replace(/\.\d+/, "") : "";
+}
+
+function cell(text: string): string {
+  const [line = ""] = text.slice(0, CELL + 1).split("\n");
+  return line.length > CELL
+    ? `${line.slice(0, CELL - 1).toWellFormed()}…`
+    : line;
+}
