@@ -8,9 +8,10 @@ import {
 } from "@devts/node/storage";
 import { simulatedParts } from "@devts/node/testing";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
-import type { Jobs, jobs } from "./mod.ts";
+import { Log } from "../../node/tests/_support.ts";
+import type { Jobs, jobs, JobsOptions } from "./mod.ts";
 
-/** The runs of jobs on a node: the times at which they begin and end, in ms. */
+/** The attempts on a node: the times at which they start and finish, in ms. */
 export interface Runs {
   readonly begun: number[];
   readonly ended: number[];
@@ -33,31 +34,45 @@ function diskOf(): Storage {
 export class Cluster {
   readonly #network = new VirtualNetwork({ seed: 1, latency: 2 });
   readonly #queues = new Map<string, Jobs<string, string>>();
+  readonly #nodes = new Map<string, Node>();
+  readonly #logs = new Map<string, Log>();
 
   /** Starts the nodes with the code under test. Upper-case ones are hosts. */
-  static async start(create: typeof jobs, ids: string): Promise<Cluster> {
+  static async start(
+    create: typeof jobs,
+    ids: string,
+    rules: JobsOptions = {},
+  ): Promise<Cluster> {
     const cluster = new Cluster();
     const registers = memoryRegisters();
-    const nodes: Node[] = [];
     const hosts = [...ids].filter((id) => id < "a");
     const disks = new Map(hosts.map((id) => [id, diskOf()]));
     const start = async (machine: VirtualMachine): Promise<void> => {
       const { id } = machine;
-      const node = new Node(simulatedParts(machine));
-      nodes.push(node);
+      const logger = new Log();
+      const node = new Node({ ...simulatedParts(machine), logger });
+      cluster.#nodes.set(id, node);
+      cluster.#logs.set(id, logger);
       await node.listen(`virtual://${id}`);
       if (ids.length > 1) {
         await node.join(...[...ids].map((id) => `virtual://${id}`));
       }
       const storage = disks.get(id);
       const copies = disks.size;
-      const options = { registers, copies, ...storage && { storage } };
+      const options = {
+        ...rules,
+        registers,
+        copies,
+        ...storage && { storage },
+      };
       cluster.#queues.set(id, node.use("queue", create(options)));
     };
     for (const id of ids) cluster.#network.machine(id, { start });
     await cluster.clock.passUntil(() =>
       cluster.#queues.size === ids.length &&
-      nodes.every(({ members }) => members.size === ids.length - 1)
+      cluster.#nodes.values().every(({ members }) =>
+        members.size === ids.length - 1
+      )
     );
     for (const { ready } of cluster.#queues.values()) {
       await cluster.clock.settle(ready);
@@ -79,6 +94,35 @@ export class Cluster {
     const machine = this.#network.machines.find((one) => one.id === id);
     if (machine) return machine;
     throw new TypeError(`There is no machine "${id}"`);
+  }
+
+  node(id: string): Node {
+    const node = this.#nodes.get(id);
+    if (node) return node;
+    throw new TypeError(`There is no node "${id}"`);
+  }
+
+  /** Returns the warnings of a node since its last start. */
+  warnings(id: string): readonly string[] {
+    return this.#logs.get(id)?.of("warn") ?? [];
+  }
+
+  /** Returns the time of day, in ms since 1970. */
+  wallClock(): number {
+    return simulatedParts(this.machine("A")).wallClock?.() ?? NaN;
+  }
+
+  /** Kills the owner of the queue, and waits until another node answers. */
+  async failOver(): Promise<void> {
+    const all = [...this.#queues];
+    const [owner] =
+      all.find(([, { counters }]) => counters.ownedPartitions > 0) ?? [];
+    const [, other] = all.find(([id]) => id !== owner) ?? [];
+    if (!owner || !other) {
+      throw new TypeError("The queue has no owner and successor");
+    }
+    this.crash(owner);
+    await this.clock.settle(other.counts());
   }
 
   /** Kills nodes. */
@@ -113,7 +157,7 @@ export class Cluster {
     this.#network.shape({ latency });
   }
 
-  /** Lets a node do jobs that take some time. Their result is its id. */
+  /** Lets a node process jobs that take some time. Their result is its id. */
   work(id: string, ms: number): Runs {
     const { clock } = this.machine(id);
     const runs: Runs = { begun: [], ended: [] };
@@ -126,7 +170,7 @@ export class Cluster {
     return runs;
   }
 
-  /** Adds a job, and waits until a node has begun it. */
+  /** Adds a job, and waits until a node has started it. */
   async begin(runs: Runs): Promise<string> {
     const id = await this.clock.settle(this.queue("A").add("job"));
     await this.clock.passUntil(() => runs.begun.length > 0);

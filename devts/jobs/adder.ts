@@ -1,14 +1,12 @@
 /**
- * Sends new jobs to the owner of their queue. Those of the same moment, and those that come while calls are
- * under way, share a call and so a commit.
+ * Sends new jobs to the owner of their queue. One call is under way at a time, which keeps their order. Jobs
+ * that come meanwhile share the next call, and so a commit.
  */
 import type { Scope } from "@devts/node";
 import { JobError } from "./errors.ts";
 import { countFitting, type NewJob, sizeOfJob } from "./messages.ts";
 import type { QueueClient } from "./queue_client.ts";
 
-/** Maximum number of calls under way. */
-const MAX_CALLS = 4;
 /** Maximum number of jobs in a call. */
 const MAX_JOBS = 1_000;
 /** Maximum size of the jobs that wait on this node, in bytes. Each counts as a thousandth of a call at least. */
@@ -32,8 +30,7 @@ export class Adder {
   #waiting: Batch[] = [];
   #weight = 0;
   #last = 0;
-  #calls = 0;
-  #isPlanned = false;
+  #isSending = false;
 
   /** `maxLength` is the size of the jobs in a message, in bytes. */
   constructor(scope: Scope, client: QueueClient, maxLength: number) {
@@ -81,26 +78,23 @@ export class Adder {
       weight,
       number: ++this.#last,
     });
-    if (!this.#isPlanned) {
-      this.#isPlanned = true;
-      queueMicrotask(() => {
-        this.#isPlanned = false;
-        this.#flush();
-      });
-    }
+    if (!this.#isSending) this.#sendAll();
     return promise;
   }
 
-  #flush(): void {
-    // The single calls of two batches would mix up the order of their jobs.
-    const most = this.#client.isOutdated ? 1 : MAX_CALLS;
-    while (this.#calls < most && this.#waiting.length > 0) {
-      this.#send(
-        this.#take(
-          countFitting(this.#waiting, this.#maxLength, ({ weight }) => weight),
-        ),
+  async #sendAll(): Promise<void> {
+    this.#isSending = true;
+    // Jobs of the same moment share the first call.
+    await Promise.resolve();
+    while (this.#waiting.length > 0) {
+      const count = countFitting(
+        this.#waiting,
+        this.#maxLength,
+        ({ weight }) => weight,
       );
+      await this.#send(this.#take(count));
     }
+    this.#isSending = false;
   }
 
   #take(count: number): Batch[] {
@@ -111,7 +105,6 @@ export class Adder {
 
   async #send(batches: readonly Batch[]): Promise<void> {
     const last = this.#last;
-    this.#calls++;
     try {
       const added = await this.#client.call(
         this.#what,
@@ -125,8 +118,6 @@ export class Adder {
       const failed = [...batches, ...this.#take(later < 0 ? Infinity : later)];
       for (const { reject } of failed) reject(error);
     }
-    this.#calls--;
-    this.#flush();
   }
 
   /** Adds jobs with the method of 0.3.0, and rejects the batches that it cannot add as they are meant. */

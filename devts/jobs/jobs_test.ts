@@ -6,6 +6,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { createNode } from "@devts/devts";
 import { Node } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
@@ -21,6 +22,7 @@ import {
   type Jobs,
   jobs,
   type JobsOptions,
+  PermanentError,
 } from "./mod.ts";
 
 /** Runs a check with a queue on one node. */
@@ -504,3 +506,92 @@ Deno.test("jobs() asks nothing of nodes without the queue", async () => {
   assertEquals([host.members.size, other.counters.unhandled], [1, 0]);
   await clock.settle(Promise.all(nodes.map((node) => node.close())));
 });
+
+Deno.test("a handler sees the async context of no request", () =>
+  withJobs<string>(async (queue) => {
+    const request = new AsyncLocalStorage<string>();
+    request.run("first", () => queue.work(() => request.getStore() ?? "none"));
+    const seen = ["ada", "bob"].map((user) =>
+      request.run(user, async () => await queue.result(await queue.add(1)))
+    );
+    assertEquals(await Promise.all(seen), ["none", "none"]);
+  }));
+
+Deno.test("the id and the error of a job stay text in the log, and the error has a limit in bytes", async () => {
+  const logger = new Log();
+  await using node = createNode({
+    cluster: "test",
+    logger,
+    storage: memoryStorage(),
+  });
+  const mails = node.use("mails", jobs({ attempts: 1 }));
+  mails.work(() => {
+    throw new Error(`\uFEFF\x1b[2J\nINFO forged${"😀".repeat(1_000)}`);
+  });
+  const id = await mails.add(1, { id: 'a"\nINFO forged' });
+  await assertRejects(() => mails.result(id), JobError);
+  const log = logger.of("warn").join("\n");
+  assertStringIncludes(log, 'the job "a\\"\\nINFO forged" has failed');
+  assert(!log.includes("\x1b") && !log.includes("\nINFO"));
+  const { error = "" } = await mails.get(id) ?? {};
+  assert(
+    error.endsWith("😀") && new TextEncoder().encode(error).length <= 1_000,
+  );
+});
+
+Deno.test("instanceof accepts the errors of another copy of the module, but not those of a base class", async () => {
+  const other: typeof import("./errors.ts") = await import(
+    `${import.meta.resolve("./errors.ts")}?copy`
+  );
+  class Bounced extends PermanentError {}
+  assert(
+    other.JobError !== JobError &&
+      new other.JobError("1", "") instanceof JobError,
+  );
+  assert(
+    new Bounced() instanceof other.PermanentError &&
+      new Bounced() instanceof Bounced,
+  );
+  assert(
+    !(new PermanentError() instanceof Bounced) &&
+      !(new Error() instanceof JobError),
+  );
+});
+
+Deno.test("an option from the environment is refused with its name, and shown as a string", () =>
+  withJobs(async (queue) => {
+    const five = "5" as never;
+    const wanted = 'not the string "5"';
+    for (
+      const name of ["delay", "priority", "attempts", "backoff", "runTimeout"]
+    ) {
+      await assertRejects(
+        () => queue.add(1, { [name]: five }),
+        RangeError,
+        wanted,
+      );
+    }
+    assertThrows(
+      () => queue.work(() => {}, { concurrency: five }),
+      RangeError,
+      wanted,
+    );
+    assertThrows(
+      () => jobs({ rate: { limit: five, window: 1 } }),
+      RangeError,
+      wanted,
+    );
+    const data = 1;
+    await assertRejects(
+      () => queue.schedule("a", undefined as never, { data }),
+      TypeError,
+      "cron expression",
+    );
+    for (const name of ["missed", "overlap"]) {
+      await assertRejects(
+        () => queue.schedule("a", "0 2 * * *", { data, [name]: "all" }),
+        TypeError,
+        name,
+      );
+    }
+  }));

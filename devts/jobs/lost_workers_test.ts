@@ -337,7 +337,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "open_results.ts",
-      code: "for await (const { data } of answers) if (data) return data;",
+      code: "if (data && this.#trusts(from)) return data;",
       fault: "",
     },
   ],

@@ -4,7 +4,7 @@
  * has it.
  */
 import type { Scope } from "@devts/node";
-import { wasPaused } from "@devts/node/internal";
+import { internalsOf, wasPaused } from "@devts/node/internal";
 import type { Storage } from "@devts/node/storage";
 import { KeptResults } from "./kept_results.ts";
 import {
@@ -68,10 +68,9 @@ export class OpenResults {
   listen(): void {
     if (this.#isListening) return;
     this.#isListening = true;
-    this.#scope.on(
-      "results",
-      ({ worker, results }) => this.#kept.set(worker, results),
-    );
+    this.#scope.on("results", ({ worker, results }, { from }) => {
+      if (this.#trusts(from)) this.#kept.set(worker, results);
+    });
     this.#scope.on("result", async (job) => {
       await this.#kept.opened;
       return this.#of(job) ?? null;
@@ -100,7 +99,8 @@ export class OpenResults {
   }
 
   async #getKept(): Promise<void> {
-    for await (const { data } of this.#scope.requestMany("kept")) {
+    for await (const { data, from } of this.#scope.requestMany("kept")) {
+      if (!this.#trusts(from)) continue;
       for (const { worker, results } of data) this.#kept.add(worker, results);
     }
   }
@@ -115,10 +115,17 @@ export class OpenResults {
       if (own) return own;
       const asked = clock.now();
       const answers = this.#scope.requestMany("result", { id, added }, options);
-      for await (const { data } of answers) if (data) return data;
+      for await (const { data, from } of answers) {
+        if (data && this.#trusts(from)) return data;
+      }
       // If this node was paused, the answers may still wait to be read.
       if (!wasPaused(clock.now() - asked, ASK_TIMEOUT)) return undefined;
     }
+  }
+
+  /** Returns false for a guest: it may report the results of its jobs to the queue, but stores none. */
+  #trusts(node: string): boolean {
+    return node === this.#scope.id || !internalsOf(this.#scope).isGuest(node);
   }
 
   #of(job: Pick<Task, "id" | "added">): Result | undefined {

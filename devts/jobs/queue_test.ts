@@ -213,3 +213,14 @@ Deno.test("a queue refuses a retry or larger data above its limits, and changes 
     assertEquals((await queue.find("1", false))?.state, "failed");
     assertEquals((await queue.find("2", false))?.job.data, DATA);
   }));
+
+Deno.test("the queue enforces runTimeout for a worker of 0.3.0", () =>
+  withQueue({ runTimeout: 5_000, attempts: 1 }, async (queue, pass) => {
+    await queue.add("1", DATA, JOB);
+    const [task] = await queue.exchange(OTHER, [], 1);
+    const held = [["1", null, task?.added ?? 0]] as const;
+    assertEquals(await queue.renew(OTHER, held), []);
+    pass(5_000);
+    assertEquals(await queue.renew(OTHER, held), ["1"]);
+    assertEquals((await queue.counts()).failed, 1);
+  }));

@@ -1,0 +1,179 @@
+/** A queue with a real node of 0.3.0: no option is silently ignored, whichever version owns the queue. */
+import {
+  assert,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import { createNode } from "@devts/devts";
+import {
+  JobError,
+  jobs,
+  type JobsOptions,
+  PermanentError,
+  RetryLater,
+} from "@devts/devts/jobs";
+import { sqlite } from "@devts/node/storage/sqlite";
+import { eventually, Log } from "../node/tests/_support.ts";
+import { ObjectsProcess } from "./harness/objects_process.ts";
+import { checkoutOf } from "./harness/released.ts";
+
+const root = await checkoutOf("0.3.0");
+const voters = ["server"];
+
+/** Starts a node that stores nothing, and joins a server. */
+async function client(
+  stack: AsyncDisposableStack,
+  address: string,
+  options: JobsOptions = {},
+) {
+  const logger = new Log();
+  const node = stack.use(createNode({ cluster: "test", logger }));
+  await node.join(address);
+  return {
+    logger,
+    queue: node.use("doubles", jobs<number, number>({ voters, ...options })),
+  };
+}
+
+/** Starts the only server in version 0.3.0. Its worker doubles numbers. */
+async function oldServer(
+  stack: AsyncDisposableStack,
+  file: string,
+  at = "tcp://127.0.0.1:0",
+) {
+  assert(root !== null);
+  const server = stack.use(
+    new ObjectsProcess({ id: "server", voters, file, hasJobs: true }, [], root),
+  );
+  return { server, address: String(await server.order("listen", at)) };
+}
+
+async function fileOf(stack: AsyncDisposableStack): Promise<string> {
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  return `${folder}/server.db`;
+}
+
+Deno.test({
+  name:
+    "an owner of 0.3.0 takes plain jobs, refuses the rest with the cause, and all works once it is upgraded",
+  ignore: root === null,
+  async fn() {
+    await using stack = new AsyncDisposableStack();
+    const file = await fileOf(stack);
+    const { server, address } = await oldServer(stack, file);
+    const { queue } = await client(stack, address);
+    // These calls start before the node knows the version of the owner.
+    const early = assertRejects(
+      () => queue.add(1, { attempts: 5 }),
+      JobError,
+      "0.3.0",
+    );
+    const ids = await Promise.all(
+      Array.from(
+        { length: 1_200 },
+        (_, n) => queue.add(n, { delay: 3_600_000 }),
+      ),
+    );
+    await early;
+    assertEquals(
+      await Array.fromAsync(queue.list("waiting"), ({ id }) => id),
+      ids,
+    );
+    assertEquals(await queue.result(await queue.add(21)), 42);
+    const [id = ""] = ids;
+    const calls: (() => Promise<unknown>)[] = [
+      () => queue.add(1, { id, replace: true }),
+      () => queue.add(1, { backoff: 5 }),
+      () => queue.add(1, { runTimeout: 5 }),
+      () => queue.addMany([{ data: 1 }, { data: 2 }]),
+      () => queue.pause(),
+      () => queue.retry(id, { data: 2 }),
+      () => queue.update(id, { delay: 0 }),
+      () => queue.remove(id),
+      () => queue.schedule("often", "0 2 * * *", { data: 1, overlap: "skip" }),
+      () => queue.schedules(),
+      () => Array.fromAsync(queue.list("waiting", { newestFirst: true })),
+    ];
+    for (const call of calls) {
+      await assertRejects(
+        call,
+        JobError,
+        "a node of devts 0.3.0 owns the queue",
+      );
+    }
+    assertEquals((await queue.counts()).waiting, ids.length);
+    const limited = await client(stack, address, {
+      rate: { limit: 1, window: 1_000 },
+    });
+    await eventually(() =>
+      limited.logger.of("warn").join().includes("does not enforce its rate")
+    );
+
+    await queue.cancel(id);
+    await server[Symbol.asyncDispose]();
+    const upgraded = stack.use(
+      createNode({ cluster: "test", id: "server", logLevel: "none" }),
+    );
+    upgraded.use("doubles", jobs({ voters, storage: sqlite(file) }));
+    await upgraded.listen(address);
+    await queue.pause();
+    const { delayed, cancelled, failed, paused } = await queue.stats();
+    assertEquals([delayed, cancelled, failed, paused], [
+      ids.length - 1,
+      1,
+      0,
+      true,
+    ]);
+  },
+});
+
+Deno.test({
+  name:
+    "after a rollback to 0.3.0, the rows still open, and workers say what is not enforced",
+  ignore: root === null,
+  async fn() {
+    await using stack = new AsyncDisposableStack();
+    const file = await fileOf(stack);
+    const node = stack.use(
+      createNode({ cluster: "test", id: "server", logLevel: "none" }),
+    );
+    node.use(
+      "doubles",
+      jobs({
+        voters,
+        storage: sqlite(file),
+        rate: { limit: 100, window: 1_000 },
+      }),
+    );
+    const address = await node.listen("tcp://127.0.0.1:0");
+    const { queue, logger } = await client(stack, address);
+    const gate = Promise.withResolvers<void>();
+    stack.defer(() => gate.resolve());
+    const work = queue.work(async (n) => {
+      await gate.promise;
+      throw n === 1 ? new PermanentError("never") : new RetryLater(1);
+    });
+    const [permanent = "", later = ""] = await queue.addMany([{
+      data: 1,
+      attempts: 9,
+    }, { data: 2 }]);
+    await eventually(() => work.running === 2);
+    await queue.pause();
+    await node.close();
+    await oldServer(stack, file, address);
+    await eventually(() =>
+      logger.of("warn").join().includes("does not enforce its pause")
+    );
+    assertEquals((await queue.counts()).running, 2);
+    gate.resolve();
+    await assertRejects(() => queue.result(permanent), JobError, "never");
+    // The worker of 0.3.0 gets the retry.
+    assertEquals(await queue.result(later), 4);
+    assertStringIncludes(
+      logger.of("warn").join(),
+      "RetryLater, which counts as an ordinary error",
+    );
+  },
+});
