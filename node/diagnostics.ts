@@ -124,7 +124,7 @@ export class Diagnostics {
   }
 
   /**
-   * Logs a failure outside any call of the program, and fires `error`. `details` takes the place of
+   * Logs a failure outside any call of the application, and fires `error`. `details` takes the place of
    * the message in the log.
    */
   fault(

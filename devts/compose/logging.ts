@@ -94,7 +94,7 @@ function above(lowest: LogLevel, logger: Logger): Logger {
   };
 }
 
-/** Writes to the standard error, so that the output of the program has no lines of its nodes. */
+/** Writes to the standard error, so that the output of the application has no lines of its nodes. */
 function print(line: string): void {
   // deno-lint-ignore no-console -- the purpose of this function
   console.error(line);

@@ -1,6 +1,6 @@
 /**
- * Lets a program end in order when the operating system asks it to stop. Signals belong to the
- * whole process, so all nodes of a program share the listener.
+ * Lets an application end in order when the operating system asks it to stop. Signals belong to the
+ * whole process, so all nodes of an application share the listener.
  */
 import { ClosedError, type DrainOptions, type Node } from "@devts/node";
 import {
@@ -24,7 +24,7 @@ const SAME_REQUEST = 1_000;
 /** Default of the time limit, in ms, as that of `drain`. */
 const TIMEOUT = 10_000;
 
-/** A node that the program drains before it ends. */
+/** A node that the application drains before it ends. */
 interface Leaving {
   readonly node: object;
   readonly timeout: number;
@@ -35,7 +35,7 @@ interface Leaving {
 /** Options of {@linkcode exitOnSignal}. */
 export interface ExitOptions extends DrainOptions {
   /**
-   * Called first, while the node still works. The program continues once the result has
+   * Called first, while the node still works. The application continues once the result has
    * resolved, or after half of the `timeout`. Meanwhile, `/ready` of `inspect` answers 503.
    *
    * @default {none}
@@ -47,26 +47,26 @@ const OPTIONS: OptionNames<ExitOptions> = { timeout: true, before: true };
 
 const nodes = new Set<Leaving>();
 let isStopping = false;
-/** The status with which the program ends. */
+/** The status with which the process exits. */
 let status = 0;
 
 /**
- * Lets a program finish its work when it gets SIGTERM or SIGINT (Ctrl-C), and ends it with
+ * Lets an application finish its work when it gets SIGTERM or SIGINT (Ctrl-C), and ends it with
  * status 0:
  *
  * 1. It calls `before`.
- * 2. The web servers of the program stop accepting connections, and answer the requests that they
+ * 2. The web servers of the application stop accepting connections, and answer the requests that they
  *    have. From the signal on, each answer ends its connection. This concerns `Deno.serve` and
  *    `node:http`, also in Hono and Express. Both steps take at most half of the `timeout`.
  * 3. The node drains.
- * 4. The program ends once the complete answers are written, or at the end of the `timeout`. Requests
+ * 4. The process exits once the complete answers are written, or at the end of the `timeout`. Requests
  *    without a complete answer fail.
  *
- * With several nodes, the program ends after the last one. If the program fails meanwhile, the
+ * With several nodes, the process exits after the last one. If the application fails meanwhile, the
  * error is printed, and the status is 1.
  *
  * Further signals within 1 s have no effect, because a terminal and a task runner may both
- * send one. After that, another signal ends the program at once.
+ * send one. After that, another signal ends the process at once.
  *
  * @example
  * ```ts
@@ -112,7 +112,7 @@ export function exitOnSignal<E extends object>(
   return { [Symbol.dispose]: dispose };
 }
 
-/** Returns true if the program will end soon, so that a load balancer should send nothing to the node. */
+/** Returns true if the application will end soon, so that a load balancer should send nothing to the node. */
 export function isLeaving(node: object): boolean {
   return isStopping && [...nodes].some((leaving) => leaving.node === node);
 }
@@ -128,7 +128,7 @@ function stop(): void {
   leave([...nodes]).finally(() => process.exit(status));
 }
 
-/** Ends the work of the program: first that which needs the nodes, then the nodes. */
+/** Ends the work of the application: first that which needs the nodes, then the nodes. */
 async function leave(all: readonly Leaving[]): Promise<void> {
   const start = performance.now();
   const limit = Math.max(...all.map(({ timeout }) => timeout));
@@ -146,7 +146,7 @@ async function leave(all: readonly Leaving[]): Promise<void> {
 }
 
 /**
- * Keeps an uncaught error from ending the program before its nodes have drained. Calls that the
+ * Keeps an uncaught error from ending the process before its nodes have drained. Calls that the
  * program awaits, such as `join` or `ready` of objects, fail when their node closes.
  */
 function report(error: unknown): void {
@@ -166,7 +166,7 @@ function listen(): void {
   for (const signal of SIGNALS) globalThis.process.on(signal, stop);
 }
 
-/** Restores the default: a signal ends the program at once. */
+/** Restores the default: a signal ends the process at once. */
 function ignore(): void {
   for (const signal of SIGNALS) globalThis.process.off(signal, stop);
 }

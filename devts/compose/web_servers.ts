@@ -1,5 +1,5 @@
 /**
- * Finds the web servers of a program, so that it can answer their requests before it ends.
+ * Finds the web servers of an application, so that it can answer their requests before it ends.
  * `Deno.serve` is wrapped for that; `node:http` reports its requests in all runtimes.
  */
 
@@ -38,7 +38,7 @@ let isEnding = false;
 let allDone: PromiseWithResolvers<void> | undefined;
 let isWatching = false;
 
-/** Watches the servers that the program starts from now on. */
+/** Watches the servers that the application starts from now on. */
 export function watchWebServers(): void {
   if (isWatching) return;
   isWatching = true;
@@ -84,7 +84,7 @@ export async function stopWebServers(): Promise<void> {
 
 /**
  * Ends all WebSockets, streams of events, and requests without an answer. Resolves once the answers are
- * written that the program has ended.
+ * written that the application has ended.
  */
 export async function endWebServers(): Promise<void> {
   for (const request of [...requests.keys()]) {
@@ -125,7 +125,7 @@ function answered(request: object, isKept: boolean): void {
 
 /**
  * Stops a server of `node:http` from accepting connections. Its method `close` alone would reset each
- * connection whose answer the program has ended, also if most of that is still to be written.
+ * connection whose answer the application has ended, also if most of that is still to be written.
  */
 async function close(server: { close(): unknown }): Promise<void> {
   // Bun resets them in any case.
@@ -243,7 +243,7 @@ function watchedHandler(
   };
 }
 
-/** Returns a function that gets the answer of the program, and returns the one for the client. */
+/** Returns a function that gets the answer of the application, and returns the one for the client. */
 function watchRequest(
   info: Deno.ServeHandlerInfo,
   server: WebServer,

@@ -22,7 +22,7 @@ let creating: ObjectContext | null = null;
  * nodes call the methods of the class; those whose names begin with `on` and a capital letter are for
  * the cluster only. Their arguments and results are data that the codec of the node encodes.
  *
- * An object is created at the first call of its key, and leaves memory when it was not used for a
+ * An object is created at the first call of its key, and is evicted when it was not used for a
  * while. What it has to remember belongs into {@linkcode KeyedObject.store}. A method without `await`
  * runs to its end before another one of the object starts.
  *
@@ -62,7 +62,7 @@ export abstract class KeyedObject<E = unknown> {
     return this.#context.token;
   }
 
-  /** Aborts when this object leaves memory. From then on, it cannot change its data. */
+  /** Aborts when this object is evicted. From then on, it cannot change its data. */
   get signal(): AbortSignal {
     return this.#context.signal;
   }
@@ -73,7 +73,7 @@ export abstract class KeyedObject<E = unknown> {
   }
 
   /**
-   * Sends an event to all who watch the key, once the changes before it are safe. Each watcher gets
+   * Sends an event to all who watch the key, once the changes before it are committed. Each watcher gets
    * it once, in order.
    */
   emit(event: E): void {
@@ -110,7 +110,7 @@ export abstract class KeyedObject<E = unknown> {
   }
 
   /**
-   * Is called before this object leaves memory, as it was not used for a while. It can store fields that are
+   * Is called before this object is evicted, as it was not used for a while. It can store fields that are
    * worth a write. If the node of the object fails or closes, it is not called.
    */
   onIdle(): unknown {

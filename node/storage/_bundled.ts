@@ -1,4 +1,4 @@
-/** A program that stores a row in the file of its argument. It registers no tests. */
+/** An application that stores a row in the file of its argument. It registers no tests. */
 import { sqlite } from "./sqlite.ts";
 
 const [path] = Deno.args;

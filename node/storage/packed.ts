@@ -66,7 +66,7 @@ export function unpackRows(bytes: Uint8Array<ArrayBuffer>): StoredRow[] {
   return rows;
 }
 
-/** Writes a text as UTF-8, and returns its end. A loop is faster for short ASCII texts. */
+/** Writes a string as UTF-8, and returns its end. A loop is faster for short ASCII strings. */
 function putText(
   bytes: Uint8Array,
   start: number,

@@ -46,7 +46,7 @@ export function beforePage(prefix: string, after?: string): IsBefore {
 }
 
 /**
- * Compares texts in the order of their UTF-8. The order of code units differs from it, as
+ * Compares strings in the order of their UTF-8. The order of code units differs from it, as
  * surrogates come before U+E000.
  */
 export function compareText(a: string, b: string): number {

@@ -53,10 +53,10 @@ export interface SqliteStorage extends Storage {
  *   version 0.1.0 created keep their size, and reuse the space.
  * - **One process.** The file is locked while it is open. Within a process, several storages
  *   with the same path share it.
- * - **Bundles.** In a program that `deno bundle` has put into one file, there is no worker
+ * - **Bundles.** In an application that `deno bundle` has put into one file, there is no worker
  *   thread: the event loop waits for the disk.
  *
- * The program needs permission to read and write the file.
+ * The application needs permission to read and write the file.
  *
  * @throws {TypeError} If the path is empty.
  *
@@ -79,7 +79,7 @@ export interface SqliteStorage extends Storage {
  * ```
  */
 export function sqlite(path: string): SqliteStorage {
-  // With an empty path, SQLite would drop everything at the end of the program.
+  // With an empty path, SQLite would drop everything when the process exits.
   if (typeof path !== "string" || path.trim() === "") {
     throw new TypeError(
       `Cannot store state in "${path}": pass the path of a file, such as "data.db"`,
@@ -261,7 +261,7 @@ interface Thread {
 }
 
 function startThread(): Thread {
-  // A program in one file has no module for the worker.
+  // An application in one file has no module for the worker.
   if (workerUrl !== import.meta.url) return new WorkerThread();
   const database = new SqliteDatabase();
   return { ask: (question) => database.answer(question), end: () => {} };

@@ -322,7 +322,7 @@ Deno.test("sqlite() reads all rows of a file with a damaged page, or rejects it"
   assert(pages > 50 && refused > damaged / 2, `${refused} of ${damaged}`);
 });
 
-/** A program that fills a file and backs it up. */
+/** An application that fills a file and backs it up. */
 const COPIES = `
 import { sqlite } from ${JSON.stringify(import.meta.resolve("./sqlite.ts"))};
 const [path, copy] = Deno.args;

@@ -88,7 +88,7 @@ interface CommitStatements {
   readonly freePages: StatementSync;
 }
 
-/** URL of this module, or of the whole program if it is bundled into one file. */
+/** URL of this module, or of the whole application if it is bundled into one file. */
 export const workerUrl: string = import.meta.url;
 /** Name by which this module recognizes that it runs in the worker of `sqlite()`. */
 export const WORKER_NAME = "devts sqlite";
@@ -201,7 +201,7 @@ export class SqliteDatabase {
       this.#transact(statements, batches);
     }
     shrink(database, Number(statements.freePages.get()?.freelist_count ?? 0));
-    // The system lets a program write to a deleted file, and drops it at the end.
+    // The system lets an application write to a deleted file, and drops it at the end.
     if (this.#file !== null && isMissing(this.#file)) {
       throw new Refusal("io", "it was deleted; restart this program");
     }
@@ -253,7 +253,7 @@ const REFUSALS: ReadonlyMap<unknown, string> = new Map([
   ["EROFS", "its file system is read-only"],
 ]);
 
-/** Returns why the system does not let this program write a database, or `null` if it does. */
+/** Returns why the system does not let this application write a database, or `null` if it does. */
 async function refusalOfSystem(file: string): Promise<string | null> {
   try {
     // SQLite writes to both.

@@ -2,7 +2,7 @@
 export interface StoredIdentity {
   /** The name of the cluster. A storage belongs to one cluster. */
   readonly cluster: string;
-  /** The name of the behaviour whose state it is. */
+  /** The name of the feature whose state it is. */
   readonly name: string;
 }
 
@@ -76,7 +76,7 @@ export interface Storage {
    * Opens the table of a state, and creates it if there is none. A table can only be opened
    * once at a time.
    *
-   * @param logger The log of the node, for failures of calls that the program does not await.
+   * @param logger The log of the node, for failures of calls that the application does not await.
    * @returns Rejects with a {@linkcode StorageError}; then nothing has changed.
    */
   open(identity: StoredIdentity, logger?: StorageLogger): Promise<StoredTable>;

@@ -67,7 +67,7 @@ export interface CallOptions {
    */
   readonly timeout?: number;
   /**
-   * Time limit while most servers with the key are not in the cluster, in ms. Once they have been away
+   * Time limit while a majority of the key's replicas is not in the cluster, in ms. Once they have been away
    * for longer than that, it is a tenth of it.
    *
    * @default {timeout}
@@ -136,7 +136,7 @@ export class Calls implements CallTarget {
   readonly #open = new IdMap<OpenCall>();
   readonly #numbers = new CallNumbers();
   readonly #outages: Outages;
-  /** The nodes of hosts, as texts whose hashes are known. */
+  /** The nodes of hosts, as strings whose hashes are known. */
   readonly #nodes = new Map<string, string>();
   #last = 0;
   /** The time in this task, in ms; -1 if it was not read yet. */
@@ -170,7 +170,7 @@ export class Calls implements CallTarget {
   /**
    * Calls a method of the object of a key.
    *
-   * @param calledAt The line of the program that makes the call, if it is known.
+   * @param calledAt The line of the application that makes the call, if it is known.
    */
   call(
     key: string,
@@ -194,7 +194,7 @@ export class Calls implements CallTarget {
       if (typeof reply === "object" && reply && !(reply instanceof Promise)) {
         const value = decodeResult(this.#encoder, reply);
         if (calledAt === null) return Promise.resolve(value);
-        // Among the first calls are those of a program that forgets to await them.
+        // Among the first calls are those of an application that forgets to await them.
         const call = internalsOf(this.#context.scope).beginCall(calledAt);
         call.resolve(value);
         return call.promise;
@@ -552,7 +552,7 @@ export class Calls implements CallTarget {
     return now - begun >= (isLong ? short : outageTimeout);
   }
 
-  /** Returns the missing voters, or else the missing servers with copies, if the key cannot be used without them. */
+  /** Returns the missing voters, or else the missing servers with replicas, if the key cannot be used without them. */
   #lackOf({ key }: OpenCall): Lack | null {
     const { copies = [], owner = "" } = this.#entryOf(key) ?? {};
     const { needed, scope } = this.#context;

@@ -50,7 +50,7 @@ export class KeyLists {
     });
   }
 
-  /** Iterates over all keys that begin with a text. */
+  /** Iterates over all keys that begin with a string. */
   async *all(start: string): AsyncGenerator<string> {
     const { scope: { clock, signal }, table, title, timeout } = this.#context;
     const end = clock.now() + timeout;
@@ -95,7 +95,7 @@ export class KeyLists {
     const nodes = copies.map(nodeOf);
     const absent = nodes.filter((node) => isAway(scope, node));
     throw new TimeoutError(
-      `Cannot list the keys of ${title}: most servers with a part of them do not answer; ${
+      `Cannot list the keys of ${title}: a majority of the replicas of some keys does not answer; ${
         absent.length > 0
           ? `start ${listed(absent)}`
           : `check that ${listed(nodes)} run, and have not lost their disks`

@@ -121,7 +121,7 @@ interface WatchedState extends Position, SentEvents {
   readonly result: Encoded;
 }
 
-/** A key that programs of this node watch. */
+/** A key that this node watches. */
 interface Watch {
   readonly watchers: Set<Watcher>;
   /** Those of them that wait for the state. */
@@ -314,7 +314,7 @@ export class Watches {
         this.#audiences.set(key, audience);
       }
       const n = audience.last;
-      // Its other watchers wait for events that are not safe yet.
+      // Its other watchers wait for events that are not committed yet.
       if (!audience.nodes.has(node)) audience.nodes.set(node, n);
       before = { ...sent, n };
       return true;
@@ -461,7 +461,7 @@ export class Watches {
       } catch (error) {
         watch.isFailing = true;
         if (!wasFailing) {
-          // The log of the owner has the line of the program.
+          // The log of the owner has the line of the application.
           this.#context.scope.fault(
             error,
             `onWatch of ${

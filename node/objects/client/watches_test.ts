@@ -68,7 +68,7 @@ class Cluster {
     return this.network.machines.find((one) => one.id === id) ?? fail();
   }
 
-  /** Lets a program watch a room. Returns what it gets. */
+  /** Lets an application watch a room. Returns what it gets. */
   visit(
     id: string,
     key = "lobby",
@@ -237,7 +237,7 @@ Deno.test("a watcher begins again if an event is lost while the state is on its 
   }
   const { seen: seenThere } = cluster.visit("visitor", other);
   await clock.pass(100);
-  // The owner has to ask the copies before each answer.
+  // The owner has to ask the replicas before each answer.
   for (const host of ["slow", "slower"]) {
     network.shape({ latency: 450 }, { from: "owner", to: host });
     network.shape({ latency: 450 }, { from: host, to: "owner" });

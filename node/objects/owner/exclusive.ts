@@ -13,7 +13,7 @@ export interface ExclusiveContext {
   readonly clock: Clock;
   /** Maximum time that work waits for the same other one, in ms. */
   readonly timeout: number;
-  /** The scope of the behaviour with the objects. */
+  /** The scope of the feature with the objects. */
   readonly scope: object;
   warn(message: string): void;
 }
@@ -46,7 +46,7 @@ let lastId = 0;
 export class ExclusiveQueue {
   readonly #context: ExclusiveContext;
   readonly #title: string;
-  /** The lines of the program that call `exclusive`, and those that do while other work runs. */
+  /** The lines of the application that call `exclusive`, and those that do while other work runs. */
   readonly #calls: CallSite;
   readonly #waitingCalls: CallSite;
   readonly #waiting = new Set<Waiting>();
@@ -94,7 +94,7 @@ export class ExclusiveQueue {
       turn.resolve();
       return done;
     };
-    // The program may have no use for the result.
+    // The application may have no use for the result.
     promise.onRejection(() => {});
     const since = clock.now();
     const caller = callers ? callers.getStore() ?? 0 : null;
@@ -125,7 +125,7 @@ export class ExclusiveQueue {
     this.#cancelCheck = null;
   }
 
-  /** The object has left memory. Its work goes on, and has no time limit. */
+  /** The object was evicted. Its work goes on, and has no time limit. */
   close(): void {
     this.#isClosed = true;
     this.#cancelCheck?.();
@@ -192,7 +192,7 @@ export class ExclusiveQueue {
 
 /**
  * Returns a store that knows the caller, or `null` if the runtime has none. In Node.js 22, it would slow down
- * each `await` of the program.
+ * each `await` of the application.
  */
 function createCallers(): CallerStore | null {
   const { process } = globalThis;

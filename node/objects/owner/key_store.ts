@@ -22,7 +22,7 @@ export interface RowRange {
  * at once.
  *
  * Changes that are made without an `await` between them are stored together. Replies and events leave
- * the object once the changes before them are safe, so there is nothing to wait for. Values are data
+ * the object once the changes before them are committed, so there is nothing to wait for. Values are data
  * that the codec of the node encodes. Returned values are frozen, and dates and bytes in them are copies:
  * to change a value, set another.
  */
@@ -52,7 +52,7 @@ export interface Store {
 /** First character of the names of data among all rows of a key. */
 export const DATA = "d";
 
-/** Maximum length of all data of a key, in bytes. A copy gets all of it in one change. */
+/** Maximum length of all data of a key, in bytes. A replica gets all of it in one change. */
 export const MAX_DATA = 1_073_741_824;
 
 /** The object of a key, as its store uses it. */
@@ -118,7 +118,7 @@ export class KeyStore implements Store {
 
   get<T>(name: string): T | undefined {
     const row = this.#rows.get(name);
-    // The program names the type, as for the events of a node without a contract.
+    // The application names the type, as for the events of a node without a contract.
     return row === undefined ? undefined : this.#valueOf(row) as T;
   }
 
@@ -203,7 +203,7 @@ export class KeyStore implements Store {
       row.state = freeze(value) ? "decoded" : "mutable";
       if (row.state === "decoded") return row.value = value;
     }
-    // Decoded bytes are views, which the program could change.
+    // Decoded bytes are views, which the application could change.
     const copy = codec.decode(row.bytes.slice());
     freeze(copy);
     return copy;
@@ -237,7 +237,7 @@ export class KeyStore implements Store {
 /** Maximum length of the name of a row, or of a key, in characters. */
 export const MAX_NAME = 1_024;
 
-/** Returns true if an object can have this key: a text of 1 to 1,024 characters. */
+/** Returns true if an object can have this key: a string of 1 to 1,024 characters. */
 export function isKey(key: unknown): key is string {
   return key !== "" && isName(key);
 }
@@ -251,7 +251,7 @@ function isName(name: unknown): name is string {
 function checkName({ title }: StoredObject, name: string): void {
   if (isName(name)) return;
   throw new TypeError(
-    `Cannot store a row of ${title}: its name must be a text of at most ${MAX_NAME} characters`,
+    `Cannot store a row of ${title}: its name must be a string of at most ${MAX_NAME} characters`,
   );
 }
 
@@ -272,7 +272,7 @@ export function explainFrozen(error: unknown): void {
   const reason = error.message.replace(/\.$/, "");
   const message =
     `${reason}; if the value is from this.store, it is frozen: change a copy of it, and set that, as in this.store.set(name, [...list, item])`;
-  // The program may have frozen the error, too. An assignment would throw.
+  // The application may have frozen the error, too. An assignment would throw.
   Reflect.set(error, "message", message);
 }
 

@@ -1,6 +1,6 @@
 /**
  * An object in the memory of its owner: it runs the methods, gives versions to their changes, and
- * holds replies and events back until all that they may show is safe.
+ * holds replies and events back until all that they may show is committed.
  */
 import type { Codec } from "@devts/protocol";
 import { outsideRequest } from "../../common/async_context.ts";
@@ -76,11 +76,11 @@ export interface LiveObjectContext
 /** An event with its number among those of the key. */
 export type ObjectEvent = readonly [n: number, data: Uint8Array];
 
-/** The data of a key that was read from its copies. */
+/** The data of a key that was read from its replicas. */
 export interface LoadedKey {
   readonly head: Head;
   readonly rows: readonly Row[];
-  /** The versions that the copies have. */
+  /** The versions that the replicas have. */
   readonly held: ReadonlyMap<string, Version>;
   readonly expiryOf: ExpiryOf;
 }
@@ -107,7 +107,7 @@ export class LiveObject
   /** Time of the last call, in ms. */
   used: number;
   /** Time of the last call before `onIdle`. */
-  #rested = NaN;
+  #idledAfter = NaN;
   readonly #context: LiveObjectContext;
   readonly #results = new Results();
   /** `true` once there were results of calls that have changed something. */
@@ -193,13 +193,14 @@ export class LiveObject
     return [...this.#running.values(), ...this.#hooks];
   }
 
-  /** Returns true if nothing runs, and all is safe. */
+  /** Returns true if nothing runs, and all is committed. */
   get isSettled(): boolean {
     return !this.isRunning && this.#waiting === 0 &&
-      this.#events.length === 0 && !this.#hasChanges && this.replicas.isSafe;
+      this.#events.length === 0 && !this.#hasChanges &&
+      this.replicas.isCommitted;
   }
 
-  /** Returns true if the object may leave memory: no copy needs it to catch up. */
+  /** Returns true if the object may be evicted: no replica needs it to catch up. */
   get isIdle(): boolean {
     return this.isSettled && !this.replicas.isBusy && !this.replicas.isInFlight;
   }
@@ -226,8 +227,8 @@ export class LiveObject
     const { methods } = this.#context;
     const known = this.#hasResults ? this.#results.find(id) : undefined;
     if (known === "late") return known;
-    if (known === null) return this.#whenSafe("interrupted");
-    if (known !== undefined) return this.#whenSafe(encodedIn(known));
+    if (known === null) return this.#whenCurrent("interrupted");
+    if (known !== undefined) return this.#whenCurrent(encodedIn(known));
     const running = this.isRunning && this.#running.get(nameOf(id));
     if (running) return running.reply;
     if (this.#waiting >= MAX_CALLS) return "full";
@@ -246,7 +247,7 @@ export class LiveObject
     }
     if (!isThenable(value)) {
       const result = this.#encode(method, value);
-      const isRead = !this.#hasChanges && this.replicas.isSafe;
+      const isRead = !this.#hasChanges && this.replicas.isCommitted;
       return isRead ? result : this.#end(id, result);
     }
     return this.#await(id, method, value);
@@ -321,7 +322,7 @@ export class LiveObject
       // In one version with the changes of the method, if it has no `await`.
       if (this.#isAlarmSpent) this.setAlarm(null);
       this.flush();
-      await this.replicas.safe();
+      await this.replicas.committed();
       return true;
     } catch (error) {
       this.#hookFailed("onAlarm", error);
@@ -344,13 +345,13 @@ export class LiveObject
   }
 
   /**
-   * Calls `onIdle`, once after the last use of the object. Until it has returned and its changes are safe, the
+   * Calls `onIdle`, once after the last use of the object. Until it has returned and its changes are committed, the
    * object is not idle.
    */
-  rest(): void {
+  runOnIdle(): void {
     const object = this.#object;
-    if (object === null || this.#rested === this.used) return;
-    this.#rested = this.used;
+    if (object === null || this.#idledAfter === this.used) return;
+    this.#idledAfter = this.used;
     try {
       const result = outsideRequest(() => object.onIdle());
       if (!isThenable(result)) this.flush();
@@ -419,42 +420,42 @@ export class LiveObject
       this.#isWatchFailing = true;
     }
     this.flush();
-    return this.#whenSafe(result);
+    return this.#whenCurrent(result);
   }
 
-  /** Gives a version to all changes so far, and sends them to the copies. */
+  /** Gives a version to all changes so far, and sends them to the replicas. */
   flush(): void {
     if (this.#hasChanges) this.#write();
   }
 
-  /** Sends everything that copies lack. */
+  /** Sends missing writes. */
   repair(): void {
     const isOld = this.replicas.head.version[0] !== this.#context.quorum.epoch;
-    // A copy may have a later write of the former owner that nobody else has.
+    // A replica may have a later write of the former owner that nobody else has.
     this.replicas.repair();
     if (isOld && !this.replicas.isComplete) this.#write();
   }
 
-  /** Ends the object: it leaves memory, or another node has taken over. */
+  /** Ends the object: it is evicted, or its partition has another owner. */
   leave(): void {
     if (this.#isGone) return;
     this.#isGone = true;
-    this.#abort.abort(new Error(`${this.title} has left memory`));
+    this.#abort.abort(new Error(`${this.title} was evicted`));
     this.replicas.lose();
     this.#exclusive?.close();
   }
 
-  /** Ends a call: stores its result if anything has changed, and waits until that is safe. */
+  /** Ends a call: stores its result if anything has changed, and waits until that is committed. */
   #end(
     id: CallId,
     result: Encoded,
     hasStored = false,
   ): Reply | Promise<Reply> {
-    if (!hasStored && !this.#hasChanges) return this.#whenSafe(result);
+    if (!hasStored && !this.#hasChanges) return this.#whenCurrent(result);
     const now = this.#context.clock.now();
     this.#addResult(id, result, now);
     this.#write(now);
-    return this.#whenStored(result);
+    return this.#whenCommitted(result);
   }
 
   #addResult(id: CallId, result: Encoded | null, now: number): void {
@@ -462,27 +463,27 @@ export class LiveObject
     this.#results.add(id, result, now);
   }
 
-  /** Resolves once the last write is safe. */
-  #whenStored(reply: Reply): Promise<Reply> {
+  /** Resolves once the last write is committed. */
+  #whenCommitted(reply: Reply): Promise<Reply> {
     this.#waiting++;
     return new Promise((resolve) =>
-      this.replicas.whenSafe((isSafe) => {
+      this.replicas.whenCommitted((isCommitted) => {
         this.#waiting--;
-        resolve(isSafe ? reply : "moved");
+        resolve(isCommitted ? reply : "moved");
       })
     );
   }
 
-  /** Returns a reply once all that it shows is safe, and no other node can be the owner. */
-  #whenSafe(reply: Reply): Reply | Promise<Reply> {
+  /** Returns a reply once all that it shows is committed, and no other node can be the owner. */
+  #whenCurrent(reply: Reply): Reply | Promise<Reply> {
     const { quorum } = this.#context;
-    if (this.replicas.isSafe && quorum.hasLease()) return reply;
-    return this.#whenSure(reply);
+    if (this.replicas.isCommitted && quorum.hasLease()) return reply;
+    return this.#whenConfirmed(reply);
   }
 
-  async #whenSure(reply: Reply): Promise<Reply> {
+  async #whenConfirmed(reply: Reply): Promise<Reply> {
     const { quorum } = this.#context;
-    const stored = await this.#whenStored(reply);
+    const stored = await this.#whenCommitted(reply);
     for (;;) {
       try {
         if (!quorum.hasLease()) await quorum.confirm();
@@ -568,11 +569,11 @@ export class LiveObject
         await afterMethod();
         const count = this.#events.length;
         this.flush();
-        await this.replicas.safe();
+        await this.replicas.committed();
         this.#context.publish(this.key, this.#events.splice(0, count));
       }
     } catch {
-      // Another node has taken over, and gives the state to all who watch.
+      // The next owner gives the state to all who watch.
       this.#events = [];
     }
     this.#isPublishing = false;
@@ -581,7 +582,7 @@ export class LiveObject
   change(): boolean {
     if (this.#isGone || this.#context.quorum.isLost) {
       this.#context.warn(
-        `${this.title} has changed its data after it had left memory: nothing was stored; stop such work when \`signal\` aborts`,
+        `${this.title} has changed its data after it was evicted: nothing was stored; stop such work when \`signal\` aborts`,
       );
       return false;
     }
@@ -634,7 +635,7 @@ function nameOf({ caller, number }: CallId): string {
 
 /** Calls a method. Logged stacks end at this function: see `HANDLER_CALL`. */
 function callHandler(
-  // deno-lint-ignore ban-types -- a method of the program
+  // deno-lint-ignore ban-types -- a method of the application
   method: Function,
   object: object,
   args: readonly unknown[],

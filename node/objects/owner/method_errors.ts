@@ -4,7 +4,7 @@ import { LogLimiter } from "../../common/log_limiter.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { describeThrown, reasonOf } from "../../errors.ts";
 
-/** Errors that are faults of the program, as a rule: nobody expects them. */
+/** Errors that are faults of the application, as a rule: nobody expects them. */
 const FAULTS = [TypeError, ReferenceError, SyntaxError];
 
 /** Logs the errors of methods with their lines, up to ten faults and ten others a second. */
@@ -19,9 +19,9 @@ export class MethodErrors {
     this.#others = new LogLimiter(scope.clock);
   }
 
-  /** Logs faults as warnings. Others, which the program may expect, are details. */
+  /** Logs faults as warnings. Others, which the application may expect, are details. */
   log(method: string, error: unknown): void {
-    // Programs throw a RangeError for what they expect, and devts for their mistakes.
+    // Applications throw a RangeError for what they expect, and devts for their mistakes.
     const isFault = FAULTS.some((Class) => error instanceof Class) ||
       error instanceof RangeError && !isOfProgram(error);
     const omitted = (isFault ? this.#faults : this.#others).pass();
@@ -43,7 +43,7 @@ export function errorOf(thrown: unknown, method: string): unknown {
   );
 }
 
-/** Deletes the stack of an error about the program that has no line of it. */
+/** Deletes the stack of an error about the application that has no line of it. */
 export function withoutLines(error: Error): Error {
   delete error.stack;
   return error;

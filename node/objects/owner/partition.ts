@@ -43,7 +43,7 @@ import {
 import { LiveObject, type LiveObjectContext } from "./live_object.ts";
 import type { CallId, ExpiryOf } from "./results.ts";
 
-/** Maximum number of calls of a key that wait until it is loaded, or until most copies answer. */
+/** Maximum number of calls of a key that wait until it is loaded, or until a majority answers. */
 const MAX_WAITING = 1_000;
 /** Time after which a watcher asks again, in ms. */
 const WATCH_TIMEOUT = 5_000;
@@ -73,7 +73,7 @@ interface EvictedResults {
 /** A partition that this node owns. */
 export class OwnedPartition {
   readonly quorum: Quorum;
-  /** `true` while copies are repaired, or the partition is handed over. */
+  /** `true` while replicas are repaired, or the partition is handed off. */
   isBusy = false;
   readonly #context: PartitionContext;
   readonly #live: LiveObjectContext & AntiEntropyContext;
@@ -81,7 +81,7 @@ export class OwnedPartition {
   readonly #evicted = new Map<string, EvictedResults>();
   readonly #objects = new Map<string, LiveObject>();
   readonly #loading = new Map<string, Promise<LiveObject>>();
-  /** Number of calls of each key that wait for its copies. */
+  /** Number of calls of each key that wait for its replicas. */
   readonly #waiting = new Map<string, number>();
   #cleaning: Promise<void> | null = null;
   /** `nested`: calls are only let in if a method that runs may have made them. */
@@ -161,7 +161,7 @@ export class OwnedPartition {
     // The function is not here, as each call would allocate memory for what it needs.
     return object && this.quorum.hasLease(now)
       ? object.call(id, method, args)
-      : this.#callOnceSure(key, id, method, args, isOwn);
+      : this.#callWithLease(key, id, method, args, isOwn);
   }
 
   /** Returns what a new watcher gets first: see {@linkcode LiveObject.watch}. */
@@ -177,7 +177,7 @@ export class OwnedPartition {
     if (!this.#admits(null, false)) return this.quorum.isLost;
     for (;;) {
       try {
-        const object = await this.#loadOnceSure(key);
+        const object = await this.#loadWithLease(key);
         if (!object || this.#objects.get(key) !== object) continue;
         const isOverdue = this.#context.wallClock() - at >= OVERDUE;
         const hasFired = await object.fire(at);
@@ -238,7 +238,7 @@ export class OwnedPartition {
     for (const object of this.#objects.values()) object.repair();
   }
 
-  /** Completes the copies of objects in memory, as their hosts may be back. */
+  /** Sends missing writes of objects in memory to replicas that have reconnected. */
   catchUp(): void {
     const { quorum } = this;
     // A host may come back with other data.
@@ -249,13 +249,13 @@ export class OwnedPartition {
     }
   }
 
-  /** Gives copies what they lack. Resolves to true if all of some hosts have everything. */
+  /** Sends missing writes. Resolves to true if all of some hosts have everything. */
   async repair(hosts: readonly string[]): Promise<boolean> {
     await this.#opened();
     return await this.#antiEntropy.repair(hosts);
   }
 
-  /** Lets objects leave memory that were not used since a time. */
+  /** Evicts objects that were not used since a time. */
   clean(before: number): Promise<void> {
     // While it waits for a host, another run would remove an object that was loaded meanwhile.
     return this.#cleaning ??= this.#clean(before)
@@ -285,7 +285,7 @@ export class OwnedPartition {
     const isUnused = (): boolean => object.used <= before && object.isIdle;
     if (!isUnused()) return;
     // If that takes time, a later run evicts the object.
-    object.rest();
+    object.runOnIdle();
     const { key, isEmpty, resultsNeededUntil: until } = object;
     const isNeeded = until > this.#context.clock.now();
     const isRemoved = isEmpty && !isNeeded && isUnused() &&
@@ -349,7 +349,7 @@ export class OwnedPartition {
     }
   }
 
-  #callOnceSure(
+  #callWithLease(
     key: string,
     id: CallId,
     method: string,
@@ -367,8 +367,8 @@ export class OwnedPartition {
     return this.#closing === "no" || isOwn || object?.isRunning === true;
   }
 
-  /** Returns the object of a key, or `null` if most copies do not answer. */
-  async #loadOnceSure(key: string): Promise<LiveObject | null> {
+  /** Returns the object of a key, or `null` if no majority answers. */
+  async #loadWithLease(key: string): Promise<LiveObject | null> {
     try {
       const object = await this.load(key);
       // After a pause, another node may be the owner. Then nothing should run here.
@@ -380,7 +380,7 @@ export class OwnedPartition {
     }
   }
 
-  /** Uses the object of a key once most copies answer, unless that takes too long. */
+  /** Uses the object of a key once a majority answers, unless that takes too long. */
   async #with(
     key: string,
     use: (object: LiveObject) => Reply | Promise<Reply>,
@@ -394,7 +394,7 @@ export class OwnedPartition {
     const end = clock.now() + timeout;
     try {
       for (;;) {
-        const object = await this.#loadOnceSure(key);
+        const object = await this.#loadWithLease(key);
         // Its caller has got an error, and may have done something else instead.
         if (clock.now() > end) return "late";
         if (!this.#admits(object, isOwn)) return "moved";

@@ -8,13 +8,13 @@ import { Encoder } from "../wire/encoded_values.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import { OwnedPartition } from "./partition.ts";
 
-Deno.test("new copies get all keys, and do not count before their host has said which it has", async () => {
+Deno.test("new replicas get all keys, and do not count before their host has said which it has", async () => {
   const clock = new VirtualClock();
   let delay = 10_000;
   const sent: string[] = [];
   const head = { version: [1, 7] as const, size: 9, alarm: 0 };
   const nothing = (): Promise<null> => Promise.resolve(null);
-  /** Returns a host without keys, which is late if it gets new copies. */
+  /** Returns a host without keys, which is late if it gets new replicas. */
   const hostOf = (host: string): ComparableReplica => ({
     seal: () => Promise.resolve({ ok: true }),
     confirm: () => Promise.resolve({ ok: true }),

@@ -1,4 +1,4 @@
-/** The copies of many keys on one host. */
+/** The replicas of many keys on one host. */
 import { assert, assertEquals } from "@std/assert";
 import { systemClock } from "@devts/routing/clock";
 import { VirtualClock } from "@devts/routing/testing";

@@ -1,5 +1,5 @@
 /**
- * The rows in which a host stores its copies, where PART is the partition with four hexadecimal
+ * The rows in which a host stores its replicas, where PART is the partition with four hexadecimal
  * digits:
  *
  * - `i`: the number of this disk, and the id of the table
@@ -7,7 +7,7 @@
  * - `k` PART `/` KEY: the head of a key
  * - `r` PART `/` LENGTH `:` KEY NAME: a row of a key, with the length of the key
  * - `a` PART `/` TIME `/` KEY: an alarm
- * - `c` PART: the version of the last comparison of all copies
+ * - `c` PART: the version of the last comparison of all replicas
  * - `n` PART `/` KEY: a key that was written since then; the last version if it was deleted and forgotten
  * - `j` …: the journal, see `storage/journal.ts`
  */
@@ -40,7 +40,7 @@ export function partOf(partition: number): string {
   return PARTS[partition] ??= partition.toString(16).padStart(4, "0");
 }
 
-/** Returns a text that identifies a key. */
+/** Returns a string that identifies a key. */
 export function idOf(partition: number, key: string): string {
   return `${partOf(partition)}/${key}`;
 }

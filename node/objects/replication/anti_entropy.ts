@@ -120,12 +120,12 @@ export class AntiEntropy {
     const failedBefore = failing.size;
     const isComparisonDue = this.#isComparisonDue;
     const taken = missing.take();
-    const lacks = [...taken.values()];
+    const gaps = [...taken.values()];
     try {
       await this.#repairKeys(
-        lacks.flatMap(({ keys, isAll }) => isAll ? [] : [...keys]),
+        gaps.flatMap(({ keys, isAll }) => isAll ? [] : [...keys]),
       );
-      if (isComparisonDue || lacks.some(({ isAll }) => isAll)) {
+      if (isComparisonDue || gaps.some(({ isAll }) => isAll)) {
         await this.#compare();
       }
     } catch (error) {

@@ -1,7 +1,7 @@
 /**
- * The changes that leave an owner for the hosts with copies. Those of a turn of the event loop travel
+ * The changes that leave an owner for the replicas. Those of a turn of the event loop travel
  * together, so each host stores and answers them at once, and most of their callers get replies in the
- * same moment. Until most hosts have answered, further changes wait, for up to 10 ms. So the more changes
+ * same moment. Until a majority has answered, further changes wait, for up to 10 ms. So the more changes
  * there are, the more share a message and a commit, and a single one waits for nothing.
  */
 import type { Clock } from "@devts/routing";

@@ -69,7 +69,7 @@ class Owner {
   }
 }
 
-Deno.test("a change leaves at once, and later ones wait until most hosts have answered", async () => {
+Deno.test("a change leaves at once, and later ones wait until a majority has answered", async () => {
   const owner = new Owner([0.5, 1, 9]);
   owner.write("k1", "k2");
   await pass(owner.clock, 0.25);

@@ -1,6 +1,6 @@
 /**
- * Brings each change of a key to all of its copies. A copy that has missed one gets all rows that
- * have changed since, or all rows. A change is safe once most copies have it.
+ * Brings each change of a key to all of its replicas. A replica that has missed one gets all rows that
+ * have changed since, or all rows. A change is committed once a majority has it.
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
@@ -15,21 +15,21 @@ import {
 import type { MissingKeys } from "./missing_keys.ts";
 import { MovedError, type Quorum } from "./quorum.ts";
 
-/** Number of changes after which a copy that lacks them gets all rows, unless it is getting them already. */
+/** Number of changes after which a replica that misses them gets all rows, unless it is getting them already. */
 const MAX_CHANGES = 256;
 /**
  * Memory of the changes meanwhile, in bytes: at most, of each one, and of each name in it. To get all rows takes
  * long, and should not begin again.
  */
-const MEMORY = { most: 4_194_304, change: 100, name: 40 };
+const MEMORY = { max: 4_194_304, change: 100, name: 40 };
 /** Number of changes from which on old ones are forgotten. */
 const FEW = 16;
-/** Pause before a copy that has not answered is asked again, in ms. */
+/** Pause before a replica that has not answered is asked again, in ms. */
 const RETRY = 50;
 /** Number of times that a piece is sent if there is no answer. Then all rows are sent again. */
 const ATTEMPTS = 30;
 
-/** The object of a key, as its copies use it. */
+/** The object of a key, as its replicas use it. */
 export interface ReplicatedObject {
   readonly key: string;
   /** Gives a version to all changes so far. */
@@ -40,7 +40,7 @@ export interface ReplicatedObject {
   rowsOf(names: Iterable<string>): readonly Row[];
 }
 
-/** What the owner knows of a copy. */
+/** What the owner knows of a replica. */
 interface Progress {
   /** The newest version that it is known to have; `null` if that is unknown. */
   held: Version | null;
@@ -49,10 +49,10 @@ interface Progress {
   isCatchingUp: boolean;
 }
 
-/** Is called with `false` if another node has taken over. */
-type SafeHandler = (isSafe: boolean) => void;
+/** Is called with `false` after a failover. */
+type CommitHandler = (isCommitted: boolean) => void;
 
-/** A change that some copies may lack. */
+/** A change that some replicas may miss. */
 interface RecentChange {
   readonly n: number;
   readonly names: readonly string[];
@@ -65,11 +65,11 @@ export interface KeyReplicationContext {
   readonly quorum: Quorum;
   /** Maximum length of a piece, in bytes. */
   readonly piece: number;
-  /** The keys that hosts lack which are gone, or cannot store them. */
+  /** The keys that are missing on replicas which are down, or cannot store them. */
   readonly missing: MissingKeys;
 }
 
-/** The copies of a key. */
+/** The replicas of a key. */
 export class KeyReplication {
   head: Head;
   readonly #context: KeyReplicationContext;
@@ -80,14 +80,14 @@ export class KeyReplication {
   #trimAfter = FEW;
   /** The version before the first change of `#changes`. */
   #before: Version;
-  /** `true` once all copies have the loaded state, or it was written again. */
-  #isLoadedSafe: boolean;
-  /** A state that is safe; `null` after each change of the hosts. */
-  #safeHead: Head | null = null;
-  /** Those who wait until a change is safe, in order. */
-  #waiting: { readonly n: number; readonly done: SafeHandler }[] = [];
+  /** `true` once all replicas have the loaded state, or it was written again. */
+  #isLoadedCommitted: boolean;
+  /** A state that is committed; `null` after each change of the hosts. */
+  #committedHead: Head | null = null;
+  /** Those who wait until a change is committed, in order. */
+  #waiting: { readonly n: number; readonly done: CommitHandler }[] = [];
 
-  /** `held` has the versions of the copies that have answered. */
+  /** `held` has the versions of the replicas that have answered. */
   constructor(
     object: ReplicatedObject,
     context: KeyReplicationContext,
@@ -107,37 +107,37 @@ export class KeyReplication {
       const replica = { held: known, isCurrent, isCatchingUp: false };
       this.#replicas.set(host, replica);
     }
-    this.#isLoadedSafe = quorum.members.every((host) =>
+    this.#isLoadedCommitted = quorum.members.every((host) =>
       this.#replicas.get(host)?.isCurrent
     );
   }
 
   /** Returns true if the loaded state has to be written again, so that nothing can replace it. */
   get needsRewrite(): boolean {
-    return !this.#isLoadedSafe &&
+    return !this.#isLoadedCommitted &&
       this.head.version[0] !== this.#context.quorum.epoch;
   }
 
-  /** Returns true if all that was written is safe. */
-  get isSafe(): boolean {
-    if (this.#safeHead === this.head) return true;
-    if (!this.#isSafe(this.head.version)) return false;
-    this.#safeHead = this.head;
+  /** Returns true if all that was written is committed. */
+  get isCommitted(): boolean {
+    if (this.#committedHead === this.head) return true;
+    if (!this.#isCommitted(this.head.version)) return false;
+    this.#committedHead = this.head;
     return true;
   }
 
-  /** Returns true if all copies have everything. */
+  /** Returns true if all replicas have everything. */
   get isComplete(): boolean {
     return this.#context.quorum.members.every((host) => this.has(host));
   }
 
-  /** Returns true if a copy has a version, or everything. */
+  /** Returns true if a replica has a version, or everything. */
   has(host: string, version = this.head.version): boolean {
     const held = this.#replicas.get(host)?.held;
     return !!held && compareVersions(held, version) >= 0;
   }
 
-  /** Returns true if a copy has not confirmed a version yet, and is about to do so. */
+  /** Returns true if a replica has not confirmed a version yet, and is about to do so. */
   isAwaited(host: string, version: Version): boolean {
     const replica = this.#replicas.get(host);
     const { quorum } = this.#context;
@@ -152,7 +152,7 @@ export class KeyReplication {
     return this.#replicas.keys().some((host) => this.isAwaited(host, version));
   }
 
-  /** Returns true while copies get what they lack. */
+  /** Returns true while replicas catch up. */
   get isBusy(): boolean {
     for (const { isCatchingUp } of this.#replicas.values()) {
       if (isCatchingUp) return true;
@@ -160,7 +160,7 @@ export class KeyReplication {
     return false;
   }
 
-  /** Sends changed rows to all copies. */
+  /** Sends changed rows to all replicas. */
   write(rows: readonly Row[], head: Head): void {
     const from = this.head.version;
     this.head = head;
@@ -177,34 +177,37 @@ export class KeyReplication {
     for (const [host, replica] of this.#replicas) {
       // Others get it when they catch up, or when their hosts are back.
       if (!replica.isCurrent) continue;
-      if (size > piece || !quorum.isAlive(host)) this.#lacks(host, replica);
-      else {
+      if (size > piece || !quorum.isAlive(host)) {
+        this.#fellBehind(host, replica);
+      } else {
         quorum.write(host, change, (answer) => {
           if (isOk(answer)) this.#hold(replica, head.version);
-          else this.#lacks(host, replica);
+          else this.#fellBehind(host, replica);
         });
       }
     }
   }
 
-  /** Calls back once all that was written so far is safe. */
-  whenSafe(done: SafeHandler): void {
+  /** Calls back once all that was written so far is committed. */
+  whenCommitted(done: CommitHandler): void {
     if (this.#context.quorum.isLost) done(false);
-    else if (this.isSafe) done(true);
+    else if (this.isCommitted) done(true);
     else this.#waiting.push({ n: this.head.version[1], done });
   }
 
-  /** Resolves once all that was written so far is safe. Rejects if another node has taken over. */
-  safe(): Promise<void> {
+  /** Resolves once all that was written so far is committed. Rejects after a failover. */
+  committed(): Promise<void> {
     return new Promise((resolve, reject) =>
-      this.whenSafe((isSafe) => isSafe ? resolve() : reject(new MovedError()))
+      this.whenCommitted((isCommitted) =>
+        isCommitted ? resolve() : reject(new MovedError())
+      )
     );
   }
 
-  /** Sends everything that copies lack. Called if hosts come back, or if there are other ones. */
+  /** Sends missing writes. Called if hosts come back, or if there are other ones. */
   repair(): void {
     const { quorum } = this.#context;
-    this.#safeHead = null;
+    this.#committedHead = null;
     for (const host of this.#replicas.keys()) {
       if (!quorum.members.includes(host)) this.#replicas.delete(host);
     }
@@ -220,14 +223,14 @@ export class KeyReplication {
     this.#settle();
   }
 
-  /** Rejects all that wait, as another node has taken over. */
+  /** Rejects all that wait, as the partition has another owner. */
   lose(): void {
     for (const { done } of this.#waiting.splice(0)) done(false);
   }
 
-  #isSafe(version: Version): boolean {
+  #isCommitted(version: Version): boolean {
     const { quorum } = this.#context;
-    if (version[0] !== quorum.epoch) return this.#isLoadedSafe;
+    if (version[0] !== quorum.epoch) return this.#isLoadedCommitted;
     return quorum.majority((host) => this.has(host, version));
   }
 
@@ -235,15 +238,15 @@ export class KeyReplication {
     const { epoch } = this.#context.quorum;
     let count = 0;
     for (const { n } of this.#waiting) {
-      if (!this.#isSafe([epoch, n])) break;
+      if (!this.#isCommitted([epoch, n])) break;
       count++;
     }
     if (count === 0) return;
     for (const { done } of this.#waiting.splice(0, count)) done(true);
   }
 
-  /** Lets a copy that has missed a change catch up. */
-  #lacks(host: string, replica: Progress): void {
+  /** Lets a replica that has missed a change catch up. */
+  #fellBehind(host: string, replica: Progress): void {
     replica.isCurrent = false;
     this.#catchUp(host, replica);
   }
@@ -254,7 +257,7 @@ export class KeyReplication {
     this.#settle();
   }
 
-  /** Sends what a copy lacks until it has everything, or its host is gone or cannot store it. */
+  /** Sends missing writes to a replica until it has everything, or its host is gone or cannot store it. */
   async #catchUp(host: string, replica: Progress): Promise<void> {
     if (replica.isCatchingUp) return;
     replica.isCatchingUp = true;
@@ -311,7 +314,7 @@ export class KeyReplication {
     return this.#object.rowsOf(names);
   }
 
-  /** Forgets changes that all copies have, and those that are too many. */
+  /** Forgets changes that all replicas have, and those that are too many. */
   #trim(): void {
     const { epoch } = this.#context.quorum;
     let lowest = this.head.version[1];
@@ -321,7 +324,7 @@ export class KeyReplication {
     const { length } = this.#changes;
     const end = this.isBusy ? 0 : Math.max(0, length - MAX_CHANGES);
     let first = length;
-    for (let left = MEMORY.most; first > end; first--) {
+    for (let left = MEMORY.max; first > end; first--) {
       const change = this.#changes[first - 1];
       if (!change || change.n <= lowest) break;
       left -= MEMORY.change;

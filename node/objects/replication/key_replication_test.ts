@@ -24,7 +24,7 @@ class Queue extends KeyedObject {
   }
 }
 
-/** Three hosts with copies on real disks of memory, of which the first one owns the key. */
+/** Three hosts with replicas on real disks of memory, of which the first one owns the key. */
 class Hosts {
   readonly clock = new VirtualClock();
   readonly alive = new Set(["a#1", "b#1", "c#1"]);
@@ -111,7 +111,7 @@ class Hosts {
     }
   }
 
-  /** Repairs copies for a time, as often as the node of the owner does. */
+  /** Repairs replicas for a time, as often as the node of the owner does. */
   async repair(own: OwnedPartition, time: number): Promise<void> {
     for (const end = this.clock.now() + time; this.clock.now() < end;) {
       if (own.needsRepair) await passFor(this.clock, own.repair([]));
@@ -160,7 +160,7 @@ class Hosts {
   }
 }
 
-Deno.test("a copy that was away gets a long key once while that is written, and follows then", async () => {
+Deno.test("a replica that was away gets a long key once while that is written, and follows then", async () => {
   const hosts = new Hosts();
   const own = await hosts.open();
   await hosts.push(own, 100, 30);
@@ -177,7 +177,7 @@ Deno.test("a copy that was away gets a long key once while that is written, and 
   own.lose();
 });
 
-Deno.test("a copy gets a long key once if some answers are lost", async () => {
+Deno.test("a replica gets a long key once if some answers are lost", async () => {
   const hosts = new Hosts();
   const own = await hosts.open();
   hosts.alive.delete("c#1");
@@ -192,7 +192,7 @@ Deno.test("a copy gets a long key once if some answers are lost", async () => {
   own.lose();
 });
 
-Deno.test("new copies of a key are complete while that is written", async () => {
+Deno.test("new replicas of a key are complete while that is written", async () => {
   const hosts = new Hosts();
   const next = [...hosts.alive];
   const own = await hosts.open(next);
@@ -204,7 +204,7 @@ Deno.test("new copies of a key are complete while that is written", async () => 
   own.lose();
 });
 
-Deno.test("a copy whose disk is full is tried once a second, and catches up later", async () => {
+Deno.test("a replica whose disk is full is tried once a second, and catches up later", async () => {
   const hosts = new Hosts();
   const own = await hosts.open(["a#1", "b#1", "c#1"]);
   await hosts.push(own, 1);

@@ -75,7 +75,7 @@ export class MovedError extends Error {}
 /** Is thrown inside this folder if no majority of the replicas answers for some seconds. */
 export class OutageError extends Error {}
 
-/** @throws Errors that do not mean that another node has taken over. */
+/** @throws Errors that do not mean a failover. */
 export function movedOr(error: unknown): "moved" {
   if (error instanceof MovedError) return "moved";
   throw error;
@@ -184,7 +184,7 @@ export class Quorum {
     return this.#context.isAlive(host);
   }
 
-  /** Returns true if a host should be sent what it lacks of a key: it answers, and may be able to store that. */
+  /** Returns true if a host should be sent its missing writes of a key: it answers, and may be able to store that. */
   canRepair(host: string, key: string): boolean {
     const isTried = !this.failing.has(host) || this.failing.get(host) === key;
     return isTried && this.isAlive(host);
@@ -226,7 +226,7 @@ export class Quorum {
 
   /**
    * Resolves once a majority has promised the epoch. As all that waits for them, it rejects with a
-   * {@linkcode MovedError} if another node has taken over, and with an {@linkcode OutageError} if they do
+   * {@linkcode MovedError} after a failover, and with an {@linkcode OutageError} if they do
    * not answer.
    */
   async opened(): Promise<void> {

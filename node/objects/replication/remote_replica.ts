@@ -1,17 +1,17 @@
-/** Carries the questions of owners to the hosts with their copies, and the answers back. */
+/** Carries the questions of owners to replicas on other hosts, and the answers back. */
 import { type Reader, SharedBuffer } from "../../wire/bytes.ts";
 import {
   ALARMS,
   COMPARED,
   CONFIRM,
   CONFIRM_ALL,
-  type CopyQuestion,
   FORGET,
   HEAD,
   LIST,
   readAnswer,
   readChanges,
   readQuestion,
+  type ReplicaQuestion,
   ROWS,
   SEAL,
   SET_COMPARED,
@@ -47,7 +47,7 @@ const MAX_ROWS = 65_536;
 /** The changes that travel. */
 const encoded = new SharedBuffer();
 
-/** The copies on another host. */
+/** The replica on another host. */
 export class RemoteReplica implements ComparableReplica {
   readonly #exchange: Exchange;
   readonly #node: string;
@@ -134,7 +134,7 @@ export class RemoteReplica implements ComparableReplica {
   }
 
   async #ask<Q extends readonly unknown[], R>(
-    question: CopyQuestion<Q, R>,
+    question: ReplicaQuestion<Q, R>,
     term: Term,
     fields: Q,
     timeout = TIMEOUT,
@@ -159,14 +159,14 @@ export class RemoteReplica implements ComparableReplica {
   }
 }
 
-/** Answers the questions of other owners with the copies on this host. */
+/** Answers the questions of other owners with the replica on this host. */
 export function serveReplica(
   exchange: Exchange,
   uid: number,
-  copies: ComparableReplica,
+  replica: ComparableReplica,
 ): void {
   const serve = <Q extends readonly unknown[], R>(
-    question: CopyQuestion<Q, R>,
+    question: ReplicaQuestion<Q, R>,
     work: (term: Term, ...fields: Q) => Promise<Answer<R>>,
   ): void =>
     exchange.on(question.kind, async (reader) => {
@@ -174,27 +174,27 @@ export function serveReplica(
       const answer = asked && await work(asked.term, ...asked.fields);
       return answer && ((to) => writeAnswer(to, answer, question.writeResult));
     });
-  serve(SEAL, (term, isFree) => copies.seal(term, isFree));
-  serve(CONFIRM, (term) => copies.confirm(term));
+  serve(SEAL, (term, isFree) => replica.seal(term, isFree));
+  serve(CONFIRM, (term) => replica.confirm(term));
   serve(CONFIRM_ALL, async (first, others) => ({
     ok: await Promise.all(
-      [first, ...others].map((term) => copies.confirm(term)),
+      [first, ...others].map((term) => replica.confirm(term)),
     ),
   }));
-  serve(HEAD, (term, key) => copies.head(term, key));
+  serve(HEAD, (term, key) => replica.head(term, key));
   serve(ROWS, async (term, ...fields) => {
-    const page = await copies.rows(term, ...fields);
+    const page = await replica.rows(term, ...fields);
     // A page of the disk may not fit into a message.
     return isOk(page) ? { ok: piecesOf(page.ok, MAX_ROWS)[0] ?? [] } : page;
   });
-  serve(LIST, (term, ...fields) => copies.list(term, ...fields));
-  serve(ALARMS, (term, ...fields) => copies.alarms(term, ...fields));
-  serve(FORGET, (term, ...fields) => copies.forget(term, ...fields));
-  serve(COMPARED, (term) => copies.compared(term));
-  serve(SET_COMPARED, (term, version) => copies.setCompared(term, version));
+  serve(LIST, (term, ...fields) => replica.list(term, ...fields));
+  serve(ALARMS, (term, ...fields) => replica.alarms(term, ...fields));
+  serve(FORGET, (term, ...fields) => replica.forget(term, ...fields));
+  serve(COMPARED, (term) => replica.compared(term));
+  serve(SET_COMPARED, (term, version) => replica.setCompared(term, version));
   exchange.on(WRITE, async (reader) => {
     const changes = readChanges(reader, uid);
-    const answers = changes && await copies.write(changes);
+    const answers = changes && await replica.write(changes);
     return answers && ((to) => writeAnswers(to, answers));
   });
 }

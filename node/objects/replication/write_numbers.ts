@@ -23,7 +23,7 @@ export class WriteNumbers {
     return ++this.last;
   }
 
-  /** Returns texts that rise with each call, and from owner to owner. */
+  /** Returns strings that rise with each call, and from owner to owner. */
   nextName(): string {
     const n = this.last + 1;
     const index = this.#named.n === n ? this.#named.index + 1 : 0;

@@ -394,7 +394,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "key_replication.ts",
-      code: "return !this.#isLoadedSafe &&",
+      code: "return !this.#isLoadedCommitted &&",
       fault: "return false &&",
     },
   },

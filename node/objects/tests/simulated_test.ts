@@ -24,7 +24,7 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   "an owner that answers before most copies have the write": {
     seed: 1,
     file: "key_replication.ts",
-    code: "else if (this.isSafe) done",
+    code: "else if (this.isCommitted) done",
     fault: "else if (!this.#context.quorum.isLost) done",
   },
   "an owner that answers reads after its lease": {

@@ -22,13 +22,13 @@ import {
   COMPARED,
   CONFIRM,
   CONFIRM_ALL,
-  type CopyQuestion,
   FORGET,
   HEAD,
   LIST,
   readAnswer,
   readChanges,
   readQuestion,
+  type ReplicaQuestion,
   ROWS,
   SEAL,
   SET_COMPARED,
@@ -138,7 +138,7 @@ const rows = [["da", bytes], ["dü", null]] as const;
 function question<Q extends readonly unknown[], R>(
   name: string,
   kind: number,
-  question: CopyQuestion<Q, R>,
+  question: ReplicaQuestion<Q, R>,
   asked: readonly [hex: string, fields: Q],
   answered: readonly [hex: string, answer: Answer<R>],
 ): void {

@@ -59,7 +59,7 @@ export interface Change {
   readonly isLast: boolean;
 }
 
-/** A change on its way to all hosts with copies of its partition. */
+/** A change on its way to all replicas of its partition. */
 export interface SentChange extends Change {
   readonly term: Term;
   /** Maximum length of the change in a message, in bytes. */
@@ -85,7 +85,7 @@ export function isOk<T>(answer: Answer<T>): answer is { readonly ok: T } {
   return typeof answer === "object" && answer !== null && "ok" in answer;
 }
 
-/** The copies on one host. */
+/** The replica on one host. */
 export interface Replica {
   /**
    * Lets the host promise to accept no writes of earlier owners. It agrees once none of them may

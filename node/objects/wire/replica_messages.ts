@@ -1,5 +1,5 @@
 /**
- * The questions of owners to the hosts with copies of their keys, and the answers.
+ * The questions of owners to the replicas of their keys, and the answers.
  *
  * ```text
  * question  disk u48 · term · fields of its kind
@@ -16,7 +16,7 @@ import { appendEncoded, type Encoded } from "./encoded_values.ts";
 import { readVersion, type Version, writeVersion } from "./object_versions.ts";
 
 /** A question: its kind, and the formats of its fields `Q` and of its result `R`. */
-export interface CopyQuestion<Q extends readonly unknown[], R> {
+export interface ReplicaQuestion<Q extends readonly unknown[], R> {
   readonly kind: number;
   write(to: Writer, ...fields: Q): void;
   read(from: Reader): Q;
@@ -29,25 +29,25 @@ const NO_FIELDS = { write: nothing, read: (): [] => [] };
 const DONE = { writeResult: nothing, readResult: (): true => true };
 
 /** The questions of `Replica`. */
-export const SEAL: CopyQuestion<[isFree: boolean], true> = {
+export const SEAL: ReplicaQuestion<[isFree: boolean], true> = {
   kind: 1,
   write: (to, isFree) => to.u8(Number(isFree)),
   read: (from) => [from.u8() === 1],
   ...DONE,
 };
-export const CONFIRM: CopyQuestion<[], true> = {
+export const CONFIRM: ReplicaQuestion<[], true> = {
   kind: 2,
   ...NO_FIELDS,
   ...DONE,
 };
-export const HEAD: CopyQuestion<[key: string], Head> = {
+export const HEAD: ReplicaQuestion<[key: string], Head> = {
   kind: 3,
   write: (to, key) => to.text(key),
   read: (from) => [from.text()],
   writeResult: writeHead,
   readResult: readHead,
 };
-export const ROWS: CopyQuestion<
+export const ROWS: ReplicaQuestion<
   [key: string, version: Version, after: string],
   readonly Row[]
 > = {
@@ -63,7 +63,7 @@ export const ROWS: CopyQuestion<
   readResult: (from) =>
     readRows(from).map(([name, value]) => [name, value?.slice() ?? null]),
 };
-export const LIST: CopyQuestion<
+export const LIST: ReplicaQuestion<
   [start: string, after: string, isNew: boolean],
   readonly (readonly [key: string, head: Head])[]
 > = {
@@ -81,7 +81,7 @@ export const LIST: CopyQuestion<
     }),
   readResult: (from) => readMany(from, () => [from.text(), readHead(from)]),
 };
-export const ALARMS: CopyQuestion<
+export const ALARMS: ReplicaQuestion<
   [after: Alarm | null, until: number],
   readonly Alarm[]
 > = {
@@ -100,7 +100,7 @@ export const ALARMS: CopyQuestion<
 };
 /** Kind of a message with changes. */
 export const WRITE = 7;
-export const FORGET: CopyQuestion<[key: string, version: Version], true> = {
+export const FORGET: ReplicaQuestion<[key: string, version: Version], true> = {
   kind: 8,
   write(to, key, version) {
     to.text(key);
@@ -109,13 +109,13 @@ export const FORGET: CopyQuestion<[key: string, version: Version], true> = {
   read: (from) => [from.text(), readVersion(from)],
   ...DONE,
 };
-export const COMPARED: CopyQuestion<[], Version> = {
+export const COMPARED: ReplicaQuestion<[], Version> = {
   kind: 9,
   ...NO_FIELDS,
   writeResult: writeVersion,
   readResult: readVersion,
 };
-export const SET_COMPARED: CopyQuestion<[version: Version], true> = {
+export const SET_COMPARED: ReplicaQuestion<[version: Version], true> = {
   kind: 10,
   write: writeVersion,
   read: (from) => [readVersion(from)],
@@ -123,7 +123,7 @@ export const SET_COMPARED: CopyQuestion<[version: Version], true> = {
 };
 
 /** As `CONFIRM`, for more terms after the first one. Version 0.3.0 does not answer it. */
-export const CONFIRM_ALL: CopyQuestion<
+export const CONFIRM_ALL: ReplicaQuestion<
   [others: readonly Term[]],
   readonly Answer<true>[]
 > = {
@@ -140,7 +140,7 @@ export function writeQuestion<Q extends readonly unknown[], R>(
   writer: Writer,
   disk: number,
   term: Term,
-  question: CopyQuestion<Q, R>,
+  question: ReplicaQuestion<Q, R>,
   fields: Q,
 ): void {
   writer.u48(disk);
@@ -152,7 +152,7 @@ export function writeQuestion<Q extends readonly unknown[], R>(
 export function readQuestion<Q extends readonly unknown[], R>(
   reader: Reader,
   disk: number,
-  question: CopyQuestion<Q, R>,
+  question: ReplicaQuestion<Q, R>,
 ): { readonly term: Term; readonly fields: Q } | null {
   if (reader.u48() !== disk) return null;
   return { term: readTerm(reader), fields: question.read(reader) };
