@@ -27,6 +27,28 @@ export {
   secretObjects,
   singleObject,
 } from "./objects/objects.ts";
-export { checkNodeBacking, storageOf } from "./coordination/inheritance.ts";
+export {
+  checkNodeBacking,
+  decidersOf,
+  storageOf,
+} from "./coordination/inheritance.ts";
 export type * from "./shared/backend.ts";
-export { connectionOf, isShared, sharedStorage } from "./shared/connection.ts";
+export {
+  connectionOf,
+  isShared,
+  type SharedConnection,
+  sharedStorage,
+} from "./shared/connection.ts";
+export {
+  compareVersions,
+  type Version,
+} from "./objects/wire/object_versions.ts";
+export {
+  type Answer,
+  type Head,
+  isOk,
+  type Refusal,
+  type Row,
+  type SentChange,
+  type Term,
+} from "./objects/wire/replica.ts";

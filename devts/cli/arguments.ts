@@ -10,6 +10,8 @@ export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
       ...["join", "cluster", "authority", "timeout", "listen", "port", "count"],
       ...["rate", "size", "seconds", "days", "emit", "handle"],
       ...["id", "key", "delay", "priority"],
+      "schema",
+      "role",
     ].map((name) => [name, []] as const),
   ]);
 

@@ -35,6 +35,7 @@ import {
 import { CLUSTER_COMMANDS } from "./cluster_commands.ts";
 import { completionsFor } from "./completions.ts";
 import { NEW } from "./new.ts";
+import { SCHEMA } from "./schema.ts";
 
 const DAY = 86_400_000;
 /** Width of the first column of the usage. */
@@ -47,6 +48,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
     about: "prints a new secret",
     run: () => console.log(encodeSecret(createSecret())),
   }],
+  ["schema", SCHEMA],
   ["keys new", {
     args: "FILE",
     about:

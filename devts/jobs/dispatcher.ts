@@ -84,10 +84,11 @@ export class Dispatcher {
     return tasks;
   }
 
-  /** Updates the demand of a worker, if it is idle. */
+  /** Records the demand of a worker that renews. It may have room because it has dropped a push. */
   update(worker: string, demand: Demand): void {
-    const parts = this.#idle.get(worker)?.parts;
-    if (parts) this.#idle.set(worker, { parts, demand });
+    if (demand.capacity === 0) return this.forget(worker);
+    const parts = this.#idle.get(worker)?.parts ?? parseWorker(worker);
+    this.#idle.set(worker, { parts, demand });
   }
 
   /** Forgets a worker that is lost or has left. */

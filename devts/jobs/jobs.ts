@@ -2,7 +2,7 @@
 import type { Behaviour, Scope } from "@devts/node";
 import {
   checkObjectsOptions,
-  isShared,
+  connectionOf,
   optionsError,
   singleObject,
   storageOf,
@@ -31,6 +31,7 @@ import {
   rulesOf,
   WORK_OPTIONS,
 } from "./options.ts";
+import { OutboxRelay } from "./outbox_relay.ts";
 import { decode, Payloads } from "./payloads.ts";
 import { type Queue, queueClass } from "./queue.ts";
 import { QueueClient } from "./queue_client.ts";
@@ -115,6 +116,8 @@ interface Parts {
   readonly openResults: OpenResults;
   readonly queues: Objects<Queue>;
   readonly client: QueueClient;
+  /** `null` unless the queue is in a database. */
+  readonly relay: OutboxRelay | null;
 }
 
 function partsOf(
@@ -135,11 +138,12 @@ function partsOf(
     warn: (message) => scope.logger.warn(message),
   });
   const storage = storageOf(scope, options);
-  // A shared storage has no tables of one node, and is down whenever the queue cannot commit.
-  const disk = isShared(storage) ? undefined : storage;
+  const connection = connectionOf(scope, storage);
+  // Results wait while the queue is down. If a database is the reason, it cannot keep them either.
+  const disk = connection ? undefined : storage;
   const openResults = new OpenResults(scope, payloads.max, disk);
   // A node that stores the queue may own it next.
-  if (storage) {
+  if (storage && !connection?.isCallOnly) {
     heartbeats.listen();
     openResults.listen();
     openResults.catchUp();
@@ -155,6 +159,8 @@ function partsOf(
     openResults,
     queues,
     client,
+    relay: connection &&
+      new OutboxRelay({ scope, connection, queues, payloads }),
   };
 }
 
@@ -237,7 +243,14 @@ class NodeJobs<T, R> extends QueueControl<T, R>
     }
     warnOfUnknown(logger, options, ADD_OPTIONS);
     const job = this.#newJob(what, data, options);
-    if (!await this.#adder.add([job])) {
+    if ("transaction" in options) {
+      if (!this.#parts.relay) {
+        throw new TypeError(
+          `${what}a transaction needs the storage postgres()`,
+        );
+      }
+      await this.#parts.relay.add(options.transaction, job);
+    } else if (!await this.#adder.add([job])) {
       throw new JobError(job.id, what + QUEUE_FULL);
     }
     if (job.delay === 0) this.#expectWorkers();
@@ -257,6 +270,9 @@ class NodeJobs<T, R> extends QueueControl<T, R>
     const all = Array.from(inputs, (input, at) => {
       if (typeof input !== "object" || input === null || !("data" in input)) {
         throw new TypeError(`${what}item ${at} has no data; ${form}`);
+      }
+      if ("transaction" in input) {
+        throw new TypeError(`${what}only add() takes a transaction`);
       }
       warnOfUnknown(this.#scope.logger, input, INPUT_FIELDS);
       return this.#newJob(

@@ -56,7 +56,7 @@ export const OPTIONS: OptionNames<JobsOptions> = {
   ...OBJECTS_OPTIONS,
 };
 
-export const ADD_OPTIONS: OptionNames<AddOptions> = {
+const JOB_OPTIONS: OptionNames<Omit<AddOptions, "transaction">> = {
   id: true,
   replace: true,
   delay: true,
@@ -67,9 +67,14 @@ export const ADD_OPTIONS: OptionNames<AddOptions> = {
   runTimeout: true,
 };
 
+export const ADD_OPTIONS: OptionNames<AddOptions> = {
+  ...JOB_OPTIONS,
+  transaction: true,
+};
+
 export const INPUT_FIELDS: OptionNames<JobInput<unknown>> = {
   data: true,
-  ...ADD_OPTIONS,
+  ...JOB_OPTIONS,
 };
 
 export const UPDATE_FIELDS: OptionNames<JobUpdate<unknown>> = {

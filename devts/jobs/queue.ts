@@ -41,6 +41,7 @@ import { MAX_DELAY, type QueueRules } from "./options.ts";
 import {
   CANCELLED,
   type JobRow,
+  OUTBOX,
   rowsByKind,
   type Schedule,
   type ScheduleRow,
@@ -134,6 +135,28 @@ export class Queue extends KeyedObject<QueueEvent> {
     const added = batches.map((batch) => this.#addBatch(batch, now));
     this.#settle();
     return added;
+  }
+
+  /**
+   * Adds jobs of the outbox while there is room, if `before` is the first row of the last such call. Returns the
+   * rows whose jobs were last added.
+   */
+  relay(
+    before: number | null,
+    jobs: readonly (readonly [row: number, job: NewJob])[],
+  ): readonly number[] {
+    const last = this.store.get<readonly number[]>(OUTBOX) ?? [];
+    if ((last[0] ?? null) !== before) return last;
+    const now = this.#context.wallClock();
+    const rows: number[] = [];
+    for (const [row, job] of jobs) {
+      if (!this.#addBatch([job], now)) break;
+      rows.push(row);
+    }
+    if (rows.length === 0) return last;
+    this.store.set(OUTBOX, rows);
+    this.#settle();
+    return rows;
   }
 
   #addBatch(batch: readonly NewJob[], now: number): boolean {

@@ -9,6 +9,7 @@
  * | `schedule/NAME` | a {@linkcode ScheduleRow}                                    |
  * | `paused`        | `true`; the row exists while the queue is paused             |
  * | `rate`          | a {@linkcode RateRow}, if the queue has a rate limit         |
+ * | `outbox`        | the numbers of the last rows that came from an outbox        |
  *
  * Nodes of 0.3.0 read and write the same rows during an upgrade. So later fields are optional, and
  * `state` gets no further values. Times are in ms since 1970. Data and results are encoded by the codec
@@ -26,6 +27,7 @@ export const SCHEDULE = "schedule/";
 /** Names of single rows. */
 export const PAUSED = "paused";
 export const RATE = "rate";
+export const OUTBOX = "outbox";
 
 /** The `error` that marks a failed row as a cancelled job. */
 export const CANCELLED = "It was cancelled";

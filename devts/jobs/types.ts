@@ -1,5 +1,6 @@
 /** Public types of `jobs()`. */
 import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
+import type { PostgresClient } from "../postgres/driver.ts";
 
 /** State of a job. A cancelled job is `failed`, with {@linkcode Job.cancelled}. */
 export type JobState = "waiting" | "running" | "done" | "failed";
@@ -108,10 +109,16 @@ export interface AddOptions {
   readonly backoff?: number;
   /** Overrides {@linkcode JobsOptions.runTimeout}. */
   readonly runTimeout?: number;
+  /**
+   * With `postgres()`: a transaction of the application in the same database, from pg, postgres.js, `Bun.SQL`
+   * or PGlite. The job is added if that commits, and reaches the queue within a second. Until then, `get`
+   * and `result` do not know it.
+   */
+  readonly transaction?: PostgresClient;
 }
 
 /** A job for {@linkcode Jobs.addMany}. */
-export interface JobInput<T> extends AddOptions {
+export interface JobInput<T> extends Omit<AddOptions, "transaction"> {
   /** Data of the job. */
   readonly data: T;
 }

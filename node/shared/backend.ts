@@ -52,6 +52,8 @@ export interface OutboxJob {
   readonly data: { readonly bytes: Uint8Array } | { readonly json: unknown };
   /** The options of `add`, unchecked. */
   readonly options: Readonly<Record<string, unknown>>;
+  /** Time since it was added, in ms. */
+  readonly age: number;
 }
 
 /** The jobs that wait in the storage until their queue takes them. */
@@ -59,11 +61,13 @@ export interface Outbox {
   /** Adds a job in a transaction of the application. */
   add(
     transaction: unknown,
-    queue: string,
     job: Pick<OutboxJob, "id" | "options"> & { readonly bytes: Uint8Array },
   ): Promise<void>;
-  /** Deletes the rows that a queue has committed, and returns the next jobs. */
-  take(queue: string, taken: readonly number[]): Promise<readonly OutboxJob[]>;
+  /** Deletes the rows that the queue has committed, sets aside those that it has refused, and returns the next. */
+  take(
+    taken: readonly number[],
+    refused: readonly { readonly n: number; readonly error: string }[],
+  ): Promise<readonly OutboxJob[]>;
 }
 
 /** The connection of one node to the storage. */
@@ -71,7 +75,6 @@ export interface SharedBackend {
   /** Names the storage in messages, without its password. */
   readonly title: string;
   readonly outage: Outage | null;
-  readonly outbox: Outbox;
   /** Resolves once the storage can be used. Waits while it is down, and rejects if waiting cannot help. */
   open(): Promise<void>;
   /** Records a heartbeat of this node. Resolves to `null` if that fails. */
@@ -88,6 +91,8 @@ export interface SharedBackend {
    * leases: `seal` resolves at once. Its calls retry until `signal` aborts.
    */
   replica(name: string, holder: string, signal: AbortSignal): SharedReplica;
+  /** Returns the outbox of the queue with a name. */
+  outbox(queue: string): Outbox;
   /** Deletes the heartbeat of a run, and disconnects. */
   close(run: string): Promise<void>;
 }
@@ -95,5 +100,5 @@ export interface SharedBackend {
 /** The parts of a scope that a backend uses. */
 export type BackendContext = Pick<
   Scope,
-  "clock" | "cluster" | "id" | "logger" | "random"
+  "clock" | "cluster" | "id" | "logger" | "random" | "signal"
 >;

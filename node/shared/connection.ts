@@ -4,9 +4,9 @@ import { CONNECT, type Discoverer } from "../behaviours/node_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { internalsOf } from "../behaviours/scope_internals.ts";
 import { Condition } from "../common/condition.ts";
-import { ClosedError } from "../errors.ts";
+import { ClosedError, reasonOf } from "../errors.ts";
 import { type Storage, StorageError } from "../storage/types.ts";
-import type { BackendContext, SharedBackend } from "./backend.ts";
+import type { BackendContext, Outage, SharedBackend } from "./backend.ts";
 import { Discovery } from "./discovery.ts";
 import { INTERVAL, Roster } from "./roster.ts";
 
@@ -19,9 +19,11 @@ interface SharedStorage extends Storage {
 export function sharedStorage(
   name: string,
   connect: (context: BackendContext) => SharedBackend,
+  isCallOnly = false,
 ): Storage {
   const storage: SharedStorage = {
-    [CONNECT]: (scope) => new SharedConnection(scope, connect(scope)),
+    [CONNECT]: (scope) =>
+      new SharedConnection(scope, connect(scope), isCallOnly),
     open: (identity) =>
       Promise.reject(
         new StorageError(
@@ -54,17 +56,22 @@ export class SharedConnection implements Discoverer {
   readonly backend: SharedBackend;
   readonly roster: Roster;
   readonly discovery: Discovery;
+  /** `true` if this node calls objects, and owns none. */
+  readonly isCallOnly: boolean;
   readonly #scope: Scope;
   #opened: Promise<void> | null = null;
   #isOpen = false;
+  /** Why this node has given the storage up. */
+  #failure: Outage | null = null;
   /** The features that may still send statements. */
   readonly #users = new Set<object>();
   readonly #released = new Condition(new AbortController().signal);
 
-  constructor(scope: Scope, backend: SharedBackend) {
+  constructor(scope: Scope, backend: SharedBackend, isCallOnly: boolean) {
     const { node } = internalsOf(scope);
     this.#scope = scope;
     this.backend = backend;
+    this.isCallOnly = isCallOnly;
     this.roster = new Roster(scope, node, backend);
     this.discovery = new Discovery(scope, node, this.roster);
     scope.defer(async () => {
@@ -83,8 +90,12 @@ export class SharedConnection implements Discoverer {
 
   /** Resolves after the first heartbeat. Rejects if the storage cannot be used as it is configured. */
   open(): Promise<void> {
-    this.#opened ??= this.#open();
-    this.#opened.catch(() => {});
+    if (this.#opened) return this.#opened;
+    this.#opened = this.#open();
+    this.#opened.catch((error) => {
+      const since = this.#scope.clock.now();
+      this.#failure = { reason: reasonOf(error), since, isPermanent: true };
+    });
     return this.#opened;
   }
 
@@ -94,6 +105,22 @@ export class SharedConnection implements Discoverer {
     await this.roster.settled();
     await this.roster.beat();
     await this.discovery.settle();
+  }
+
+  /** Why the storage cannot be used now; `null` if it can. */
+  get outage(): Outage | null {
+    return this.#failure ?? this.backend.outage;
+  }
+
+  /** Returns why calls to a node get no answer, if the storage is the cause or shows it. */
+  explain(node: string): string | null {
+    if (this.#failure) return this.#failure.reason;
+    const { title, outage } = this.backend;
+    if (outage) return `${title} fails: ${outage.reason}`;
+    const { id, members } = this.#scope;
+    const isApart = node !== id && !members.has(node) &&
+      this.roster.running.has(node);
+    return isApart ? this.discovery.whyApart(node) : null;
   }
 
   /** `true` while statements can be expected to succeed. */

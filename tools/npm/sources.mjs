@@ -26,8 +26,8 @@ for (const folder of ["", ...readJson("deno.json").workspace]) {
 export const resolver = {
   name: "resolver",
   resolveId(specifier, importer = "") {
-    // A program must have one copy of Yjs: its own.
-    if (/^(?:yjs|y-protocols)\b/.test(specifier)) return null;
+    // A program must have one copy of Yjs: its own. `pg` is optional.
+    if (/^(?:yjs|y-protocols|pg)\b/.test(specifier)) return null;
     const isPackage = /^(?:npm:)?[@\w]/.test(specifier) &&
       !specifier.startsWith("node:");
     if (!isPackage || importer.includes("node_modules")) return null;

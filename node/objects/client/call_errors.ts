@@ -55,6 +55,8 @@ interface Situation {
   readonly id: string;
   /** Why this node cannot be a host. */
   readonly failure: string | null;
+  /** The cause, if the shared storage is the cause or shows it. */
+  readonly known: string | null;
   readonly hasTable: boolean;
   /** The partition of the key, if this node knows a table. */
   readonly entry: PartitionEntry | undefined;
@@ -81,9 +83,8 @@ export function timedOut(
   call: WaitingCall,
   situation: Situation,
 ): TimeoutError {
-  const why = situation.hasTable
-    ? whyNoAnswer(call, situation)
-    : whyNoTable(situation);
+  const why = situation.known ??
+    (situation.hasTable ? whyNoAnswer(call, situation) : whyNoTable(situation));
   return new TimeoutError(
     `Call of ${method}() of ${title} got no answer in time: ${why}`,
   );

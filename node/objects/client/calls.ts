@@ -10,6 +10,7 @@ import type { OpenCall as Settling } from "../../common/watched_promise.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { type Needed, withoutIt } from "../../behaviours/rollout.ts";
 import type { Scope } from "../../behaviours/scope.ts";
+import type { SharedConnection } from "../../shared/connection.ts";
 import type { ReceivedCall, Refused, Reply } from "../wire/call_messages.ts";
 import {
   bytesOf,
@@ -93,6 +94,8 @@ export interface CallsContext {
   readonly owned: ReadonlyMap<number, OwnedPartition>;
   readonly owners: OwnerMonitor;
   readonly needed: Needed;
+  /** The connection to the storage, if all nodes share it. */
+  readonly shared: SharedConnection | null;
 }
 
 /** A call without a result. */
@@ -534,9 +537,10 @@ export class Calls implements CallTarget {
     });
   }
 
-  /** Returns true if a voter or a host is not in the cluster. */
+  /** Returns true if a voter or a host is not in the cluster, or the shared storage fails. */
   #isAnyAway(): boolean {
-    const { table, needed, scope } = this.#context;
+    const { table, needed, scope, shared } = this.#context;
+    if (shared?.outage) return true;
     const hosts = (table.current?.hosts ?? []).map(nodeOf);
     return [...hosts, ...needed.ids ?? []].some((id) => isAway(scope, id));
   }
@@ -545,8 +549,11 @@ export class Calls implements CallTarget {
   #waitsInVain(call: OpenCall, now: number): boolean {
     const { begun, outageTimeout } = call;
     const short = WAIT_FOR_MISSING * outageTimeout;
+    const outage = this.#context.shared?.outage;
+    // Waiting cannot help. The time lets reads from memory return.
+    if (outage?.isPermanent) return now - begun >= SUSPECT_AFTER;
     if (now - begun < short) return false;
-    const lack = this.#lackOf(call);
+    const lack = outage ?? this.#lackOf(call);
     if (lack === null) return false;
     const isLong = now - lack.since > outageTimeout;
     return now - begun >= (isLong ? short : outageTimeout);
@@ -572,6 +579,7 @@ export class Calls implements CallTarget {
     return timedOut(this.#titleOf(call), call, {
       id: scope.id,
       failure: this.hostFailure,
+      known: this.#context.shared?.explain(nodeOf(entry?.owner ?? "")) ?? null,
       entry,
       others,
       voters,

@@ -332,10 +332,6 @@ export class DiskPlacement implements Placement {
     });
   }
 
-  explain(): null {
-    return null;
-  }
-
   close(): Promise<void> {
     return this.#disk.close();
   }

@@ -94,8 +94,6 @@ export interface Placement {
   needsWork(own: OwnedPartition): boolean;
   /** Starts background work, such as repairs. `isCalm` is true if no member has come or gone lately. */
   maintain(table: ObjectTable, isCalm: boolean): Promise<void>;
-  /** Returns why calls to an owner get no answer, if the backend knows it. */
-  explain(owner: string): string | null;
   /** Closes the storage. */
   close(): Promise<void>;
 }

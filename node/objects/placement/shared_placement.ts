@@ -210,14 +210,6 @@ export class SharedPlacement implements Placement {
     await this.#absent.remove(table);
   }
 
-  explain(owner: string): string | null {
-    return owner !== "" && this.runsApart(owner)
-      ? `the key's owner is out of reach: ${
-        this.#connection.discovery.whyApart(nodeOf(owner))
-      }`
-      : null;
-  }
-
   close(): Promise<void> {
     return Promise.resolve();
   }

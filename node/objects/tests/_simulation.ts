@@ -12,6 +12,8 @@ import {
   type StoreReport,
 } from "../../testing.ts";
 import { memoryRegisters } from "../../coordination/memory.ts";
+import { MemoryDatabase } from "../../shared/_memory.ts";
+import { sharedStorage } from "../../shared/connection.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import type { Storage } from "../../storage/types.ts";
 import { checkWriteOrder } from "./_write_order.ts";
@@ -37,6 +39,8 @@ import type { Objects } from "../types.ts";
 export interface ObjectParts {
   readonly KeyedObject: typeof KeyedObject;
   readonly internalObjects: typeof internalObjects;
+  /** Runs on a storage that all nodes share, in place of disks. `"unfenced"` plants a fault in it. */
+  readonly shared?: "fenced" | "unfenced";
 }
 
 /** Returns true for a module with objects, such as one with a planted fault. */
@@ -53,6 +57,8 @@ const SLOW = 30;
 const ROWS = 3;
 /** Time for which a disk fails, in ms. */
 const FAILURE = 700;
+/** Time for which a node cannot reach a shared storage, in ms. Its heartbeats expire meanwhile. */
+const CUT_OFF = 5_000;
 /** Time until an alarm, in ms. */
 const ALARM_DELAY = 2_000;
 
@@ -79,6 +85,22 @@ class Run {
   readonly #disks = new Map<string, number>();
   /** The node whose lost copies are not replaced yet. */
   #incomplete = "";
+  #database: MemoryDatabase | null = null;
+
+  /** Returns the storage that all nodes share. A node whose disk fails cannot reach it. */
+  sharedStorage(
+    { id, parts }: Program,
+    latency: number,
+    isFenced: boolean,
+  ): Storage {
+    const database = this.#database ??= new MemoryDatabase(
+      parts.clock,
+      latency,
+    );
+    database.checksFences = isFenced;
+    database.cutOff.delete(id);
+    return sharedStorage("test", (context) => database.connect(context));
+  }
 
   /** Lets a node start with an empty disk, unless copies of another one are still lost. */
   loseDisk(values: object): void {
@@ -92,10 +114,11 @@ class Run {
   failDisk(values: object): void {
     const program = this.programs.get(values);
     if (!program) return;
-    this.#failing.add(program.id);
+    const failing = this.#database?.cutOff ?? this.#failing;
+    failing.add(program.id);
     program.parts.clock.after(
-      FAILURE,
-      () => this.#failing.delete(program.id),
+      this.#database ? CUT_OFF : FAILURE,
+      () => failing.delete(program.id),
     );
   }
 
@@ -140,7 +163,7 @@ class Run {
 
 /** Runs a seed. Half of the seeds use voters, the others registers that always answer. */
 export async function runObjects(
-  { KeyedObject, internalObjects }: ObjectParts,
+  { KeyedObject, internalObjects, shared }: ObjectParts,
   seed: number,
   shrinkRuns = 0,
   script = objectsScript(seed, NODES, KEYS),
@@ -199,11 +222,17 @@ export async function runObjects(
       const values = createNode({ clock }).use(
         NAME,
         internalObjects(Value, {
-          ...decide,
+          ...!shared && decide,
           copies: COPIES,
           timeout: 9_000,
           idle: 2_000,
-          storage: run.diskOf(program, seed % 4 === 0 ? 0 : SLOW),
+          storage: shared
+            ? run.sharedStorage(
+              program,
+              seed % 4 === 0 ? 1 : SLOW / 2,
+              shared === "fenced",
+            )
+            : run.diskOf(program, seed % 4 === 0 ? 0 : SLOW),
         }, {
           lease: leaseOf(seed),
           partitions: PARTITIONS,

@@ -1,0 +1,24 @@
+// deno-lint-ignore-file no-console -- writes for a person
+
+/** `devts schema`, for teams whose application role may not create tables. */
+import {
+  checkSchemaName,
+  DEFAULT_SCHEMA,
+  grantSql,
+  migrationSql,
+} from "../postgres/schema.ts";
+import type { Command } from "./arguments.ts";
+
+/** Prints the SQL that creates or upgrades the schema. */
+export const SCHEMA: Command = {
+  args: "",
+  about: `prints the SQL that creates or upgrades the schema in PostgreSQL.
+--schema NAME (devts); --role NAME adds the grants for an application`,
+  run({ text }) {
+    const schema = text("schema") ?? DEFAULT_SCHEMA;
+    const role = text("role");
+    checkSchemaName(schema);
+    console.log(`${migrationSql(schema)};`);
+    if (role !== undefined) console.log(`${grantSql(schema, role)};`);
+  },
+};

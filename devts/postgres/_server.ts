@@ -1,0 +1,224 @@
+/** PostgreSQL and PgBouncer as child processes on free ports. Tests that need them are skipped if they are not installed. */
+import pg from "pg";
+
+/** Time in which a server must accept connections, in ms. */
+const START_LIMIT = 120_000;
+/** PostgreSQL and PgBouncer refuse to run as root. */
+const NOBODY = Deno.build.os !== "windows" && Deno.uid() === 0
+  ? { uid: 65_534, gid: 65_534 }
+  : null;
+
+function find(name: string, folders: readonly string[]): string | undefined {
+  const path = (Deno.env.get("PATH") ?? "").split(":");
+  return [...folders, ...path].find((folder) => {
+    try {
+      return Deno.statSync(`${folder}/${name}`).isFile;
+    } catch {
+      return false;
+    }
+  });
+}
+
+/** The folder with `postgres` and `initdb`: `POSTGRES_BIN`, or where Debian installs them. */
+export const POSTGRES_BIN: string | undefined = find("initdb", [
+  Deno.env.get("POSTGRES_BIN") ?? "",
+  ...Array.from({ length: 12 }, (_, i) => `/usr/lib/postgresql/${24 - i}/bin`),
+]);
+/** The folder with `pgbouncer`. */
+export const PGBOUNCER_BIN: string | undefined = find("pgbouncer", [
+  "/usr/sbin",
+]);
+
+/** The password of the role `postgres`. It has characters that a URL must encode. */
+export const PASSWORD = "p@ss/w#rd?:%";
+
+/** Returns a port on which nobody listens now. */
+export function freePort(): number {
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  return listener.addr.port;
+}
+
+/** Runs statements on a new connection, and returns the rows of the last one. */
+export async function sql(
+  url: string,
+  text: string,
+  values?: unknown[],
+): Promise<Record<string, unknown>[]> {
+  const client = new pg.Client(url);
+  client.on("error", () => {});
+  try {
+    await client.connect();
+    return [await client.query(text, values)].flat().at(-1)?.rows ?? [];
+  } finally {
+    await client.end();
+  }
+}
+
+/** A server process with a folder of its own. */
+class Service implements AsyncDisposable {
+  readonly port = freePort();
+  protected child: Deno.ChildProcess | null = null;
+  #log = Promise.resolve("");
+
+  protected constructor(readonly folder: string) {}
+
+  protected static async makeFolder(): Promise<string> {
+    const folder = await Deno.makeTempDir();
+    if (NOBODY) await Deno.chown(folder, NOBODY.uid, NOBODY.gid);
+    return folder;
+  }
+
+  /** The URL of the database `postgres`. */
+  get url(): string {
+    return this.urlOf("postgres");
+  }
+
+  urlOf(database: string, user = "postgres", password = PASSWORD): string {
+    return `postgres://${user}:${
+      encodeURIComponent(password)
+    }@127.0.0.1:${this.port}/${database}`;
+  }
+
+  protected async spawn(program: string, args: string[]): Promise<void> {
+    const child = this.child = new Deno.Command(program, {
+      args,
+      cwd: this.folder,
+      stdout: "null",
+      stderr: "piped",
+      ...NOBODY,
+    }).spawn();
+    this.#log = new Response(child.stderr).text();
+    let hasExited = false;
+    child.status.then(() => hasExited = true);
+    for (const end = Date.now() + START_LIMIT;;) {
+      const error = await sql(this.url, "select").then(() => null, String);
+      if (error === null) return;
+      if (hasExited) {
+        throw new Error(`${program} has exited: ${await this.#log}`);
+      }
+      if (Date.now() > end) {
+        throw new Error(`${program} does not answer: ${error}`);
+      }
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    }
+  }
+
+  /** Ends the process at once. PostgreSQL then loses what it has not flushed, as in a crash. */
+  async crash(): Promise<void> {
+    const { child } = this;
+    this.child = null;
+    child?.kill("SIGQUIT");
+    await child?.status;
+    await this.#log;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.crash();
+    await Deno.remove(this.folder, { recursive: true });
+  }
+}
+
+/** PostgreSQL. It keeps its port and its data when it starts again. */
+export class Postgres extends Service {
+  /** Settings of the next start. */
+  settings: Record<string, string> = {};
+
+  static async start(settings: Record<string, string> = {}): Promise<Postgres> {
+    const server = new Postgres(await Service.makeFolder());
+    const { folder } = server;
+    await Deno.writeTextFile(`${folder}/password`, PASSWORD);
+    const { success, stderr } = await new Deno.Command(
+      `${POSTGRES_BIN}/initdb`,
+      {
+        args: [
+          "-D",
+          "data",
+          "-U",
+          "postgres",
+          "--pwfile=password",
+          "-A",
+          "md5",
+          "-E",
+          "UTF8",
+          "--no-locale",
+          "--no-sync",
+        ],
+        cwd: folder,
+        ...NOBODY,
+      },
+    ).output();
+    if (!success) throw new Error(new TextDecoder().decode(stderr));
+    server.settings = settings;
+    await server.restart();
+    return server;
+  }
+
+  /** The id of the first process. */
+  get pid(): number {
+    return this.child?.pid ?? 0;
+  }
+
+  /** Crashes the server if it runs, and starts it. */
+  async restart(): Promise<void> {
+    await this.crash();
+    const settings = {
+      "listen_addresses": "127.0.0.1",
+      "unix_socket_directories": "",
+      // The machine does not crash, and a sync of all files at each recovery takes long.
+      fsync: "off",
+      ...this.settings,
+    };
+    await this.spawn(`${POSTGRES_BIN}/postgres`, [
+      "-D",
+      "data",
+      "-p",
+      `${this.port}`,
+      ...Object.entries(settings).flatMap((pair) => ["-c", pair.join("=")]),
+    ]);
+  }
+
+  /** Writes a file that only the server can read, such as a key, and returns its path. */
+  async write(name: string, text: string): Promise<string> {
+    const path = `${this.folder}/${name}`;
+    await Deno.writeTextFile(path, text, { mode: 0o600 });
+    if (NOBODY) await Deno.chown(path, NOBODY.uid, NOBODY.gid);
+    return path;
+  }
+}
+
+/** PgBouncer in transaction mode. */
+export class PgBouncer extends Service {
+  static async start(server: Postgres): Promise<PgBouncer> {
+    const pooler = new PgBouncer(await Service.makeFolder());
+    await Deno.writeTextFile(
+      `${pooler.folder}/users`,
+      `"postgres" "${PASSWORD}"\n`,
+    );
+    await Deno.writeTextFile(
+      `${pooler.folder}/config.ini`,
+      `[databases]
+* = host=127.0.0.1 port=${server.port}
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = ${pooler.port}
+unix_socket_dir =
+auth_type = md5
+auth_file = users
+pool_mode = transaction
+default_pool_size = 5
+server_login_retry = 1
+log_connections = 0
+log_disconnections = 0
+`,
+    );
+    await pooler.spawn(`${PGBOUNCER_BIN}/pgbouncer`, ["config.ini"]);
+    return pooler;
+  }
+
+  override async crash(): Promise<void> {
+    this.child?.kill("SIGKILL");
+    await this.child?.status;
+    this.child = null;
+    await super.crash();
+  }
+}

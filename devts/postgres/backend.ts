@@ -1,0 +1,197 @@
+/** PostgreSQL as the storage that all nodes share. */
+import { networkInterfaces } from "node:os";
+import type {
+  BackendContext,
+  Heartbeats,
+  Outage,
+  Outbox,
+  SharedBackend,
+  SharedReplica,
+} from "@devts/node/internal";
+import { type Call, callSql, Database } from "./database.ts";
+import { type Driver, isClient, rowsOf } from "./driver.ts";
+import { Partitions } from "./partitions.ts";
+import { postgresReplica } from "./replica.ts";
+import {
+  anything,
+  array,
+  base64,
+  boolean,
+  bytes,
+  escape,
+  escaped,
+  integer,
+  nullable,
+  number,
+  record,
+  type Shape,
+  string,
+  tuple,
+} from "./results.ts";
+
+const REGISTER = tuple(nullable(bytes), integer);
+const HEARTBEATS = tuple(
+  array(tuple(string, string, array(string), number)),
+  array(string),
+);
+const JOBS = array(
+  tuple(integer, string, anything, nullable(bytes), record, number),
+);
+
+/** The connection of one node to the database. */
+export class PostgresBackend implements SharedBackend {
+  readonly title: string;
+  readonly #database: Database;
+  readonly #schema: string;
+  readonly #context: BackendContext;
+  readonly #heartbeats = {};
+  #hasRow = false;
+  #ips: readonly string[] | null = null;
+
+  constructor(driver: Driver, schema: string, context: BackendContext) {
+    this.title = driver.title;
+    this.#database = new Database(driver, schema, context);
+    this.#schema = schema;
+    this.#context = context;
+  }
+
+  get outage(): Outage | null {
+    return this.#database.outage;
+  }
+
+  open(): Promise<void> {
+    return this.#database.open(this.#context.signal);
+  }
+
+  async heartbeat(
+    run: string,
+    addresses: readonly string[],
+  ): Promise<Heartbeats | null> {
+    const { cluster, id } = this.#context;
+    this.#hasRow = true;
+    const answer = await this.#database.probe(
+      this.#heartbeats,
+      call("heartbeat", { cluster, id, run, addresses }, HEARTBEATS),
+    );
+    return answer && {
+      nodes: answer[0].map(([id, run, addresses, age]) => ({
+        id,
+        run,
+        addresses,
+        age,
+      })),
+      queues: answer[1],
+    };
+  }
+
+  ips(): readonly string[] {
+    return this.#ips ??= this.#findIps();
+  }
+
+  registers(name: string): ReturnType<SharedBackend["registers"]> {
+    const feature = this.#featureOf(name);
+    const ask = <T>(op: string, args: object, shape: Shape<T>): Promise<T> =>
+      this.#database.once(call(op, { feature, ...args }, shape));
+    return {
+      async read(key) {
+        const [value, version] = await ask("read_register", {
+          key: escape(key),
+        }, REGISTER);
+        return { value, version };
+      },
+      async change(key, since, next) {
+        const [isMade, [value, version]] = await ask(
+          "change_register",
+          { key: escape(key), version: since, value: next && base64(next) },
+          tuple(boolean, REGISTER),
+        );
+        return { isMade, value, version };
+      },
+      keys: (prefix) =>
+        ask("list_registers", { prefix: escape(prefix) }, array(escaped)),
+    };
+  }
+
+  replica(name: string, holder: string, signal: AbortSignal): SharedReplica {
+    return postgresReplica(
+      new Partitions(this.#database, this.#featureOf(name), holder, signal),
+    );
+  }
+
+  outbox(queue: string): Outbox {
+    const names = { cluster: this.#context.cluster, queue };
+    return {
+      add: async (transaction, { id, options, bytes }) => {
+        if (!isClient(transaction)) {
+          throw new TypeError(
+            `Cannot add a job to "${queue}": the transaction must be a client of pg, postgres.js, Bun.SQL or PGlite, or have a method query(text, values)`,
+          );
+        }
+        const args = JSON.stringify({
+          ...names,
+          id: escape(id),
+          options,
+          bytes: base64(bytes),
+        });
+        await rowsOf(transaction, callSql(this.#schema), ["put_job", args]);
+      },
+      take: async (taken, refused) => {
+        const errors = refused.map(({ n, error }) => ({
+          n,
+          error: escape(error),
+        }));
+        const jobs = await this.#database.once(
+          call("take_jobs", { ...names, taken, refused: errors }, JOBS),
+        );
+        return jobs.map(([n, id, json, bytes, options, age]) => ({
+          n,
+          id: bytes ? escaped(id) : id,
+          data: bytes ? { bytes } : { json },
+          options,
+          age,
+        }));
+      },
+    };
+  }
+
+  async close(run: string): Promise<void> {
+    const { cluster } = this.#context;
+    if (this.#hasRow && this.outage === null) {
+      // A row that stays expires by itself.
+      await this.#database.once(call("leave", { cluster, run }, anything))
+        .catch(() => {});
+    }
+    await this.#database.close();
+  }
+
+  #featureOf(name: string): string {
+    const cluster = this.#context.cluster.replaceAll("%", "%25").replaceAll(
+      "/",
+      "%2F",
+    );
+    return escape(`${cluster}/${name}`);
+  }
+
+  #findIps(): readonly string[] {
+    try {
+      const ips = Object.values(networkInterfaces()).flatMap((list) =>
+        list ?? []
+      )
+        .filter(({ address, internal }) =>
+          !internal && !/^(?:fe[89ab]|169\.254\.|127\.|::1$)/i.test(address)
+        )
+        .map(({ address }) => address)
+        .sort((a, b) => Number(a.includes(":")) - Number(b.includes(":")));
+      return ips.length > 0 ? ips : ["127.0.0.1"];
+    } catch (error) {
+      this.#context.logger.warn(
+        `cannot find the addresses of this machine: ${error}. Pass \`advertise\`, or servers on other hosts cannot dial this one`,
+      );
+      return ["127.0.0.1"];
+    }
+  }
+}
+
+function call<T>(op: string, args: object, shape: Shape<T>): Call<T> {
+  return { op, args: () => args, shape };
+}

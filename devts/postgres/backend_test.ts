@@ -1,0 +1,138 @@
+/** The statements against the schema: on a real server if one is installed, and on PGlite otherwise. */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import {
+  changeOf,
+  FIRST,
+  load,
+  SECOND,
+  testReplica,
+  write,
+} from "../../node/objects/tests/_replica_suite.ts";
+import { TestDatabase } from "./_database.ts";
+import type { Driver } from "./driver.ts";
+
+const { signal } = new AbortController();
+
+Deno.test("the replica in PostgreSQL", async (test) => {
+  await using database = await TestDatabase.start();
+  await testReplica(test, async () => {
+    const backend = await database.backend(database.newSchema());
+    return {
+      owners: [
+        backend.replica("n", "a", signal),
+        backend.replica("n", "b", signal),
+      ],
+      [Symbol.asyncDispose]: () => backend.close(""),
+    };
+  });
+
+  await test.step("refuses a second holder of the same epoch", async () => {
+    const backend = await database.backend(database.newSchema());
+    await backend.replica("n", "a", signal).seal(FIRST, true);
+    const twin = backend.replica("n", "b", signal);
+    assertEquals(await twin.seal(FIRST, true), { above: 1 });
+    assertEquals(await write(twin, changeOf(FIRST, "k", null, 1, { da: "" })), {
+      above: 1,
+    });
+    await backend.close("");
+  });
+
+  await test.step("ignores an abandoned write that arrives after its key was deleted", async () => {
+    let late: (() => Promise<unknown>) | undefined;
+    const backend = await database.backend(
+      database.newSchema(),
+      (driver): Driver => ({
+        title: driver.title,
+        close: () => driver.close(),
+        query(text, values, signal) {
+          if (values[0] !== "write" || late) {
+            return driver.query(
+              text,
+              values,
+              signal,
+            );
+          }
+          late = () => driver.query(text, values, signal);
+          return Promise.reject(new Error("Connection terminated"));
+        },
+      }),
+    );
+    const replica = backend.replica("n", "a", signal);
+    await replica.seal(FIRST, true);
+    await write(replica, changeOf(FIRST, "k", [0, 0], 1, { da: "1" }));
+    await write(
+      replica,
+      changeOf(FIRST, "k", [1, 1], 2, { da: null }, { size: 0 }),
+    );
+    await replica.forget(FIRST, "k", [1, 2]);
+    assert(late);
+    await late();
+    assertEquals(await replica.list(FIRST, "", ""), { ok: [] });
+    assertEquals(replica.storageErrors, 1);
+    await backend.close("");
+  });
+
+  await test.step("deletes what an earlier owner has left of deleted keys and long changes", async () => {
+    const schema = database.newSchema();
+    const backend = await database.backend(schema);
+    const one = backend.replica("n", "a", signal);
+    await one.seal(FIRST, true);
+    await write(one, changeOf(FIRST, "gone", [0, 0], 1, {}, { size: 0 }));
+    await write(one, changeOf(FIRST, "k", [0, 0], 2, { da: "1" }));
+    await write(
+      one,
+      changeOf(FIRST, "k", null, 3, { db: "2" }, { isLast: false }),
+    );
+    const two = backend.replica("n", "b", signal);
+    await two.seal(SECOND, true);
+    assertEquals(await load(two, SECOND, "k"), { da: "1" });
+    const left =
+      `select key from ${schema}.keys union all select transfer from ${schema}.pieces`;
+    assertEquals(await database.sql(left), [{ key: "k" }]);
+    await backend.close("");
+  });
+
+  await test.step("removes the rows of deleted registers, and still refuses older versions", async () => {
+    const schema = database.newSchema();
+    const backend = await database.backend(schema);
+    const registers = backend.registers("n");
+    const { version } = await registers.change("k", 0, Uint8Array.of(1));
+    await registers.change("k", version, null);
+    assertEquals(await registers.keys(""), []);
+    assertEquals(await database.sql(`select from ${schema}.registers`), []);
+    assertEquals(
+      (await registers.change("k", version, Uint8Array.of(2))).isMade,
+      false,
+    );
+    const now = await registers.read("k");
+    assertEquals(
+      (await registers.change("k", now.version, Uint8Array.of(2))).isMade,
+      true,
+    );
+    await backend.close("");
+  });
+
+  await test.step("lists no servers that a copy of the database has inherited", async () => {
+    const schema = database.newSchema();
+    const backend = await database.backend(schema);
+    await backend.heartbeat("original", ["tcp://127.0.0.1:1"]);
+    await database.sql(`update ${schema}.members set instance = 'another'`);
+    const answer = await backend.heartbeat("branch", []);
+    assertEquals(answer?.nodes.map(({ run }) => run), ["branch"]);
+    await backend.close("branch");
+  });
+
+  await test.step("accepts a newer schema that only adds, and refuses any other", async () => {
+    const schema = database.newSchema();
+    const backend = await database.backend(schema);
+    await database.sql(`insert into ${schema}.migrations values (2, 1)`);
+    await backend.open();
+    await database.sql(`insert into ${schema}.migrations values (3)`);
+    await assertRejects(
+      () => backend.open(),
+      Error,
+      "to version 3, and this one knows version 1. Upgrade devts",
+    );
+    await backend.close("");
+  });
+});

@@ -1,0 +1,281 @@
+/** The statements of one node: their time limits and retries, and what the log says of an outage. */
+import type { BackendContext, Outage } from "@devts/node/internal";
+import { StorageError } from "@devts/node/storage";
+import { pause } from "@devts/routing/clock";
+import type { Driver } from "./driver.ts";
+import {
+  codeOf,
+  ConfigurationError,
+  type Failure,
+  failureOf,
+} from "./failures.ts";
+import { array, integer, type Shape } from "./results.ts";
+import { migrationSql, VERSION } from "./schema.ts";
+
+/** Time after which a statement is abandoned, in ms. It may still take effect. */
+const TIMEOUT = 5_000;
+/** Number of bytes for which a statement gets another ms. */
+const BYTES_PER_MS = 1_000;
+/** Longest time limit of a retry, as a multiple of the first one. */
+const MAX_PATIENCE = 16;
+/** Shortest and longest pause before a retry, and the pause while only an operator can help, in ms. */
+const MIN_PAUSE = 20;
+const MAX_PAUSE = 500;
+const PERMANENT_PAUSE = 2_000;
+/** Time for which statements must fail before the log says so, in ms. */
+const REPORT_AFTER = 500;
+
+/** A call of one function of the schema. */
+export interface Call<T> {
+  readonly op: string;
+  /** Returns the arguments of an attempt, from 0. */
+  args(attempt: number): object;
+  /** Checks the result. */
+  readonly shape: Shape<T>;
+  /** Length of the data that it handles beside its arguments, in bytes. */
+  readonly size?: number;
+}
+
+/** Returns the statement that calls a function of a schema. */
+export function callSql(schema: string): string {
+  return `select "${schema}".call($1::text, $2::text) as result`;
+}
+
+/** The database, as one node uses it. */
+export class Database {
+  readonly title: string;
+  readonly #driver: Driver;
+  readonly #schema: string;
+  readonly #context: BackendContext;
+  readonly #closed = new AbortController();
+  readonly #running = new Set<AbortController>();
+  /** The last failure of each call that is being retried. Reads may succeed while writes fail. */
+  readonly #failing = new Map<object, Failure>();
+  #since = 0;
+  #isReported = false;
+
+  constructor(driver: Driver, schema: string, context: BackendContext) {
+    this.title = driver.title;
+    this.#driver = driver;
+    this.#schema = schema;
+    this.#context = context;
+  }
+
+  /** Why statements fail; `null` if none does. */
+  get outage(): Outage | null {
+    if (this.#failing.size === 0) return null;
+    const all = [...this.#failing.values()];
+    const { reason, kind } = all.find(({ kind }) => kind === "permanent") ??
+      all[0]!;
+    return { reason, since: this.#since, isPermanent: kind === "permanent" };
+  }
+
+  /** Resolves once the schema is there. If it is, this needs no right to create anything. */
+  async open(signal: AbortSignal): Promise<void> {
+    const key = {};
+    try {
+      for (let attempt = 0;; attempt++) {
+        signal.throwIfAborted();
+        try {
+          return await this.#migrate();
+        } catch (cause) {
+          signal.throwIfAborted();
+          if (cause instanceof StorageError) throw cause;
+          const failure = failureOf(cause);
+          if (failure.kind !== "passing") {
+            throw new StorageError(
+              "io",
+              `Cannot use ${this.title}: ${failure.reason}`,
+              { cause },
+            );
+          }
+          this.#failed(key, failure);
+          await this.#pause(attempt, failure, signal);
+        }
+      }
+    } finally {
+      this.#ended(key, !signal.aborted);
+    }
+  }
+
+  /** Makes a call once. Rejects with an error that says what to do. */
+  async once<T>(call: Call<T>): Promise<T> {
+    try {
+      return await this.#call(call, 0);
+    } catch (cause) {
+      throw new StorageError(
+        "io",
+        `${this.title} fails: ${failureOf(cause).reason}`,
+        { cause },
+      );
+    }
+  }
+
+  /** Makes one of a series of calls, whose failure counts as an outage until the next one succeeds. */
+  async probe<T>(series: object, call: Call<T>): Promise<T | null> {
+    try {
+      const result = await this.#call(call, 0);
+      this.#ended(series, true);
+      return result;
+    } catch (error) {
+      this.#failed(series, failureOf(error));
+      return null;
+    }
+  }
+
+  /**
+   * Repeats an idempotent call until it is answered. Resolves to `"ended"` if the signal aborts first, and to
+   * `"refused"` if the statement can never succeed.
+   */
+  async retry<T extends object>(
+    call: Call<T>,
+    signal: AbortSignal,
+    onError: () => void,
+  ): Promise<T | "ended" | "refused"> {
+    try {
+      let timeouts = 0;
+      for (let attempt = 0; !signal.aborted; attempt++) {
+        try {
+          return await this.#call(
+            call,
+            attempt,
+            Math.min(2 ** timeouts, MAX_PATIENCE),
+          );
+        } catch (error) {
+          if (signal.aborted) break;
+          onError();
+          if (error instanceof AbandonedError) timeouts++;
+          const failure = failureOf(error);
+          if (failure.kind === "statement") {
+            this.#context.logger.error(
+              `${this.title} refuses a ${call.op}: ${failure.reason}`,
+            );
+            return "refused";
+          }
+          this.#failed(call, failure);
+          await this.#pause(attempt, failure, signal);
+        }
+      }
+      return "ended";
+    } finally {
+      this.#ended(call, !signal.aborted);
+    }
+  }
+
+  /** Abandons all statements, and closes the connections. */
+  async close(): Promise<void> {
+    this.#closed.abort();
+    for (const running of this.#running) {
+      running.abort(new Error("the node is closed"));
+    }
+    await this.#driver.close();
+  }
+
+  async #migrate(): Promise<void> {
+    const read = (): Promise<number[]> =>
+      this.#call({ op: "version", args: () => ({}), shape: array(integer) }, 0);
+    const [version = 0, usableSince = 0] = await read().catch((error) => {
+      if (["3F000", "42883"].includes(codeOf(error))) return [];
+      throw error;
+    });
+    if (usableSince > VERSION) {
+      throw new StorageError(
+        "version",
+        `Cannot use ${this.title}: a newer devts has upgraded the schema "${this.#schema}" to version ${version}, and this one knows version ${VERSION}. Upgrade devts`,
+      );
+    }
+    if (version >= VERSION) return;
+    await this.#query(migrationSql(this.#schema), [], MAX_PATIENCE * TIMEOUT)
+      .catch(async (cause) => {
+        // Another server may have been first. Otherwise, somebody else's objects have these names.
+        if (!/^42(?:P07|723)/.test(codeOf(cause))) throw cause;
+        const [now = 0] = await read().catch(() => []);
+        if (now >= VERSION) return;
+        throw new ConfigurationError(
+          `the schema "${this.#schema}" has other tables or functions. Pass another \`schema\``,
+          { cause },
+        );
+      });
+  }
+
+  async #call<T>(
+    { op, args, shape, size = 0 }: Call<T>,
+    attempt: number,
+    patience = 1,
+  ): Promise<T> {
+    const text = JSON.stringify(args(attempt));
+    const time = patience * (TIMEOUT + (text.length + size) / BYTES_PER_MS);
+    const [row] = await this.#query(callSql(this.#schema), [op, text], time);
+    return shape(JSON.parse(String(Reflect.get(Object(row), "result"))));
+  }
+
+  async #query(
+    text: string,
+    values: string[],
+    time: number,
+  ): Promise<readonly unknown[]> {
+    if (this.#closed.signal.aborted) throw new Error("the node is closed");
+    const abandon = new AbortController();
+    const { signal } = abandon;
+    const { promise, resolve, reject } = Promise.withResolvers<
+      readonly unknown[]
+    >();
+    signal.addEventListener("abort", () => reject(signal.reason));
+    const cancel = this.#context.clock.after(
+      time,
+      () =>
+        abandon.abort(
+          new AbandonedError(`no answer in ${Math.round(time)} ms`),
+        ),
+    );
+    this.#running.add(abandon);
+    try {
+      this.#driver.query(text, values, signal).then(resolve, reject);
+      return await promise;
+    } finally {
+      cancel();
+      this.#running.delete(abandon);
+    }
+  }
+
+  #pause(
+    attempt: number,
+    { kind }: Failure,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock, random } = this.#context;
+    const time = kind === "permanent"
+      ? PERMANENT_PAUSE
+      : Math.min(MIN_PAUSE * 2 ** attempt, MAX_PAUSE);
+    return pause(clock, time * (0.5 + random()), signal);
+  }
+
+  #failed(key: object, failure: Failure): void {
+    const { clock, logger } = this.#context;
+    if (this.#closed.signal.aborted) return;
+    if (this.#failing.size === 0) this.#since = clock.now();
+    this.#failing.set(key, failure);
+    const isLasting = clock.now() - this.#since >= REPORT_AFTER ||
+      failure.kind === "permanent";
+    if (this.#isReported || !isLasting) return;
+    this.#isReported = true;
+    logger.error(
+      `cannot use ${this.title}: ${failure.reason}. Nothing that was acknowledged is lost, and work resumes by itself`,
+    );
+  }
+
+  #ended(key: object, isAnswered: boolean): void {
+    if (!this.#failing.delete(key) || this.#failing.size > 0) return;
+    if (this.#isReported && isAnswered) {
+      const seconds = ((this.#context.clock.now() - this.#since) / 1_000)
+        .toFixed(1);
+      this.#context.logger.info(
+        `${this.title} answers again after ${seconds} s`,
+      );
+    }
+    this.#isReported = false;
+  }
+}
+
+/** A statement has got no answer in time. */
+class AbandonedError extends Error {}

@@ -1,0 +1,61 @@
+/** One way to send a statement through any driver. Arguments and results are strings, which all treat alike. */
+
+/** A pool or a client of `pg`, or PGlite. */
+export interface QueryClient {
+  /** Runs a statement. */
+  query(text: string, values: string[]): PromiseLike<unknown>;
+}
+
+/** The `sql` of postgres.js, or a `Bun.SQL`. */
+export interface UnsafeClient {
+  /** Runs a statement. */
+  unsafe(text: string, values: string[]): PromiseLike<unknown>;
+}
+
+/** A driver of the application. */
+export type PostgresClient = QueryClient | UnsafeClient;
+
+/** Sends statements to one database. */
+export interface Driver {
+  /** Names the database in messages. */
+  readonly title: string;
+  /** Resolves to the rows. If `signal` aborts, the caller has given the statement up. */
+  query(
+    text: string,
+    values: string[],
+    signal: AbortSignal,
+  ): Promise<readonly unknown[]>;
+  /** Closes the connections that this driver has opened. */
+  close(): Promise<void>;
+}
+
+/** Returns true for a driver, or a transaction of one. */
+export function isClient(value: unknown): value is PostgresClient {
+  return ["query", "unsafe"].some((name) =>
+    typeof Reflect.get(Object(value), name) === "function"
+  );
+}
+
+/** Runs a statement, and returns its rows. */
+export async function rowsOf(
+  client: PostgresClient,
+  text: string,
+  values: string[],
+): Promise<readonly unknown[]> {
+  const result = "unsafe" in client
+    ? await client.unsafe(text, values)
+    : await client.query(text, values);
+  const rows: unknown = Array.isArray(result)
+    ? result
+    : Reflect.get(Object(result), "rows");
+  return Array.isArray(rows) ? rows : [];
+}
+
+/** Uses the connections of the application, which also closes them. */
+export function clientDriver(client: PostgresClient): Driver {
+  return {
+    title: "PostgreSQL",
+    query: (text, values) => rowsOf(client, text, values),
+    close: () => Promise.resolve(),
+  };
+}

@@ -1,0 +1,107 @@
+/** Turns the errors of drivers into causes that an operator can act on. */
+
+/** A failure that lasts until the application or its environment changes. */
+export class ConfigurationError extends Error {}
+
+/** What a failed statement means. */
+export interface Failure {
+  /** The cause, and what to do. */
+  readonly reason: string;
+  /**
+   * - `passing`: a retry can succeed, as after a restart of the database.
+   * - `permanent`: no statement succeeds until somebody changes the configuration.
+   * - `statement`: this statement can never succeed, and others can.
+   */
+  readonly kind: "passing" | "permanent" | "statement";
+}
+
+type Known = readonly [pattern: RegExp, kind: Failure["kind"], advice: string];
+
+/** Each pattern is tested on the code of an error, a space, and its message. Poolers often send no specific code. */
+const KNOWN: readonly Known[] = [
+  [
+    /^28P01|authentication failed|password must be a/i,
+    "permanent",
+    "Check the user and the password",
+  ],
+  [
+    /^28000|no such user/,
+    "permanent",
+    "Check the user, `sslmode`, and who may connect (pg_hba.conf)",
+  ],
+  [
+    /^3D000|no such database/,
+    "permanent",
+    "Create the database, or correct its name",
+  ],
+  [
+    /^42501/,
+    "permanent",
+    "Let an administrator run the SQL that `devts schema --role ROLE` prints",
+  ],
+  [
+    /^(?:3F000|42883|42P01)/,
+    "permanent",
+    "The schema of devts is missing or incomplete: restore it, or restart the servers to create an empty one",
+  ],
+  [/^0A000/, "permanent", "Use another database"],
+  [
+    /certificate|^\S*CERT|UnknownIssuer/,
+    "permanent",
+    "Pass the certificate of the provider as `sslrootcert` in the URL",
+  ],
+  [
+    /does not support SSL/,
+    "permanent",
+    "Enable TLS on the server, or pass `sslmode=disable` in the URL",
+  ],
+  [/^NotCapable|Requires \w+ access/, "permanent", "Grant the permission"],
+  [
+    /^25006/,
+    "passing",
+    "The database is read-only: use the address of the primary, or check whether its disk is full",
+  ],
+  [/^53100/, "passing", "The disk of the database is full: free some space"],
+  [
+    /^53300|no more connections allowed/,
+    "passing",
+    "Raise max_connections, lower the option `connections`, or use a pooler",
+  ],
+  [
+    /^(?:22|54)\w{3} /,
+    "statement",
+    "This is a fault of devts: please report it",
+  ],
+  [
+    /^(?:E[A-Z_]+|57P0\d|08\w{3}) |terminated|timeout|no answer/i,
+    "passing",
+    "Check that the database runs, and that this server can reach it",
+  ],
+];
+
+/** Returns the SQLSTATE of an error, or the code of the system. */
+export function codeOf(error: unknown): string {
+  // Bun has the SQLSTATE in `errno`.
+  for (const name of ["errno", "code", "name"]) {
+    const code: unknown = Reflect.get(Object(error), name);
+    if (typeof code === "string" && code !== "") return code;
+  }
+  return "";
+}
+
+/** Returns what an error of a driver means. */
+export function failureOf(error: unknown): Failure {
+  if (error instanceof ConfigurationError) {
+    return { reason: error.message, kind: "permanent" };
+  }
+  // A name with several addresses fails with one error for each.
+  const first: unknown = error instanceof AggregateError
+    ? error.errors[0] ?? error
+    : error;
+  const message = (first instanceof Error ? first.message : String(first))
+    .replace(/\.$/, "");
+  const text = `${codeOf(first)} ${message}`;
+  const [, kind = "passing", advice] =
+    KNOWN.find(([pattern]) => pattern.test(text)) ?? [];
+  return { reason: advice ? `${message}. ${advice}` : message, kind };
+}

@@ -1,0 +1,107 @@
+/**
+ * PostgreSQL as the storage of objects, jobs, sessions, documents and locks. Servers then need no disks and no
+ * fixed ids, and find each other through the database.
+ *
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { jobs } from "@devts/devts/jobs";
+ * import { postgres } from "@devts/devts/storage/postgres";
+ *
+ * const { DATABASE_URL = "", CLUSTER_SECRET } = process.env;
+ * const storage = postgres(DATABASE_URL);
+ * const node = createNode({ cluster: "shop", secret: CLUSTER_SECRET, storage });
+ * const mails = node.use("mails", jobs<string>());
+ * await node.start();
+ * ```
+ *
+ * @module
+ */
+import { sharedStorage } from "@devts/node/internal";
+import type { Storage } from "@devts/node/storage";
+import { PostgresBackend } from "./backend.ts";
+import {
+  clientDriver,
+  type Driver,
+  isClient,
+  type PostgresClient,
+} from "./driver.ts";
+import { OwnPool } from "./pool.ts";
+import { checkSchemaName, DEFAULT_SCHEMA } from "./schema.ts";
+import { parseUrl } from "./url.ts";
+
+export type { PostgresClient, QueryClient, UnsafeClient } from "./driver.ts";
+
+/** Options of {@linkcode postgres}. */
+export interface PostgresOptions {
+  /**
+   * Name of the schema with the tables and functions of devts. The first server creates it.
+   *
+   * @default {"devts"}
+   */
+  readonly schema?: string;
+  /**
+   * Maximum number of connections of each node, if it has a URL. An idle node keeps one.
+   *
+   * @default {4}
+   */
+  readonly connections?: number;
+  /**
+   * `true` for a node that calls objects and adds jobs, but owns no keys, such as a script. Its calls need a
+   * running server.
+   *
+   * @default {false}
+   */
+  readonly callOnly?: boolean;
+}
+
+/**
+ * Creates a storage in PostgreSQL 13 or later, which all nodes of a cluster share. Pass it to `createNode`.
+ * A change is acknowledged once the database has committed it.
+ *
+ * With a URL, each node opens a small pool with the package `pg`. Otherwise pass a pool of `pg`, postgres.js,
+ * `Bun.SQL` or PGlite that nothing else uses, and close it after the node.
+ *
+ * If the database fails over to an asynchronous replica, acknowledged changes can be lost.
+ *
+ * @throws {TypeError} If the URL or an option is malformed.
+ */
+export function postgres(
+  database: string | URL | PostgresClient,
+  options: PostgresOptions = {},
+): Storage {
+  const { schema = DEFAULT_SCHEMA, connections = 4, callOnly, ...unknown } =
+    options;
+  const [other] = Object.keys(unknown);
+  if (other !== undefined) {
+    throw new TypeError(
+      `Cannot use postgres(): there is no option \`${other}\`, only schema, connections and callOnly`,
+    );
+  }
+  checkSchemaName(schema);
+  if (!Number.isInteger(connections) || connections < 1) {
+    throw new TypeError(
+      "Cannot use postgres(): `connections` must be an integer of at least 1",
+    );
+  }
+  const connect = driverOf(database, connections);
+  return sharedStorage(
+    "postgres",
+    (context) => new PostgresBackend(connect(), schema, context),
+    callOnly === true,
+  );
+}
+
+/** Returns a function that connects a node. */
+function driverOf(database: unknown, connections: number): () => Driver {
+  if (isClient(database)) return () => clientDriver(database);
+  if (
+    typeof database === "string" || database instanceof URL ||
+    database === undefined
+  ) {
+    const target = parseUrl(String(database ?? ""));
+    return () => new OwnPool(target, connections);
+  }
+  throw new TypeError(
+    "Cannot use postgres(): pass a URL, or a client of pg, postgres.js, Bun.SQL or PGlite",
+  );
+}

@@ -1,0 +1,220 @@
+/** The conformance suite of `Replica`: what an owner relies on, whichever backend stores its keys. */
+import { assert, assertEquals } from "@std/assert";
+import type { Version } from "../wire/object_versions.ts";
+import {
+  type Answer,
+  isOk,
+  type Replica,
+  type Row,
+  type SentChange,
+  type Term,
+} from "../wire/replica.ts";
+
+/** One replica, as two owners reach it. */
+export type Owners = readonly [first: Replica, second: Replica];
+
+export const FIRST: Term = { partition: 3, epoch: 1, table: 1 };
+export const SECOND: Term = { ...FIRST, epoch: 2 };
+const OK = { ok: true } as const;
+
+/** Returns a change that sets rows to strings, or deletes them with `null`. */
+export function changeOf(
+  term: Term,
+  key: string,
+  from: Version | null,
+  n: number,
+  values: Readonly<Record<string, string | null>>,
+  more: { size?: number; alarm?: number; piece?: number; isLast?: boolean } =
+    {},
+): SentChange {
+  const { size = 10, alarm = 0, piece = 0, isLast = true } = more;
+  const rows = Object.entries(values).map(([name, value]): Row => [
+    name,
+    value === null ? null : new TextEncoder().encode(value),
+  ]);
+  const head = { version: [term.epoch, n] as const, size, alarm };
+  return { term, key, from, head, rows, piece, isLast, size: 100 };
+}
+
+/** Returns the answer to a single change. */
+export async function write(
+  replica: Replica,
+  change: SentChange,
+): Promise<Answer<true>> {
+  return (await replica.write([change]))?.[0] ?? null;
+}
+
+/** Returns all rows of a key, as an owner loads them. */
+export async function load(
+  replica: Replica,
+  term: Term,
+  key: string,
+): Promise<Record<string, string>> {
+  const { version } = valueOf(await replica.head(term, key));
+  const rows = await all((last?: Row) =>
+    replica.rows(term, key, version, last?.[0] ?? "")
+  );
+  return Object.fromEntries(
+    rows.map((
+      [name, value],
+    ) => [name, new TextDecoder().decode(value ?? undefined)]),
+  );
+}
+
+function valueOf<T>(answer: Answer<T>): T {
+  assert(isOk(answer), JSON.stringify(answer));
+  return answer.ok;
+}
+
+async function all<T>(
+  read: (last?: T) => Promise<Answer<readonly T[]>>,
+): Promise<T[]> {
+  const items: T[] = [];
+  for (;;) {
+    const page = valueOf(await read(items.at(-1)));
+    if (page.length === 0) return items;
+    items.push(...page);
+  }
+}
+
+/** Each fact gets an empty replica, whose first owner has sealed it. */
+const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
+  async "has no version of a key that was never written"([one]) {
+    assertEquals(await one.head(FIRST, "k"), {
+      ok: { version: [0, 0], size: 0, alarm: 0 },
+    });
+  },
+  async "applies changes in order, and gives them to the next owner"(
+    [one, two],
+  ) {
+    const answers = await one.write([
+      changeOf(FIRST, "k", [0, 0], 1, { da: "1", db: "2" }),
+      changeOf(FIRST, "k", [1, 1], 2, { da: null, dc: "3" }),
+    ]);
+    assertEquals(answers, [OK, OK]);
+    assertEquals(await two.seal(SECOND, true), OK);
+    assertEquals(await load(two, SECOND, "k"), { db: "2", dc: "3" });
+  },
+  async "fences an earlier owner"([one, two]) {
+    await two.seal(SECOND, true);
+    const above = { above: 2 };
+    assertEquals(
+      await write(one, changeOf(FIRST, "k", [0, 0], 1, { da: "1" })),
+      above,
+    );
+    assertEquals(await one.confirm(FIRST), above);
+    assertEquals(await one.head(FIRST, "k"), above);
+    assertEquals(await one.list(FIRST, "", ""), above);
+    assertEquals(await one.seal(FIRST, true), above);
+    assertEquals(valueOf(await two.head(SECOND, "k")).version, [0, 0]);
+  },
+  async "answers no reads of an owner that has not sealed it"([, two]) {
+    assertEquals(await two.head(SECOND, "k"), "unsealed");
+  },
+  async "ignores a repeated change, and refuses one after a gap"([one]) {
+    const first = changeOf(FIRST, "k", [0, 0], 1, { da: "1" });
+    await write(one, first);
+    await write(one, changeOf(FIRST, "k", [1, 1], 2, { da: "2" }));
+    assertEquals(await write(one, first), OK);
+    assertEquals(
+      await write(one, changeOf(FIRST, "k", [1, 3], 4, { da: "4" })),
+      "behind",
+    );
+    assertEquals(await load(one, FIRST, "k"), { da: "2" });
+  },
+  async "replaces all rows with a change from no version"([one]) {
+    await write(one, changeOf(FIRST, "k", [0, 0], 1, { da: "1" }));
+    assertEquals(
+      await write(one, changeOf(FIRST, "k", null, 5, { db: "2" })),
+      OK,
+    );
+    assertEquals(await load(one, FIRST, "k"), { db: "2" });
+  },
+  async "applies the pieces of a change together, at the last one"([one]) {
+    const piece = (piece: number, isLast: boolean): SentChange =>
+      changeOf(FIRST, "k", null, 1, { [`d${piece}`]: "x" }, { piece, isLast });
+    assertEquals(await write(one, piece(0, false)), OK);
+    assertEquals(await write(one, piece(1, false)), OK);
+    assertEquals(valueOf(await one.head(FIRST, "k")).version, [0, 0]);
+    assertEquals(await write(one, piece(2, true)), OK);
+    assertEquals(await load(one, FIRST, "k"), { d0: "x", d1: "x", d2: "x" });
+  },
+  async "returns a large key in pages, and only in the version that was asked for"(
+    [one],
+  ) {
+    const values = Object.fromEntries(
+      Array.from({ length: 50 }, (_, i) => [`d${i}`, `${i}`.repeat(60_000)]),
+    );
+    await write(one, changeOf(FIRST, "k", [0, 0], 1, values, { size: 5e6 }));
+    assertEquals(await load(one, FIRST, "k"), values);
+    assertEquals(await one.rows(FIRST, "k", [1, 9], ""), "behind");
+  },
+  async "keeps keys and names of any characters and length apart"([one]) {
+    const texts = [
+      "a\0",
+      "a\x01",
+      "a\x01\x01",
+      "'\\\"",
+      "😀".repeat(510) + "a",
+      "😀".repeat(510) + "b",
+    ];
+    const rows = Object.fromEntries(texts.map((text) => [`d${text}`, text]));
+    for (const [i, key] of texts.entries()) {
+      await write(
+        one,
+        changeOf(FIRST, key, [0, 0], i + 1, { ...rows, d: key }),
+      );
+    }
+    for (const key of texts) {
+      assertEquals(await load(one, FIRST, key), { ...rows, d: key });
+    }
+    const listed = await all((last?: readonly [string, unknown]) =>
+      one.list(FIRST, "", last?.[0] ?? "")
+    );
+    assertEquals(listed.map(([key]) => key), texts.toSorted());
+  },
+  async "lists the keys with a prefix, and alarms by their time"([one]) {
+    const keys = Array.from({ length: 450 }, (_, i) => `a${1_000 + i}`);
+    await one.write(
+      [...keys, "b"].map((key, i) =>
+        changeOf(FIRST, key, [0, 0], i + 1, { da: "" }, {
+          alarm: 1_000 - (i >> 1),
+        })
+      ),
+    );
+    const listed = await all((last?: readonly [string, unknown]) =>
+      one.list(FIRST, "a", last?.[0] ?? "")
+    );
+    assertEquals(listed.map(([key]) => key), keys);
+    const alarms = await all((last?: readonly [string, number]) =>
+      one.alarms(FIRST, last ?? null, 990)
+    );
+    assertEquals(alarms.length, 431);
+    assertEquals(alarms.slice(0, 3), [["b", 775], ["a1448", 776], [
+      "a1449",
+      776,
+    ]]);
+  },
+  async "forgets a deleted key, unless it was written again"([one]) {
+    await write(one, changeOf(FIRST, "k", [0, 0], 1, {}, { size: 0 }));
+    assertEquals(await one.forget(FIRST, "k", [1, 1]), OK);
+    assertEquals(await one.list(FIRST, "", ""), { ok: [] });
+    await write(one, changeOf(FIRST, "k", [0, 0], 2, { da: "1" }));
+    await one.forget(FIRST, "k", [1, 1]);
+    assertEquals(await load(one, FIRST, "k"), { da: "1" });
+  },
+};
+
+/** Runs the suite as steps of a test. */
+export async function testReplica(
+  test: Deno.TestContext,
+  open: () => Promise<{ readonly owners: Owners } & AsyncDisposable>,
+): Promise<void> {
+  for (const [name, fact] of Object.entries(FACTS)) {
+    await test.step(name, async () => {
+      await using replica = await open();
+      assertEquals(await replica.owners[0].seal(FIRST, true), OK);
+      await fact(replica.owners);
+    });
+  }
+}

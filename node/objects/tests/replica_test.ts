@@ -1,0 +1,44 @@
+/** The conformance suite on a disk, and on the shared storage of the simulations. PostgreSQL runs it, too. */
+import { systemClock } from "@devts/routing/clock";
+import { MemoryDatabase } from "../../shared/_memory.ts";
+import { memoryStorage } from "../../storage/memory.ts";
+import { withRandomReads } from "../../storage/random_reads.ts";
+import { DiskReplica } from "../replica/disk_replica.ts";
+import { testReplica } from "./_replica_suite.ts";
+
+const clock = systemClock();
+const { signal } = new AbortController();
+
+Deno.test("a replica on a disk", (test) =>
+  testReplica(test, async () => {
+    const stored = await memoryStorage().open({ cluster: "test", name: "a" });
+    const ended = new AbortController();
+    const disk = await DiskReplica.open({
+      clock,
+      random: Math.random,
+      signal: ended.signal,
+      lease: 1_000,
+      piece: 65_536,
+      onPromise: () => {},
+      table: await withRandomReads(stored),
+    });
+    return {
+      owners: [disk, disk],
+      [Symbol.asyncDispose]: () => {
+        ended.abort();
+        return disk.close();
+      },
+    };
+  }));
+
+Deno.test("the replica of a shared storage in memory", (test) =>
+  testReplica(test, () => {
+    const backend = new MemoryDatabase(clock, 0).connect({ id: "a", clock });
+    return Promise.resolve({
+      owners: [
+        backend.replica("n", "a", signal),
+        backend.replica("n", "b", signal),
+      ],
+      [Symbol.asyncDispose]: () => Promise.resolve(),
+    });
+  }));
