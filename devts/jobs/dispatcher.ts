@@ -78,15 +78,17 @@ export class Dispatcher {
   ): Task[] {
     const room = demand ? this.#roomOf(worker, demand) : count;
     const tasks = this.#assign(worker, room, this.#context.maxLength, now);
-    const parts = this.#idle.get(worker)?.parts ?? parseWorker(worker);
-    if (tasks.length < room) this.#idle.set(worker, { parts, demand });
-    else this.#idle.delete(worker);
+    this.#setIdle(worker, demand, tasks.length < room);
     return tasks;
   }
 
-  /** Records the demand of a worker that renews. It may have room because it has dropped a push. */
+  /** Notes the demand of a worker that has renewed its lease. It has room if jobs pushed to it were lost. */
   update(worker: string, demand: Demand): void {
-    if (demand.capacity === 0) return this.forget(worker);
+    this.#setIdle(worker, demand, this.#roomOf(worker, demand) > 0);
+  }
+
+  #setIdle(worker: string, demand: Demand | undefined, isIdle: boolean): void {
+    if (!isIdle) return this.forget(worker);
     const parts = this.#idle.get(worker)?.parts ?? parseWorker(worker);
     this.#idle.set(worker, { parts, demand });
   }

@@ -1,5 +1,10 @@
 /** Jobs that go to idle workers in the commit that adds them, in virtual time. */
 import { assert, assertEquals } from "@std/assert";
+import { Node } from "@devts/node";
+import { memoryRegisters } from "@devts/node/coordination";
+import { memoryStorage } from "@devts/node/storage";
+import { simulatedParts } from "@devts/node/testing";
+import { VirtualNetwork } from "@devts/routing/testing";
 import { Cluster } from "./_cluster.ts";
 import { jobs } from "./mod.ts";
 
@@ -97,4 +102,19 @@ Deno.test("a backlog of short jobs is taken and finished in batches", async () =
     queue.counters.calls - before < 25,
     `${queue.counters.calls - before} calls`,
   );
+});
+
+Deno.test("jobs start at once if they are pushed before the node of the worker gets events", async () => {
+  for (let delay = 0; delay <= 400; delay += 25) {
+    const network = new VirtualNetwork({ seed: 1 });
+    const { clock } = network;
+    const node = new Node(simulatedParts(network.machine("a")));
+    const options = { registers: memoryRegisters(), storage: memoryStorage() };
+    const queue = node.use("queue", jobs<number, number>(options));
+    queue.work((n) => n);
+    await clock.pass(delay);
+    const all = Array.from({ length: 30 }, (_, data) => ({ data }));
+    const ids = await clock.settle(queue.addMany(all));
+    assertEquals(await clock.settle(queue.result(ids.at(-1) ?? ""), 500), 29);
+  }
 });

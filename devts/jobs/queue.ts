@@ -307,7 +307,6 @@ export class Queue extends KeyedObject<QueueEvent> {
     const { workers } = this.#jobs;
     const now = this.#context.wallClock();
     this.#lose(workers.hear(worker));
-    if (demand) this.#dispatcher.update(worker, demand);
     const named = new Set(held.map(([id]) => id));
     for (const id of workers.jobsOf(worker)) {
       if (!named.has(id)) this.#release(id, 0);
@@ -320,6 +319,7 @@ export class Queue extends KeyedObject<QueueEvent> {
       // A copy, as a view would keep the whole message in memory.
       else if (progress !== null) this.#progress.set(id, progress.slice());
     }
+    if (demand) this.#dispatcher.update(worker, demand);
     this.#settle();
     return taken;
   }

@@ -224,3 +224,15 @@ Deno.test("the queue enforces runTimeout for a worker of 0.3.0", () =>
     assertEquals(await queue.renew(OTHER, held), ["1"]);
     assertEquals((await queue.counts()).failed, 1);
   }));
+
+Deno.test("a worker whose pushed jobs were lost gets them again when it renews its lease", () =>
+  withQueue({}, async (queue) => {
+    const own = JSON.stringify(["own", "own", 1]);
+    await queue.exchange(own, [], 1, { capacity: 1, turn: 0 });
+    await queue.add("1", DATA, JOB);
+    assertEquals((await queue.counts()).running, 1);
+    await queue.renew(own, [], { capacity: 1, turn: 1 });
+    assertEquals((await queue.counts()).running, 1);
+    await queue.renew(own, [], { capacity: 0, turn: 2 });
+    assertEquals((await queue.counts()).running, 0);
+  }));

@@ -128,7 +128,7 @@ export class Worker implements Work {
 
   /** Asks for jobs after events of the queue may have been lost, and pushed jobs with them. */
   resync(): void {
-    this.#isInDoubt = true;
+    this.#mustRenew = true;
     this.pull();
   }
 
