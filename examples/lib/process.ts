@@ -79,7 +79,7 @@ class ChildProcess implements Process {
         "run",
         "--no-prompt",
         ...permissions,
-        import.meta.resolve(`./${script}`),
+        import.meta.resolve(`../${script}`),
       ]
       : [script];
     this.#child = new Deno.Command(runtime ?? Deno.execPath(), {
@@ -178,7 +178,7 @@ class ChildProcess implements Process {
  * tests use temporary ones.
  */
 function permissionsOf(script: string): string[] {
-  const text = Deno.readTextFileSync(new URL(script, import.meta.url));
+  const text = Deno.readTextFileSync(new URL(`../${script}`, import.meta.url));
   const [documentation = ""] = text.split("*/", 1);
   const flags = documentation.match(/--(allow|unstable)-\S+/g) ?? [];
   return [...new Set(flags)].map((flag) =>
