@@ -18,7 +18,7 @@ const CONGESTED = 1_024 ** 2;
 /** Length of the states in one call of the owner, in characters. It fits into one message. */
 const BATCH_LENGTH = 128 * 1_024;
 
-/** What an {@linkcode Audience} needs. */
+/** Dependencies of an {@linkcode Audience}. */
 export interface AudienceContext {
   readonly clock: Clock;
   /** Sends an awareness update to all servers. */

@@ -30,7 +30,7 @@ const PAGE_PARTS = 1_000;
  */
 export type Generation = string | undefined;
 
-/** What a document sends to its watchers. */
+/** An event for the watchers of a document. */
 export type DocumentEvent =
   | {
     readonly kind: "update";

@@ -40,7 +40,7 @@ const PARKED_TICKS = 10;
 /** Maximum number of updates that are merged for one commit. Merging takes quadratic time. */
 const MAX_BATCH = 200;
 
-/** What an {@linkcode OpenDocument} needs. */
+/** Dependencies of an {@linkcode OpenDocument}. */
 export interface OpenDocumentContext {
   readonly name: string;
   readonly scope: Pick<Scope, "clock" | "hold">;

@@ -33,7 +33,7 @@ const REFUSALS = {
   },
 } as const;
 
-/** A reason to disconnect a client for good. */
+/** A reason to disconnect a client permanently. */
 export type Refusal = keyof typeof REFUSALS;
 
 /** The counters and the log of all documents of a server. */

@@ -27,7 +27,7 @@ export const MAX_DEPTH = 256;
 /** Maximum clock of a client. Sums of clocks stay exact. */
 const MAX_CLOCK = 2 ** 48;
 
-/** What an update has changed in a document. */
+/** The effect of an update on a document. */
 export interface Applied {
   /** The part of the update that was new, or `null` if there was none. */
   readonly change: Uint8Array | null;

@@ -9,11 +9,11 @@ export const MAX_WINDOW = 366 * 86_400_000;
 export interface Hit {
   readonly limit: number;
   readonly window: number;
-  /** What a request above the limit does to the window: nothing, restart it, or restart and double it. */
+  /** Effect of a request above the limit on the window: none, restart it, or restart and double it. */
   readonly penalty: "none" | "restart" | "double";
 }
 
-/** What can be done with the count of a key. */
+/** An operation on the count of a key. */
 export type Operation =
   /** With a `hit`, counts by its rule instead of the sliding window. */
   | { readonly kind: "take"; readonly count: number; readonly hit?: Hit }
@@ -38,7 +38,7 @@ export interface Counts {
 /** The key under which a rate limit has its {@linkcode HitCounter}, in every bundled copy of devts. */
 export const HITS: unique symbol = Symbol.for("devts.rateLimit.hits");
 
-/** What a rate limit offers to the adapters. */
+/** The interface of a rate limit for the adapters. */
 export interface HitCounter {
   /** Identifies the limit on its node. */
   readonly name: string;

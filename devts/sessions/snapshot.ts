@@ -1,4 +1,4 @@
-/** What the adapters share: a request saves only its difference from the snapshot that it has read. */
+/** Lets the adapters save only the difference from the snapshot that a request has read. */
 import type { Json } from "./changes.ts";
 import { parseForStorage } from "./json.ts";
 import type { Sessions } from "./mod.ts";

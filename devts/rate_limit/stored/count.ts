@@ -17,7 +17,7 @@ interface Part {
   readonly count: number;
 }
 
-/** What the counts of a limit have in common. */
+/** Dependencies that all counts of a limit share. */
 export interface CountContext {
   readonly rule: RateLimitRule;
   /** Returns the time in ms since 1970. It does not step when the clock of the machine is set. */
