@@ -182,10 +182,10 @@ export class JournaledTable implements RandomAccessTable {
     all.add(this.#changed.all());
     all.add(rows);
     const records = [...this.#checkpoint?.records ?? [], ...this.#records];
-    await this.#table.commit([
-      ...all.all(),
-      ...endOf({ number: this.#last, records }),
-    ]);
+    // The next number also covers the record of a commit that has failed, in case that has reached the disk.
+    const number = this.#last + 1;
+    await this.#table.commit([...all.all(), ...endOf({ number, records })]);
+    this.#last = number;
     this.#startOver();
     this.#endCheckpoint();
   }

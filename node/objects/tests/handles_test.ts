@@ -1,0 +1,30 @@
+/** What frameworks see when they look at the result of `get`. */
+import { assertEquals, assertThrows } from "@std/assert";
+import { memoryRegisters } from "../../coordination/mod.ts";
+import { memoryStorage } from "../../storage/mod.ts";
+import { virtualWorld } from "../../tests/_world.ts";
+import { KeyedObject, objects } from "../mod.ts";
+
+class Cart extends KeyedObject {
+  toList(): string[] {
+    return [];
+  }
+}
+
+Deno.test("a handle has none of the hooks that frameworks look for, and explains other missing methods", async () => {
+  await using world = virtualWorld();
+  const { node } = world.add("a");
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const cart = node.use("carts", objects(Cart, options)).get("ada");
+  const probed = [
+    "then",
+    "toJSON",
+    "onModuleInit",
+    "beforeApplicationShutdown",
+    "asymmetricMatch",
+    "$$typeof",
+  ];
+  for (const name of probed) assertEquals(Reflect.get(cart, name), undefined);
+  assertEquals(typeof cart.toList, "function");
+  assertThrows(Reflect.get(cart, "ad"), TypeError, "no such method");
+});
