@@ -19,6 +19,7 @@ export { describeThrown, reasonOf } from "./errors.ts";
 export { loggerOf } from "./node.ts";
 export { carriesBytes } from "./wire/carried_bytes.ts";
 export { quoted } from "./common/options.ts";
+export { SCANNED } from "./objects/keyed_object.ts";
 export { isKey, KeyStore } from "./objects/owner/key_store.ts";
 export { type NameOf, newCounts } from "./objects/counters.ts";
 export {

@@ -123,6 +123,12 @@ export abstract class KeyedObject<E = unknown> {
   }
 }
 
+/**
+ * Marks a class, as a static field, whose keys are mostly called once, such as addresses. Its objects stay
+ * in memory for `idle` only from their second call on, so that a scan of keys cannot fill the heap.
+ */
+export const SCANNED: unique symbol = Symbol("scanned");
+
 /** A class of objects. */
 export type ObjectClass<T extends KeyedObject<never>> = new () => T;
 

@@ -7,21 +7,29 @@ const PAGE_SIZE = 262_144;
 /** Size that each row adds to a page beside its key and value, in bytes. */
 const ROW_SIZE = 64;
 
+/** Length up to which a value is kept as a string, in bytes. A typed array takes about 200 more. */
+const SHORT = 128;
+
 /** The rows of a table. */
 export class SortedRows {
-  readonly #values = new Map<string, Uint8Array>();
+  readonly #values = new Map<string, Uint8Array | string>();
   readonly #keys = new SortedKeys(this.#values, compareText);
 
   /** Returns the value of a key, or `null` if there is none. */
   get(key: string): Uint8Array | null {
-    return this.#values.get(key) ?? null;
+    const value = this.#values.get(key) ?? null;
+    if (typeof value !== "string") return value;
+    const bytes = new Uint8Array(value.length);
+    for (let i = 0; i < bytes.length; i++) bytes[i] = value.charCodeAt(i);
+    return bytes;
   }
 
-  /** Sets a row, or deletes it with `null`. Keeps the value without a copy. */
+  /** Sets a row, or deletes it with `null`. Keeps a long value without a copy. */
   set(key: string, value: Uint8Array | null): void {
     if (this.#values.has(key) !== (value !== null)) this.#keys.changed(key);
     if (value === null) this.#values.delete(key);
-    else this.#values.set(key, value);
+    else if (value.length > SHORT) this.#values.set(key, value);
+    else this.#values.set(key, Reflect.apply(String.fromCharCode, null, value));
   }
 
   /** Returns a page of the rows whose keys begin with `prefix` and come after `after`. */

@@ -1,5 +1,5 @@
 /** Rate limits of users who come back after their count was evicted, in virtual time. */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { Node } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
 import { simulatedParts } from "@devts/node/testing";
@@ -52,4 +52,20 @@ Deno.test("rateLimit() does not count again after a rest what was given back", a
     return result.remaining;
   });
   assertEquals(remaining, [4, 4, 4]);
+});
+
+Deno.test("a scan of addresses keeps few counts in memory, and forgets none", async () => {
+  const network = new VirtualNetwork({ seed: 1 });
+  const { clock } = network;
+  const node = new Node(simulatedParts(network.machine("a")));
+  const options = { limit: 1, window: MINUTE, registers: memoryRegisters() };
+  const limits = node.use("limits", rateLimit(options));
+  const scan = async (): Promise<void> => {
+    for (let i = 0; i < 2_000; i++) await limits.take(`address ${i}`, 1);
+  };
+  await clock.settle(scan());
+  const { objects } = limits.counters;
+  assert(objects < 600, `${objects} counts are in memory`);
+  assertEquals((await clock.settle(limits.take("address 0"))).isAllowed, false);
+  await clock.settle(node.close());
 });

@@ -4,6 +4,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import { inParallel } from "../../common/in_parallel.ts";
+import { SCANNED } from "../keyed_object.ts";
 import type { KeySize } from "../counters.ts";
 import {
   AntiEntropy,
@@ -49,6 +50,8 @@ const MAX_WAITING = 1_000;
 const WATCH_TIMEOUT = 5_000;
 /** Pause before a key is loaded again whose rows no host has returned, in ms. */
 const RETRY = 50;
+/** Number of objects of a {@linkcode SCANNED} class that wait for their second call. */
+const PROBATION = 2;
 /** Number of keys that are evicted at the same time. */
 const EVICTIONS = 4;
 /** Delay from which an alarm is part of a backlog, in ms. Its object does not stay in memory. */
@@ -80,6 +83,8 @@ export class OwnedPartition {
   readonly #antiEntropy: AntiEntropy;
   readonly #evicted = new Map<string, EvictedResults>();
   readonly #objects = new Map<string, LiveObject>();
+  /** Objects of a {@linkcode SCANNED} class that were called once, the oldest first. */
+  readonly #probation = new Set<LiveObject>();
   readonly #loading = new Map<string, Promise<LiveObject>>();
   /** Number of calls of each key that wait for its replicas. */
   readonly #waiting = new Map<string, number>();
@@ -154,6 +159,7 @@ export class OwnedPartition {
     now?: number,
   ): Reply | Promise<Reply> {
     const object = this.#objects.get(key);
+    if (object && this.#probation.size > 0) this.#probation.delete(object);
     const isOwn = now === undefined;
     if (!this.#admits(object, isOwn)) return "moved";
     now ??= this.#context.hosts.clock.now();
@@ -445,7 +451,24 @@ export class OwnedPartition {
     const object = new LiveObject(this.#live, key, loaded);
     this.#objects.set(key, object);
     this.#evicted.delete(key);
+    if (SCANNED in this.#context.Class) this.#admitOnProbation(object);
     return object;
+  }
+
+  /** Evicts the oldest objects that were called once, to make room for another. */
+  #admitOnProbation(object: LiveObject): void {
+    const probation = this.#probation;
+    for (const oldest of probation) {
+      // An object whose first call has not run yet would be loaded again.
+      const isBusy = !oldest.isIdle || this.#waiting.has(oldest.key);
+      if (probation.size < PROBATION || isBusy) break;
+      probation.delete(oldest);
+      // Removing an empty key awaits its replicas, which only `clean` may do.
+      if (this.#objects.get(oldest.key) !== oldest || oldest.isEmpty) continue;
+      // If this fails, the regular eviction tries again.
+      this.#evict(oldest, oldest.used).catch(() => {});
+    }
+    probation.add(object);
   }
 
   /** Returns the heads of a key on a majority of its replicas, at least. */
