@@ -158,6 +158,7 @@ Deno.test({
       await run(folder, "npm", [
         ...["install", "--ignore-scripts", "--no-audit", "--install-links"],
         ...["typescript@5", "@types/node@22", "yjs@13", "y-protocols@1"],
+        "@bull-board/api@9",
         new URL("dist", root).pathname,
       ]);
       const options = ["--strict", "--noEmit", "--module", "nodenext"];

@@ -87,7 +87,7 @@ rmSync(dist, { recursive: true, force: true });
 const bundle = await rolldown({
   cwd: fileAt(""),
   input,
-  external: /^node:|^yjs$|^pg$|^y-protocols\//,
+  external: /^node:|^yjs$|^pg$|^y-protocols\/|^@bull-board\//,
   platform: "node",
   transform: { target: "node22" },
   tsconfig: false,

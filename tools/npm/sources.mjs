@@ -27,7 +27,7 @@ export const resolver = {
   name: "resolver",
   resolveId(specifier, importer = "") {
     // A program must have one copy of Yjs: its own. `pg` is optional.
-    if (/^(?:yjs|y-protocols|pg)\b/.test(specifier)) return null;
+    if (/^(?:yjs|y-protocols|pg|@bull-board)\b/.test(specifier)) return null;
     const isPackage = /^(?:npm:)?[@\w]/.test(specifier) &&
       !specifier.startsWith("node:");
     if (!isPackage || importer.includes("node_modules")) return null;
