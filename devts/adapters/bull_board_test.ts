@@ -238,7 +238,7 @@ Deno.test({
     await person.opens("/queue/mails?status=failed", "Retry all");
     await person.clicks("Retry all");
     await person.submits();
-    await until(async () =>
+    await until(() =>
       mails.get("<b>ada</b>").then((job) => Number(job?.due) > 0)
     );
     await has("failed", 2);

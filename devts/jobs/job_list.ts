@@ -7,7 +7,7 @@ export interface Entry
   extends
     Pick<JobRow, "number" | "priority" | "key" | "due" | "added" | "ended"> {
   readonly id: string;
-  /** Size of the row with its name, in bytes. */
+  /** Upper bound for the size of the row with its name, in bytes. */
   readonly size: number;
   /** `true` if the job has had an attempt. */
   readonly isRetry: boolean;

@@ -78,7 +78,7 @@ Deno.test("jobs() adds no second job with the same id", () =>
     assertEquals((await queue.counts()).waiting, 1);
   }));
 
-Deno.test("jobs() warns if jobs wait and no node does them", async () => {
+Deno.test("jobs() warns if jobs wait and no node processes them", async () => {
   const logger = new Log();
   const network = new VirtualNetwork({ seed: 1, latency: 2 });
   const added = Promise.withResolvers<string>();
@@ -561,7 +561,7 @@ Deno.test("instanceof accepts the errors of another copy of the module, but not 
 Deno.test("an option from the environment is refused with its name, and shown as a string", () =>
   withJobs(async (queue) => {
     const five = "5" as never;
-    const wanted = 'not the string "5"';
+    const wanted = 'not "5", which is a string';
     for (
       const name of ["delay", "priority", "attempts", "backoff", "runTimeout"]
     ) {

@@ -272,7 +272,7 @@ function outOfRange(
 
 /** Returns a wrong value for an error. Numbers from the environment are strings, which must show. */
 function shown(value: unknown): string {
-  if (typeof value === "string") return `the string ${quoted(value)}`;
+  if (typeof value === "string") return `${quoted(value)}, which is a string`;
   return typeof value === "object" && value !== null
     ? "an object"
     : String(value);

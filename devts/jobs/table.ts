@@ -1,5 +1,4 @@
 /** The stored jobs of a queue, with indexes in memory: by status, by turn and by worker. */
-import { Buffer } from "node:buffer";
 import type { KeyStore } from "@devts/node/internal";
 import type { Codec } from "@devts/protocol";
 import { type Entry, JobList } from "./job_list.ts";
@@ -242,7 +241,7 @@ function entryOf(id: string, job: JobRow, length: number): Entry {
     due,
     added,
     ended,
-    size: length + Buffer.byteLength(id),
+    size: length + 3 * id.length,
     isRetry: job.attempts > 0 || job.started !== undefined,
     status: statusOf(job),
   };
