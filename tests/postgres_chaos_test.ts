@@ -72,7 +72,7 @@ async function losesToZombie(
   const zombie = await fleet.start();
   await zombie.ask("say", "hall", "first");
   await prepare();
-  const successor = await fleet.start(encodeSecret(createSecret()));
+  const successor = await fleet.start({ secret: encodeSecret(createSecret()) });
   const late = zombie.ask("sayAndStop", "hall", "late").then(
     () => true,
     () => false,

@@ -38,7 +38,6 @@ export class Fleet implements AsyncDisposable {
   /** The longest time that one of those took whose server stayed, in ms. */
   longest = 0;
   readonly #url: string;
-  readonly #command: readonly string[];
   readonly #secret = encodeSecret(createSecret());
   readonly #all: Server[] = [];
   readonly #lines = new Map(ROOMS.map((room) => [room, new Set<string>()]));
@@ -48,15 +47,13 @@ export class Fleet implements AsyncDisposable {
   #isLoaded = false;
   #requests = 0;
 
-  /** `command` starts the program. */
-  constructor(url: string, command: readonly string[] = DENO) {
+  constructor(url: string) {
     this.#url = url;
-    this.#command = command;
   }
 
   /** Starts a server, and resolves once it is ready. One with another secret cannot reach the others. */
-  async start(secret = this.#secret): Promise<Server> {
-    const server = new Server([...this.#command, this.#url, secret]);
+  async start({ secret = this.#secret, command = DENO } = {}): Promise<Server> {
+    const server = new Server([...command, this.#url, secret]);
     this.#all.push(server);
     await server.ask("owned");
     this.serving.push(server);

@@ -2,7 +2,7 @@
 
 /**
  * A server without a disk or a fixed id, for Deno, Node.js and Bun. Its arguments are the URL of the database
- * and the secret. It takes the commands of `command_process.ts`.
+ * and the secret. It takes the commands of `command_process.ts`. With `DRIVER=bun`, it uses `Bun.SQL`.
  */
 import process from "node:process";
 import { createInterface } from "node:readline";
@@ -10,7 +10,7 @@ import { createNode, exitOnSignal } from "@devts/devts";
 import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { sessions } from "@devts/devts/sessions";
-import { postgres } from "@devts/devts/storage/postgres";
+import { postgres, type PostgresClient } from "@devts/devts/storage/postgres";
 
 class Room extends KeyedObject {
   say(line: string, stops: boolean): void {
@@ -24,7 +24,16 @@ class Room extends KeyedObject {
 }
 
 const [url = "", secret = ""] = process.argv.slice(2);
-const node = createNode({ cluster: "shop", secret, storage: postgres(url) });
+const Bun: { SQL: new (url: string, options: object) => PostgresClient } =
+  Reflect.get(globalThis, "Bun");
+const database = process.env.DRIVER === "bun"
+  ? new Bun.SQL(url, { prepare: false })
+  : url;
+const node = createNode({
+  cluster: "shop",
+  secret,
+  storage: postgres(database),
+});
 const rooms = node.use("rooms", objects(Room));
 const mails = node.use("mails", jobs<string, string>({ lease: 5_000 }));
 const logins = node.use("logins", sessions());

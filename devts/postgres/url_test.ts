@@ -1,0 +1,92 @@
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import fc from "fast-check";
+import { parseUrl, type Target, titleOf } from "./url.ts";
+
+const PARTS = {
+  user: "app",
+  password: "pw",
+  host: "db.example",
+  port: 6543,
+  database: "shop",
+};
+
+const FORMS: readonly (readonly [string, Partial<Target>])[] = [
+  ["postgres://app:pw@db.example:6543/shop", PARTS],
+  [' "postgresql://app:pw@db.example:6543/shop"\r\n', PARTS],
+  ["POSTGRESQL+psycopg://app:pw@db.example:6543/shop?pgbouncer=true", PARTS],
+  ["jdbc:postgresql://db.example:6543/shop?user=app&password=pw", PARTS],
+  ["postgres://app:pw@db.example:6543/shop?application_name=a@b", PARTS],
+  [
+    "postgres://app:pw@db.example:6543/shop?sslmode=require&channel_binding=require",
+    { ...PARTS, sslMode: "require" },
+  ],
+  ["postgres://app:pw@db.example:6543/shop?ssl=true", {
+    ...PARTS,
+    sslMode: "verify-full",
+  }],
+  ["postgres://app%40eu:p%40%23@[::1]/a%20b", {
+    user: "app@eu",
+    password: "p@#",
+    host: "::1",
+    database: "a b",
+  }],
+  ["postgres://app:a@b/c#d?e:100%@db.example:6543/shop", {
+    ...PARTS,
+    password: "a@b/c#d?e:100%",
+  }],
+  ["postgres://app:12/3@db.example:6543/shop", { ...PARTS, password: "12/3" }],
+  ["postgres:///shop?host=/run/postgresql", {
+    host: "/run/postgresql",
+    database: "shop",
+  }],
+  ["postgres://app@%2Frun%2Fpostgresql/shop", {
+    user: "app",
+    host: "/run/postgresql",
+    database: "shop",
+  }],
+  ["postgres://localhost", { host: "localhost" }],
+];
+
+for (const [url, expected] of FORMS) {
+  Deno.test(`parseUrl() reads ${JSON.stringify(url)}`, () => {
+    const { parameters: _, ...parts } = parseUrl(url);
+    assertEquals(parts, expected);
+  });
+}
+
+Deno.test("parseUrl() refuses other strings with the cause, and without their password", () => {
+  for (
+    const [url, cause] of [
+      ["", "Is an environment variable missing?"],
+      ["mysql://app:hush@db/shop", "must have the form"],
+      ["host=db password=hush", "must have the form"],
+      ["postgres://app:hush@db:99999/shop", "its port"],
+      ["postgres://app:hush@a:1,b:2/shop", "several hosts"],
+      ["postgres://app:hush@a,b/shop", "several hosts"],
+      ["postgres://app:hush@db/shop?sslmode=yes", "its sslmode"],
+    ] as const
+  ) {
+    const { message } = assertThrows(() => parseUrl(url), TypeError, cause);
+    assert(!message.includes("hush"));
+  }
+});
+
+Deno.test("parseUrl() finds any password, encoded or not", () => {
+  const password = fc.string({
+    unit: fc.constantFrom(..."ab1@:/?#=&[]+ "),
+    minLength: 1,
+  });
+  fc.assert(
+    fc.property(password, fc.boolean(), (password, isEncoded) => {
+      const typed = isEncoded ? encodeURIComponent(password) : password;
+      const target = parseUrl(
+        `postgres://app:${typed}@db.example:6543/shop?sslmode=require`,
+      );
+      assertEquals([target.password, titleOf(target)], [
+        password,
+        "PostgreSQL at db.example:6543/shop",
+      ]);
+    }),
+    { seed: 1, numRuns: Number(Deno.env.get("SEEDS") ?? 3_000) },
+  );
+});
