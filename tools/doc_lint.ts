@@ -1,5 +1,5 @@
 /**
- * Runs `deno doc --lint` over all entries of all published packages in one call. In separate calls,
+ * Runs `deno doc --lint` over the public entries of all published packages in one call. In separate calls,
  * a type of one package would count as private in another.
  *
  * @module
@@ -9,7 +9,8 @@ import { publishedMembers } from "./members.ts";
 
 const members = await publishedMembers();
 const entries = members.flatMap(({ folder, exports }) =>
-  [...exports.values()].map((file) => new URL(file, folder).pathname)
+  [...exports].filter(([entry]) => entry !== "./internal")
+    .map(([, file]) => new URL(file, folder).pathname)
 );
 const { code } = await new Deno.Command(Deno.execPath(), {
   args: ["doc", "--lint", ...entries],

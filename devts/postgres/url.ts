@@ -106,8 +106,9 @@ function split(
   do {
     const location = LOCATION.exec(rest.slice(at + 1));
     // In `user:12?a=b@host`, the start is no host with a port.
-    const isDoubtful = location?.[4] === undefined &&
-      location?.[5]?.includes("@");
+    const query = location?.[5] ?? "";
+    const isDoubtful = /@[^@&=]*[/?]/.test(query) ||
+      location?.[4] === undefined && query.includes("@");
     if (location && !isDoubtful) {
       return { credentials: rest.slice(0, Math.max(0, at)), location };
     }
