@@ -99,7 +99,7 @@ export interface Documents {
     options?: ConnectOptions,
   ): DocumentConnection;
   /** Returns a copy of a document, such as for search or export. It is empty if the name is unknown. */
-  read(name: string): Promise<Doc>;
+  read(name: string): Promise<import("yjs").Doc>;
   /**
    * Calls `change` with a copy of a document, and stores its edits as those of one more client. Resolves
    * to the result of `change` once they are committed. If `change` throws, nothing is stored.

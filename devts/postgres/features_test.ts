@@ -6,8 +6,10 @@ import postgresJs from "postgres";
 import { createNode } from "@devts/devts";
 import { coordination } from "@devts/node/coordination";
 import { KeyedObject, objects } from "@devts/node/objects";
+import { natsRouter } from "@devts/routing/nats";
 import { map } from "@devts/node/state";
 import { eventually, Log } from "../../node/tests/_support.ts";
+import { NatsServer, SERVER as NATS } from "../../routing/nats/_nats_server.ts";
 import { documents } from "../documents/mod.ts";
 import { jobs } from "../jobs/mod.ts";
 import { rateLimit } from "../rate_limit/mod.ts";
@@ -242,6 +244,34 @@ Deno.test("postgres()", async (test) => {
         },
       }],
     );
+  });
+
+  await test.step({
+    name: "servers that accept no connections work through natsRouter()",
+    ignore: NATS === undefined,
+    async fn() {
+      await using nats = await NatsServer.start();
+      const storage = postgres(source, { schema: database.newSchema() });
+      await using stack = new AsyncDisposableStack();
+      const start = async () => {
+        const router = natsRouter({ servers: nats.url, cluster: "shop" });
+        const node = stack.use(
+          createNode({ cluster: "shop", storage, router, logLevel: "none" }),
+        );
+        const rooms = node.use("rooms", objects(Room));
+        await node.start();
+        return { node, lobby: rooms.get("lobby") };
+      };
+      const old = await start();
+      assertEquals(await old.lobby.say("hello"), 1);
+      const fresh = await start();
+      assertEquals([fresh.node.addresses, await fresh.lobby.say("again")], [
+        [],
+        2,
+      ]);
+      await old.node.drain();
+      assertEquals(await fresh.lobby.lines(), ["hello", "again"]);
+    },
   });
 
   await test.step("replicated state is refused with the cause", async () => {
