@@ -24,8 +24,11 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 24
-      - name: Check that the tag is the version of the packages
-        run: test "$GITHUB_REF_NAME" = "v$(node --print 'require("./package.json").version')"
-      - run: npx --yes deno@2.9.6 task publish
+      # Whatever can fail comes before the first upload, and JSR comes last: it never takes a version back.
       - run: npx --yes deno@2.9.6 task npm
+      - run: npx --yes deno@2.9.6 task publish:dry
+      - run: node tools/npm/prepare_release.mjs
+        id: release
       - run: npm publish ./dist --access public --provenance
+        if: steps.release.outputs.is_on_npm == 'false'
+      - run: npx --yes deno@2.9.6 task publish
