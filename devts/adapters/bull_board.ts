@@ -30,8 +30,6 @@ const STATUSES: ReadonlyMap<Board.JobStatus, JobStatus> = new Map([
   ["completed", "done"],
   ["failed", "failed"],
 ]);
-/** Number of jobs that "Promote all" changes at a time. */
-const AT_ONCE = 100;
 
 /** A queue for the option `queues` of `createBullBoard`. */
 export class JobsAdapter extends BaseAdapter {
@@ -78,8 +76,8 @@ export class JobsAdapter extends BaseAdapter {
   /** Returns the jobs from `start` to `end` of each tab, newest first. */
   override async getJobs(
     tabs: Board.JobStatus[],
-    start = 0,
-    end = Infinity,
+    start: number = 0,
+    end: number = Infinity,
   ): Promise<Board.QueueJob[]> {
     const options = {
       newestFirst: true,
@@ -162,13 +160,7 @@ export class JobsAdapter extends BaseAdapter {
       this.#queue.list("delayed"),
       ({ id }) => id,
     );
-    for (let at = 0; at < ids.length; at += AT_ONCE) {
-      await Promise.all(
-        ids.slice(at, at + AT_ONCE).map((id) =>
-          this.#queue.update(id, { delay: 0 })
-        ),
-      );
-    }
+    await Promise.all(ids.map((id) => this.#queue.update(id, { delay: 0 })));
   }
 
   /** Returns true if the queue is paused. */

@@ -59,7 +59,7 @@ export class QueueControl<T, R> {
   }
 
   get(id: string): Promise<Job<T, R> | null> {
-    return this.#run(async () => {
+    return this.#inTurn(async () => {
       const found = await this.#client.queue.find(id, false);
       return found && jobOf<T, R>(this.#payloads, found);
     });
@@ -156,7 +156,7 @@ export class QueueControl<T, R> {
   }
 
   cancel(id: string): Promise<boolean> {
-    return this.#client.queue.cancel(id);
+    return this.#inTurn(() => this.#client.queue.cancel(id));
   }
 
   retry(id: string, update?: JobUpdate<T>): Promise<boolean> {
@@ -200,7 +200,9 @@ export class QueueControl<T, R> {
         ? undefined
         : this.#payloads.encode(given.data, `${what}its data`);
       try {
-        return await send(what, { data, delay, priority });
+        return await this.#client.gate.pass(() =>
+          send(what, { data, delay, priority })
+        );
       } catch (error) {
         throw reasonOf(error) === QUEUE_FULL
           ? new JobError(id, what + QUEUE_FULL)
@@ -211,7 +213,7 @@ export class QueueControl<T, R> {
 
   remove(id: string): Promise<boolean> {
     const what = `Cannot remove the job ${quoted(id)} of "${this.name}": `;
-    return this.#run(() =>
+    return this.#inTurn(() =>
       this.#client.call(what, (queue) => queue.remove(id))
     );
   }
@@ -354,6 +356,11 @@ export class QueueControl<T, R> {
     return this.#run(async () =>
       void await this.#client.queue.schedule(name, null)
     );
+  }
+
+  /** Runs a method for a single job, of which the application may call thousands at once. */
+  #inTurn<V>(method: () => Promise<V>): Promise<V> {
+    return this.#run(() => this.#client.gate.pass(method));
   }
 
   /** Runs a method whose promise the application may never await. */

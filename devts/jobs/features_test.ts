@@ -169,7 +169,7 @@ Deno.test("thousands of adds at once wait their turn, keep their order, and shar
   assertEquals(await wait(idsOf(queue.list("waiting"))), ids);
 });
 
-Deno.test("the adds that wait on a node have a limit, and fail in time while the queue is down", async () => {
+Deno.test("the adds that wait on a node have a limit, and waiting calls fail in time while the queue is down", async () => {
   const { cluster, queue, clock, wait } = await start({ timeout: 2_000 }, "Aw");
   cluster.crash("A");
   const data = "x".repeat(900_000);
@@ -177,12 +177,18 @@ Deno.test("the adds that wait on a node have a limit, and fail in time while the
   const ends = await wait(
     Promise.allSettled(Array.from({ length: 310 }, () => queue.add(data))),
   );
+  const reads = Array.from({ length: 1_000 }, () => queue.get("1"));
+  assert(
+    (await wait(Promise.allSettled(reads))).every(({ status }) =>
+      status === "rejected"
+    ),
+  );
   const names = Map.groupBy(
     ends,
     (end) => end.status === "rejected" ? end.reason.name : "added",
   );
   assertEquals([...names.keys()], ["TimeoutError", "JobError"]);
-  assert(clock.now() - from < 5_000);
+  assert(clock.now() - from < 10_000);
 });
 
 Deno.test("replace debounces a job, and one that runs is followed by its replacement", async () => {
@@ -505,4 +511,20 @@ Deno.test("a queue counts the attempts of its node, and carries a trace from add
     aborted: 0,
   });
   assertEquals(own.metrics.durations[0], 3);
+});
+
+Deno.test("thousands of other calls at once wait their turn, too", async () => {
+  const { cluster, queue, wait } = await start({}, "ABCw");
+  const inputs = Array.from({ length: 2_400 }, () => ({ data: "job" }));
+  const ids = await wait(queue.addMany(inputs));
+  const [first, second] = [ids.slice(0, 1_200), ids.slice(1_200)];
+  const removed = Promise.all(first.map((id) => queue.remove(id)));
+  assert((await wait(removed)).every(Boolean));
+  const cancelled = Promise.all(second.map((id) => queue.cancel(id)));
+  assert((await wait(cancelled)).every(Boolean));
+  const retried = Promise.all(second.map((id) => queue.retry(id)));
+  const results = Promise.all(second.map((id) => queue.result(id)));
+  cluster.work("w", 1);
+  assert((await wait(retried)).every(Boolean));
+  assertEquals(await wait(results), second.map(() => "w"));
 });

@@ -355,7 +355,7 @@ class NodeJobs<T, R> extends QueueControl<T, R>
     for (;;) {
       signal?.throwIfAborted();
       using end = this.#endWaits.add(id, signal);
-      const found = await client.queue.find(id, true);
+      const found = await client.gate.pass(() => client.queue.find(id, true));
       if (!found) {
         throw new JobError(
           id,

@@ -4,6 +4,7 @@
  */
 import type { Scope } from "@devts/node";
 import type { Objects, Remote } from "@devts/node/objects";
+import { CallGate } from "./call_gate.ts";
 import { JobError } from "./errors.ts";
 import type { QueueState } from "./messages.ts";
 import type { QueueRules } from "./options.ts";
@@ -17,6 +18,7 @@ const UPGRADE = "upgrade all nodes with a storage";
 export class QueueClient {
   /** The queue, for the methods that all versions have. */
   readonly queue: Remote<Queue>;
+  readonly gate: CallGate;
   /** `true` if the queue was paused when this node last heard of it. */
   isPaused = false;
   readonly #scope: Pick<Scope, "logger" | "name">;
@@ -35,6 +37,7 @@ export class QueueClient {
     this.#queues = queues;
     this.#rules = rules;
     this.queue = queues.get(QUEUE_KEY);
+    this.gate = new CallGate(scope.name);
   }
 
   /** `true` if the owner is known to run 0.3.0. */
