@@ -21,7 +21,7 @@ const encoder = new TextEncoder();
 /** Processes a job. The worker has checked its type. */
 export type AnyHandler = (data: never, context: JobContext) => unknown;
 
-/** What an {@linkcode Attempt} needs from its node and its worker. */
+/** Parts of the node and the worker that an {@linkcode Attempt} uses. */
 export interface AttemptContext {
   readonly scope: Scope;
   readonly rules: QueueRules;

@@ -17,7 +17,7 @@ import { MAX_INTERVAL, parseWorker } from "./workers.ts";
 /** Maximum size of the jobs that are pushed at once, in bytes. All nodes with the queue get the event. */
 const MAX_PUSH = 32_768;
 
-/** What a {@linkcode Dispatcher} needs. */
+/** Options of a {@linkcode Dispatcher}. */
 export interface DispatcherContext {
   readonly rules: QueueRules;
   /** Maximum size of the jobs in a message, in bytes. */

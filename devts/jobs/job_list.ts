@@ -2,7 +2,7 @@
 import type { JobRow } from "./rows.ts";
 import type { JobStatus } from "./types.ts";
 
-/** What the indexes of a queue know about a job. Each change of its row makes a new entry. */
+/** A job in the indexes of a queue. Each change of its row makes a new entry. */
 export interface Entry
   extends
     Pick<JobRow, "number" | "priority" | "key" | "due" | "added" | "ended"> {

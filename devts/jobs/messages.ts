@@ -34,7 +34,7 @@ export interface Task extends Omit<JobSettings, "backoff"> {
   readonly isRepeated: boolean;
 }
 
-/** What a worker tells the queue so that it can get jobs without asking again. */
+/** The room of a worker, which lets the queue push jobs to it. */
 export interface Demand {
   /** Number of jobs that the worker wants to have, including those that it has. */
   readonly capacity: number;
@@ -92,7 +92,7 @@ export type QueueEvent =
   | { readonly kind: "cancel"; readonly id: string }
   | { readonly kind: "paused" | "resumed"; readonly id: "" };
 
-/** What a node learns when it starts to watch a queue. An owner of 0.3.0 sends `null`. */
+/** The state that a new watcher of a queue gets. An owner of 0.3.0 sends `null`. */
 export interface QueueState {
   readonly isPaused: boolean;
 }

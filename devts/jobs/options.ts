@@ -100,7 +100,7 @@ export const RESULT_OPTIONS = { signal: true };
 
 export const WORK_OPTIONS: OptionNames<WorkOptions> = { concurrency: true };
 
-/** What `list` and `removeAll` can select. */
+/** The filters of `list` and `removeAll`. */
 export const FILTERS: readonly JobFilter[] = [
   "waiting",
   "running",

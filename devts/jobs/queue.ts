@@ -47,7 +47,7 @@ import {
   type ScheduleRow,
 } from "./rows.ts";
 import { Schedules } from "./schedule.ts";
-import { JobTable, type TableContext } from "./table.ts";
+import { JobTable, readEntry, type TableContext } from "./table.ts";
 import type { JobFilter, JobState, QueueStats } from "./types.ts";
 import { parseWorker } from "./workers.ts";
 
@@ -64,7 +64,7 @@ const SHORT_ERROR = 20;
 /** Upper bound for what a job takes in a page besides its row, in bytes. */
 const PAGE_OVERHEAD = 1_000;
 
-/** What a queue needs from the node that owns it. */
+/** Parts of the node that owns a queue. */
 export interface QueueContext extends TableContext, DispatcherContext {
   /** Returns the time of day, in ms since 1970. */
   readonly wallClock: () => number;
@@ -104,7 +104,10 @@ export class Queue extends KeyedObject<QueueEvent> {
     const { rules, heartbeats } = context;
     this.#context = context;
     this.#rules = rules;
-    const rows = rowsByKind(store);
+    const rows = rowsByKind(
+      store,
+      (id, bytes) => readEntry(context.codec, id, bytes),
+    );
     this.#jobs = new JobTable(store, rows, context);
     this.#dispatcher = new Dispatcher(this, this.#jobs, context);
     this.#schedules = new Schedules(store, rows.schedules);

@@ -14,7 +14,7 @@ import { QUEUE_KEY } from "./rows.ts";
 const OUTDATED = "a node of devts 0.3.0 owns the queue";
 const UPGRADE = "upgrade all nodes with a storage";
 
-/** What this node knows about the owner of its queue. */
+/** The connection of this node to the owner of its queue. */
 export class QueueClient {
   /** The queue, for the methods that all versions have. */
   readonly queue: Remote<Queue>;

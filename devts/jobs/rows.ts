@@ -111,8 +111,8 @@ export type RateRow = readonly (readonly [
 ])[];
 
 /** The rows of a queue by their kind, without the prefixes of their names. */
-export interface StoredRows {
-  readonly jobs: (readonly [id: string, bytes: Uint8Array])[];
+export interface StoredRows<T> {
+  readonly jobs: T[];
   readonly workers: string[];
   readonly schedules: string[];
 }
@@ -121,14 +121,17 @@ export interface StoredRows {
  * Reads the rows of a queue in one pass. Its time counts towards a failover, and `store.entries` would also
  * sort, copy and freeze each row.
  */
-export function rowsByKind(store: KeyStore): StoredRows {
-  const rows: StoredRows = { jobs: [], workers: [], schedules: [] };
-  for (const [stored, bytes] of store.stored()) {
-    const name = stored.slice(1);
+export function rowsByKind<T>(
+  store: KeyStore,
+  readJob: (id: string, bytes: Uint8Array) => T,
+): StoredRows<T> {
+  const rows: StoredRows<T> = { jobs: [], workers: [], schedules: [] };
+  // A stored name starts with a letter for its kind.
+  for (const [name, bytes] of store.stored()) {
     const rest = name.slice(name.indexOf("/") + 1);
-    if (bytes && name.startsWith(JOB)) rows.jobs.push([rest, bytes]);
-    else if (name.startsWith(WORKER)) rows.workers.push(rest);
-    else if (name.startsWith(SCHEDULE)) rows.schedules.push(rest);
+    if (bytes && name.startsWith(JOB, 1)) rows.jobs.push(readJob(rest, bytes));
+    else if (name.startsWith(WORKER, 1)) rows.workers.push(rest);
+    else if (name.startsWith(SCHEDULE, 1)) rows.schedules.push(rest);
   }
   return rows;
 }

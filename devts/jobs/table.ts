@@ -18,7 +18,7 @@ import { Workers } from "./workers.ts";
 /** The statuses of jobs that have finished. */
 export type Finished = "done" | "failed" | "cancelled";
 
-/** What a {@linkcode JobTable} needs. */
+/** Options of a {@linkcode JobTable}. */
 export interface TableContext {
   readonly rules: QueueRules;
   readonly codec: Codec;
@@ -55,15 +55,12 @@ export class JobTable {
   #last = 0;
 
   /** Indexes the stored jobs. */
-  constructor(store: KeyStore, rows: StoredRows, context: TableContext) {
+  constructor(store: KeyStore, rows: StoredRows<Entry>, context: TableContext) {
     this.#store = store;
     this.#context = context;
     this.ready = new ReadyQueue(context.rules.perKey);
     this.workers = new Workers(context.now, context.rules.lease);
-    const entries = rows.jobs.map(([id, bytes]) =>
-      entryOf(id, this.#decode(bytes), bytes.length)
-    );
-    entries.sort((a, b) => a.number - b.number);
+    const entries = rows.jobs.sort((a, b) => a.number - b.number);
     this.#last = entries.at(-1)?.number ?? 0;
     for (const entry of entries) this.#enter(entry);
     for (const name of rows.workers) {
@@ -92,7 +89,7 @@ export class JobTable {
   /** Returns the row of a job. Its bytes are views of the stored ones. */
   get(id: string): JobRow | undefined {
     const bytes = this.#store.bytesOf(JOB + id);
-    return bytes ? this.#decode(bytes) : undefined;
+    return bytes ? decodeJob(this.#context.codec, bytes) : undefined;
   }
 
   /** Iterates over the jobs that match a filter: see {@linkcode JobList.from}. */
@@ -184,11 +181,6 @@ export class JobTable {
     for (const list of [waiting, done, failed, cancelled]) list.compact();
   }
 
-  #decode(bytes: Uint8Array): JobRow {
-    // Only a queue writes these rows.
-    return this.#context.codec.decode(bytes) as JobRow;
-  }
-
   #restore(worker: string, row: WorkerRow): void {
     for (const [at, id] of row.entries()) {
       const entry = typeof id === "string" ? this.#entries.get(id) : undefined;
@@ -229,6 +221,16 @@ export class JobTable {
 /** Returns true if a job has neither started nor finished. */
 export function isWaiting({ status }: Entry): boolean {
   return status === "ready" || status === "delayed";
+}
+
+/** Returns the entry of a stored job. */
+export function readEntry(codec: Codec, id: string, bytes: Uint8Array): Entry {
+  return entryOf(id, decodeJob(codec, bytes), bytes.length);
+}
+
+function decodeJob(codec: Codec, bytes: Uint8Array): JobRow {
+  // Only a queue writes these rows.
+  return codec.decode(bytes) as JobRow;
 }
 
 function entryOf(id: string, job: JobRow, length: number): Entry {

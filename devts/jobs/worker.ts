@@ -18,7 +18,7 @@ import type { Queue } from "./queue.ts";
 import type { Work, WorkOptions } from "./types.ts";
 import { MAX_INTERVAL } from "./workers.ts";
 
-/** What a {@linkcode Worker} needs. */
+/** Options of a {@linkcode Worker}. */
 export interface WorkerContext extends AttemptContext {
   readonly name: string;
   readonly heartbeats: Heartbeats;

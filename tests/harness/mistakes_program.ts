@@ -218,7 +218,7 @@ two.use("rooms", objects(Sale, calls)).get("lobby").sell(); // says: give the tw
 two.use("agreed", coordination({ registers: memoryRegisters() })); // says: on servers, pass `voters`
 const mails = one.use("mails", jobs<unknown>(around));
 await fails(() => void jobs({ ...around, concurrency: 0 })); // says: must be a number from 1
-await fails(() => void mails.work(untyped([]))); // says: pass a function that does one
+await fails(() => void mails.work(untyped([]))); // says: pass a function that processes one
 await mails.add(1, untyped({ dely: 5_000 })); // says: write `delay`
 await fails(async () => await mails.result("none")); // says: There is no job
 await fails(async () => await mails.add(() => 1)); // says: leave it out
@@ -257,9 +257,9 @@ await fails(() => void stock.set(untyped({ tea: 3 }), 3)); // says: a key is a s
 stock.set("tea", 3, untyped({ EX: 60 })); // says: there is no option `EX`
 stock.set("tea", 3, { ttl: 60 }); // says: a minute is 60_000
 await mails.add("welcome", untyped({ to: "ada" })); // says: takes no name
-await mails.add(2, untyped({ attempts: 5 })); // says: there is no option `attempts`
+await mails.add(2, untyped({ lifo: true })); // says: there is no option `lifo`
 await fails(() => void mails.list("completed" as never)); // says: one of waiting, running, done, failed
-await fails(() => void mails.work("welcome" as never, untyped(() => {}))); // says: pass a function that does one
+await fails(() => void mails.work("welcome" as never, untyped(() => {}))); // says: pass a function that processes one
 const reports = one.use("reports", jobs(memory()));
 await fails(async () => await reports.schedule("night", "every day")); // says: five fields
 agreed.lock("night", untyped(() => {})); // says: a callback has no effect
