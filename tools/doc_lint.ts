@@ -7,9 +7,12 @@
 
 import { publishedMembers } from "./members.ts";
 
+/** Entries that are not linted: one is not for applications, and one extends a class of another package. */
+const SKIPPED = new Set(["./internal", "./adapters/bull-board"]);
+
 const members = await publishedMembers();
 const entries = members.flatMap(({ folder, exports }) =>
-  [...exports].filter(([entry]) => entry !== "./internal")
+  [...exports].filter(([entry]) => !SKIPPED.has(entry))
     .map(([, file]) => new URL(file, folder).pathname)
 );
 const { code } = await new Deno.Command(Deno.execPath(), {

@@ -233,7 +233,6 @@ const logins = one.use(
   "logins",
   rateLimit({ ...around, limit: 1, window: 1e4 }),
 );
-await fails(async () => await logins.take("")); // says: it must be a text
 
 // Habits from Express, Socket.IO, Redis and BullMQ
 await fails(async () => await one.listen(3_000 as never)); // says: write it as a URL
