@@ -58,7 +58,7 @@ interface RecentChange {
   readonly names: readonly string[];
 }
 
-/** What a {@linkcode Replicas} needs. */
+/** The collaborators of a {@linkcode KeyReplication}. */
 export interface KeyReplicationContext {
   readonly clock: Clock;
   readonly signal: AbortSignal;
