@@ -13,6 +13,7 @@ export {
 export { internalsOf } from "./behaviours/scope_internals.ts";
 export { hashPair, hashText } from "./common/hash.ts";
 export { outsideRequest } from "./common/async_context.ts";
+export { setBounded } from "./common/bounded.ts";
 export { printable } from "./common/printable.ts";
 export { wasPaused } from "./common/pause_detector.ts";
 export { describeThrown, reasonOf } from "./errors.ts";

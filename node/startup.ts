@@ -1,5 +1,6 @@
 /** `Node.start`: listens, finds the other nodes, and waits until every feature is ready. */
 import type { Address, Listener } from "@devts/transport";
+import { backoff } from "@devts/routing/internal";
 import {
   CONNECT,
   type Discoverer,
@@ -64,7 +65,7 @@ export class Startup {
           ? storage.waitsFor
           : listed([...this.#waiting().keys()]) || "its entry nodes";
         diagnostics.info(`start() waits for ${what}`);
-        reportAfter(Math.min(2 * time, MAX_REPORT));
+        reportAfter(backoff(1, time, MAX_REPORT));
       });
     };
     reportAfter(FIRST_REPORT);

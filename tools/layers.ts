@@ -72,8 +72,8 @@ const NATS_REGISTERS = "node/coordination/nats.ts";
 /** File that reads the clock of the runtime. */
 const CLOCK = "routing/clock.ts";
 
-/** The only module of another package from which a node imports more than types, except in its formats. */
-const RATE_LIMIT = "@devts/routing/clock";
+/** The only modules of another package from which a node imports more than types, except in its formats. */
+const TIMERS = ["@devts/routing/clock", "@devts/routing/internal"];
 
 /** Parts of `node/` that build on a node. Its core works without them. */
 const ON_TOP =
@@ -178,7 +178,7 @@ function brokenByImport(
   }
   const own = /^@devts\/([^/]+)/.exec(specifier)?.[1];
   if (own !== undefined) {
-    const isExempt = specifier === RATE_LIMIT && !WIRE.test(source.path);
+    const isExempt = TIMERS.includes(specifier) && !WIRE.test(source.path);
     return brokenByOwn(source, own, typeOnly || isExempt);
   }
   return brokenByOthers(source, specifier);

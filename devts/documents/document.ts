@@ -8,6 +8,7 @@
  */
 import { KeyedObject } from "@devts/node/objects";
 import { encodeStateAsUpdate, mergeUpdates } from "yjs";
+import { setBounded } from "@devts/node/internal";
 import { joinParts, lengthOf, PART, type Part, partsOf } from "./parts.ts";
 import { buildDoc } from "./updates.ts";
 
@@ -80,10 +81,7 @@ export class Document extends KeyedObject<DocumentEvent> {
     this.#incomplete.delete(caller);
     const parts = [...before, part];
     if (part.goesOn) {
-      this.#incomplete.set(caller, parts);
-      const [oldest = ""] = this.#incomplete.keys();
-      const isFull = this.#incomplete.size > MAX_INCOMPLETE;
-      if (isFull) this.#incomplete.delete(oldest);
+      setBounded(this.#incomplete, caller, parts, MAX_INCOMPLETE);
       return true;
     }
     this.#append(parts);

@@ -2,6 +2,7 @@
 import type { BackendContext, Outage } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
 import { pause } from "@devts/routing/clock";
+import { backoff } from "@devts/routing/internal";
 import type { Driver } from "./driver.ts";
 import {
   codeOf,
@@ -139,7 +140,7 @@ export class Database {
           return await this.#call(
             call,
             attempt,
-            Math.min(2 ** timeouts, MAX_PATIENCE),
+            backoff(timeouts, 1, MAX_PATIENCE),
           );
         } catch (error) {
           if (signal.aborted) break;
@@ -246,7 +247,7 @@ export class Database {
     const { clock, random } = this.#context;
     const time = kind === "permanent"
       ? PERMANENT_PAUSE
-      : Math.min(MIN_PAUSE * 2 ** attempt, MAX_PAUSE);
+      : backoff(attempt, MIN_PAUSE, MAX_PAUSE);
     return pause(clock, time * (0.5 + random()), signal);
   }
 

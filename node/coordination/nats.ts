@@ -31,6 +31,7 @@ import {
   type NatsServers,
   parseServers,
 } from "@devts/routing/nats";
+import { backoff } from "@devts/routing/internal";
 import { CoordinationError, type CoordinationFailure } from "./errors.ts";
 import type { RegistersContext, RegistersFactory } from "./registers.ts";
 import {
@@ -330,7 +331,7 @@ class NatsSlots implements SlotStore {
     if (isStuck && connection && connection.getServers().length > 1) {
       const now = this.#context.clock.now();
       const { since, tried } = this.#outage ??= { since: now, tried: 0 };
-      if (now - since >= SWITCH_AFTER * 2 ** Math.min(tried, 2)) {
+      if (now - since >= backoff(tried, SWITCH_AFTER, 4 * SWITCH_AFTER)) {
         this.#outage = { since: now, tried: tried + 1 };
         connection.reconnect().catch(() => {});
       }

@@ -8,6 +8,7 @@
  * the node reads the slot and tries again. The table recognizes changes that were made before.
  */
 import { pause } from "@devts/routing/clock";
+import { backoff } from "@devts/routing/internal";
 import { hashText } from "../common/hash.ts";
 import { Reader, Writer } from "../wire/bytes.ts";
 import { readTable, writeTable } from "./wire/register_table.ts";
@@ -276,7 +277,7 @@ class Slot {
         continue;
       }
       if (error.reason !== "changed") {
-        const longest = RETRY_PAUSE * 2 ** Math.min(failures++, 4);
+        const longest = backoff(failures++, RETRY_PAUSE, 16 * RETRY_PAUSE);
         await pause(this.#context.clock, longest * random(), this.#stop.signal);
       }
       this.#expire(error);

@@ -18,6 +18,8 @@
  * {@linkcode WINDOW} apart, as receivers reject others. So further deliveries wait for the oldest.
  */
 import type { LeaveReason, NodeId } from "@devts/routing";
+import { backoff } from "@devts/routing/internal";
+import { majorityOf } from "../common/majority.ts";
 import { writeGroupChoices } from "../wire/group_choice.ts";
 import {
   type Code,
@@ -460,7 +462,7 @@ export class Deliveries {
     if (current === null) return;
     const { to, sequence } = current;
     state.retryAt = now + state.pause * (0.9 + 0.2 * this.#context.random());
-    state.pause = Math.min(LAST_RETRY, 2 * state.pause);
+    state.pause = backoff(1, state.pause, LAST_RETRY);
     const extras = this.#writer.write(
       this.#options.localPeer.peer.incarnation,
       sequence,
@@ -894,7 +896,7 @@ function floorOf(window: SendWindow): number {
 
 function neededOf(acks: Acks, states: number): number {
   if (acks === "all") return states;
-  return acks === "quorum" ? Math.floor(states / 2) + 1 : acks;
+  return acks === "quorum" ? majorityOf(states) : acks;
 }
 
 function missedBy(

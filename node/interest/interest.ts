@@ -8,6 +8,7 @@
  * arrives. Versions are ordered by incarnation, and by sequence within one run of a node.
  */
 import type { Clock, NodeId } from "@devts/routing";
+import { backoff } from "@devts/routing/internal";
 import {
   type Announced,
   CHANGE,
@@ -583,7 +584,7 @@ export class Interest implements Service {
       }
     }
     if (this.#outdated.size === 0) return;
-    this.#pullDelay = Math.min(MAX_PULL_DELAY, 2 * this.#pullDelay);
+    this.#pullDelay = backoff(1, this.#pullDelay, MAX_PULL_DELAY);
     this.#cancelPull = this.#schedulePull();
   }
 
@@ -651,7 +652,7 @@ export class Interest implements Service {
     for (const id of nodes) {
       if (!this.knows(id) && !this.#outdated.has(id)) this.#pull(id);
     }
-    this.#digestDelay = Math.min(MAX_DIGEST_DELAY, 2 * this.#digestDelay);
+    this.#digestDelay = backoff(1, this.#digestDelay, MAX_DIGEST_DELAY);
     this.#scheduleDigest();
   }
 

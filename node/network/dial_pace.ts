@@ -1,3 +1,4 @@
+import { backoff } from "@devts/routing/internal";
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
 import { Fifo } from "../common/fifo.ts";
@@ -56,7 +57,7 @@ export class DialPace {
   /** Time that a handshake may take, in ms. */
   get patience(): number {
     const { handshakeTime } = this.#options.limits;
-    return handshakeTime * Math.min(2 ** this.#timeouts, MAX_PATIENCE);
+    return handshakeTime * backoff(this.#timeouts, 1, MAX_PATIENCE);
   }
 
   /**
@@ -98,7 +99,7 @@ export class DialPace {
   timedOut(): void {
     const { clock, random } = this.#options;
     this.#window = Math.max(1, Math.floor(this.#window / 2));
-    const pause = Math.min(MIN_PAUSE * 2 ** this.#timeouts++, MAX_PAUSE);
+    const pause = backoff(this.#timeouts++, MIN_PAUSE, MAX_PAUSE);
     this.#pausedUntil = clock.now() + pause * (0.5 + random());
   }
 

@@ -17,6 +17,7 @@
  */
 import type { Address, HostAddress, Transport } from "@devts/transport";
 import type { Clock, NodeId, Peer } from "@devts/routing";
+import { backoff } from "@devts/routing/internal";
 import type { Diagnostics } from "../diagnostics.ts";
 import { isLocalhost, portOf, withHost } from "./address.ts";
 import { type Dialer, type DialResult, resultText } from "./dialer.ts";
@@ -180,7 +181,7 @@ export class Seeds {
     cancel();
     const isFound = seed.routes.some((route) => this.#isLinked(route)) &&
       results.every(({ type }) => type === "linked");
-    seed.delay = isFound ? MIN_DELAY : Math.min(seed.delay * 2, MAX_DELAY);
+    seed.delay = isFound ? MIN_DELAY : backoff(1, seed.delay, MAX_DELAY);
     this.#reportAlone(seed);
     this.#schedule(seed);
     return [...results];
@@ -197,7 +198,7 @@ export class Seeds {
     const isNew = result.type === "linked" && !result.isKnown;
     route.probeDelay = isNew
       ? MIN_PROBE_DELAY
-      : Math.min(probeDelay * 2, MAX_PROBE_DELAY);
+      : backoff(1, probeDelay, MAX_PROBE_DELAY);
     route.nextProbe = clock.now() + this.#jitter(route.probeDelay);
     return result;
   }

@@ -1,3 +1,4 @@
+import { backoff } from "../common/timers.ts";
 import { leafCost, MAX_COST } from "./advertisement.ts";
 import { TokenBucket } from "../common/token_bucket.ts";
 import type { RetransmitBuffer } from "./retransmit_buffer.ts";
@@ -122,7 +123,7 @@ export class Neighbour {
     this.#theirHash = hash;
     this.#helloPause = hash === own
       ? MIN_PAUSE
-      : Math.min(MAX_PAUSE, 2 * this.#helloPause);
+      : backoff(1, this.#helloPause, MAX_PAUSE);
     this.#roundTrip = Math.min(this.#roundTrip, now - this.#askedAt);
     this.#answers++;
     return true;

@@ -9,6 +9,7 @@
  * can become the proposer at any time. Two proposers at a time are slow, but correct.
  */
 import { pause } from "@devts/routing/clock";
+import { backoff } from "@devts/routing/internal";
 import { isMajority } from "../../common/majority.ts";
 import { listed } from "../../common/options.ts";
 import { Ballots } from "./ballots.ts";
@@ -425,7 +426,7 @@ export class Proposer {
   }
 
   #pause(failures: number): Promise<void> {
-    const longest = RETRY_PAUSE * 2 ** Math.min(failures, 4);
+    const longest = backoff(failures, RETRY_PAUSE, 16 * RETRY_PAUSE);
     return pause(
       this.#context.clock,
       this.#context.random() * longest,

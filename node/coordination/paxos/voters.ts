@@ -4,6 +4,7 @@
  * `membership.ts`.
  */
 import { pause } from "@devts/routing/clock";
+import { backoff } from "@devts/routing/internal";
 import { setBounded } from "../../common/bounded.ts";
 import { isMajority } from "../../common/majority.ts";
 import { Sleep } from "../../common/sleep.ts";
@@ -242,7 +243,7 @@ export class VoterRegisters implements Registers {
       avoid |= 1 << place;
       place = (place + 1) % voters.length;
       redirects = 0;
-      timeout = Math.min(2 * timeout, MAX_COMMAND_TIMEOUT);
+      timeout = backoff(1, timeout, MAX_COMMAND_TIMEOUT);
       await pause(
         this.#context.clock,
         RETRY_PAUSE * random(),

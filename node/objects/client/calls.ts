@@ -4,6 +4,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
+import { backoff } from "@devts/routing/internal";
 import { outsideRequest } from "../../common/async_context.ts";
 import { IdMap } from "../../common/id_map.ts";
 import type { OpenCall as Settling } from "../../common/watched_promise.ts";
@@ -478,7 +479,7 @@ export class Calls implements CallTarget {
           refusedCall(title, "full", "too many calls of this key wait"),
         );
       default: {
-        const longest = Math.min(MAX_PAUSE, MIN_PAUSE * 2 ** call.attempts);
+        const longest = backoff(call.attempts, MIN_PAUSE, MAX_PAUSE);
         const pause = longest * (0.5 + this.#context.scope.random()) +
           (why === "missing" ? MAX_PAUSE : 0);
         call.node = "";

@@ -7,6 +7,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import TinyQueue from "tinyqueue";
+import { backoff } from "@devts/routing/internal";
 import type { Scope } from "../../behaviours/scope.ts";
 import { OutageError } from "../replication/quorum.ts";
 import type { ExchangeEvents } from "../exchange.ts";
@@ -189,7 +190,7 @@ export class Alarms {
     );
     try {
       if (await own.fire(key, at) || this.#owned.get(partition) !== own) return;
-      const wait = Math.min(MAX_PAUSE, 1_000 * 2 ** failures);
+      const wait = backoff(failures, 1_000, MAX_PAUSE);
       this.set(partition, key, at, failures + 1, scope.wallClock() + wait);
     } catch (error) {
       if (!scope.signal.aborted) scope.fault(error, "an alarm failed");

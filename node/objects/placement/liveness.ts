@@ -3,6 +3,7 @@
  * seconds, so one that keeps callers waiting is asked whether it still runs.
  */
 import { pause } from "@devts/routing/clock";
+import { backoff } from "@devts/routing/internal";
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { wasPaused } from "../../common/pause_detector.ts";
@@ -102,7 +103,7 @@ export class Liveness {
 
   /** Gives nodes more time. An overloaded cluster would move its keys again and again. */
   #answeredLate(): void {
-    this.#timeout = Math.min(2 * this.#timeout, LONGEST_TIMEOUT);
+    this.#timeout = backoff(1, this.#timeout, LONGEST_TIMEOUT);
     this.#lateAt = this.#scope.clock.now();
   }
 }

@@ -8,6 +8,7 @@
  */
 import type { Clock } from "@devts/routing";
 import type { Codec } from "@devts/protocol";
+import { backoff } from "@devts/routing/internal";
 import { nextTurn } from "../../common/turns.ts";
 import type { StoredTable } from "../../storage/types.ts";
 import { StorageError } from "../../storage/types.ts";
@@ -214,7 +215,7 @@ export class Persistence {
     this.#cancelRetry();
     if (this.#closed) return;
     this.#cancelRetry = this.#options.clock.after(this.#retry, work);
-    this.#retry = Math.min(RETRY_MOST, 2 * this.#retry);
+    this.#retry = backoff(1, this.#retry, RETRY_MOST);
   }
 
   #recover(): void {

@@ -7,6 +7,7 @@
  * leaves.
  */
 import { pause } from "@devts/routing/clock";
+import { backoff } from "@devts/routing/internal";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { PauseDetector } from "../../common/pause_detector.ts";
@@ -187,10 +188,8 @@ export class CatchUp {
   /** Repeats a transfer until it succeeds, the member has left, or `isOver`. */
   async #retry(id: string, isOver: () => boolean): Promise<Error | null> {
     const { members } = this.#scope;
-    for (
-      let delay = MIN_RETRY_DELAY;;
-      delay = Math.min(2 * delay, MAX_RETRY_DELAY)
-    ) {
+    for (let failures = 0;; failures++) {
+      const delay = backoff(failures, MIN_RETRY_DELAY, MAX_RETRY_DELAY);
       const attempt = this.#unsynced.get(id);
       const error = await this.fetch(id);
       if (error === null) this.#caughtUp(id, attempt);

@@ -1,0 +1,6 @@
+/**
+ * For the other packages of devts. Applications must not import it: any release may change it.
+ *
+ * @module
+ */
+export { backoff } from "./common/timers.ts";
