@@ -75,6 +75,8 @@ interface WaitingCall {
   readonly node: string;
   /** `true` if the class of the last owner has no such method. */
   readonly isMissing: boolean;
+  /** `true` if it has an idempotency key. */
+  readonly isKeyed: boolean;
 }
 
 /** Returns the error of a call without an answer in time. */
@@ -112,7 +114,7 @@ function whyNoTable(
 
 /** Says why no owner of the key has answered. */
 function whyNoAnswer(
-  { node, isMissing }: WaitingCall,
+  { node, isMissing, isKeyed }: WaitingCall,
   { entry, others, lack, absent }: Situation,
 ): string {
   const start = absent.length > 0 ? `; start ${listed(absent)}` : "";
@@ -123,6 +125,9 @@ function whyNoAnswer(
     return `the key has no owner; check that a majority of its replicas run, ${hint}`;
   }
   const owner = nodeOf(entry.owner);
+  if (isMissing && isKeyed) {
+    return `node "${owner}" has no such method, or a version of devts without idempotencyKey; start it with this version of the application`;
+  }
   if (isMissing) {
     return `the class of node "${owner}" has no such method; start it with this version of the application, or give the two classes different names in node.use()`;
   }

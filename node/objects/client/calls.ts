@@ -12,7 +12,12 @@ import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { type Needed, withoutIt } from "../../behaviours/rollout.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import type { SharedConnection } from "../../shared/connection.ts";
-import type { ReceivedCall, Refused, Reply } from "../wire/call_messages.ts";
+import {
+  KEYED_METHOD,
+  type ReceivedCall,
+  type Refused,
+  type Reply,
+} from "../wire/call_messages.ts";
 import {
   bytesOf,
   type Encoded,
@@ -77,6 +82,11 @@ export interface CallOptions {
   readonly outageTimeout?: number;
   /** Ends the wait: the call rejects with the reason of the signal. The method may still run. */
   readonly signal?: AbortSignal;
+  /**
+   * Lets a call be repeated from any node: for 10 minutes, a call of the same method with this key returns the
+   * first result, and does not run. A call that has neither stored nor emitted anything runs again.
+   */
+  readonly idempotencyKey?: string;
 }
 
 /** Options of {@linkcode Calls}. */
@@ -106,6 +116,8 @@ interface OpenCall extends Settling<unknown> {
   /** All calls of the key. */
   readonly all: CallsOfKey;
   readonly method: string;
+  /** `true` if the first argument is an idempotency key. */
+  readonly isKeyed: boolean;
   args: Encoded;
   readonly begun: number;
   readonly until: number;
@@ -183,15 +195,20 @@ export class Calls implements CallTarget {
     options: CallOptions,
     calledAt: string | null,
   ): Promise<unknown> {
-    const { timeout = this.#context.timeout, signal } = options;
+    const { timeout = this.#context.timeout, signal, idempotencyKey } = options;
+    const isKeyed = idempotencyKey !== undefined;
     try {
       signal?.throwIfAborted();
-      const encoded = this.#encode(key, method, args);
+      const encoded = this.#encode(
+        key,
+        method,
+        isKeyed ? [idempotencyKey, ...args] : args,
+      );
       this.#context.counters.calls++;
       const number = ++this.#last;
       const partition = this.#partitionOf(key);
       const own = this.#context.owned.get(partition);
-      const reply = own && !this.#numbers.has(key)
+      const reply = own && !isKeyed && !this.#numbers.has(key)
         ? this.#callOwn(own, key, number, method, encoded, timeout)
         : null;
       // Most calls of objects on this node end here.
@@ -215,6 +232,7 @@ export class Calls implements CallTarget {
         key,
         all: this.#numbers.of(key),
         method,
+        isKeyed,
         args: encoded,
         begun: now,
         until: now + timeout,
@@ -407,7 +425,8 @@ export class Calls implements CallTarget {
     partition = this.#partitionOf(call.key),
   ): void {
     const { table, counters, scope, owned } = this.#context;
-    const { key, method, args } = call;
+    const { key, args } = call;
+    const method = call.isKeyed ? KEYED_METHOD + call.method : call.method;
     if (call.attempts > 0) {
       counters.retries++;
       call.cancel();
@@ -476,7 +495,13 @@ export class Calls implements CallTarget {
       case "full":
         return this.#reject(
           call,
-          refusedCall(title, "full", "too many calls of this key wait"),
+          refusedCall(
+            title,
+            "full",
+            call.isKeyed
+              ? "too many calls of this key wait, or had an idempotencyKey within a minute"
+              : "too many calls of this key wait",
+          ),
         );
       default: {
         const longest = backoff(call.attempts, MIN_PAUSE, MAX_PAUSE);

@@ -6,7 +6,7 @@ import type { Codec } from "@devts/protocol";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { describeThrown } from "../../errors.ts";
-import type { Reply } from "../wire/call_messages.ts";
+import { KEYED_METHOD, type Reply } from "../wire/call_messages.ts";
 import {
   type Encoded,
   encodedIn,
@@ -19,6 +19,7 @@ import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
 import {
   DATA,
   explainFrozen,
+  isKey,
   KeyStore,
   type StoredObject,
 } from "./key_store.ts";
@@ -34,9 +35,16 @@ import {
   type KeyReplicationContext,
   type ReplicatedObject,
 } from "../replication/key_replication.ts";
+import { isKeyed } from "./keyed_results.ts";
 import { errorOf, withoutLines } from "./method_errors.ts";
 import { encodeError, encodeResult } from "./replies.ts";
-import { type CallId, type ExpiryOf, RESULT, Results } from "./results.ts";
+import {
+  type CallId,
+  type ExpiryOf,
+  keyedId,
+  RESULT,
+  Results,
+} from "./results.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
 
 /** Maximum number of calls of an object that run or whose replies wait. */
@@ -134,6 +142,8 @@ export class LiveObject
   /** `true` until a method has returned, or has reached its first `await`. */
   #isInMethod = false;
   #events: ObjectEvent[] = [];
+  /** Number of events so far. A call with an idempotency key that emits one must not run again. */
+  #emitted = 0;
   #isPublishing = false;
   #isGone = false;
   /** `true` from a failure of `onWatch`, which is logged once, to its next success. */
@@ -151,12 +161,14 @@ export class LiveObject
     this.#alarm = head.alarm;
     this.store = new KeyStore(this, context);
     this.used = context.ticks.now;
+    const now = context.clock.now();
+    const timeOfDay = context.wallClock();
     for (const [name, value] of rows) {
       if (value === null) continue;
       const rest = name.slice(1);
       if (name[0] === DATA) this.store.restore(rest, value);
       else if (name[0] === RESULT) {
-        this.#results.restore(rest, value, expiryOf);
+        this.#results.restore(rest, value, expiryOf, now, timeOfDay);
         this.#hasResults = true;
       }
     }
@@ -225,6 +237,7 @@ export class LiveObject
     args: readonly unknown[],
   ): Reply | Promise<Reply> {
     const { methods } = this.#context;
+    if (method.startsWith(KEYED_METHOD)) return this.#callKeyed(method, args);
     const known = this.#hasResults ? this.#results.find(id) : undefined;
     if (known === "late") return known;
     if (known === null) return this.#whenCurrent("interrupted");
@@ -234,6 +247,9 @@ export class LiveObject
     if (this.#waiting >= MAX_CALLS) return "full";
     if (!methods.has(method)) return "missing";
     const now = this.#use();
+    const hasKey = isKeyed(id.caller);
+    if (hasKey && !this.#results.hasKeyedRoom(now)) return "full";
+    const emitted = hasKey ? this.#emitted : Infinity;
     if (this.#hasResults) this.#results.received(id, now);
     let value: unknown;
     const isNested = this.#isInMethod;
@@ -241,23 +257,40 @@ export class LiveObject
     try {
       value = this.#run(method, args);
     } catch (error) {
-      return this.#end(id, this.#thrown(method, error), false);
+      return this.#end(
+        id,
+        this.#thrown(method, error),
+        this.#emitted > emitted,
+      );
     } finally {
       this.#isInMethod = isNested;
     }
     if (!isThenable(value)) {
       const result = this.#encode(method, value);
+      if (this.#emitted > emitted) return this.#end(id, result, true);
       const isRead = !this.#hasChanges && this.replicas.isCommitted;
       return isRead ? result : this.#end(id, result);
     }
-    return this.#await(id, method, value);
+    return this.#await(id, method, value, emitted);
   }
 
-  /** Waits for an asynchronous method. */
+  /** Calls a method under its idempotency key, in place of the id that its caller gave it. */
+  #callKeyed(
+    name: string,
+    [key, ...args]: readonly unknown[],
+  ): Reply | Promise<Reply> {
+    const method = name.slice(KEYED_METHOD.length);
+    const { methods, wallClock } = this.#context;
+    if (!isKey(key) || !methods.has(method)) return "missing";
+    return this.call(keyedId(method, key, wallClock()), method, args);
+  }
+
+  /** Waits for an asynchronous method. Its result is stored if there are more than `emitted` events by then. */
   #await(
     id: CallId,
     method: string,
     value: PromiseLike<unknown>,
+    emitted: number,
   ): Promise<Reply> {
     if (this.#hasChanges) this.#flushLater();
     const { promise, resolve, reject } = Promise.withResolvers<Reply>();
@@ -277,7 +310,8 @@ export class LiveObject
       this.isRunning = this.#running.size + this.#hooks.size > 0;
       this.#waiting--;
       this.#use();
-      Promise.resolve(this.#end(id, result, call.hasStored))
+      const hasEffect = call.hasStored || this.#emitted > emitted;
+      Promise.resolve(this.#end(id, result, hasEffect))
         .then(resolve, reject);
     };
     value.then(
@@ -558,6 +592,7 @@ export class LiveObject
     const data = this.#context.codec.encode(event);
     const n = this.#context.numberEvent(this.key);
     if (n === null || this.#isGone) return;
+    this.#emitted++;
     this.#events.push([n, data]);
     if (!this.#isPublishing) this.#publish();
   }
@@ -630,7 +665,7 @@ async function afterMethod(): Promise<void> {
 }
 
 function nameOf({ caller, number }: CallId): string {
-  return `${caller}/${number}`;
+  return isKeyed(caller) ? caller : `${caller}/${number}`;
 }
 
 /** Calls a method. Logged stacks end at this function: see `HANDLER_CALL`. */

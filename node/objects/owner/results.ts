@@ -11,6 +11,13 @@ import {
   lengthOf,
 } from "../wire/encoded_values.ts";
 import type { Row } from "../wire/replica.ts";
+import {
+  isKeyed,
+  KEEP,
+  KEYED,
+  KeyedResults,
+  type StoredResult,
+} from "./keyed_results.ts";
 
 /** First character of the names of results among all rows of a key. */
 export const RESULT = "r";
@@ -33,17 +40,19 @@ export interface CallId {
   readonly timeout: number;
 }
 
+/** Returns the id under which a call with an idempotency key is stored. */
+export function keyedId(method: string, key: string, time: number): CallId {
+  return {
+    caller: `${KEYED}${method} ${key}`,
+    number: Math.max(0, Math.floor(time)),
+    lowest: 0,
+    received: [],
+    timeout: KEEP,
+  };
+}
+
 /** Returns a time in ms by which the caller of a stored call with this timeout has given up. */
 export type ExpiryOf = (timeout: number) => number;
-
-/** A stored result. */
-interface StoredResult {
-  /** Position of its row among those of all results. */
-  readonly position: number;
-  readonly row: Uint8Array;
-  /** Start of the result in the row. There is none if the call still runs. */
-  readonly start: number;
-}
 
 interface Caller {
   /** The results by the number of the call. */
@@ -66,6 +75,8 @@ export class Results {
   /** Positions of the rows that have changed. */
   #changes = new Set<number>();
   #expires = Infinity;
+  /** `null` until a call has an idempotency key. */
+  #keyed: KeyedResults | null = null;
 
   /** Returns true if there are no stored results. */
   get isEmpty(): boolean {
@@ -74,7 +85,7 @@ export class Results {
 
   /** Time from which no caller asks for a result, in ms. */
   get neededUntil(): number {
-    let until = -Infinity;
+    let until = this.#keyed?.neededUntil ?? -Infinity;
     for (const caller of this.#callers.values()) {
       if (caller.results.size > 0) until = Math.max(until, caller.until);
     }
@@ -82,15 +93,32 @@ export class Results {
   }
 
   /** Adds a row that was loaded. `expiryOf` returns when the caller of a call with a timeout has given up. */
-  restore(name: string, row: Uint8Array, expiryOf: ExpiryOf): void {
+  restore(
+    name: string,
+    row: Uint8Array,
+    expiryOf: ExpiryOf,
+    now: number,
+    timeOfDay: number,
+  ): void {
     const position = Number(name);
     this.#rows.set(position, row);
     this.#end = Math.max(this.#end, position + 1);
     const reader = new Reader(row);
     const timeout = reader.u48();
     const number = reader.u48();
-    const caller = this.#callerOf(reader.text(), expiryOf(timeout));
-    caller.results.set(number, { position, row, start: reader.at });
+    const caller = reader.text();
+    const result = { position, row, start: reader.at };
+    if (isKeyed(caller)) {
+      const age = Math.max(0, timeOfDay - number);
+      return this.#keyedResults().set(caller, result, now - age);
+    }
+    const until = Math.min(expiryOf(timeout), now + timeout);
+    this.#callerOf(caller, until).results.set(number, result);
+  }
+
+  /** Returns false if there are too many results of calls with an idempotency key to add one. */
+  hasKeyedRoom(now: number): boolean {
+    return this.#keyed?.expire(now) ?? true;
   }
 
   /**
@@ -99,12 +127,12 @@ export class Results {
    */
   find({ caller, number }: CallId): Uint8Array | null | undefined | "late" {
     const known = this.#callers.get(caller);
-    if (!known) return undefined;
-    const result = known.results.get(number);
+    const result = known ? known.results.get(number) : this.#keyed?.get(caller);
     if (result) {
       const { row, start } = result;
       return row.length > start ? row.subarray(start) : null;
     }
+    if (!known) return undefined;
     const isLate = number < known.lowest || known.received.has(number);
     return isLate ? "late" : undefined;
   }
@@ -147,17 +175,22 @@ export class Results {
     const start = writer.at - from;
     if (result) appendEncoded(writer, result);
     const row = writer.view(from);
-    const known = this.#callerOf(caller, now + timeout);
-    known.lowest = Math.max(known.lowest, lowest);
-    const position = known.results.get(number)?.position ?? this.#free.pop() ??
-      this.#end++;
-    known.results.set(number, { position, row, start });
+    const known = isKeyed(caller)
+      ? null
+      : this.#callerOf(caller, now + timeout);
+    const before = known ? known.results.get(number) : this.#keyed?.get(caller);
+    const position = before?.position ?? this.#free.pop() ?? this.#end++;
+    if (known) {
+      known.lowest = Math.max(known.lowest, lowest);
+      known.results.set(number, { position, row, start });
+    } else this.#keyedResults().set(caller, { position, row, start }, now);
     this.#rows.set(position, row);
     this.#changes.add(position);
   }
 
   /** Deletes the results of callers that have given up, with the next changes. */
   expire(now: number): void {
+    this.#keyed?.expire(now);
     if (now < this.#expires) return;
     this.#expires = Infinity;
     for (const [name, caller] of this.#callers) {
@@ -194,9 +227,17 @@ export class Results {
     const result = results.get(number);
     if (!result) return;
     results.delete(number);
-    this.#rows.delete(result.position);
-    this.#free.push(result.position);
-    this.#changes.add(result.position);
+    this.#deleteRow(result.position);
+  }
+
+  #deleteRow(position: number): void {
+    this.#rows.delete(position);
+    this.#free.push(position);
+    this.#changes.add(position);
+  }
+
+  #keyedResults(): KeyedResults {
+    return this.#keyed ??= new KeyedResults((at) => this.#deleteRow(at));
   }
 
   #callerOf(name: string, until: number): Caller {

@@ -27,6 +27,12 @@ const CALL_SIZE = 64;
 /** Length of all that surrounds a result, in bytes. */
 const REPLY_SIZE = 16;
 
+/**
+ * Precedes the method of a call whose first argument is its idempotency key. An owner that does not know
+ * such keys finds no method of that name, so it never runs the call without the key.
+ */
+export const KEYED_METHOD = "idempotent ";
+
 /** First byte of a result. */
 export const VALUE = 0;
 export const NOTHING = 1;
