@@ -54,3 +54,15 @@ export {
   type SentChange,
   type Term,
 } from "./objects/wire/replica.ts";
+export { inParallel } from "./common/in_parallel.ts";
+export { listKeys, type ObjectRows, readRows } from "./objects/admin/browse.ts";
+export { AdminClient, type Feature } from "./objects/admin/client.ts";
+export * from "./objects/admin/entries.ts";
+export { builtIn, type RestoreRules } from "./objects/admin/traits.ts";
+export {
+  describeFreeze,
+  type Freeze,
+  isRestoring,
+} from "./objects/placement/freeze.ts";
+export { epochAt } from "./objects/placement/restore.ts";
+export { partitionOf } from "./objects/placement/table.ts";

@@ -550,7 +550,7 @@ export class Messenger implements ScopeHost {
 
 /** Returns what features know of their node. */
 function nodeInternals(
-  { storage, voters }: NodeParts,
+  { storage, voters, acceptLoss = false }: NodeParts,
   network: Network,
   behaviours: Behaviours,
 ): NodeInternals {
@@ -560,6 +560,7 @@ function nodeInternals(
   return {
     storage,
     voters,
+    acceptLoss,
     mayListenOutside: network.policy.security !== null ||
       network.policy.insecure,
     isLinkedByRouter: Boolean(network.linking),

@@ -542,6 +542,8 @@ export interface NodeParts {
   readonly storage?: Storage | undefined;
   /** The voters that features inherit. */
   readonly voters?: readonly string[] | undefined;
+  /** The `acceptLoss` that features inherit. */
+  readonly acceptLoss?: boolean | undefined;
   /** Limits of the node. */
   readonly limits: NodeLimits;
   /**

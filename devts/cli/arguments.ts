@@ -9,14 +9,17 @@ export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
     ...[
       ...["join", "cluster", "authority", "timeout", "listen", "port", "count"],
       ...["rate", "size", "seconds", "days", "emit", "handle"],
-      ...["id", "key", "delay", "priority"],
+      ...["id", "key", "delay", "priority", "skip"],
       "schema",
       "role",
     ].map((name) => [name, []] as const),
   ]);
 
 /** The options with a list of names. If they are repeated, all names count. */
-const LISTS: readonly string[] = ["emit", "handle"];
+const LISTS: readonly string[] = ["emit", "handle", "skip"];
+
+/** The options without a value. */
+export const FLAGS: readonly string[] = ["json", "help", "freeze", "overwrite"];
 
 /** Matches values that begin with "-" as options do: numbers, and 1 of 64 public keys. */
 const VALUE = /^-(?:\.?\d|[\w-]{42}$)/;
@@ -32,6 +35,8 @@ export interface Arguments {
   readonly args: readonly string[];
   readonly isJson: boolean;
   readonly isHelp: boolean;
+  /** Returns true if an option without a value is given. */
+  flag(name: string): boolean;
   /**
    * Returns the text of an option; `undefined` if it is not given. The last one counts if it is
    * repeated, unless it is a list.
@@ -62,15 +67,23 @@ export interface Command {
  */
 export function readArguments(given: readonly string[]): Arguments {
   const names = [...OPTIONS.keys()];
+  // The parser reads every value but "false" as true.
+  const valued = given.find((arg) =>
+    /^--(freeze|overwrite)=(?!(true|false)$)/.test(arg)
+  );
+  if (valued) {
+    throw new UsageError(`The option ${valued.split("=")[0]} takes no value`);
+  }
   const marked = given.map((arg) => VALUE.test(arg) ? MARK + arg : arg);
-  const { _, json, help, h, ...options } = parseArgs(marked, {
+  const { _, h, ...options } = parseArgs(marked, {
     string: ["_", ...names],
     collect: LISTS,
-    boolean: ["json", "help", "h"],
+    boolean: [...FLAGS, "h"],
   });
   for (const [name, value] of Object.entries(options)) {
+    if (FLAGS.includes(name)) continue;
     if (!OPTIONS.has(name)) {
-      const known = [...names, "json", "help"];
+      const known = [...names, ...FLAGS];
       throw new UsageError(
         `Unknown option --${name}${hintFor(name, known, "--")}`,
       );
@@ -79,6 +92,7 @@ export function readArguments(given: readonly string[]): Arguments {
       throw new UsageError(`The option --${name} needs a value`);
     }
   }
+  const flag = (name: string): boolean => options[name] === true;
   const text = (name: string): string | undefined => {
     const { [name]: value } = options;
     const texts = [value].flat().filter((one) => typeof one === "string");
@@ -87,8 +101,9 @@ export function readArguments(given: readonly string[]): Arguments {
   };
   return {
     args: _.map((arg) => String(arg).replace(MARK, "")),
-    isJson: json === true,
-    isHelp: help === true || h === true,
+    isJson: flag("json"),
+    isHelp: flag("help") || h === true,
+    flag,
     text,
     number(name, usual, max = Number.MAX_SAFE_INTEGER) {
       const value = Number(text(name) ?? usual);

@@ -14,22 +14,17 @@ import {
   parseJson,
   UsageError,
 } from "./arguments.ts";
+import { BACKUP_COMMANDS } from "./backup.ts";
 import { runBench } from "./bench.ts";
-import { joinCluster } from "./cluster_session.ts";
+import { joinCluster, type Session } from "./cluster_session.ts";
 import { JOB_COMMANDS } from "./jobs.ts";
 import { readValue, writeMap } from "./map_file.ts";
+import { OBJECT_COMMANDS } from "./objects.ts";
 import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
 import { remove } from "./remove.ts";
 import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
 import { servePage } from "../inspect/server.ts";
 import { readText } from "../compose/key_files.ts";
-
-/** A node in the cluster, and the arguments of a command. */
-interface Session extends Arguments {
-  readonly node: Node;
-  /** Time limit in ms. */
-  readonly timeout: number;
-}
 
 /** The commands that join a cluster. */
 export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
@@ -69,9 +64,9 @@ export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
     "retires a storage server for good, running or not, and waits until\nevery key has its replicas again; pass the whole ID",
     remove,
   ),
-  ...JOB_COMMANDS.map(({ name, args, about, run }) =>
-    inCluster(name, args, about, run)
-  ),
+  ...[...OBJECT_COMMANDS, ...JOB_COMMANDS, ...BACKUP_COMMANDS].map((
+    { name, args, about, run },
+  ) => inCluster(name, args, about, run)),
   inCluster("emit", "NAME [DATA]", "sends an event", emit),
   inCluster(
     "request",

@@ -14,6 +14,21 @@ import { createNode } from "../compose/create_node.ts";
 import { exitOnSignal } from "../compose/shutdown.ts";
 import { type Arguments, hintFor, UsageError } from "./arguments.ts";
 
+/** A node in the cluster, and the arguments of a command. */
+export interface Session extends Arguments {
+  readonly node: Node;
+  /** Time limit in ms. */
+  readonly timeout: number;
+}
+
+/** A command that needs a {@linkcode Session}. */
+export interface SessionCommand {
+  readonly name: string;
+  readonly args: string;
+  readonly about: string;
+  readonly run: (session: Session) => Promise<void>;
+}
+
 const ROUTERS: ReadonlyMap<string, () => RouterFactory> = new Map([
   ["peer", peerRouter],
   ["hop", hopRouter],

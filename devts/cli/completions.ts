@@ -1,5 +1,5 @@
 /** Scripts that complete the command line in a shell. */
-import { OPTIONS, UsageError } from "./arguments.ts";
+import { FLAGS, OPTIONS, UsageError } from "./arguments.ts";
 
 /**
  * Returns the script that completes the command `devts` in a shell.
@@ -42,9 +42,7 @@ function wordsOf(
 
 function bashScript(commands: readonly string[]): string {
   const words = wordsOf(commands);
-  const options = [...OPTIONS.keys(), "json", "help"].map((name) =>
-    `--${name}`
-  );
+  const options = [...OPTIONS.keys(), ...FLAGS].map((name) => `--${name}`);
   const values = [...OPTIONS].map(([name, values]) =>
     values === "files"
       ? `    --${name}) COMPREPLY=($(compgen -f -- "$word")) ;;`
@@ -93,7 +91,6 @@ function fishScript(commands: readonly string[]): string {
       `complete -c devts -l ${name} ` +
       (values === "files" ? "-rF" : `-x -a "${values.join(" ")}"`)
     ),
-    "complete -c devts -l json",
-    "complete -c devts -l help",
+    ...FLAGS.map((name) => `complete -c devts -l ${name}`),
   ].join("\n");
 }

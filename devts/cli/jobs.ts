@@ -1,31 +1,17 @@
 // deno-lint-ignore-file no-console -- writes for a person
 
 /** The commands `devts jobs …`, which show and repair queues. */
-import type { Node, Scope } from "@devts/node";
-import { printable, quoted, reasonOf } from "@devts/node/internal";
+import type { Scope } from "@devts/node";
+import { printable, quoted } from "@devts/node/internal";
 import { type CommandEvents, commandScope } from "../jobs/commands.ts";
 import { FILTERS } from "../jobs/options.ts";
 import type { AddOptions, Job, JobFilter, JobStatus } from "../jobs/types.ts";
-import { type Arguments, hintFor, parseJson, UsageError } from "./arguments.ts";
-import { readValue, writeValue } from "./map_file.ts";
-import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
+import { hintFor, UsageError } from "./arguments.ts";
+import type { Session, SessionCommand } from "./cluster_session.ts";
+import { printJson, printTable, showProgress } from "./output.ts";
+import { dataOf, plainOf, textOf } from "./values.ts";
 
 type AnyJob = Job<unknown, unknown>;
-
-/** A node in the cluster, and the arguments of a command. */
-interface Session extends Arguments {
-  readonly node: Node;
-  /** Time limit in ms. */
-  readonly timeout: number;
-}
-
-/** A command that needs a {@linkcode Session}. */
-interface JobCommand {
-  readonly name: string;
-  readonly args: string;
-  readonly about: string;
-  readonly run: (session: Session) => Promise<void>;
-}
 
 /** A queue, and a node that has it. */
 interface Target {
@@ -47,7 +33,7 @@ const STATUSES: readonly JobStatus[] = [
 const CELL = 50;
 
 /** The commands for jobs. */
-export const JOB_COMMANDS: readonly JobCommand[] = [
+export const JOB_COMMANDS: readonly SessionCommand[] = [
   {
     name: "jobs list",
     args: "[QUEUE] [STATE]",
@@ -336,38 +322,12 @@ function numberOf({ text }: Session, name: string): number {
   throw new UsageError(`--${name} must be a number`);
 }
 
-/** Reads data as `textOf` writes it. A mistake in JSON must not turn the data of a job into a string. */
-function dataOf(text: string | undefined): unknown {
-  if (text === undefined) return undefined;
-  try {
-    return readValue(parseJson(text));
-  } catch (error) {
-    if (!/^\s*'?[{["]/.test(text)) return text;
-    throw new UsageError(
-      `DATA is no valid JSON: ${
-        reasonOf(error)
-      }; put it in single quotes, such as '{"to":"ada"}'`,
-    );
-  }
-}
-
-/** Returns a value as JSON, with stand-ins for dates, bytes and the like where possible. */
-function textOf(value: unknown): string {
-  try {
-    return value === undefined ? "" : writeValue(value);
-  } catch {
-    return jsonOf(value);
-  }
-}
-
 function exported(job: AnyJob): AnyJob {
-  const plain = (value: unknown): unknown =>
-    JSON.parse(textOf(value) || "null");
   return {
     ...job,
-    data: plain(job.data),
-    result: plain(job.result),
-    progress: plain(job.progress),
+    data: plainOf(job.data),
+    result: plainOf(job.result),
+    progress: plainOf(job.progress),
   };
 }
 

@@ -70,6 +70,13 @@ export interface NodeOptions {
    */
   readonly voters?: readonly string[] | undefined;
   /**
+   * With `sqlite()`: lets all features continue with the data that is left after a majority of the disks was
+   * lost. Set it for one start, as the last acknowledged writes may be gone.
+   *
+   * @default {false}
+   */
+  readonly acceptLoss?: boolean | undefined;
+  /**
    * Transport that connects the node to others.
    *
    * @default {tcp(), or websocket() in a browser}
@@ -271,6 +278,7 @@ export const OPTIONS: OptionNames<NodeOptions> = {
   id: true,
   storage: true,
   voters: true,
+  acceptLoss: true,
   transport: true,
   plugins: true,
   linkPlugins: true,
@@ -368,6 +376,7 @@ export function compose(
     meta: options.meta,
     storage: options.storage,
     voters: options.voters,
+    acceptLoss: options.acceptLoss,
     limits,
     slowLink: options.slowLink ?? "drop-newest",
     ...(options.contract && { contract: options.contract }),

@@ -8,6 +8,7 @@
  */
 import type { Behaviour, Scope } from "@devts/node";
 import {
+  builtIn,
   checkObjectsOptions,
   isKey,
   OBJECTS_OPTIONS,
@@ -167,7 +168,7 @@ class NodeDocuments implements Documents {
 
   constructor(scope: Scope, options: DocumentsOptions) {
     this.#scope = scope;
-    this.#documents = scope.use("all", objects(Document, options));
+    this.#documents = scope.use("all", objects(builtIn(Document), options));
     this.#reports = new Reports(scope);
     this.#maxSize = options.maxSize ?? MAX_SIZE;
     scope.defer(() => {

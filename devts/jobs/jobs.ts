@@ -1,6 +1,7 @@
 /** The feature `jobs()`: adds jobs to a queue, and processes them. */
 import type { Behaviour, Scope } from "@devts/node";
 import {
+  builtIn,
   checkObjectsOptions,
   connectionOf,
   optionsError,
@@ -36,6 +37,7 @@ import { decode, Payloads } from "./payloads.ts";
 import { type Queue, queueClass } from "./queue.ts";
 import { QueueClient } from "./queue_client.ts";
 import { addQueue, type AnyQueue, type JobTracer } from "./queues.ts";
+import { RESTORE_RULES } from "./restore.ts";
 import { QUEUE_KEY, type WorkerName } from "./rows.ts";
 import type {
   AddOptions,
@@ -148,7 +150,14 @@ function partsOf(
     openResults.listen();
     openResults.catchUp();
   }
-  const queues = scope.use("jobs", singleObject(Class, options, scope.name));
+  const queues = scope.use(
+    "jobs",
+    singleObject(
+      builtIn(Class, { restore: RESTORE_RULES }),
+      options,
+      scope.name,
+    ),
+  );
   const client = new QueueClient(scope, queues, rules);
   return {
     scope,

@@ -20,6 +20,7 @@ export interface NodeInternals {
   /** The options of the node that its features inherit. */
   readonly storage: Storage | undefined;
   readonly voters: readonly string[] | undefined;
+  readonly acceptLoss: boolean;
   /** `true` if the node may listen outside loopback. */
   readonly mayListenOutside: boolean;
   /** `true` if the router opens its own links, so that nobody dials. */

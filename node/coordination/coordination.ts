@@ -19,7 +19,7 @@ import {
 } from "./counters.ts";
 import { ClosedError } from "../errors.ts";
 import { CoordinationError } from "./errors.ts";
-import { decidersOf } from "./inheritance.ts";
+import { acceptsLoss, decidersOf } from "./inheritance.ts";
 import { Jobs } from "./jobs.ts";
 import { PREFIX } from "./keys.ts";
 import { type Lease, type Lock, Locks } from "./locks.ts";
@@ -126,7 +126,7 @@ export function coordination(
     const own = registers?.(scope) ?? voterRegisters(scope, voters ?? [], {
       storage,
       isSole: isSole ?? false,
-      acceptsLoss: options.acceptLoss ?? false,
+      acceptsLoss: acceptsLoss(scope, options),
       commandTimeout,
       counters,
     });

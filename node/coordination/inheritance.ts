@@ -1,9 +1,10 @@
-/** Completes the options of a feature with the `storage` and `voters` of its node. Its own options win. */
+/** Completes the options of a feature with the `storage`, `voters` and `acceptLoss` of its node. Its own options win. */
 import type { Scope } from "../behaviours/scope.ts";
 import { internalsOf } from "../behaviours/scope_internals.ts";
 import { checkList, checkStorage } from "../common/options.ts";
 import { connectionOf, isShared } from "../shared/connection.ts";
 import type { Storage } from "../storage/types.ts";
+import type { NodeParts } from "../types.ts";
 import type { Registers, RegistersFactory } from "./registers.ts";
 import { sharedRegisters } from "./shared_registers.ts";
 
@@ -18,12 +19,19 @@ type AnyScope = Pick<Scope, "id" | "name">;
 
 /** @throws {TypeError} If a node cannot have this storage and these voters. */
 export function checkNodeBacking(
-  { storage, voters }: {
-    readonly [K in "storage" | "voters"]?: Backing[K] | undefined;
-  },
+  { storage, voters, acceptLoss = false }: Pick<
+    NodeParts,
+    "storage" | "voters" | "acceptLoss"
+  >,
 ): void {
   const call = "Cannot create a node: ";
   checkStorage(call, storage);
+  // The string "false" of an environment variable would count as true.
+  if (typeof acceptLoss !== "boolean") {
+    throw new TypeError(
+      `${call}acceptLoss must be true or false; write \`process.env.ACCEPT_LOSS === "true"\``,
+    );
+  }
   if (voters === undefined) return;
   checkList("voters", voters, "a list of ids");
   if (!isShared(storage)) return;
@@ -38,6 +46,14 @@ export function storageOf(
   options: { readonly storage?: Storage },
 ): Storage | undefined {
   return options.storage ?? internalsOf(scope).node.storage;
+}
+
+/** Returns true if a feature continues without the data of lost disks, by its own option or that of its node. */
+export function acceptsLoss(
+  scope: object,
+  options: { readonly acceptLoss?: boolean },
+): boolean {
+  return options.acceptLoss ?? internalsOf(scope).node.acceptLoss;
 }
 
 /**

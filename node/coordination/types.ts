@@ -20,7 +20,7 @@ export interface CoordinationOptions {
    * files were restored from copies, or if only one is left. Also to begin without the voters of other
    * servers that this one has used.
    *
-   * @default {false}
+   * @default {that of the node}
    */
   readonly acceptLoss?: boolean;
   /** Another system that decides, instead of voters, such as `natsRegisters()`. */

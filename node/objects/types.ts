@@ -37,7 +37,7 @@ export interface ObjectsOptions {
    * its disks is lost. Use it for data that may be lost, such as that of `memoryStorage()`, and to start
    * with copies of the files after all disks were lost.
    *
-   * @default {false}
+   * @default {that of the node}
    */
   readonly acceptLoss?: boolean;
   /**

@@ -1,5 +1,5 @@
 /** The count of one key, as an object with replicas. */
-import { SCANNED } from "@devts/node/internal";
+import { builtIn, SCANNED } from "@devts/node/internal";
 import { KeyedObject, type ObjectClass } from "@devts/node/objects";
 import type { Hit, Taken } from "../counts.ts";
 import { countOf, SLICES, Tally } from "../tally.ts";
@@ -31,13 +31,14 @@ export interface CountContext {
 
 /** Returns the class of the counts. */
 export function countClass(context: CountContext): ObjectClass<Count> {
-  return class RateLimitCount extends Count {
+  class RateLimitCount extends Count {
     static readonly [SCANNED] = true;
 
     constructor() {
       super(context);
     }
-  };
+  }
+  return builtIn(RateLimitCount, { isTransient: true });
 }
 
 /**

@@ -56,7 +56,7 @@ export class StoredCounts implements Counts {
       "counts",
       objects(countClass(context), {
         // A server that restarts has lost the counts in its memory.
-        acceptLoss: isVolatile,
+        ...isVolatile && { acceptLoss: true },
         idle: IDLE,
         ...options,
         storage: options.storage ?? fallback,

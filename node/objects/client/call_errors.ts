@@ -2,6 +2,7 @@
 import { listed } from "../../common/options.ts";
 import type { Lack } from "./outages.ts";
 import { InterruptedError, ObjectError, TimeoutError } from "../errors.ts";
+import { describeFreeze, type Freeze } from "../placement/freeze.ts";
 import { nodeOf, type PartitionEntry } from "../placement/table.ts";
 
 /** Why nobody answers if this node knows no more. */
@@ -58,6 +59,7 @@ interface Situation {
   /** The cause, if the shared storage is the cause or shows it. */
   readonly known: string | null;
   readonly hasTable: boolean;
+  readonly freeze: Freeze | undefined;
   /** The partition of the key, if this node knows a table. */
   readonly entry: PartitionEntry | undefined;
   /** The needed nodes that run without these objects. */
@@ -115,8 +117,9 @@ function whyNoTable(
 /** Says why no owner of the key has answered. */
 function whyNoAnswer(
   { node, isMissing, isKeyed }: WaitingCall,
-  { entry, others, lack, absent }: Situation,
+  { entry, others, lack, absent, freeze }: Situation,
 ): string {
+  if (freeze) return describeFreeze(freeze);
   const start = absent.length > 0 ? `; start ${listed(absent)}` : "";
   const hint = `and have not lost their disks${start}`;
   if (others !== "") return withoutObjects(others);

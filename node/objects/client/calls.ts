@@ -610,6 +610,7 @@ export class Calls implements CallTarget {
       others,
       voters,
       hasTable: table.current !== null,
+      freeze: table.current?.freeze,
       lack: this.#lackOf(call),
       absent: voters.filter((id) => isAway(scope, id)),
     });

@@ -100,6 +100,13 @@ export class KeyStore implements Store {
     this.#put(name, { bytes, value: undefined, state: "encoded" });
   }
 
+  /** Sets a row to a value that is encoded already. */
+  setBytes(name: string, bytes: Uint8Array): void {
+    if (!this.#object.change()) return;
+    this.restore(name, bytes);
+    this.#changes.set(name, bytes);
+  }
+
   /** Adds the changed rows to `rows`. They have a version from now on. */
   takeChanges(rows: Row[]): void {
     for (const [name, value] of this.#changes) rows.push([DATA + name, value]);
@@ -161,11 +168,11 @@ export class KeyStore implements Store {
   }
 
   list<T>(prefix = "", range: RowRange = {}): T[] {
-    return this.#find(prefix, range).map((name) => this.get<T>(name) as T);
+    return this.names(prefix, range).map((name) => this.get<T>(name) as T);
   }
 
   entries<T>(prefix = "", range: RowRange = {}): [string, T][] {
-    return this.#find(prefix, range).map((name) => [
+    return this.names(prefix, range).map((name) => [
       name,
       this.get<T>(name) as T,
     ]);
@@ -209,7 +216,8 @@ export class KeyStore implements Store {
     return copy;
   }
 
-  #find(prefix: string, { first, last, after, before }: RowRange): string[] {
+  /** Returns the names of the rows that `entries` returns. */
+  names(prefix: string, { first, last, after, before }: RowRange): string[] {
     const names = this.#names ??= new SortedKeys(this.#rows, compareNames);
     const isBeforeStart = (name: string): boolean =>
       name < prefix || after !== undefined && name <= after;

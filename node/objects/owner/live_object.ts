@@ -588,6 +588,13 @@ export class LiveObject
     this.#isAlarmChanged = true;
   }
 
+  /** Sets the alarm that a backup has, at any time in the past. */
+  restoreAlarm(time: number): void {
+    if (!this.change()) return;
+    this.#alarm = time;
+    this.#isAlarmChanged = true;
+  }
+
   emit(event: unknown): void {
     const data = this.#context.codec.encode(event);
     const n = this.#context.numberEvent(this.key);

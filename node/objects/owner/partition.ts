@@ -38,6 +38,7 @@ import {
   type Answer,
   type Head,
   isOk,
+  type KeyHead,
   type Replica,
   type Term,
 } from "../wire/replica.ts";
@@ -78,6 +79,8 @@ export class OwnedPartition {
   readonly quorum: Quorum;
   /** `true` while replicas are repaired, or the partition is handed off. */
   isBusy = false;
+  /** `true` if no code of the application runs in this epoch: see `freeze.ts`. */
+  isFrozen = false;
   readonly #context: PartitionContext;
   readonly #live: LiveObjectContext & AntiEntropyContext;
   readonly #antiEntropy: AntiEntropy;
@@ -180,6 +183,7 @@ export class OwnedPartition {
 
   /** Calls `onAlarm` of a key. Resolves to false if it has to be called again. */
   async fire(key: string, at: number): Promise<boolean> {
+    if (this.isFrozen) return true;
     if (!this.#admits(null, false)) return this.quorum.isLost;
     for (;;) {
       try {
@@ -208,11 +212,33 @@ export class OwnedPartition {
     return loading;
   }
 
+  /** Reads or changes the stored data of a key in one step, without a method. Resolves once that is committed. */
+  async access<T>(key: string, use: (object: LiveObject) => T): Promise<T> {
+    let object = await this.#loadBriefly(key);
+    while (this.#objects.get(key) !== object) {
+      object = await this.#loadBriefly(key);
+    }
+    // The successor of a handoff waits for no lease.
+    if (this.#closing !== "no") throw new MovedError();
+    object.flush();
+    const result = use(object);
+    object.flush();
+    await object.replicas.committed();
+    if (!this.quorum.hasLease()) await this.quorum.confirm();
+    return result;
+  }
+
   /**
    * Returns the next keys with data that begin with `start`, in the order of their UTF-8. There are no
    * more if it is empty.
    */
   async keys(start: string, after: string): Promise<string[]> {
+    return (await this.heads(start, after)).map(([key]) => key);
+  }
+
+  /** Does the same as {@linkcode keys}, and returns their heads, too. */
+  async heads(start: string, after: string): Promise<KeyHead[]> {
+    await this.#opened();
     for (let last = after;;) {
       const { heads, end } = mergeHeads(
         await this.quorum.gather((replica, term) =>
@@ -220,10 +246,9 @@ export class OwnedPartition {
         ),
       );
       if (end === null) return [];
-      const keys = [...heads].filter(([, hosts]) => {
-        const { size, alarm } = newestOf(hosts.values());
-        return size > 0 || alarm > 0;
-      }).map(([key]) => key);
+      const keys = [...heads]
+        .map(([key, hosts]): KeyHead => [key, newestOf(hosts.values())])
+        .filter(([, { size, alarm }]) => size > 0 || alarm > 0);
       if (keys.length > 0) return keys;
       last = end;
     }
@@ -369,6 +394,7 @@ export class OwnedPartition {
 
   /** `isOwn`: this node makes the call, perhaps in a method that runs. */
   #admits(object: LiveObject | null | undefined, isOwn: boolean): boolean {
+    if (this.isFrozen) return false;
     if (this.quorum.isLost || this.#closing === "yes") return false;
     return this.#closing === "no" || isOwn || object?.isRunning === true;
   }

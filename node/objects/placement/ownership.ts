@@ -174,12 +174,13 @@ export class Ownership implements HostFollower {
   }
 
   /** Applies a new table. */
-  follow({ partitions }: ObjectTable): void {
+  follow({ partitions, freeze }: ObjectTable): void {
     for (const [n, own] of this.#context.owned) {
       const entry = partitions[n];
       const isOwn = entry?.owner === this.#placement.self &&
         entry.epoch === own.quorum.epoch;
-      if (!isOwn) this.lose(n);
+      // A freeze begins and ends with a new epoch.
+      if (!isOwn || own.isFrozen !== (freeze !== undefined)) this.lose(n);
       else {
         const hosts = this.#placement.hostsOf(entry);
         if (!isSame(own.quorum, hosts)) own.configure(hosts);

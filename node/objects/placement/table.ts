@@ -5,6 +5,7 @@
  * A host is a node with the contents of its disk: `NODE#DISK`. A node with a new disk is another host.
  */
 import { hashText } from "../../common/hash.ts";
+import type { Freeze } from "./freeze.ts";
 
 /** A partition: the keys of one part of all hashes. */
 export interface PartitionEntry {
@@ -37,6 +38,8 @@ export interface ObjectTable {
   readonly leaving?: readonly string[];
   /** Hosts that never get replicas again: see `removal.ts`. */
   readonly removed?: readonly string[];
+  /** Set while the objects take no calls: see `freeze.ts`. */
+  readonly freeze?: Freeze | undefined;
 }
 
 /** Returns the hosts that should have replicas. Those that are leaving count if too few others are left. */

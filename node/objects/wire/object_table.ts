@@ -3,15 +3,17 @@
  *
  * ```text
  * table      version u8 = 1 · id · number u48 · copies u8 · names u16 and texts · hosts u16 ·
- *            partitions u16 · partition … · [1 u8 · minEpoch u48 · leaving · removed]
+ *            partitions u16 · partition … · [1 u8 · minEpoch u48 · leaving · removed · [freeze]]
  * partition  owner · epoch · last · copies · next
  * copies     length u8 · host …
  * leaving    length u16 · name …, and so is removed
+ * freeze     position of the stage, from 1 on, u8 · id; or 0 u8
  * ```
  *
  * A host is the position of its name, from 1 on, or 0 for nobody. The first names are those of the
  * hosts in the table. Released nodes ignore the last part, and drop it when they change the table.
  */
+import { type Freeze, STAGES } from "../placement/freeze.ts";
 import type { ObjectTable, PartitionEntry } from "../placement/table.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 
@@ -67,15 +69,29 @@ export function writeTable(writer: Writer, table: ObjectTable): void {
     writeHosts(copies);
     writeHosts(next ?? []);
   }
-  const { minEpoch = 0, removed = [] } = table;
+  const { minEpoch = 0, removed = [], freeze } = table;
   const leaving = table.leaving?.filter((host) => hosts.includes(host)) ?? [];
-  if (minEpoch + leaving.length + removed.length === 0) return;
+  if (minEpoch + leaving.length + removed.length === 0 && !freeze) return;
   writer.u8(1);
   writer.u48(minEpoch);
   for (const list of [leaving, removed]) {
     writer.u16(list.length);
     for (const name of list) writer.text(name);
   }
+  if (freeze) writeFreeze(writer, freeze);
+}
+
+/** Writes a freeze, or that there is none. */
+export function writeFreeze(writer: Writer, freeze: Freeze | undefined): void {
+  writer.u8(freeze ? 1 + STAGES.indexOf(freeze.stage) : 0);
+  if (freeze) writer.text(freeze.id);
+}
+
+/** Reads a freeze. A stage of a later version counts as `frozen`. */
+export function readFreeze(reader: Reader): Freeze | undefined {
+  const position = reader.u8();
+  if (position === 0) return undefined;
+  return { stage: STAGES[position - 1] ?? "frozen", id: reader.text() };
 }
 
 /** @throws {SyntaxError} If the bytes are no table, or one of a later version. */
@@ -116,5 +132,12 @@ export function readTable(reader: Reader): ObjectTable {
   const table = { id, number, copies, hosts, partitions };
   if (reader.done || reader.u8() === 0) return table;
   const minEpoch = reader.u48();
-  return { ...table, minEpoch, leaving: readNames(), removed: readNames() };
+  const whole = {
+    ...table,
+    minEpoch,
+    leaving: readNames(),
+    removed: readNames(),
+  };
+  const freeze = reader.done ? undefined : readFreeze(reader);
+  return freeze ? { ...whole, freeze } : whole;
 }

@@ -1,0 +1,128 @@
+/** Reads and writes the files of backups. */
+import { rmSync } from "node:fs";
+import {
+  type FileHandle,
+  open,
+  realpath,
+  rename,
+  rm,
+  stat,
+} from "node:fs/promises";
+import { dirname } from "node:path";
+import process from "node:process";
+import { MAGIC, type Source } from "./format.ts";
+
+/** A file that is being written. Disposing it deletes it, unless it was committed. */
+export interface Sink extends AsyncDisposable {
+  /** Number of bytes that were appended. */
+  readonly size: number;
+  /** Appends bytes after those of all earlier calls. */
+  append(parts: readonly Uint8Array[]): Promise<void>;
+  /** Makes the file durable, and gives it its name. */
+  commit(): Promise<void>;
+}
+
+/** Where backups are stored. */
+export interface Files {
+  open(path: string): Promise<Source & AsyncDisposable>;
+  create(path: string): Promise<Sink>;
+}
+
+/** The file system. */
+export const DISK: Files = {
+  open: openSource,
+  create: (path) => AtomicFile.create(path),
+};
+
+async function openSource(
+  path: string,
+): Promise<Source & AsyncDisposable> {
+  // A pipe would block, and cannot be read twice.
+  if (!(await stat(path)).isFile()) throw new Error("it is not a regular file");
+  const handle = await open(path, "r");
+  const { size } = await handle.stat();
+  return {
+    size,
+    async read(position, length) {
+      const bytes = new Uint8Array(length);
+      let at = 0;
+      while (at < length) {
+        const { bytesRead } = await handle.read(
+          bytes,
+          at,
+          length - at,
+          position + at,
+        );
+        if (bytesRead === 0) break;
+        at += bytesRead;
+      }
+      return bytes.subarray(0, at);
+    },
+    [Symbol.asyncDispose]: () => handle.close(),
+  };
+}
+
+/** A file that only its owner can read, and that appears under its name once it is complete and durable. */
+class AtomicFile implements Sink {
+  size = 0;
+  readonly #path: string;
+  readonly #partial: string;
+  readonly #handle: FileHandle;
+  #writing: Promise<void> = Promise.resolve();
+  readonly #onExit = (): void => rmSync(this.#partial, { force: true });
+
+  private constructor(path: string, partial: string, handle: FileHandle) {
+    this.#path = path;
+    this.#partial = partial;
+    this.#handle = handle;
+    // Ctrl-C exits without unwinding.
+    process.on("exit", this.#onExit);
+  }
+
+  /** Creates the file. Rejects if it would replace anything but a backup or an empty file. */
+  static async create(given: string): Promise<AtomicFile> {
+    const existing = await realpath(given).catch(() => null);
+    if (existing !== null) await checkReplaceable(existing);
+    const path = existing ?? given;
+    const partial = `${path}.${crypto.randomUUID().slice(0, 8)}.partial`;
+    return new AtomicFile(path, partial, await open(partial, "wx", 0o600));
+  }
+
+  append(parts: readonly Uint8Array[]): Promise<void> {
+    for (const { length } of parts) this.size += length;
+    return this.#writing = this.#writing.then(async () => {
+      for (const bytes of parts) {
+        for (let at = 0; at < bytes.length;) {
+          at += (await this.#handle.write(bytes, at, bytes.length - at))
+            .bytesWritten;
+        }
+      }
+    });
+  }
+
+  async commit(): Promise<void> {
+    await this.#writing;
+    await this.#handle.sync();
+    await this.#handle.close();
+    await rename(this.#partial, this.#path);
+    // Not all systems can open a directory.
+    const folder = await open(dirname(this.#path), "r").catch(() => null);
+    await folder?.sync().catch(() => {});
+    await folder?.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    process.off("exit", this.#onExit);
+    await this.#writing.catch(() => {});
+    await this.#handle.close().catch(() => {});
+    await rm(this.#partial, { force: true });
+  }
+}
+
+async function checkReplaceable(path: string): Promise<void> {
+  await using source = await openSource(path);
+  const start = await source.read(0, MAGIC.length);
+  if (start.some((byte, at) => byte !== MAGIC[at])) {
+    throw new Error("it exists, and is no backup. Choose another name");
+  }
+}

@@ -1,0 +1,225 @@
+/** Encodes and parses backup files, without I/O. docs/reference/backup-format.md specifies the bytes. */
+import { crc32 } from "node:zlib";
+import {
+  encodeEntries,
+  type KeyEntry,
+  MAX_ENTRIES,
+  readEntries,
+  readerOf,
+} from "@devts/node/internal";
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true });
+
+/** The first bytes of every backup. */
+export const MAGIC: Uint8Array = encoder.encode("devts backup\n");
+const VERSION = 1;
+/** The types of frames. */
+const HEADER = 1;
+const KEYS = 2;
+const END = 3;
+/** Length of the type and the length of a frame, and of a checksum, in bytes. */
+const HEAD = 5;
+const CHECKSUM = 4;
+
+/** What a backup says about itself at its start. */
+export interface Header {
+  /** Tells this backup from all others. */
+  readonly id: string;
+  readonly cluster: string;
+  /** Time at which it began, in ms since 1970. */
+  readonly created: number;
+  /** Name of the codec of the values. */
+  readonly codec: string;
+  readonly features: readonly string[];
+}
+
+/** What is known at the end of a backup. */
+export interface Trailer {
+  /** The highest epoch of any feature. */
+  readonly epoch: number;
+}
+
+/** Keys of one feature. */
+export interface Block {
+  readonly feature: string;
+  readonly entries: readonly KeyEntry[];
+}
+
+/** The bytes of a backup. */
+export interface Source {
+  readonly size: number;
+  /** Resolves to fewer bytes only at the end. */
+  read(position: number, length: number): Promise<Uint8Array>;
+}
+
+/** Returns the bytes of a backup piece by piece. They must be stored in the order of the calls. */
+export class BackupEncoder {
+  readonly #header: Header;
+  #checksum = 0;
+
+  constructor(header: Header) {
+    this.#header = header;
+  }
+
+  start(): Uint8Array[] {
+    const start = Uint8Array.of(...MAGIC, VERSION >> 8, VERSION & 0xff);
+    this.#checksum = crc32(start);
+    return [
+      start,
+      ...this.#frame(HEADER, encoder.encode(JSON.stringify(this.#header))),
+    ];
+  }
+
+  block({ feature, entries }: Block): Uint8Array[] {
+    const position = this.#header.features.indexOf(feature);
+    return this.#frame(
+      KEYS,
+      encodeEntries(entries, (writer) => writer.u32(position)),
+    );
+  }
+
+  end(trailer: Trailer): Uint8Array[] {
+    return this.#frame(END, encoder.encode(JSON.stringify(trailer)));
+  }
+
+  #frame(type: number, payload: Uint8Array): Uint8Array[] {
+    const head = Uint8Array.of(type, ...u32(payload.length));
+    return [head, payload].flatMap((
+      bytes,
+    ) => [bytes, u32(this.#checksum = crc32(bytes, this.#checksum))]);
+  }
+}
+
+/** Parses a backup from its start. All methods reject with a `SyntaxError` that names the fault. */
+export class BackupParser {
+  /** Number of bytes that were read. */
+  position = 0;
+  readonly #source: Source;
+  #checksum = 0;
+  #features: readonly string[] = [];
+  #trailer: Trailer | null = null;
+
+  constructor(source: Source) {
+    this.#source = source;
+  }
+
+  /** Reads the start. */
+  async header(): Promise<Header> {
+    const start = await this.#source.read(0, MAGIC.length + 2);
+    if (start.length === 0) throw new SyntaxError("the file is empty");
+    if (start[0] === 0x1f && start[1] === 0x8b) {
+      throw new SyntaxError("the file is compressed: run gunzip first");
+    }
+    if (start.some((byte, at) => at < MAGIC.length && byte !== MAGIC[at])) {
+      throw new SyntaxError("the file is not a result of `devts backup`");
+    }
+    const version = viewOf(await this.#take(MAGIC.length + 2)).getUint16(
+      MAGIC.length,
+    );
+    if (version !== VERSION) {
+      throw new SyntaxError(
+        `the file has format ${version}, and this version of devts reads format ${VERSION}: upgrade it`,
+      );
+    }
+    this.#checksum = crc32(start);
+    const { type, payload } = await this.#frame();
+    const header = type === HEADER ? jsonOf(payload) : null;
+    if (!isHeader(header)) throw this.#damaged();
+    this.#features = header.features;
+    return header;
+  }
+
+  /** Iterates over the keys, up to the end of the file. */
+  async *blocks(): AsyncGenerator<Block> {
+    for (;;) {
+      const { type, payload } = await this.#frame();
+      if (type === END) return this.#end(jsonOf(payload));
+      const reader = readerOf(payload, "the keys");
+      const feature = type === KEYS ? this.#features[reader.u32()] : undefined;
+      if (feature === undefined) throw this.#damaged();
+      yield { feature, entries: readEntries(reader) };
+    }
+  }
+
+  /** The end, once {@linkcode blocks} has reached it. */
+  get trailer(): Trailer {
+    if (!this.#trailer) {
+      throw new TypeError("Cannot read the end of a backup before its keys");
+    }
+    return this.#trailer;
+  }
+
+  #end(trailer: Record<string, unknown> | null): void {
+    const epoch = trailer?.epoch;
+    // Epochs have 48 bits, and must be able to rise.
+    const isEpoch = typeof epoch === "number" && Number.isInteger(epoch) &&
+      epoch >= 0 && epoch < 2 ** 47;
+    if (!isEpoch || this.position !== this.#source.size) throw this.#damaged();
+    this.#trailer = { epoch };
+  }
+
+  async #frame(): Promise<
+    { readonly type: number; readonly payload: Uint8Array }
+  > {
+    // The length has a checksum of its own, so that a damaged one allocates nothing.
+    const head = viewOf(await this.#checked(HEAD));
+    const length = head.getUint32(1);
+    if (length > MAX_ENTRIES - CHECKSUM) throw this.#damaged();
+    return { type: head.getUint8(0), payload: await this.#checked(length) };
+  }
+
+  async #checked(length: number): Promise<Uint8Array> {
+    const bytes = await this.#take(length + CHECKSUM);
+    const data = bytes.subarray(0, length);
+    this.#checksum = crc32(data, this.#checksum);
+    if (viewOf(bytes).getUint32(length) !== this.#checksum) {
+      throw this.#damaged();
+    }
+    return data;
+  }
+
+  async #take(length: number): Promise<Uint8Array> {
+    const source = this.#source;
+    const bytes = this.position + length <= source.size
+      ? await source.read(this.position, length)
+      : null;
+    if (bytes?.length !== length) {
+      throw new SyntaxError(`the file is truncated after ${source.size} bytes`);
+    }
+    this.position += length;
+    return bytes;
+  }
+
+  #damaged(): SyntaxError {
+    return new SyntaxError(`the file is damaged before byte ${this.position}`);
+  }
+}
+
+function u32(value: number): Uint8Array {
+  return Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);
+}
+
+function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, length);
+}
+
+function jsonOf(bytes: Uint8Array): Record<string, unknown> | null {
+  try {
+    return Object(JSON.parse(decoder.decode(bytes)));
+  } catch {
+    return null;
+  }
+}
+
+function isHeader(
+  value: Partial<Record<keyof Header, unknown>> | null,
+): value is Header {
+  const { id, cluster, created, codec, features } = value ?? {};
+  return typeof id === "string" && /^[\w-]{1,64}$/.test(id) &&
+    typeof cluster === "string" && typeof codec === "string" &&
+    typeof created === "number" && Math.abs(created) < 2 ** 48 &&
+    Array.isArray(features) &&
+    features.every((name) => typeof name === "string") &&
+    new Set(features).size === features.length;
+}

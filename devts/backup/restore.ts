@@ -1,0 +1,299 @@
+/**
+ * Loads a backup into a running cluster. All checks come first. Then the features are frozen, so the application
+ * sees either nothing or everything. Their tables record each stage, from which a repeated restore continues.
+ */
+import type { Node } from "@devts/node";
+import {
+  AdminClient,
+  epochAt,
+  type Feature,
+  type Freeze,
+  isRestoring,
+  partitionOf,
+  quoted,
+  reasonOf,
+  warnOfUnknown,
+} from "@devts/node/internal";
+import { DISK, type Files } from "./files.ts";
+import { BackupParser, type Header, type Source } from "./format.ts";
+import { whileFrozen } from "./freeze.ts";
+import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
+import type { BackupSummary, RestoreOptions } from "./types.ts";
+
+/** A feature in a file. */
+interface Stored {
+  keys: number;
+  /** Length of its longest row, as the limit of a cluster counts it, in bytes. */
+  longestRow: number;
+}
+
+/** What the first pass finds in a file. */
+interface Contents extends Header {
+  readonly epoch: number;
+  /** The features to restore. */
+  readonly stored: ReadonlyMap<string, Stored>;
+}
+
+/**
+ * Loads a file of {@linkcode backup} into a running cluster that has no data yet. The storage, the servers and
+ * the voters may differ from those of the backup. Calls, workers and alarms wait until all data is loaded.
+ * Tokens and the names of appended rows then continue above the old ones.
+ *
+ * After an interruption, the cluster takes no calls until the restore is repeated.
+ *
+ * @example
+ * ```ts ignore
+ * await restore(node, "shop.devts", { onProgress: ({ keys }) => console.log(keys) });
+ * ```
+ *
+ * @param node Any node of the cluster that is no guest. It needs no features of its own.
+ * @returns Rejects, before anything changes, if the file is truncated or damaged, or if the cluster has data or
+ * lacks a feature of the file.
+ */
+export function restore<E extends object>(
+  node: Node<E>,
+  path: string,
+  options: RestoreOptions = {},
+): Promise<BackupSummary> {
+  return restoreWith(DISK, node, path, options);
+}
+
+/** As {@linkcode restore}. Simulations pass files in memory. */
+export async function restoreWith<E extends object>(
+  files: Files,
+  node: Node<E>,
+  path: string,
+  options: RestoreOptions,
+): Promise<BackupSummary> {
+  let advice = "";
+  try {
+    const client = await AdminClient.of(node, { signal: options.signal });
+    warnOfUnknown(client.scope.logger, options, {
+      onProgress: true,
+      signal: true,
+      overwrite: true,
+      skip: true,
+    });
+    await using source = await files.open(path);
+    const contents = await verify(source, options);
+    let features: readonly Feature[] = targetsOf(
+      client,
+      contents,
+      await client.features(),
+    );
+    const { id, cluster, created, stored } = contents;
+    // The first feature is only marked as loaded when all are.
+    if (!features.some((one) => isAt(one, { stage: "loaded", id }))) {
+      features = await freezeEmpty(node, client, features, options);
+      advice = ". The cluster takes no calls until you repeat the restore";
+      features = await mapAll(
+        features,
+        (one) => prepare(client, one, contents),
+      );
+      await load(client, features, source, options);
+      features = await mapAll(
+        features,
+        (one) => client.setFreeze(one, { stage: "loaded", id }),
+      );
+    }
+    await mapAll(
+      features.filter(({ freeze }) => freeze?.id === id),
+      (one) => client.setFreeze(one, null),
+    );
+    return {
+      cluster,
+      created,
+      bytes: source.size,
+      features: Array.from(stored, ([name, { keys }]) => ({ name, keys })),
+    };
+  } catch (cause) {
+    if (cause === options.signal?.reason) throw cause;
+    throw new Error(
+      `Cannot restore ${quoted(path)}: ${reasonOf(cause)}${advice}`,
+      { cause },
+    );
+  }
+}
+
+/** Reads the whole file, and rejects if it is truncated or damaged. */
+async function verify(
+  source: Source,
+  { skip = [], onProgress, signal }: RestoreOptions,
+): Promise<Contents> {
+  const parser = new BackupParser(source);
+  const header = await parser.header();
+  const stored = new Map(
+    header.features.map((name) => [name, { keys: 0, longestRow: 0 }]),
+  );
+  for (const name of new Set(skip)) {
+    if (!stored.delete(name)) {
+      throw new Error(
+        `there is no ${quoted(name)} to skip: the file has ${
+          header.features.map(quoted).join(", ")
+        }`,
+      );
+    }
+  }
+  let keys = 0;
+  for await (const { feature, entries } of parser.blocks()) {
+    signal?.throwIfAborted();
+    const one = stored.get(feature);
+    if (!one) continue;
+    one.keys += entries.length;
+    for (const { rows } of entries) {
+      for (const [name, value] of rows) {
+        one.longestRow = Math.max(
+          one.longestRow,
+          value.length + 3 * name.length,
+        );
+      }
+    }
+    keys += entries.length;
+    onProgress?.({
+      phase: "checking",
+      part: parser.position / source.size,
+      keys,
+    });
+  }
+  return { ...header, epoch: parser.trailer.epoch, stored };
+}
+
+/** Returns the features of the cluster that get data. Throws if it cannot hold the file. */
+function targetsOf(
+  client: AdminClient,
+  { codec, stored }: Contents,
+  all: readonly Feature[],
+): Feature[] {
+  if (codec !== client.scope.codec.name) {
+    throw new Error(
+      `its values have the codec ${quoted(codec)}, and the cluster uses ${
+        quoted(client.scope.codec.name)
+      }`,
+    );
+  }
+  return Array.from(stored, ([name, { longestRow }]) => {
+    const feature = all.find((one) => one.name === name);
+    if (!feature) {
+      throw new Error(
+        `no server has its feature ${
+          quoted(name)
+        }. Start the application with it, or pass --skip ${name}`,
+      );
+    }
+    if (feature.partitions === 0) {
+      throw new Error(
+        `${
+          quoted(name)
+        } is not ready. Start all servers with a storage; their logs say what they wait for`,
+      );
+    }
+    if (longestRow > feature.maxRow) {
+      throw new Error(
+        `a row of ${
+          quoted(name)
+        } takes ${longestRow} bytes, and the limit is ${feature.maxRow}. Raise limits.maxMessage of all nodes`,
+      );
+    }
+    return feature;
+  });
+}
+
+/** Freezes the features. Rejects, and leaves them as they were, if they have data. */
+async function freezeEmpty<E extends object>(
+  node: Node<E>,
+  client: AdminClient,
+  features: readonly Feature[],
+  { overwrite }: RestoreOptions,
+): Promise<readonly Feature[]> {
+  const checkEmpty = async (
+    all: readonly Feature[],
+  ): Promise<readonly Feature[]> => {
+    // What an interrupted restore has left was never in use.
+    const checked = overwrite
+      ? []
+      : all.filter(({ freeze }) => !isRestoring(freeze));
+    await mapAll(partitionsOf(checked), async ([feature, partition]) => {
+      const task = {
+        kind: "probe",
+        freeze: feature.freeze ?? undefined,
+      } as const;
+      for await (
+        const { entries: [found] } of client.pages(feature, partition, task)
+      ) {
+        if (!found) continue;
+        throw new Error(
+          `${quoted(feature.name)} has data, such as the key ${
+            quoted(found.key)
+          }. Restore into a cluster with an empty storage, or pass --overwrite to delete that data`,
+        );
+      }
+    });
+    return all;
+  };
+  // The first check spares a cluster in use the freeze. Only the second one excludes further writes.
+  return await whileFrozen(node, await checkEmpty(features), checkEmpty);
+}
+
+/** Clears a feature and lifts its epochs, unless an earlier restore of the same file has. */
+async function prepare(
+  client: AdminClient,
+  feature: Feature,
+  { id, epoch }: Contents,
+): Promise<Feature> {
+  if (isAt(feature, { stage: "loading", id })) return feature;
+  // The source may have given out further tokens since the backup.
+  const minEpoch = Math.max(epoch, epochAt(client.scope.wallClock()));
+  const freeze = { stage: "clearing", id } as const;
+  const clearing = await client.setFreeze(feature, freeze, minEpoch);
+  await mapAll(
+    partitionsOf([clearing]),
+    ([, partition]) =>
+      Array.fromAsync(
+        client.pages(clearing, partition, { kind: "clear", freeze }),
+        () => null,
+      ),
+  );
+  return await client.setFreeze(clearing, { stage: "loading", id });
+}
+
+/** Sends the keys to their owners. The file is read no further ahead than the blocks that are being sent. */
+async function load(
+  client: AdminClient,
+  features: readonly Feature[],
+  source: Source,
+  { onProgress }: RestoreOptions,
+): Promise<void> {
+  const parser = new BackupParser(source);
+  await parser.header();
+  const blocks = parser.blocks();
+  const byName = new Map(features.map((feature) => [feature.name, feature]));
+  let keys = 0;
+  // The loops share the iterator, so a failure in one ends all.
+  await mapAll(Array.from({ length: AT_ONCE }), async () => {
+    for await (const block of blocks) {
+      const feature = byName.get(block.feature);
+      if (!feature) continue;
+      const groups = Map.groupBy(
+        block.entries,
+        ({ key }) => partitionOf(key, feature.partitions),
+      );
+      for (const [partition, entries] of groups) {
+        await client.run(feature, partition, {
+          kind: "import",
+          freeze: feature.freeze ?? undefined,
+          entries,
+        });
+      }
+      keys += block.entries.length;
+      onProgress?.({
+        phase: "copying",
+        part: parser.position / source.size,
+        keys,
+      });
+    }
+  });
+}
+
+function isAt({ freeze }: Feature, { stage, id }: Freeze): boolean {
+  return freeze?.stage === stage && freeze.id === id;
+}

@@ -1,0 +1,57 @@
+/** Public types of backups. */
+
+/** How far a backup or a restore has come. */
+export interface BackupProgress {
+  /** A backup only has `copying`. A restore checks the file and the cluster first. */
+  readonly phase: "checking" | "copying";
+  /** Part of the phase that is done, from 0 to 1. */
+  readonly part: number;
+  /** Number of keys so far in this phase. */
+  readonly keys: number;
+}
+
+/** What a backup file holds. */
+export interface BackupSummary {
+  /** Name of the cluster that it was read from. */
+  readonly cluster: string;
+  /** Time at which the backup began, in ms since 1970. */
+  readonly created: number;
+  /** Length of the file, in bytes. */
+  readonly bytes: number;
+  /** The features with their numbers of keys. A queue is one key. */
+  readonly features: readonly {
+    readonly name: string;
+    readonly keys: number;
+  }[];
+}
+
+/** Options of both {@linkcode backup} and {@linkcode restore}. */
+export interface TransferOptions {
+  /** Is called after each step. */
+  readonly onProgress?: (progress: BackupProgress) => void;
+  /** Stops the work. The promise rejects with the reason of the signal. */
+  readonly signal?: AbortSignal;
+}
+
+/** Options of {@linkcode backup}. */
+export interface BackupOptions extends TransferOptions {
+  /**
+   * Stops all calls, jobs and alarms first, so that the file has every acknowledged write. The cluster stays
+   * frozen, also across restarts, until {@linkcode unfreeze}.
+   *
+   * @default {false}
+   */
+  readonly freeze?: boolean;
+}
+
+/** Options of {@linkcode restore}. */
+export interface RestoreOptions extends TransferOptions {
+  /**
+   * Deletes the data that the cluster has in the features of the file, instead of refusing.
+   *
+   * @default {false}
+   */
+  readonly overwrite?: boolean;
+  /** Features of the file to leave out, such as one that the application no longer has. */
+  readonly skip?: readonly string[];
+}

@@ -1,0 +1,109 @@
+// deno-lint-ignore-file no-console -- writes for a person
+
+/** The commands `devts backup`, `devts restore` and `devts unfreeze`. */
+import { printable } from "@devts/node/internal";
+import {
+  backup,
+  type BackupProgress,
+  type BackupSummary,
+  restore,
+  unfreeze,
+} from "../backup/mod.ts";
+import type { Session, SessionCommand } from "./cluster_session.ts";
+import { printJson, printTable, showProgress } from "./output.ts";
+
+/** The commands for backups. */
+export const BACKUP_COMMANDS: readonly SessionCommand[] = [
+  {
+    name: "backup",
+    args: "FILE",
+    about:
+      "writes all objects, jobs, sessions and documents into a file (needs\n--allow-write); --freeze stops all calls first, for a move",
+    run: runBackup,
+  },
+  {
+    name: "restore",
+    args: "FILE",
+    about:
+      "loads a backup into a running, empty cluster; --overwrite deletes\nits data first, and --skip NAMES leaves features out",
+    run: runRestore,
+  },
+  {
+    name: "unfreeze",
+    args: "",
+    about: 'lets a cluster take calls again after "backup --freeze"',
+    run: runUnfreeze,
+  },
+];
+
+async function runBackup(
+  { node, args: [file = ""], flag, isJson }: Session,
+): Promise<void> {
+  const freeze = flag("freeze");
+  const summary = await withProgress(
+    "Backing up",
+    (onProgress) => backup(node, file, { freeze, onProgress }),
+  );
+  if (isJson) return printJson({ file, frozen: freeze, ...summary });
+  printFeatures(summary);
+  console.log(printable(`Wrote ${summary.bytes} bytes to ${file}.`));
+  if (freeze) {
+    console.log(
+      'The cluster is frozen. Restore the file elsewhere, or continue here with "devts unfreeze".',
+    );
+  }
+}
+
+async function runRestore(
+  { node, args: [file = ""], flag, text, isJson }: Session,
+): Promise<void> {
+  const skip =
+    text("skip")?.split(",").map((name) => name.trim()).filter(Boolean) ?? [];
+  const summary = await withProgress(
+    "Restoring",
+    (onProgress) =>
+      restore(node, file, { overwrite: flag("overwrite"), skip, onProgress }),
+  );
+  if (isJson) return printJson({ file, ...summary });
+  printFeatures(summary);
+  console.log(
+    printable(
+      `Restored the backup of "${summary.cluster}" from ${
+        new Date(summary.created).toISOString()
+      }.`,
+    ),
+  );
+}
+
+async function runUnfreeze({ node, isJson }: Session): Promise<void> {
+  const unfrozen = await unfreeze(node);
+  if (isJson) printJson({ unfrozen });
+  else {console.log(
+      unfrozen.length > 0
+        ? "The cluster takes calls again."
+        : "The cluster was not frozen.",
+    );}
+}
+
+async function withProgress<T>(
+  verb: string,
+  work: (onProgress: (progress: BackupProgress) => void) => Promise<T>,
+): Promise<T> {
+  try {
+    return await work(({ phase, part, keys }) =>
+      showProgress(
+        `${phase === "checking" ? "Checking" : verb}, ${keys} keys`,
+        Math.min(part, 0.99),
+      )
+    );
+  } finally {
+    showProgress(verb, 1);
+  }
+}
+
+function printFeatures({ features }: BackupSummary): void {
+  printTable(
+    ["feature", "keys"],
+    features.map(({ name, keys }) => [name, String(keys)]),
+  );
+}

@@ -1,0 +1,309 @@
+/** Reaches the stored data of all features of a cluster, from any node that is no guest. */
+import { pause } from "@devts/routing/clock";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { listed, quoted } from "../../common/options.ts";
+import { reasonOf } from "../../errors.ts";
+import type { Node } from "../../node.ts";
+import { unpack } from "../../wire/carried_bytes.ts";
+import type { Freeze } from "../placement/freeze.ts";
+import {
+  type CallReply,
+  type ChunkReply,
+  type ChunkRequest,
+  decodeResult,
+  encodeTask,
+  type FeatureReport,
+  isChunkReply,
+  isFeatureReport,
+  joinChunks,
+  type Task,
+  type TaskResult,
+} from "./messages.ts";
+import { type AdminService, CHUNK_TIMEOUT, serviceOf } from "./service.ts";
+
+/** Time that a server has for a request other than a chunk, in ms. A call of an object takes up to 30 s. */
+const TIMEOUT = 35_000;
+/** Pause before a retry, in ms. */
+const RETRY = 100;
+
+/** A feature, and the servers that have it. */
+export interface Feature extends FeatureReport {
+  readonly servers: readonly string[];
+}
+
+/** Options of an {@linkcode AdminClient}. */
+export interface AdminOptions {
+  /** Time for which a step is retried, as during a failover, in ms. The default is 30 s. */
+  readonly timeout?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Sends the requests of a tool. Its errors state the cause; the caller adds what was attempted. */
+export class AdminClient {
+  readonly #service: AdminService;
+  readonly #timeout: number;
+  readonly #signal: AbortSignal;
+  readonly #id = crypto.randomUUID();
+  #transfers = 0;
+
+  private constructor(
+    service: AdminService,
+    { timeout = 30_000, signal }: AdminOptions,
+  ) {
+    this.#service = service;
+    this.#timeout = timeout;
+    this.#signal = AbortSignal.any([
+      service.scope.signal,
+      ...signal ? [signal] : [],
+    ]);
+  }
+
+  /** Returns a client. The node needs no features of its own. */
+  static async of<E extends object>(
+    node: Node<E>,
+    options: AdminOptions = {},
+  ): Promise<AdminClient> {
+    // Only a scope reaches the behaviours that the features of a node share.
+    const scope = node.use(`devts.admin.${crypto.randomUUID()}`, (own) => own);
+    const service = serviceOf(scope);
+    await scope.close();
+    return new AdminClient(service, options);
+  }
+
+  /** The scope of the requests, for its codec and its clocks. */
+  get scope(): AdminService["scope"] {
+    return this.#service.scope;
+  }
+
+  /** Returns all features by name. Rejects if a server does not answer, or if one runs an older version. */
+  async features(): Promise<Feature[]> {
+    const { scope, isServing } = this.#service;
+    const internals = internalsOf(scope);
+    const isServer = (id: string): boolean =>
+      scope.members.has(id) && !internals.isGuest(id) &&
+      !internals.nodesWithout("features").has(id);
+    const servers = [
+      ...isServing ? [scope.id] : [],
+      ...scope.members.keys().filter(isServer),
+    ];
+    const replies = await Promise.all(servers.map(async (server) => {
+      try {
+        const options = { timeout: TIMEOUT, signal: this.#signal };
+        const reports: unknown = await scope.request(
+          server,
+          "features",
+          undefined,
+          options,
+        );
+        if (!Array.isArray(reports) || !reports.every(isFeatureReport)) {
+          throw new Error("its reply is malformed");
+        }
+        return reports.map((report) => ({ ...report, servers: [server] }));
+      } catch (error) {
+        this.#signal.throwIfAborted();
+        // It may be the only one with a feature.
+        if (server === scope.id || isServer(server)) {
+          throw new Error(
+            `the server "${server}" does not report its features: ${
+              reasonOf(error)
+            }`,
+          );
+        }
+        return [];
+      }
+    }));
+    const byName = Map.groupBy(replies.flat(), ({ name }) => name);
+    if (byName.size === 0) {
+      throw new Error(
+        "no server reports objects, jobs, sessions or documents. Check that all servers run devts 0.4.0 or later, and that this node is no guest",
+      );
+    }
+    return [...byName.values()].map(combine).sort((a, b) =>
+      a.name < b.name ? -1 : 1
+    );
+  }
+
+  /** Changes the freeze of a feature. Resolves to the feature as it is then. */
+  async setFreeze(
+    feature: Feature,
+    to: Freeze | null,
+    minEpoch = 0,
+  ): Promise<Feature> {
+    const request = {
+      feature: feature.name,
+      from: feature.freeze,
+      to,
+      minEpoch,
+    };
+    const isMade = await this.#retry(
+      feature,
+      0,
+      (server) =>
+        this.scope.request(server, "freeze", request, {
+          timeout: TIMEOUT,
+          signal: this.#signal,
+        }),
+    );
+    if (isMade === true) return { ...feature, freeze: to };
+    throw new Error(
+      `another backup or restore has changed ${quoted(feature.name)} meanwhile`,
+    );
+  }
+
+  /** Lets the owner of a partition run a task. */
+  run(feature: Feature, partition: number, task: Task): Promise<TaskResult> {
+    const bytes = encodeTask(task);
+    return this.#retry(
+      feature,
+      partition,
+      (server) => this.#transfer(server, feature, partition, bytes),
+    );
+  }
+
+  /** Repeats a task, each time from where the last result has ended. */
+  async *pages(
+    feature: Feature,
+    partition: number,
+    task: Task,
+  ): AsyncGenerator<TaskResult> {
+    let { after = null } = task;
+    do {
+      const result: TaskResult = await this.run(feature, partition, {
+        ...task,
+        after,
+      });
+      yield result;
+      after = result.after;
+    } while (after !== null);
+  }
+
+  /** Calls a method, through one server and without a retry, so that it takes effect at most once. */
+  async call(
+    { name, servers: [server = ""] }: Feature,
+    key: string,
+    method: string,
+    args: readonly unknown[],
+  ): Promise<unknown> {
+    const reply: CallReply = await this.scope.request(server, "call", {
+      feature: name,
+      key,
+      method,
+      args,
+    }, {
+      timeout: TIMEOUT,
+      signal: this.#signal,
+    });
+    if (reply.error !== undefined) throw new Error(String(reply.error));
+    return reply.result;
+  }
+
+  /** Resolves to `null` if the owner has changed, or cannot run the task now. */
+  async #transfer(
+    server: string,
+    feature: Feature,
+    partition: number,
+    task: Uint8Array,
+  ): Promise<TaskResult | null> {
+    const { scope, packer, maxChunk } = this.#service;
+    const room = Math.min(maxChunk, feature.maxChunk);
+    const transfer = `${this.#id}/${++this.#transfers}`;
+    const send = async (
+      part: Pick<ChunkRequest, "offset" | "bytes" | "isLast">,
+    ): Promise<ChunkReply | null> => {
+      const request = {
+        ...part,
+        feature: feature.name,
+        partition,
+        transfer,
+        room,
+        isForwarded: false,
+      };
+      const reply = await scope.request(server, "chunk", request, {
+        timeout: CHUNK_TIMEOUT,
+        signal: this.#signal,
+      });
+      return isChunkReply(reply) ? reply : null;
+    };
+    let reply: ChunkReply | null = null;
+    for (let offset = 0; offset < task.length; offset += room) {
+      const bytes = packer.pack(task.subarray(offset, offset + room));
+      reply = await send({
+        offset,
+        bytes,
+        isLast: offset + room >= task.length,
+      });
+      if (reply === null) return null;
+    }
+    const chunks: Uint8Array[] = [];
+    for (
+      ;
+      reply !== null;
+      reply = await send({ offset: 0, bytes: null, isLast: true })
+    ) {
+      chunks.push(unpack(reply.bytes));
+      if (reply.isLast) return decodeResult(joinChunks(chunks));
+    }
+    return null;
+  }
+
+  /** Asks one server after the other, from the one at `first` on, until one answers. */
+  async #retry<T>(
+    feature: Feature,
+    first: number,
+    ask: (server: string) => Promise<T | null>,
+  ): Promise<T> {
+    const { clock, members, id } = this.scope;
+    const internals = internalsOf(this.scope);
+    let end = Infinity;
+    for (let attempt = first;; attempt++) {
+      this.#signal.throwIfAborted();
+      const isUp = (server: string): boolean =>
+        server === id || members.has(server) && !internals.isGuest(server);
+      const known = feature.servers.filter(isUp);
+      // A deploy may have replaced all servers.
+      const servers = known.length > 0
+        ? known
+        : [...members.keys().filter(isUp)];
+      const server = servers[attempt % servers.length];
+      let why =
+        "check that a majority of its replicas and voters run, and that nobody has run `devts unfreeze`";
+      try {
+        const result = server === undefined ? null : await ask(server);
+        if (result !== null) return result;
+      } catch (error) {
+        why = reasonOf(error);
+      }
+      this.#signal.throwIfAborted();
+      end = Math.min(end, clock.now() + this.#timeout);
+      if (clock.now() >= end) {
+        throw new Error(`${quoted(feature.name)} does not answer: ${why}`);
+      }
+      await pause(clock, RETRY, this.#signal);
+    }
+  }
+}
+
+/** Combines the reports of all servers about a feature. */
+function combine(reports: readonly Feature[]): Feature {
+  const newest = reports.reduce((a, b) => b.number > a.number ? b : a);
+  const name = quoted(newest.name);
+  const outdated = [...new Set(reports.flatMap(({ outdated }) => outdated))];
+  if (outdated.length > 0) {
+    throw new Error(
+      `${name} runs with a version of devts before 0.4.0 on ${
+        listed(outdated)
+      }. Upgrade all nodes first`,
+    );
+  }
+  if (reports.some(({ table }) => table !== "" && table !== newest.table)) {
+    throw new Error(
+      `the servers have different data under the name ${name}. Give them the same storage and voters`,
+    );
+  }
+  return {
+    ...newest,
+    servers: reports.flatMap(({ servers }) => servers),
+    maxRow: Math.min(...reports.map(({ maxRow }) => maxRow)),
+    maxChunk: Math.min(...reports.map(({ maxChunk }) => maxChunk)),
+  };
+}

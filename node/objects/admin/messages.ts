@@ -1,0 +1,275 @@
+/**
+ * The requests with which tools reach the stored data of all features. A task for the owner of a partition, and
+ * its result, can exceed the size of a message, so both travel in chunks.
+ *
+ * ```text
+ * task    position of the kind u8 · freeze · name · after · count u32 · entry …
+ * result  epoch u48 · after · entry …
+ * after   0 u8, or 1 u8 · text
+ * ```
+ */
+import type { Reader, Writer } from "../../wire/bytes.ts";
+import type { Wire } from "../../wire/carried_bytes.ts";
+import { type Freeze, STAGES } from "../placement/freeze.ts";
+import { readFreeze, writeFreeze } from "../wire/object_table.ts";
+import {
+  encodeEntries,
+  type KeyEntry,
+  readEntries,
+  readerOf,
+} from "./entries.ts";
+
+/** Maximum length of a chunk, and room in its message for the rest, in bytes. */
+export const CHUNK = { max: 262_144, overhead: 2_048 } as const;
+
+/** The requests. A reply of `null` means that the server cannot do it now. */
+export interface AdminEvents {
+  features(): FeatureReport[];
+  /** Replies with `false` if the freeze is not the expected one. */
+  freeze(request: FreezeRequest): boolean | null;
+  chunk(request: ChunkRequest): ChunkReply | null;
+  call(request: CallRequest): CallReply;
+}
+
+/** A feature, as one server sees it. */
+export interface FeatureReport {
+  readonly name: string;
+  /** Id and number of its table. */
+  readonly table: string;
+  readonly number: number;
+  /** 0 until its first start has finished. */
+  readonly partitions: number;
+  /** The highest epoch so far. */
+  readonly epoch: number;
+  readonly freeze: Freeze | null;
+  /** Maximum length of a row, and of a chunk, in bytes. */
+  readonly maxRow: number;
+  readonly maxChunk: number;
+  /** The methods that tools may call; `null` for a built-in feature. */
+  readonly methods: readonly string[] | null;
+  /** `true` if its keys and values are not shown. */
+  readonly isSecret: boolean;
+  /** The nodes that have the feature, and do not know these requests. */
+  readonly outdated: readonly string[];
+}
+
+/** Changes the freeze of a feature, and lifts its future epochs above `minEpoch`. */
+export interface FreezeRequest {
+  readonly feature: string;
+  readonly from: Freeze | null;
+  readonly to: Freeze | null;
+  readonly minEpoch: number;
+}
+
+/** Sends a chunk of a task, or without `bytes`, fetches a chunk of its result. */
+export interface ChunkRequest {
+  readonly feature: string;
+  readonly partition: number;
+  /** Names the task. */
+  readonly transfer: string;
+  readonly offset: number;
+  readonly bytes: Wire | null;
+  /** `true` if the task is complete with this chunk. */
+  readonly isLast: boolean;
+  /** Maximum length of the chunk in the reply. */
+  readonly room: number;
+  /** `true` if another server has passed it on. */
+  readonly isForwarded: boolean;
+}
+
+/** A chunk of a result. It is empty until the task is complete. */
+export interface ChunkReply {
+  readonly bytes: Wire;
+  readonly isLast: boolean;
+}
+
+export interface CallRequest {
+  readonly feature: string;
+  readonly key: string;
+  readonly method: string;
+  readonly args: readonly unknown[];
+}
+
+export interface CallReply {
+  readonly result?: unknown;
+  readonly error?: string;
+}
+
+/**
+ * - `export`: returns the next keys, whole.
+ * - `keys`: returns the next keys that begin with `name`, without rows.
+ * - `rows`: returns the key `name` with its next `count` rows.
+ * - `probe`: returns the first of the next keys that a restore would lose, without rows.
+ * - `clear`: deletes the next keys.
+ * - `import`: replaces keys by `entries`.
+ */
+const KINDS = ["export", "keys", "rows", "probe", "clear", "import"] as const;
+
+/** Work for the owner of a partition. Each task is idempotent. */
+export interface Task {
+  readonly kind: typeof KINDS[number];
+  /** The freeze without which the owner refuses. */
+  readonly freeze?: Freeze | undefined;
+  readonly name?: string;
+  /** Where the last result has ended. */
+  readonly after?: string | null;
+  readonly count?: number;
+  readonly entries?: readonly KeyEntry[];
+}
+
+export interface TaskResult {
+  /** The epoch of the owner. */
+  readonly epoch: number;
+  /** Where the next task continues; `null` at the end. */
+  readonly after: string | null;
+  readonly entries: readonly KeyEntry[];
+}
+
+export function encodeTask(
+  { kind, freeze, name = "", after = null, count = 0, entries = [] }: Task,
+): Uint8Array {
+  return encodeEntries(entries, (writer) => {
+    writer.u8(KINDS.indexOf(kind));
+    writeFreeze(writer, freeze);
+    writer.text(name);
+    writeAfter(writer, after);
+    writer.u32(count);
+  });
+}
+
+/** @throws {SyntaxError} If the bytes are no task. */
+export function decodeTask(bytes: Uint8Array): Required<Task> {
+  const reader = readerOf(bytes, "a task");
+  const kind = KINDS[reader.u8()];
+  if (!kind) throw reader.malformed("its kind is unknown");
+  return {
+    kind,
+    freeze: readFreeze(reader),
+    name: reader.text(),
+    after: readAfter(reader),
+    count: reader.u32(),
+    entries: readEntries(reader),
+  };
+}
+
+export function encodeResult(
+  { epoch, after, entries }: TaskResult,
+): Uint8Array {
+  return encodeEntries(entries, (writer) => {
+    writer.u48(epoch);
+    writeAfter(writer, after);
+  });
+}
+
+/** @throws {SyntaxError} If the bytes are no result. */
+export function decodeResult(bytes: Uint8Array): TaskResult {
+  const reader = readerOf(bytes, "the reply of an owner");
+  return {
+    epoch: reader.u48(),
+    after: readAfter(reader),
+    entries: readEntries(reader),
+  };
+}
+
+function writeAfter(writer: Writer, after: string | null): void {
+  writer.u8(Number(after !== null));
+  if (after !== null) writer.text(after);
+}
+
+function readAfter(reader: Reader): string | null {
+  return reader.u8() === 0 ? null : reader.text();
+}
+
+/** Joins the chunks of a task or a result. */
+export function joinChunks(chunks: readonly Uint8Array[]): Uint8Array {
+  const all = new Uint8Array(
+    chunks.reduce((sum, { length }) => sum + length, 0),
+  );
+  let at = 0;
+  for (const chunk of chunks) {
+    all.set(chunk, at);
+    at += chunk.length;
+  }
+  return all;
+}
+
+type Check = (value: unknown) => boolean;
+
+const isString: Check = (value) => typeof value === "string";
+const isBoolean: Check = (value) => typeof value === "boolean";
+const isCount: Check = (value) =>
+  typeof value === "number" && Number.isInteger(value) && value >= 0 &&
+  value < 2 ** 48;
+const isStrings: Check = (value) =>
+  Array.isArray(value) && value.every(isString);
+const isWire: Check = (value) => isString(value) || value instanceof Uint8Array;
+const isFreeze: Check = shape<Freeze>({
+  stage: (value) => STAGES.some((stage) => stage === value),
+  id: (value) => typeof value === "string" && value.length <= 64,
+});
+
+function orNull(check: Check): Check {
+  return (value) => value === null || check(value);
+}
+
+function shape<T>(
+  checks: Record<keyof T, Check>,
+): (value: unknown) => value is T {
+  return (value): value is T =>
+    typeof value === "object" && value !== null &&
+    Object.entries<Check>(checks).every(([name, check]) =>
+      check(Reflect.get(value, name))
+    );
+}
+
+export const isFeatureReport: (value: unknown) => value is FeatureReport =
+  shape<FeatureReport>({
+    name: isString,
+    table: isString,
+    number: isCount,
+    partitions: isCount,
+    epoch: isCount,
+    freeze: orNull(isFreeze),
+    maxRow: Number.isInteger,
+    maxChunk: (value) => isCount(value) && value !== 0,
+    methods: orNull(isStrings),
+    isSecret: isBoolean,
+    outdated: isStrings,
+  });
+
+export const isFreezeRequest: (value: unknown) => value is FreezeRequest =
+  shape<FreezeRequest>({
+    feature: isString,
+    from: orNull(isFreeze),
+    to: orNull(isFreeze),
+    minEpoch: isCount,
+  });
+
+export const isChunkRequest: (value: unknown) => value is ChunkRequest = shape<
+  ChunkRequest
+>({
+  feature: isString,
+  partition: isCount,
+  transfer: isString,
+  offset: isCount,
+  bytes: orNull(isWire),
+  isLast: isBoolean,
+  room: isCount,
+  isForwarded: isBoolean,
+});
+
+export const isChunkReply: (value: unknown) => value is ChunkReply = shape<
+  ChunkReply
+>({
+  bytes: isWire,
+  isLast: isBoolean,
+});
+
+export const isCallRequest: (value: unknown) => value is CallRequest = shape<
+  CallRequest
+>({
+  feature: isString,
+  key: isString,
+  method: isString,
+  args: Array.isArray,
+});

@@ -1,0 +1,265 @@
+/**
+ * Answers tools for all features of a node. A tool has neither the classes nor the options of the features, and
+ * asks any server, which passes tasks on to their owners.
+ */
+import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { reasonOf } from "../../errors.ts";
+import { Packer, unpack } from "../../wire/carried_bytes.ts";
+import type { NameOf } from "../counters.ts";
+import type { ExchangeEvents } from "../exchange.ts";
+import { isKey } from "../owner/key_store.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
+import { describeFreeze, isSameFreeze } from "../placement/freeze.ts";
+import { highestEpoch, withMinEpoch } from "../placement/restore.ts";
+import type { SharedTable } from "../placement/shared_table.ts";
+import { nodeOf } from "../placement/table.ts";
+import { MovedError, OutageError } from "../replication/quorum.ts";
+import {
+  type AdminEvents,
+  type CallReply,
+  type CallRequest,
+  CHUNK,
+  type ChunkReply,
+  type ChunkRequest,
+  decodeTask,
+  encodeResult,
+  type FeatureReport,
+  type FreezeRequest,
+  isCallRequest,
+  isChunkRequest,
+  isFreezeRequest,
+} from "./messages.ts";
+import { runTask } from "./tasks.ts";
+import { traitsOf } from "./traits.ts";
+import { Transfers } from "./transfers.ts";
+
+/** Name of the behaviour that all features of a node share. */
+const SERVICE = "devts.objects";
+/** Time in which an owner must answer a chunk, in ms. The last one may commit a key of 1 GiB. */
+export const CHUNK_TIMEOUT = 120_000;
+
+/** A feature on this node. */
+export interface AdminFeature {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly table: SharedTable;
+  readonly owned: ReadonlyMap<number, OwnedPartition>;
+  readonly Class: object;
+  readonly methods: ReadonlySet<string>;
+  /** Maximum length of a row, in bytes. */
+  readonly maxRow: number;
+  /** Returns what is shown in place of a secret key; `null` if the feature has no secrets. */
+  readonly nameOf: NameOf | null;
+  call(key: string, method: string, args: readonly unknown[]): Promise<unknown>;
+}
+
+/** Lets tools reach a feature, until it ends. */
+export function offerAdmin(feature: AdminFeature): void {
+  if (!traitsOf(feature.Class)?.isTransient) {
+    serviceOf(feature.scope).add(feature);
+  }
+}
+
+/** Returns the service of the node of a scope, which the first call creates. */
+export function serviceOf(scope: object): AdminService {
+  return internalsOf(scope).node.shared(createService, SERVICE);
+}
+
+function createService(scope: Scope<AdminEvents>): AdminService {
+  return new AdminService(scope);
+}
+
+/** The features of a node, as tools use them. */
+export class AdminService {
+  readonly scope: Scope<AdminEvents>;
+  readonly packer: Packer;
+  /** Maximum length of a chunk in the messages of this node, in bytes. */
+  readonly maxChunk: number;
+  /** `true` once this node has had a feature. Until then, it handles no requests. */
+  isServing = false;
+  readonly #features = new Map<string, AdminFeature>();
+  readonly #transfers: Transfers;
+
+  constructor(scope: Scope<AdminEvents>) {
+    this.scope = scope;
+    this.packer = new Packer(scope.codec);
+    this.maxChunk = Math.min(
+      CHUNK.max,
+      this.packer.capacityOf(scope.maxMessage - CHUNK.overhead),
+    );
+    this.#transfers = new Transfers(scope.clock);
+    scope.defer(() => this.#transfers.close());
+  }
+
+  add(feature: AdminFeature): void {
+    const { scope } = feature;
+    this.#features.set(scope.name, feature);
+    scope.defer(() => this.#features.delete(scope.name));
+    if (!this.isServing) this.#serve();
+    this.isServing = true;
+  }
+
+  #serve(): void {
+    const { scope } = this;
+    const internals = internalsOf(scope);
+    const check = (from: string, isValid: boolean): void => {
+      // A right such as `>` must not reach features that the other rights of a guest leave out.
+      if (from !== scope.id && internals.isGuest(from)) {
+        throw new Error("a guest cannot read, back up or restore objects");
+      }
+      if (!isValid) throw new TypeError("the request is malformed");
+    };
+    // They follow each other until the tool is done, and it turns to another server.
+    internals.neverAwait("chunk");
+    scope.on("features", (_, { from }) => {
+      check(from, true);
+      return Promise.all(
+        [...this.#features.values()].map((one) => this.#report(one)),
+      );
+    });
+    scope.on("freeze", (request, { from }) => {
+      check(from, isFreezeRequest(request));
+      return this.#freeze(request);
+    });
+    scope.on("chunk", (request, { from }) => {
+      check(from, isChunkRequest(request));
+      return this.#route(request);
+    });
+    scope.on("call", (request, { from }) => {
+      check(from, isCallRequest(request));
+      return this.#call(request);
+    });
+  }
+
+  async #report(feature: AdminFeature): Promise<FeatureReport> {
+    const { scope, table, maxRow, nameOf } = feature;
+    if (table.hasVoters) await table.read();
+    const { current } = table;
+    const internals = internalsOf(scope);
+    const without = internals.nodesWithout("m");
+    return {
+      name: scope.name,
+      table: current?.id ?? "",
+      number: table.number,
+      partitions: current?.partitions.length ?? 0,
+      epoch: current ? highestEpoch(current) : 0,
+      freeze: current?.freeze ?? null,
+      maxRow,
+      maxChunk: this.maxChunk,
+      methods: isCallable(feature) ? [...feature.methods] : null,
+      isSecret: nameOf !== null,
+      outdated: [...internalsOf(this.scope).nodesWithout("features")]
+        .filter((id) =>
+          id !== scope.id && !without.has(id) && !internals.isGuest(id)
+        ),
+    };
+  }
+
+  async #freeze(request: FreezeRequest): Promise<boolean | null> {
+    const feature = this.#features.get(request.feature);
+    if (!feature) return null;
+    const [from, to] = [request.from ?? undefined, request.to ?? undefined];
+    let isConflict = false;
+    const isMade = await feature.table.change((table) => {
+      isConflict = !!table && !isSameFreeze(table.freeze, from) &&
+        !isSameFreeze(table.freeze, to);
+      return table && !isConflict
+        ? { ...withMinEpoch(table, request.minEpoch), freeze: to }
+        : null;
+    });
+    if (!isMade) return isConflict ? false : null;
+    const { logger } = feature.scope;
+    if (!to) logger.info("takes calls again");
+    else if (to.stage === "frozen") {
+      logger.warn(`takes no calls: ${describeFreeze(to)}`);
+    }
+    return true;
+  }
+
+  async #route(request: ChunkRequest): Promise<ChunkReply | null> {
+    const feature = this.#features.get(request.feature);
+    if (!feature) return null;
+    const own = feature.owned.get(request.partition);
+    if (own) return await this.#chunk(feature, own, request);
+    const owner = feature.table.current?.partitions[request.partition]?.owner;
+    if (!owner || request.isForwarded) return null;
+    const forwarded = { ...request, isForwarded: true };
+    return await this.scope.request(nodeOf(owner), "chunk", forwarded, {
+      timeout: CHUNK_TIMEOUT,
+    })
+      .catch(() => null);
+  }
+
+  async #chunk(
+    { table, Class, nameOf }: AdminFeature,
+    own: OwnedPartition,
+    request: ChunkRequest,
+  ): Promise<ChunkReply | null> {
+    const { transfer, offset, bytes, isLast } = request;
+    const transfers = this.#transfers;
+    if (bytes !== null && !transfers.add(transfer, offset, unpack(bytes))) {
+      return null;
+    }
+    if (bytes !== null && !isLast) {
+      return { bytes: this.packer.pack(new Uint8Array(0)), isLast };
+    }
+    const whole = transfers.take(transfer);
+    if (whole === null) return null;
+    if (bytes === null) return this.#firstChunk(request, whole);
+    const context = {
+      own,
+      table,
+      nameOf,
+      codec: this.scope.codec,
+      rules: traitsOf(Class)?.restore,
+    };
+    try {
+      return this.#firstChunk(
+        request,
+        encodeResult(await runTask(context, decodeTask(whole))),
+      );
+    } catch (error) {
+      if (error instanceof MovedError || error instanceof OutageError) {
+        return null;
+      }
+      throw error;
+    }
+  }
+
+  /** Returns the start of a result, and keeps the rest for the next request. */
+  #firstChunk(
+    { transfer, room }: ChunkRequest,
+    result: Uint8Array,
+  ): ChunkReply | null {
+    const end = Math.min(room, this.maxChunk);
+    const isLast = result.length <= end;
+    const isKept = isLast ||
+      !this.scope.signal.aborted &&
+        this.#transfers.add(transfer, 0, result.subarray(end));
+    return isKept
+      ? { bytes: this.packer.pack(result.subarray(0, end)), isLast }
+      : null;
+  }
+
+  async #call(
+    { feature: name, key, method, args }: CallRequest,
+  ): Promise<CallReply> {
+    const feature = this.#features.get(name);
+    if (
+      !feature || !isCallable(feature) || !feature.methods.has(method) ||
+      !isKey(key)
+    ) {
+      return { error: "the server has no such method, or the key is invalid" };
+    }
+    try {
+      const result = await feature.call(key, method, args);
+      return result === undefined ? {} : { result };
+    } catch (error) {
+      return { error: reasonOf(error) };
+    }
+  }
+}
+
+function isCallable({ Class, nameOf }: AdminFeature): boolean {
+  return nameOf === null && traitsOf(Class) === undefined;
+}

@@ -1,0 +1,31 @@
+/** What backups and the command line must know about the classes of the built-in features. */
+import type { Codec } from "@devts/protocol";
+import type { Rows } from "./entries.ts";
+
+/** Rules for a class whose application writes rows at each start, so that its cluster is never quite empty. */
+export interface RestoreRules {
+  /** Returns true if a key with these rows holds nothing that a restore could lose. */
+  isEmpty(names: readonly string[]): boolean;
+  /** Returns the rows that a restore stores in place of the present ones. It is idempotent. */
+  merge(present: Rows, restored: Rows, codec: Codec): Rows;
+}
+
+/** The traits of a built-in class. The command line does not call its methods, as they check no arguments. */
+export interface Traits {
+  /** `true` if the data is short-lived, and no part of a backup. */
+  readonly isTransient?: boolean;
+  readonly restore?: RestoreRules;
+}
+
+const all = new WeakMap<object, Traits>();
+
+/** Marks a class as built in, and returns it. */
+export function builtIn<C extends object>(Class: C, traits: Traits = {}): C {
+  all.set(Class, traits);
+  return Class;
+}
+
+/** Returns the traits of a class; `undefined` for one of the application. */
+export function traitsOf(Class: object): Traits | undefined {
+  return all.get(Class);
+}
