@@ -2,9 +2,8 @@
 import { VirtualNetwork } from "@devts/routing/testing";
 import { Node, type NodeParts } from "@devts/node";
 import { KeyedObject, type Objects } from "@devts/node/objects";
-import { internalObjects } from "../../node/objects/objects.ts";
-import { Disk } from "../../node/sim/disk.ts";
-import { simulatedParts } from "../../node/testing.ts";
+import { simulatedParts } from "@devts/node/testing";
+import { Disk, smallObjects } from "../../node/objects/tests/_small.ts";
 import { Log } from "../../node/tests/_support.ts";
 import { type Jobs, jobs } from "../jobs/mod.ts";
 import type { MemoryFile } from "./_memory_file.ts";
@@ -97,10 +96,7 @@ export class Cluster {
           await this.#join(node);
           const books = node.use(
             "books",
-            internalObjects(Book, {}, {
-              partitions: this.#partitions,
-              calm: 1_000,
-            }),
+            smallObjects(Book, this.#partitions),
           );
           this.#running.set(id, {
             node,

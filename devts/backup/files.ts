@@ -81,8 +81,11 @@ class AtomicFile implements Sink {
 
   /** Creates the file. Rejects if it would replace anything but a backup or an empty file. */
   static async create(given: string): Promise<AtomicFile> {
-    const existing = await realpath(given).catch(() => null);
+    const existing = await realpath(given).catch(nullIfMissing);
     if (existing !== null) await checkReplaceable(existing);
+    else if (!await stat(dirname(given)).catch(nullIfMissing)) {
+      throw new Error("its folder does not exist");
+    }
     const path = existing ?? given;
     const partial = `${path}.${crypto.randomUUID().slice(0, 8)}.partial`;
     return new AtomicFile(path, partial, await open(partial, "wx", 0o600));
@@ -125,4 +128,10 @@ async function checkReplaceable(path: string): Promise<void> {
   if (start.some((byte, at) => byte !== MAGIC[at])) {
     throw new Error("it exists, and is no backup. Choose another name");
   }
+}
+
+/** @throws Other errors, such as a missing permission. */
+function nullIfMissing(error: unknown): null {
+  if (Object(error).code === "ENOENT") return null;
+  throw error;
 }

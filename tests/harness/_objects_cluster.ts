@@ -82,6 +82,10 @@ export class ObjectsCluster implements AsyncDisposable {
     await this.node(id).order("ready");
   }
 
+  address(id: string): string {
+    return this.#addresses.get(id) ?? "";
+  }
+
   node(id: string): ObjectsProcess {
     const node = this.#nodes.get(id);
     assert(node, `there is no node "${id}"`);

@@ -10,8 +10,8 @@
  */
 import type { Reader, Writer } from "../../wire/bytes.ts";
 import type { Wire } from "../../wire/carried_bytes.ts";
-import { type Freeze, STAGES } from "../placement/freeze.ts";
-import { readFreeze, writeFreeze } from "../wire/object_table.ts";
+import type { Freeze } from "../placement/freeze.ts";
+import { readFreeze, STAGES, writeFreeze } from "../wire/object_table.ts";
 import {
   encodeEntries,
   type KeyEntry,

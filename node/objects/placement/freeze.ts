@@ -12,13 +12,11 @@
  * ```
  */
 
-/** The stages of a freeze. From `clearing` on, only a restore ends it. Their positions are stored. */
-export const STAGES = ["frozen", "clearing", "loading", "loaded"] as const;
-
 /** Why a feature is frozen. */
 export interface Freeze {
-  readonly stage: typeof STAGES[number];
-  /** The id of the backup that is being written or restored. */
+  /** From `clearing` on, only a restore ends it. */
+  readonly stage: "frozen" | "clearing" | "loading" | "loaded";
+  /** Names the command that has frozen it, or from `clearing` on, the backup. */
   readonly id: string;
 }
 

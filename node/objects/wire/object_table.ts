@@ -13,12 +13,20 @@
  * A host is the position of its name, from 1 on, or 0 for nobody. The first names are those of the
  * hosts in the table. Released nodes ignore the last part, and drop it when they change the table.
  */
-import { type Freeze, STAGES } from "../placement/freeze.ts";
+import type { Freeze } from "../placement/freeze.ts";
 import type { ObjectTable, PartitionEntry } from "../placement/table.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 
 /** Version of the encoded table. */
 const VERSION = 1;
+
+/** The stages of a freeze, by their stored positions. */
+export const STAGES: readonly Freeze["stage"][] = [
+  "frozen",
+  "clearing",
+  "loading",
+  "loaded",
+];
 
 /** Encodes a table for the voters. Zeros fill it up to a length. */
 export function encodeTable(table: ObjectTable, length = 0): Uint8Array {

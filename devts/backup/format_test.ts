@@ -1,0 +1,209 @@
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { crc32 } from "node:zlib";
+import fc from "fast-check";
+import { MemoryFile } from "./_memory_file.ts";
+import {
+  BackupEncoder,
+  BackupParser,
+  type Block,
+  type Header,
+  MAGIC,
+  type Trailer,
+} from "./format.ts";
+
+interface Backup {
+  readonly header: Header;
+  readonly blocks: readonly Block[];
+  readonly trailer: Trailer;
+}
+
+const RUNS = {
+  seed: Number(Deno.env.get("FROM") || 1),
+  numRuns: Number(Deno.env.get("SEEDS") || 400),
+};
+const START = MAGIC.length + 2;
+
+const SAMPLE: Backup = {
+  header: {
+    id: "1",
+    cluster: "shop",
+    created: 2,
+    codec: "msgpack",
+    features: ["rooms"],
+  },
+  blocks: [{
+    feature: "rooms",
+    entries: [{
+      key: "lobby",
+      alarm: 3,
+      rows: new Map([["n", Uint8Array.of(4)]]),
+    }],
+  }],
+  trailer: { epoch: 5 },
+};
+/** The sample in format 1. Every later version reads it. */
+const FORMAT_1 =
+  "6465767473206261636b75700a0001010000004e114d8fd37b226964223a2231222c22636c7573746572223a2273686f70222c2263726561746564223a322c22636f646563223a226d73677061636b222c226665617475726573223a5b22726f6f6d73225d7d141a10bd020000001d58b5a26d0000000000056c6f6262790000000000030000000100016e0000000104031b1cc4030000000b2b54ed2b7b2265706f6368223a357d5e15b755";
+
+const anyName = fc.string({ unit: "binary", maxLength: 8 });
+const anyEntry = fc.record({
+  key: anyName.filter(Boolean),
+  alarm: fc.integer({ min: 0, max: 2 ** 48 - 1 }),
+  rows: fc.array(fc.tuple(anyName, fc.uint8Array({ maxLength: 20 })), {
+    maxLength: 4,
+  }).map((rows) => new Map(rows)),
+}, { noNullPrototype: true });
+const anyBackup: fc.Arbitrary<Backup> = fc.uniqueArray(anyName, {
+  minLength: 1,
+  maxLength: 3,
+}).chain((features) =>
+  fc.array(
+    fc.record({
+      feature: fc.constantFrom(...features),
+      entries: fc.array(anyEntry, { maxLength: 3 }),
+    }, { noNullPrototype: true }),
+    { maxLength: 4 },
+  ).map((blocks) => ({
+    ...SAMPLE,
+    header: { ...SAMPLE.header, features },
+    blocks,
+  }))
+);
+
+/** Returns the start with the header, each block, and the end. */
+function piecesOf({ header, blocks, trailer }: Backup): Uint8Array[] {
+  const encoder = new BackupEncoder(header);
+  return [
+    encoder.start(),
+    ...blocks.map((block) => encoder.block(block)),
+    encoder.end(trailer),
+  ].map(joined);
+}
+
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  return new Uint8Array(Buffer.concat(parts));
+}
+
+async function parse(bytes: Uint8Array): Promise<Backup> {
+  const parser = new BackupParser(await new MemoryFile(bytes).open());
+  return {
+    header: await parser.header(),
+    blocks: await Array.fromAsync(parser.blocks()),
+    trailer: parser.trailer,
+  };
+}
+
+/** Makes all checksums right again, as far as the lengths lead. */
+function resealed(bytes: Uint8Array): Uint8Array {
+  const view = new DataView(bytes.buffer);
+  let checksum = crc32(bytes.subarray(0, START));
+  for (
+    let at = START, length = 5, isHead = true;
+    at + length + 4 <= bytes.length;
+    isHead = !isHead
+  ) {
+    const next = isHead ? view.getUint32(at + 1) : 5;
+    view.setUint32(
+      at + length,
+      checksum = crc32(bytes.subarray(at, at + length), checksum),
+    );
+    at += length + 4;
+    length = next;
+  }
+  return bytes;
+}
+
+Deno.test("format 1 is read and written as it was released", async () => {
+  assertEquals(await parse(Uint8Array.fromHex(FORMAT_1)), SAMPLE);
+  assertEquals(joined(piecesOf(SAMPLE)).toHex(), FORMAT_1);
+});
+
+Deno.test("a backup is read as it was written", () =>
+  fc.assert(
+    fc.asyncProperty(anyBackup, async (backup) => {
+      const bytes = joined(piecesOf(backup));
+      assertEquals(await parse(bytes), backup);
+      assertEquals(resealed(bytes.slice()), bytes);
+    }),
+    RUNS,
+  ));
+
+Deno.test("a file that is cut, extended, or changed in any byte is refused", () =>
+  fc.assert(
+    fc.asyncProperty(
+      anyBackup,
+      fc.nat(),
+      fc.integer({ min: 1, max: 255 }),
+      async (backup, n, mask) => {
+        const bytes = joined(piecesOf(backup));
+        const at = n % bytes.length;
+        await assertRejects(
+          () => parse(bytes.subarray(0, at)),
+          SyntaxError,
+          at === 0 ? "empty" : "truncated",
+        );
+        await assertRejects(
+          () => parse(Uint8Array.of(...bytes, mask)),
+          SyntaxError,
+          "damaged",
+        );
+        await assertRejects(
+          () => parse(bytes.with(at, (bytes[at] ?? 0) ^ mask)),
+          SyntaxError,
+        );
+      },
+    ),
+    RUNS,
+  ));
+
+Deno.test("a file with a missing, repeated or moved block is refused", () =>
+  fc.assert(
+    fc.asyncProperty(anyBackup, fc.nat(), async (backup, n) => {
+      const pieces = piecesOf(backup);
+      const at = n % (pieces.length - 1);
+      const [one, next] = pieces.slice(at);
+      assert(one && next);
+      for (const changed of [[next], [one, one, next], [next, one]]) {
+        await assertRejects(
+          () => parse(joined(pieces.toSpliced(at, 2, ...changed))),
+          SyntaxError,
+        );
+      }
+    }),
+    RUNS,
+  ));
+
+Deno.test("malformed contents with the right checksums cause a SyntaxError at worst", () =>
+  fc.assert(
+    fc.asyncProperty(
+      anyBackup,
+      fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 }),
+      async (backup, changes) => {
+        const bytes = joined(piecesOf(backup));
+        for (
+          const [n, byte] of changes
+        ) bytes[START + n % (bytes.length - START)] = byte;
+        const result = await parse(resealed(bytes)).catch((error: unknown) =>
+          assert(error instanceof SyntaxError, String(error))
+        );
+        if (result) assertEquals(await parse(joined(piecesOf(result))), result);
+      },
+    ),
+    RUNS,
+  ));
+
+Deno.test("other files are refused with their cause", async () => {
+  const later = Uint8Array.fromHex(FORMAT_1).with(START - 1, 2);
+  await assertRejects(() => parse(later), SyntaxError, "has format 2");
+  await assertRejects(
+    () => parse(Uint8Array.of(0x1f, 0x8b, 8)),
+    SyntaxError,
+    "gunzip",
+  );
+  await assertRejects(
+    () => parse(new TextEncoder().encode("SQLite format 3\0")),
+    SyntaxError,
+    "not a result of `devts backup`",
+  );
+});

@@ -1,0 +1,15 @@
+/** Objects with few partitions, on simulated disks, for the tests of other packages. */
+import type { Behaviour } from "../../behaviours/scope.ts";
+import type { KeyedObject, ObjectClass } from "../keyed_object.ts";
+import { internalObjects } from "../objects.ts";
+import type { Objects, ObjectsOptions } from "../types.ts";
+
+export { Disk } from "../../sim/disk.ts";
+
+export function smallObjects<T extends KeyedObject<never>>(
+  Class: ObjectClass<T>,
+  partitions: number,
+  options: ObjectsOptions = {},
+): Behaviour<Objects<T>> {
+  return internalObjects(Class, options, { partitions, calm: 1_000 });
+}
