@@ -48,7 +48,10 @@ Deno.test("a guest with all rights cannot back up, restore, freeze or call, nor 
   const { clock } = world;
   const { backup, restore } = tools(world);
   const server = await serve(world, "ada", {
-    protocol: protocolWithGuest({ emit: [">"], handle: [">"] }),
+    protocol: protocolWithGuest({
+      emit: [">", "devts.>"],
+      handle: [">", "devts.>"],
+    }),
   });
   await passFor(clock, server.book.write(1));
   const { node: guest } = await serve(world, GUEST, {}, "forged");
@@ -66,7 +69,7 @@ Deno.test("a guest with all rights cannot back up, restore, freeze or call, nor 
       (node: Node) => passFor(clock, unfreeze(node)),
     ]
   ) {
-    await assertRejects(() => attempt(guest), Error, "a guest cannot");
+    await assertRejects(() => attempt(guest), Error, "has no right");
   }
   const { scope } = await passFor(clock, AdminClient.of(guest));
   const feature = "books";
@@ -101,7 +104,7 @@ Deno.test("a guest with all rights cannot back up, restore, freeze or call, nor 
     await assertRejects(
       () => passFor(clock, request()),
       Error,
-      "a guest cannot",
+      "has no right",
     );
   }
   assertEquals(await passFor(clock, server.book.lines()), [1]);
@@ -128,21 +131,21 @@ Deno.test("a row above the limit of the target is refused, but may exceed that o
   await using world = virtualWorld();
   const { clock } = world;
   const { backup, restore } = tools(world);
-  const large = { limits: { maxMessage: 4_000_000 } };
-  const line = "x".repeat(2_000_000);
-  const source = await serve(world, "ada", large);
+  const tight = { limits: { maxMessage: 131_072 } };
+  const line = "x".repeat(500_000);
+  const source = await serve(world, "ada");
   await passFor(clock, source.book.write(line));
-  const { node: tool } = world.add("tool");
+  const { node: tool } = world.add("tool", tight);
   await passFor(clock, tool.join("memory://ada"));
   await pass(clock, 1_000);
   await backup(tool);
-  const small = await serve(world, "bob");
+  const small = await serve(world, "bob", tight);
   await assertRejects(
     () => restore(small.node),
     Error,
     "Raise limits.maxMessage",
   );
-  const target = await serve(world, "cyd", large);
+  const target = await serve(world, "cyd");
   await restore(target.node);
   assertEquals(await passFor(clock, target.book.lines()), [line]);
 });

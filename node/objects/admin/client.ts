@@ -77,15 +77,8 @@ export class AdminClient {
 
   /** Returns all features by name. Rejects if a server does not answer, or if one runs an older version. */
   async features(): Promise<Feature[]> {
-    const { scope, isServing } = this.#service;
-    const internals = internalsOf(scope);
-    const isServer = (id: string): boolean =>
-      scope.members.has(id) && !internals.isGuest(id) &&
-      !internals.nodesWithout("features").has(id);
-    const servers = [
-      ...isServing ? [scope.id] : [],
-      ...scope.members.keys().filter(isServer),
-    ];
+    const { scope } = this;
+    const servers = this.#servers();
     const replies = await Promise.all(servers.map(async (server) => {
       try {
         const options = { timeout: TIMEOUT, signal: this.#signal };
@@ -102,7 +95,7 @@ export class AdminClient {
       } catch (error) {
         this.#signal.throwIfAborted();
         // It may be the only one with a feature.
-        if (server === scope.id || isServer(server)) {
+        if (this.#servers().includes(server)) {
           throw new Error(
             `the server "${server}" does not report its features: ${
               reasonOf(error)
@@ -197,6 +190,14 @@ export class AdminClient {
     return reply.result;
   }
 
+  /** Returns the nodes that have features, or may have. */
+  #servers(): string[] {
+    const { scope, isServing } = this.#service;
+    const without = internalsOf(scope).nodesWithout("features");
+    const others = scope.members.keys().filter((id) => !without.has(id));
+    return [...isServing ? [scope.id] : [], ...others];
+  }
+
   /** Resolves to `null` if the owner has changed, or cannot run the task now. */
   async #transfer(
     server: string,
@@ -252,18 +253,14 @@ export class AdminClient {
     first: number,
     ask: (server: string) => Promise<T | null>,
   ): Promise<T> {
-    const { clock, members, id } = this.scope;
-    const internals = internalsOf(this.scope);
+    const { clock } = this.scope;
     let end = Infinity;
     for (let attempt = first;; attempt++) {
       this.#signal.throwIfAborted();
-      const isUp = (server: string): boolean =>
-        server === id || members.has(server) && !internals.isGuest(server);
-      const known = feature.servers.filter(isUp);
+      const all = this.#servers();
+      const known = feature.servers.filter((id) => all.includes(id));
       // A deploy may have replaced all servers.
-      const servers = known.length > 0
-        ? known
-        : [...members.keys().filter(isUp)];
+      const servers = known.length > 0 ? known : all;
       const server = servers[attempt % servers.length];
       let why =
         "check that a majority of its replicas and voters run, and that nobody has run `devts unfreeze`";
