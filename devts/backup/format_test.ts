@@ -98,11 +98,8 @@ async function parse(bytes: Uint8Array): Promise<Backup> {
 function resealed(bytes: Uint8Array): Uint8Array {
   const view = new DataView(bytes.buffer);
   let checksum = crc32(bytes.subarray(0, START));
-  for (
-    let at = START, length = 5, isHead = true;
-    at + length + 4 <= bytes.length;
-    isHead = !isHead
-  ) {
+  let [at, length] = [START, 5];
+  for (let isHead = true; at + length + 4 <= bytes.length; isHead = !isHead) {
     const next = isHead ? view.getUint32(at + 1) : 5;
     view.setUint32(
       at + length,
