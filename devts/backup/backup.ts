@@ -9,7 +9,7 @@ import {
 } from "@devts/node/internal";
 import { DISK, type Files, type Sink } from "./files.ts";
 import { BackupEncoder } from "./format.ts";
-import { checkWhole, whileFrozen } from "./freeze.ts";
+import { checkReady, checkWhole, whileFrozen } from "./freeze.ts";
 import { mapAll, partitionsOf } from "./parallel.ts";
 import type { BackupOptions, BackupSummary } from "./types.ts";
 
@@ -51,6 +51,7 @@ export async function backupWith<E extends object>(
     });
     await using file = await files.create(path);
     const features = await client.features();
+    features.forEach(checkReady);
     checkWhole(features);
     const copy = (all: readonly Feature[]): Promise<BackupSummary> =>
       write(client, all, file, options);

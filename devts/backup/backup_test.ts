@@ -354,6 +354,24 @@ Deno.test("a failed backup keeps the earlier file, and ends its freeze", async (
   assertEquals(await source.read(KEYS), all([1]));
 });
 
+Deno.test("without a majority, a backup fails instead of lacking keys", async () => {
+  const file = new MemoryFile();
+  const source = await Cluster.of(...THREE);
+  await source.write(KEYS, 1);
+  source.crash("b", "c");
+  await source.pass(10_000);
+  await assertRejects(
+    () => source.backup(file),
+    Error,
+    "check that a majority",
+  );
+  source.crash("a");
+  source.network.machines.find(({ id }) => id === "a")?.restart();
+  await source.pass(10_000);
+  await assertRejects(() => source.backup(file), Error, "is not ready");
+  assertEquals(file.bytes.length, 0);
+});
+
 Deno.test("all features inherit `acceptLoss` from their node", async () => {
   const cluster = await Cluster.of(...THREE);
   await cluster.write(KEYS, 1);

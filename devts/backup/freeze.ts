@@ -33,6 +33,16 @@ export async function unfreeze<E extends object>(
   }
 }
 
+/** @throws {Error} If no server knows the table of a feature. It would seem to be empty. */
+export function checkReady({ name, partitions }: Feature): void {
+  if (partitions > 0) return;
+  throw new Error(
+    `${
+      quoted(name)
+    } is not ready. Start all servers with a storage; their logs say what they wait for`,
+  );
+}
+
 /** @throws {Error} If a feature has only a part of a backup. */
 export function checkWhole(features: readonly Feature[]): void {
   for (const { name, freeze } of features) {

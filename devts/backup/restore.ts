@@ -16,7 +16,7 @@ import {
 } from "@devts/node/internal";
 import { DISK, type Files } from "./files.ts";
 import { BackupParser, type Header, type Source } from "./format.ts";
-import { whileFrozen } from "./freeze.ts";
+import { checkReady, whileFrozen } from "./freeze.ts";
 import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
 
@@ -180,13 +180,7 @@ function targetsOf(
         }. Start the application with it, or pass --skip ${name}`,
       );
     }
-    if (feature.partitions === 0) {
-      throw new Error(
-        `${
-          quoted(name)
-        } is not ready. Start all servers with a storage; their logs say what they wait for`,
-      );
-    }
+    checkReady(feature);
     if (longestRow > feature.maxRow) {
       throw new Error(
         `a row of ${
