@@ -13,7 +13,7 @@
  * `--on COMMAND` compares Deno with another runtime, such as `node` or `bun`, which runs the package
  * that `npm run prepare` has built.
  *
- * With `--peers` and without a text, the report is also written to `docs/`.
+ * With `--peers` and without a text, the report is also written to `bench/results/`.
  *
  * @module
  */
@@ -161,12 +161,11 @@ async function versionsOf(
 }
 
 async function write(report: Report): Promise<void> {
-  const docs = new URL("docs/", ROOT);
-  const text = new URL("benchmark.md", docs);
-  const image = new URL("benchmark.svg", docs);
-  await Deno.mkdir(docs, { recursive: true });
+  const folder = new URL("bench/results/", ROOT);
+  const text = new URL("events.md", folder);
+  const image = new URL("events.svg", folder);
   await Deno.writeTextFile(image, chart(report.tables, devts.name));
-  await Deno.writeTextFile(text, markdown(report, "benchmark.svg"));
+  await Deno.writeTextFile(text, markdown(report, "events.svg"));
   // Formats the files like the rest of the project.
   const args = ["fmt", "--quiet", text.pathname, image.pathname];
   await new Deno.Command(Deno.execPath(), { args }).output();

@@ -3,7 +3,7 @@
 /**
  * `deno task bench:apps [TEXT]` compares a chat, jobs, rate limits, sessions and documents with packages for
  * Redis, and prints Markdown. With a text, it measures only the workloads whose name contains it.
- * Without one, it also writes `docs/benchmark-apps.md`. `--built` uses the last build of this project.
+ * Without one, it also writes `bench/results/apps.md`. `--built` uses the last build of this project.
  *
  * @module
  */
@@ -122,7 +122,7 @@ async function main(args: readonly string[]): Promise<number> {
   const page = pageOf(sections, { ...await platform(), ...await versions() });
   console.log(page);
   if (text === "" && failed === 0) {
-    const file = new URL("docs/benchmark-apps.md", ROOT);
+    const file = new URL("bench/results/apps.md", ROOT);
     await Deno.writeTextFile(file, page);
     const args = ["fmt", "--quiet", file.pathname];
     await new Deno.Command(Deno.execPath(), { args }).output();
