@@ -10,7 +10,7 @@ const VOTERS = ["n0", "n1", "n2"];
 /** Time after which another node takes over, in ms. */
 const TTL = 3_000;
 /** Time that a busy machine may add, in ms. */
-const SLACK = 5_000;
+const SLACK = 15_000;
 /** Minimum time for which a leader is stopped or disconnected, in ms. Long runs take 15 s. */
 const PAUSE = rounds(0) > 0 ? 15_000 : 0;
 

@@ -231,11 +231,19 @@ Deno.test({
       const [writer, reader, old] = nodes;
       for (const [name, one] of [["new", writer], ["old", old]] as const) {
         const start = performance.now();
+        const assertLived = (): void => {
+          const life = performance.now() - start;
+          assert(life > 8_000, `"${name}" lived for ${life} ms`);
+        };
         await one.order("setFor", "codes", name, 1, 9_000);
-        for (const node of nodes) await node.order("holds", "codes", name, 1);
-        await reader.order("sized", "codes", 0);
-        const life = performance.now() - start;
-        assert(life > 8_000, `"${name}" lived for ${life} ms`);
+        // A stalled node can miss the entry, but not this later write, which stays.
+        await one.order("set", "codes", "last", name);
+        for (const node of nodes) {
+          await node.order("holds", "codes", "last", name);
+          if (await node.order("get", "codes", name) !== 1) assertLived();
+        }
+        await reader.order("sized", "codes", 1);
+        assertLived();
       }
     } finally {
       for (const node of nodes) await node[Symbol.asyncDispose]();

@@ -12,6 +12,7 @@ import { filesUnder, ROOT } from "./members.ts";
 const FLAGS = [
   "--doc",
   "--parallel",
+  `--preload=${import.meta.resolve("./_time_limits.ts")}`,
   "--sanitize-ops",
   "--sanitize-resources",
 ];

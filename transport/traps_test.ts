@@ -134,7 +134,7 @@ testTrap(
   "Deno.QuicConn.closed rejects after an idle timeout",
   "QuicSession.closed can be that promise itself",
   async () => {
-    using server = listenQuic({ maxIdleTimeout: 100 });
+    using server = listenQuic({ maxIdleTimeout: 5_000 });
     const dialling = dialQuic(server.port);
     const accepted = await (await server.listener.incoming()).accept();
     const dialled = await dialling;

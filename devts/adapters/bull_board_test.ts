@@ -65,7 +65,7 @@ async function serve(stack: AsyncDisposableStack, readOnlyMode = false) {
 }
 
 async function until(condition: () => Promise<boolean>): Promise<void> {
-  for (const end = performance.now() + 30_000; !await condition();) {
+  for (const end = performance.now() + 120_000; !await condition();) {
     assert(performance.now() < end, `It never holds: ${condition}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
@@ -169,7 +169,7 @@ class Person {
     const { promise, reject } = Promise.withResolvers<never>();
     const timer = setTimeout(
       () => reject(new Error(`It never holds: ${expression}`)),
-      30_000,
+      120_000,
     );
     try {
       await Promise.race([this.#browser.until(expression), promise]);

@@ -6,11 +6,13 @@ const WORKING = `
   import { createNode, exitOnSignal } from "@devts/devts";
   const options = { cluster: "demo", logLevel: "none" };
   const node = createNode(options);
-  exitOnSignal(node, { timeout: Number(Deno.args[0]) });
+  const { promise: told, resolve: tell } = Promise.withResolvers();
+  exitOnSignal(node, { timeout: Number(Deno.args[0]), before: tell });
   exitOnSignal(createNode(options));
   node.on("work", async () => {
     console.log("working");
     // The work lasts beyond the signal, so that a program that ends early cuts it off.
+    await told;
     await new Promise((resolve) => setTimeout(resolve, 300));
     console.log("done");
   });
@@ -165,7 +167,7 @@ for (const kind of ["Deno.serve", "node:http"]) {
     async fn() {
       const answer = kind === "Deno.serve" ? "" : "none";
       const expected = { answer, rest: "closed\n", code: 0 };
-      assertEquals(await answerOf(kind, "/endless", 5_000), expected);
+      assertEquals(await answerOf(kind, "/endless", 15_000), expected);
     },
   });
 }
@@ -215,17 +217,19 @@ const LINKED = `
   const options = { cluster: "demo", logLevel: "none", transport: websocket() };
   const node = createNode({ ...options, id: "server" });
   const [order] = Deno.args;
-  if (order === "before") exitOnSignal(node, { timeout: 60_000 });
+  const { promise: told, resolve: before } = Promise.withResolvers();
+  if (order === "before") exitOnSignal(node, { timeout: 60_000, before });
   const at = { hostname: "127.0.0.1", port: 0, onListen() {} };
   const { addr } = Deno.serve(at, (request, { remoteAddr }) =>
     listener.upgrade(request, remoteAddr));
   const listener = webSocketListener("ws://127.0.0.1:" + addr.port);
   const client = createNode({ ...options, id: "client" });
   await client.join(await node.listen(listener));
-  if (order === "after") exitOnSignal(node, { timeout: 60_000 });
+  if (order === "after") exitOnSignal(node, { timeout: 60_000, before });
   node.on("work", async () => {
     console.log("working");
     // The work lasts beyond the signal, so that a program that ends early cuts it off.
+    await told;
     await new Promise((resolve) => setTimeout(resolve, 300));
     return "done";
   });
@@ -316,7 +320,7 @@ Deno.test({
   ignore: Deno.build.os === "windows",
   async fn() {
     for (const signal of ["SIGTERM", "SIGINT"] as const) {
-      const outcome = await outcomeOf(WORKING, 8_000, signal, signal);
+      const outcome = await outcomeOf(WORKING, 60_000, signal, signal);
       assertEquals(outcome, { text: "working\ndone\n", code: 0 });
     }
     assertEquals(await outcomeOf(WORKING, 1, "SIGTERM"), {

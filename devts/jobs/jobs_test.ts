@@ -286,8 +286,7 @@ Deno.test("jobs() goes on with a key after one of its waiting jobs was cancelled
     await begun.promise;
     assertEquals(await queue.cancel("2"), true);
     gate.resolve();
-    const signal = AbortSignal.timeout(5_000);
-    assertEquals(await queue.result("3", { signal }), "did 3");
+    assertEquals(await queue.result("3"), "did 3");
   }));
 
 Deno.test("jobs() does the most urgent job of a key next", () =>

@@ -15,13 +15,23 @@ export async function turns(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await turn();
 }
 
-/** Waits until a condition holds, for at most a minute. */
-export async function eventually(condition: () => boolean): Promise<void> {
+/**
+ * Waits until a condition holds, for at most two minutes. It checks after each of the first turns of the
+ * event loop, and then sleeps for up to 20 ms in between, which leaves the core to what it waits for.
+ */
+export async function eventually(
+  condition: () => boolean | Promise<boolean>,
+): Promise<void> {
   const clock = systemClock();
-  const end = clock.now() + 60_000;
-  while (!condition()) {
-    if (clock.now() > end) throw new Error(`It never holds: ${condition}`);
-    await turn();
+  const end = clock.now() + 120_000;
+  for (let checks = 1;; checks++) {
+    // Read first: after a stall, the condition gets another check.
+    const isLate = clock.now() > end;
+    if (await condition()) return;
+    if (isLate) throw new Error(`It never holds: ${condition}`);
+    const sleep = Math.min(20, Math.floor((checks - 50) / 5));
+    if (sleep < 1) await turn();
+    else await new Promise<void>((resolve) => clock.after(sleep, resolve));
   }
 }
 

@@ -25,15 +25,17 @@ const ONLY_DENO = /^Cannot use QUIC|only Deno can/;
 const needsDeno = (error) =>
   error instanceof NeedsDeno || ONLY_DENO.test(error?.message);
 
-/** Time limit of a test, in ms. */
-const LIMIT = 60_000;
+/** Time limit of a test without a `timeout`, in ms. `other_runtimes.mjs` limits the whole file. */
+const LIMIT = 240_000;
 const tests = [];
 const makeTempDir = () => fs.mkdtemp(`${tmpdir()}/devts-`);
 const disposable = (conn) =>
   Object.assign(conn, { [Symbol.dispose]: () => conn.close() });
 const known = {
   test(name, options, fn = options) {
-    tests.push(typeof name === "string" ? { name, fn } : { fn, ...name });
+    tests.push(
+      typeof name === "string" ? { ...options, name, fn } : { fn, ...name },
+    );
   },
   makeTempDir,
   makeTempFile: async ({ suffix = "" } = {}) => {
@@ -101,11 +103,11 @@ Uint8Array.prototype.toHex ??= function () {
 /** Runs the tests of a module. Prints the failed ones, and the numbers of results as JSON. */
 async function run(url) {
   const count = { passed: 0, failed: 0, ignored: 0 };
-  const finish = async (name, run) => {
+  const finish = async (name, limit, run) => {
     const { promise: late, reject } = Promise.withResolvers();
     const timer = setTimeout(
-      () => reject(new Error(`The test did not end in ${LIMIT / 1_000} s`)),
-      LIMIT,
+      () => reject(new Error(`The test did not end in ${limit / 1_000} s`)),
+      limit,
     );
     try {
       await Promise.race([run(), late]);
@@ -128,9 +130,9 @@ async function run(url) {
     if (!needsDeno(error)) throw error;
     count.ignored++;
   }
-  for (const { name, fn, ignore } of tests) {
+  for (const { name, fn, ignore, timeout } of tests) {
     if (ignore || SKIPPED.has(name)) count.ignored++;
-    else await finish(name, () => fn(contextOf(name)));
+    else await finish(name, timeout || LIMIT, () => fn(contextOf(name)));
   }
   console.log(JSON.stringify(count));
   process.exit();

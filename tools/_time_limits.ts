@@ -1,0 +1,78 @@
+/**
+ * Keeps tests from hanging. `deno task test` preloads this module into each test file.
+ *
+ * Each test gets a time limit, unless it has a `timeout` of its own. So does the code between tests: the
+ * top level of the file, and its hooks. Child processes end with the test that has failed or timed out, and
+ * with the file.
+ *
+ * @module
+ */
+import { runInThisContext } from "node:vm";
+import { Children } from "./_children.ts";
+
+/** `true` if variables ask for a longer run than usual, which has no limit. */
+const IS_LONG_RUN = ["SEEDS", "SECONDS"].some((name) => Deno.env.get(name));
+/** Default time limit in ms, or 0 for none. It only ends hangs, so it suits a very busy machine. */
+const LIMIT = Number(
+  Deno.env.get("TEST_TIMEOUT") || (IS_LONG_RUN ? 0 : 600_000),
+);
+
+type TestBody = Deno.TestDefinition["fn"];
+type TestPart = string | TestBody | Partial<Deno.TestDefinition>;
+
+const { test } = Deno;
+const children = new Children();
+/** The children that were running when the current test started; `null` once it has passed. */
+let inherited: ReadonlySet<number> | null = null;
+let watchdog: ReturnType<typeof setTimeout> | undefined;
+
+/** Returns the definition of a test from any form of the arguments of `Deno.test`. */
+function definitionOf(parts: readonly TestPart[]): Deno.TestDefinition {
+  let given: Partial<Deno.TestDefinition> = {};
+  for (const part of parts) {
+    if (typeof part === "string") given = { ...given, name: part };
+    else if (typeof part === "function") given = { ...given, fn: part };
+    else given = { ...given, ...part };
+  }
+  const { fn, name = fn?.name, timeout = LIMIT } = given;
+  if (!fn || !name) {
+    throw new TypeError("Cannot register a test without a name or a function");
+  }
+  return {
+    ...given,
+    name,
+    timeout,
+    async fn(context) {
+      const before = inherited = children.pids;
+      await fn(context);
+      if (inherited === before) inherited = null;
+    },
+  };
+}
+
+/** Fails the file unless a test starts in time. */
+function watchBetweenTests(): void {
+  if (LIMIT === 0) return;
+  watchdog = setTimeout(() => {
+    children.kill();
+    throw new Error(`Code outside of a test did not finish in ${LIMIT} ms`);
+  }, LIMIT);
+  Deno.unrefTimer(watchdog);
+}
+
+// Deno reports the caller of `Deno.test` as the location of a test, but skips scripts named `node:…`.
+const wrap = runInThisContext(
+  "(test, define) => (...parts) => test(define(parts))",
+  { filename: "node:time_limits" },
+);
+Object.assign(Deno, { test: Object.assign(wrap(test, definitionOf), test) });
+
+test.beforeEach(() => clearTimeout(watchdog));
+test.afterEach(() => {
+  if (inherited) children.kill(inherited);
+  inherited = null;
+  watchBetweenTests();
+});
+addEventListener("unload", () => children.kill());
+children.track();
+watchBetweenTests();
