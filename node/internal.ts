@@ -14,6 +14,7 @@ export { internalsOf } from "./behaviours/scope_internals.ts";
 export { hashPair, hashText } from "./common/hash.ts";
 export { outsideRequest } from "./common/async_context.ts";
 export { setBounded } from "./common/bounded.ts";
+export { MAX_TRACE, TRACER, type Tracer } from "./common/tracer.ts";
 export { printable } from "./common/printable.ts";
 export { wasPaused } from "./common/pause_detector.ts";
 export { describeThrown, reasonOf } from "./errors.ts";

@@ -57,6 +57,7 @@ import type {
   SystemEventName,
   SystemEvents,
 } from "./types.ts";
+import { tracerOf } from "./common/tracer.ts";
 import { checkHandler, checkTime, quoted } from "./common/options.ts";
 import { nextTurn } from "./common/turns.ts";
 
@@ -550,7 +551,7 @@ export class Messenger implements ScopeHost {
 
 /** Returns what features know of their node. */
 function nodeInternals(
-  { storage, voters, acceptLoss = false }: NodeParts,
+  { storage, voters, acceptLoss = false, middleware = [] }: NodeParts,
   network: Network,
   behaviours: Behaviours,
 ): NodeInternals {
@@ -561,6 +562,7 @@ function nodeInternals(
     storage,
     voters,
     acceptLoss,
+    tracer: tracerOf(middleware),
     mayListenOutside: network.policy.security !== null ||
       network.policy.insecure,
     isLinkedByRouter: Boolean(network.linking),

@@ -103,6 +103,14 @@ Deno.test("telemetry() joins the spans of all nodes, and measures times", async 
   assertEquals(paths.filter((path) => path === stock).length, 2);
   assert(paths.includes("process order < deliver order"), paths.join("\n"));
 
+  // Each call has a trace of its own, which goes on through both attempts of its job.
+  const job = "deliver order < process mails < add mails";
+  const tracesOf = (path: string): string[] =>
+    spans.filter((_, at) => paths[at] === path).map(({ traceId }) => traceId);
+  const remote = tracesOf(`${job} < process Cart.pay < call Cart.pay`);
+  assertEquals([remote.length, new Set(remote).size], [4, 2], paths.join("\n"));
+  assertEquals(tracesOf(`${job} < call Cart.pay`).length, 2);
+
   const broken = spans.filter(({ name }) => name.endsWith("broken"));
   assertEquals(
     broken.map(({ name, attributes }) => [name, attributes["error.type"]])

@@ -8,6 +8,7 @@
  * @module
  */
 import type { Middleware } from "@devts/node";
+import { MAX_TRACE, TRACER, type Tracer } from "@devts/node/internal";
 
 /** The module `@opentelemetry/api`, as far as {@linkcode telemetry} uses it. */
 export interface TelemetryApi {
@@ -98,6 +99,7 @@ export interface TelemetryHistogram {
 }
 
 // Values of the enumerations `SpanKind` and `SpanStatusCode`.
+const CLIENT = 2;
 const PRODUCER = 3;
 const CONSUMER = 4;
 const ERROR = 2;
@@ -128,7 +130,8 @@ const GETTER = {
 /**
  * Makes middleware that records a span for each sent event and each call of a handler, also for
  * requests and deliveries. Spans of handlers belong to the trace of the sender, on all nodes
- * with this middleware. It also records two histograms: `messaging.client.operation.duration`
+ * with this middleware. So do those of the methods of objects, and of the handlers of jobs.
+ * It also records two histograms: `messaging.client.operation.duration`
  * and `messaging.process.duration`.
  *
  * Deno exports both if the environment variable `OTEL_DENO` is `true`. In Node.js and Bun,
@@ -214,16 +217,52 @@ export function telemetry(api: TelemetryApi): Middleware {
     }
   }
 
-  return {
+  const features: Tracer = {
+    start(operation, name, work) {
+      const parent = api.context.active();
+      const span = tracer.startSpan(`${operation} ${name}`, {
+        kind: operation === "call" ? CLIENT : PRODUCER,
+        attributes: attributesOf(operation, name),
+      }, parent);
+      const context = api.trace.setSpan(parent, span);
+      return measure(span, context, sending, seriesOf(operation, name), work);
+    },
+    inject() {
+      const headers = new Map<string, string>();
+      api.propagation.inject(api.context.active(), headers, SETTER);
+      return joined(headers);
+    },
+    resume(trace, name, work, id) {
+      const headers = new Map(new URLSearchParams(trace));
+      const more = id === undefined ? {} : { "messaging.message.id": id };
+      return handle(name, headers, more, work);
+    },
+  };
+
+  /** Runs a handler in a span whose parent is in the headers. */
+  function handle<T>(
+    name: string,
+    headers: ReadonlyMap<string, string>,
+    more: TelemetryAttributes,
+    run: () => T,
+  ): T {
+    // The current context may be the one in which the application opened the connection.
+    const parent = api.propagation.extract(api.ROOT_CONTEXT, headers, GETTER);
+    const span = tracer.startSpan(`process ${name}`, {
+      kind: CONSUMER,
+      attributes: { ...attributesOf("process", name), ...more },
+    }, parent);
+    const context = api.trace.setSpan(parent, span);
+    return measure(span, context, handling, seriesOf("process", name), run);
+  }
+
+  const middleware: Middleware = {
     send({ kind, name, to, headers }, next) {
       const parent = api.context.active();
       const span = tracer.startSpan(`${kind} ${name}`, {
         kind: PRODUCER,
         attributes: {
-          "messaging.system": "devts",
-          "messaging.operation.name": kind,
-          "messaging.operation.type": "send",
-          "messaging.destination.name": name,
+          ...attributesOf(kind, name),
           ...to !== null && { "devts.to": to },
         },
       }, parent);
@@ -231,22 +270,28 @@ export function telemetry(api: TelemetryApi): Middleware {
       api.propagation.inject(context, headers, SETTER);
       return measure(span, context, sending, seriesOf(kind, name), next);
     },
-    handle({ name, context: { from, headers, delivery } }, next) {
-      // The current context may be the one in which the program opened the connection.
-      const parent = api.propagation.extract(api.ROOT_CONTEXT, headers, GETTER);
-      const span = tracer.startSpan(`process ${name}`, {
-        kind: CONSUMER,
-        attributes: {
-          "messaging.system": "devts",
-          "messaging.operation.name": "process",
-          "messaging.operation.type": "process",
-          "messaging.destination.name": name,
-          "devts.from": from,
-          ...delivery !== undefined && { "messaging.message.id": delivery },
-        },
-      }, parent);
-      const context = api.trace.setSpan(parent, span);
-      return measure(span, context, handling, seriesOf("process", name), next);
-    },
+    handle: ({ name, context: { from, headers, delivery } }, next) =>
+      handle(name, headers, {
+        "devts.from": from,
+        ...delivery !== undefined && { "messaging.message.id": delivery },
+      }, next),
   };
+  return Object.assign(middleware, { [TRACER]: features });
+}
+
+function attributesOf(operation: string, name: string): TelemetryAttributes {
+  return {
+    "messaging.system": "devts",
+    "messaging.operation.name": operation,
+    "messaging.operation.type": operation === "process" ? "process" : "send",
+    "messaging.destination.name": name,
+  };
+}
+
+/** Returns headers as a query string, which jobs store. It leaves out those that do not fit, the longest first. */
+function joined(headers: ReadonlyMap<string, string>): string | undefined {
+  const pairs = Array.from(headers, (pair) => `${new URLSearchParams([pair])}`)
+    .sort((a, b) => a.length - b.length);
+  while (pairs.join("&").length > MAX_TRACE) pairs.pop();
+  return pairs.join("&") || undefined;
 }

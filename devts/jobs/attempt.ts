@@ -1,6 +1,11 @@
 /** One attempt of a job: calls the handler, and returns the outcome. */
 import type { Scope } from "@devts/node";
-import { describeThrown, outsideRequest, reasonOf } from "@devts/node/internal";
+import {
+  describeThrown,
+  outsideRequest,
+  reasonOf,
+  type Tracer,
+} from "@devts/node/internal";
 import { PermanentError, RetryLater, timedOut } from "./errors.ts";
 import type { Failure, Outcome, Task } from "./messages.ts";
 import type { AttemptEnd } from "./metrics.ts";
@@ -31,7 +36,10 @@ export interface AttemptContext {
   /** Was created when the application passed the handler. Its stack has the line. */
   readonly handlerSite: Error;
   readonly openResults: OpenResults;
-  readonly observed: Pick<AnyQueue, "metrics" | "tracer">;
+  readonly observed: Pick<AnyQueue, "metrics"> & {
+    readonly name: string;
+    readonly tracer: Tracer | null;
+  };
 }
 
 /** Calls a handler. The stacks of its errors are shown up to this function. */
@@ -94,7 +102,7 @@ export class Attempt {
   }
 
   #handle(): unknown {
-    const { payloads, handler, observed: { tracer } } = this.#context;
+    const { payloads, handler, observed: { name, tracer } } = this.#context;
     const { id, key, attempt, data, trace } = this.task;
     const signalOf = (): AbortSignal => this.#signal;
     const context: JobContext = {
@@ -111,7 +119,12 @@ export class Attempt {
     };
     const value = payloads.decode(data) as never;
     return tracer
-      ? tracer.run(trace, context, () => callHandler(handler, value, context))
+      ? tracer.resume(
+        trace,
+        name,
+        () => callHandler(handler, value, context),
+        id,
+      )
       : callHandler(handler, value, context);
   }
 

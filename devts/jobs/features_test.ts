@@ -488,21 +488,15 @@ Deno.test("a worker that cannot reach its queue says so, and so does a schedule"
   );
 });
 
-Deno.test("a queue counts the attempts of its node, and carries a trace from add to the handler", async () => {
+Deno.test("a queue counts the attempts of its node", async () => {
   const { cluster, queue, wait } = await start({ attempts: 2 }, "Aw");
-  const traces: unknown[] = [];
   const own = observed(cluster, "w");
-  own.tracer = {
-    inject: () => "00-trace",
-    run: (trace, _job, handle) => traces.push(trace) && handle(),
-  };
   queue.work((data) => {
     if (data === "bad") throw new Error(data);
     return data;
   });
   const ids = await wait(queue.addMany([{ data: "bad" }, { data: "good" }]));
   await wait(Promise.allSettled(ids.map((id) => queue.result(id))));
-  assertEquals(traces, Array(3).fill("00-trace"));
   assertEquals(own.metrics.ends, {
     done: 1,
     retried: 1,

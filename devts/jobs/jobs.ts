@@ -4,9 +4,11 @@ import {
   builtIn,
   checkObjectsOptions,
   connectionOf,
+  internalsOf,
   optionsError,
   singleObject,
   storageOf,
+  type Tracer,
   warnOfOptions,
   warnOfUnknown,
   warnWithLine,
@@ -36,7 +38,7 @@ import { OutboxRelay } from "./outbox_relay.ts";
 import { decode, Payloads } from "./payloads.ts";
 import { type Queue, queueClass } from "./queue.ts";
 import { QueueClient } from "./queue_client.ts";
-import { addQueue, type AnyQueue, type JobTracer } from "./queues.ts";
+import { addQueue, type AnyQueue } from "./queues.ts";
 import { RESTORE_RULES } from "./restore.ts";
 import { QUEUE_KEY, type WorkerName } from "./rows.ts";
 import type {
@@ -56,8 +58,6 @@ type JobEvents = ResultEvents & HeartbeatEvents;
 const NO_NAME = "add(data, options) takes no name: pass the data first";
 /** Time after which a worker should have started the first job, in ms. */
 const FIRST_JOB = 5_000;
-/** Maximum length of a trace context, in characters. */
-const MAX_TRACE = 1_000;
 
 /**
  * Adds a durable queue of jobs to a node. Workers on any node process them. A job is retried if its
@@ -190,7 +190,7 @@ function newId(now: number): string {
 class NodeJobs<T, R> extends QueueControl<T, R>
   implements Jobs<T, R>, AnyQueue {
   readonly metrics = new AttemptMetrics();
-  tracer: JobTracer | null = null;
+  readonly tracer: Tracer | null;
   readonly #parts: Parts;
   readonly #scope: Scope<JobEvents>;
   readonly #adder: Adder;
@@ -206,6 +206,7 @@ class NodeJobs<T, R> extends QueueControl<T, R>
     super(scope, client, payloads);
     this.#parts = parts;
     this.#scope = scope;
+    this.tracer = internalsOf(scope).node.tracer;
     this.#adder = new Adder(scope, client, payloads.max);
     const watch = queues.watch(QUEUE_KEY, {
       start: (state) => this.#onStart(state),
@@ -233,7 +234,13 @@ class NodeJobs<T, R> extends QueueControl<T, R>
     options: AddOptions = {},
     ...others: unknown[]
   ): Promise<string> {
-    return this.#scope.forProgram(this.#add(data, options, others));
+    return this.#scope.forProgram(
+      this.#traced(() => this.#add(data, options, others)),
+    );
+  }
+
+  #traced<V>(add: () => Promise<V>): Promise<V> {
+    return this.tracer ? this.tracer.start("add", this.name, add) : add();
   }
 
   async #add(
@@ -267,7 +274,7 @@ class NodeJobs<T, R> extends QueueControl<T, R>
   }
 
   addMany(inputs: Iterable<JobInput<T>>): Promise<string[]> {
-    return this.#scope.forProgram(this.#addMany(inputs));
+    return this.#scope.forProgram(this.#traced(() => this.#addMany(inputs)));
   }
 
   async #addMany(inputs: Iterable<JobInput<T>>): Promise<string[]> {
@@ -308,7 +315,6 @@ class NodeJobs<T, R> extends QueueControl<T, R>
   /** Checks and encodes a job. `what` starts the message of an error. */
   #newJob(what: string, data: T, options: AddOptions): NewJob {
     checkJob(what, options);
-    const trace = this.tracer?.inject();
     return {
       id: options.id ?? newId(this.#scope.wallClock()),
       data: this.#parts.payloads.encode(data, `${what}its data`),
@@ -319,7 +325,7 @@ class NodeJobs<T, R> extends QueueControl<T, R>
       maxAttempts: options.attempts,
       backoff: options.backoff,
       runTimeout: options.runTimeout,
-      trace: trace && trace.length <= MAX_TRACE ? trace : undefined,
+      trace: this.tracer?.inject(),
     };
   }
 

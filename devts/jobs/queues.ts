@@ -1,6 +1,6 @@
-/** The queues of this process, so that the dashboard, the metrics and telemetry find them. */
+/** The queues of this process, so that the dashboard and the metrics find them. */
 import type { AttemptMetrics } from "./metrics.ts";
-import type { JobContext, QueueStats } from "./types.ts";
+import type { ListOptions, QueueStats } from "./types.ts";
 
 /** A failed job, as the dashboard shows it. */
 interface FailedJob {
@@ -8,26 +8,14 @@ interface FailedJob {
   readonly error: string;
 }
 
-/** Carries a trace from `add` to the handler of the job. */
-export interface JobTracer {
-  /** Returns the trace context of the caller of `add`. One above 1,000 characters is dropped. */
-  inject(): string | undefined;
-  /** Calls a handler within the trace context that was stored with its job, if any. */
-  run(
-    trace: string | undefined,
-    job: JobContext,
-    handle: () => unknown,
-  ): unknown;
-}
-
 /** A queue, whatever its jobs are. */
 export interface AnyQueue {
   readonly metrics: AttemptMetrics;
-  tracer: JobTracer | null;
+  readonly counters: { readonly ownedPartitions: number };
   stats(): Promise<QueueStats>;
   counts(): Promise<Readonly<Record<string, number>>>;
   ended(): Promise<number>;
-  list(state: "failed"): AsyncIterable<FailedJob>;
+  list(state: "failed", options?: ListOptions): AsyncIterable<FailedJob>;
   retry(id: string): Promise<boolean>;
 }
 

@@ -1,4 +1,5 @@
 /** What the features of devts know of their node, beyond their scope. */
+import type { Tracer } from "../common/tracer.ts";
 import type { Storage } from "../storage/types.ts";
 
 /**
@@ -21,6 +22,8 @@ export interface NodeInternals {
   readonly storage: Storage | undefined;
   readonly voters: readonly string[] | undefined;
   readonly acceptLoss: boolean;
+  /** Records the spans of object calls and jobs; `null` without telemetry. */
+  readonly tracer: Tracer | null;
   /** `true` if the node may listen outside loopback. */
   readonly mayListenOutside: boolean;
   /** `true` if the router opens its own links, so that nobody dials. */

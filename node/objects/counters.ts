@@ -16,6 +16,10 @@ export interface ObjectCounters {
   readonly partitionsWithoutCopies: number;
   /** Number of partitions of this node that have fewer working replicas than configured now. */
   readonly underReplicatedPartitions: number;
+  /** Number of voters that this node does not reach now. */
+  readonly missingVoters: number;
+  /** 1 while a move to another cluster, or a restore, refuses calls; otherwise 0. */
+  readonly frozen: number;
   /** Number of objects in memory now. */
   readonly objects: number;
   /** Number of keys of this node that programs on any node watch now. */
@@ -63,6 +67,8 @@ export function newCounts(): ObjectCounts {
     partitionsWithoutOwner: 0,
     partitionsWithoutCopies: 0,
     underReplicatedPartitions: 0,
+    missingVoters: 0,
+    frozen: 0,
     objects: 0,
     watchedKeys: 0,
     loaded: 0,

@@ -1,5 +1,8 @@
 /** Two nodes whose spans and metrics `telemetry_test.ts` receives from Deno. */
 import { createNode } from "@devts/devts";
+import { jobs } from "@devts/devts/jobs";
+import { KeyedObject, objects } from "@devts/devts/objects";
+import { memoryStorage } from "@devts/devts/storage";
 import { telemetry } from "@devts/devts/telemetry";
 import * as api from "@opentelemetry/api";
 
@@ -29,3 +32,29 @@ await api.context.with(
   api.propagation.setBaggage(api.context.active(), baggage),
   () => till.request("shop", "price"),
 );
+
+// "shop" owns all keys, and "till" processes the jobs.
+const voters = ["shop"];
+const stored = { voters, storage: memoryStorage() };
+const mails = shop.use("mails", jobs<string>({ ...stored, backoff: 1 }));
+class Cart extends KeyedObject {
+  async pay(): Promise<string> {
+    await shop.request("till", "stock");
+    return await mails.add("receipt");
+  }
+}
+const own = shop.use("carts", objects(Cart, stored));
+const carts = till.use("carts", objects(Cart, { voters }));
+till.use("mails", jobs<string>({ voters, backoff: 1 })).work(
+  async (_, { attempt }) => {
+    await till.deliver("order", { id: 2 });
+    if (attempt === 1) throw new Error("try again");
+  },
+);
+// The first two travel in one event.
+const ids = await Promise.all([
+  carts.get("ada").pay(),
+  carts.get("bob", { idempotencyKey: "once" }).pay(),
+]);
+ids.push(await own.get("eve").pay());
+for (const id of ids) await mails.result(id);

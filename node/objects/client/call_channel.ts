@@ -16,6 +16,7 @@ import {
   type ReceivedCall,
   type Reply,
   type SentCall,
+  TRACE_METHOD,
   writeCall,
   writeCaller,
   writeReply,
@@ -61,6 +62,8 @@ export interface CallTarget {
     args: readonly unknown[],
     now: number,
   ): Reply | Promise<Reply>;
+  /** Runs a call of a method within the trace of its caller. */
+  traced<T>(trace: unknown, method: string, run: () => T): T;
   /** Handles a reply, which is only valid until this method returns. */
   receive(ticket: number, from: string, reply: Reply): void;
   /** Notes that calls have not reached their node. */
@@ -134,6 +137,26 @@ export class CallChannel {
     const outbox = this.#open(this.#calls, to, caller, maxCallSize(call));
     if (!outbox) return this.#target.lost([ticket]);
     outbox.tickets.push(ticket);
+    writeCall(outbox.writer, ticket, call);
+  }
+
+  /** Sends a call together with its trace context. No call has the ticket `spare`. */
+  sendTraced(
+    to: string,
+    ticket: number,
+    call: SentCall,
+    trace: string,
+    spare: number,
+  ): void {
+    const { caller, encoder } = this.#context;
+    const args = encoder.encodeList([trace]);
+    const carrier = { ...call, epoch: 0, key: "", method: TRACE_METHOD, args };
+    const size = maxCallSize(carrier) + maxCallSize(call);
+    if (size + MIN_ROOM > this.#maxLength) return this.send(to, ticket, call);
+    const outbox = this.#open(this.#calls, to, caller, size);
+    if (!outbox) return this.#target.lost([ticket]);
+    outbox.tickets.push(ticket);
+    writeCall(outbox.writer, spare, carrier);
     writeCall(outbox.writer, ticket, call);
   }
 
@@ -256,12 +279,16 @@ export class CallChannel {
     const caller = readCaller(reader);
     const now = ownerClock.now();
     while (!reader.done) {
-      const call = readCall(reader, caller);
+      let call = readCall(reader, caller);
+      const carrier = call.method === TRACE_METHOD ? call : null;
+      if (carrier) call = readCall(reader, caller);
       const { ticket } = call;
       let reply: Reply | Promise<Reply>;
       try {
         const args = encoder.decodeList(call.args);
-        reply = this.#target.execute(call, args, now);
+        reply = carrier
+          ? this.#executeTraced(carrier, call, args, now)
+          : this.#target.execute(call, args, now);
       } catch (error) {
         reply = encodeError(error);
       }
@@ -269,6 +296,18 @@ export class CallChannel {
         this.#replyLater(from, caller, ticket, reply);
       } else this.#reply(from, caller, ticket, reply);
     }
+  }
+
+  #executeTraced(
+    carrier: ReceivedCall,
+    call: ReceivedCall,
+    args: readonly unknown[],
+    now: number,
+  ): Reply | Promise<Reply> {
+    const [trace] = this.#context.encoder.decodeList(carrier.args);
+    const run = (): Reply | Promise<Reply> =>
+      this.#target.execute(call, args, now);
+    return this.#target.traced(trace, call.method, run);
   }
 
   #replyLater(

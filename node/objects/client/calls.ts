@@ -7,6 +7,7 @@ import { pause } from "@devts/routing/clock";
 import { backoff } from "@devts/routing/internal";
 import { outsideRequest } from "../../common/async_context.ts";
 import { IdMap } from "../../common/id_map.ts";
+import { MAX_TRACE, type Tracer } from "../../common/tracer.ts";
 import type { OpenCall as Settling } from "../../common/watched_promise.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { type Needed, withoutIt } from "../../behaviours/rollout.ts";
@@ -107,6 +108,7 @@ export interface CallsContext {
   readonly needed: Needed;
   /** The connection to the storage, if all nodes share it. */
   readonly shared: SharedConnection | null;
+  readonly tracer: Tracer | null;
 }
 
 /** A call without a result. */
@@ -119,6 +121,8 @@ interface OpenCall extends Settling<unknown> {
   /** `true` if the first argument is an idempotency key. */
   readonly isKeyed: boolean;
   args: Encoded;
+  /** The trace context of the caller. */
+  readonly trace: string | undefined;
   readonly begun: number;
   readonly until: number;
   readonly outageTimeout: number;
@@ -234,6 +238,7 @@ export class Calls implements CallTarget {
         method,
         isKeyed,
         args: encoded,
+        trace: this.#context.tracer?.inject(),
         begun: now,
         until: now + timeout,
         outageTimeout: options.outageTimeout ?? timeout,
@@ -275,6 +280,15 @@ export class Calls implements CallTarget {
     const own = this.#context.owned.get(partition);
     if (own?.quorum.epoch !== epoch) return "moved";
     return own.call(key, id, method, args, now);
+  }
+
+  traced<T>(trace: unknown, method: string, run: () => T): T {
+    const { tracer, title } = this.#context;
+    if (!tracer || typeof trace !== "string" || trace.length > MAX_TRACE) {
+      return run();
+    }
+    const name = `${title}.${method.replace(KEYED_METHOD, "")}`;
+    return tracer.resume(trace, name, run);
   }
 
   receive(ticket: number, from: string, reply: Reply): void {
@@ -444,14 +458,18 @@ export class Calls implements CallTarget {
       const run = (): Reply | Promise<Reply> =>
         here.call(key, id, method, list);
       // A retry may be triggered by another request.
-      const reply = call.attempts > 0 ? outsideRequest(run) : run();
+      const reply = call.attempts > 0
+        ? outsideRequest(() => this.traced(call.trace, method, run))
+        : run();
       return this.#await(call, epoch, now, reply);
     }
     call.attempts++;
     call.epoch = epoch;
     call.sentAt = now;
     const sent = { partition, epoch, key, method, args, id };
-    this.#channel.send(node, call.ticket, sent);
+    const { ticket, trace } = call;
+    if (trace === undefined) return this.#channel.send(node, ticket, sent);
+    this.#channel.sendTraced(node, ticket, sent, trace, this.#open.nextId());
   }
 
   /** Gives a call another ticket, so that replies to earlier attempts are ignored. */

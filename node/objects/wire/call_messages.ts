@@ -82,6 +82,12 @@ export interface SentCall {
   readonly args: Encoded;
 }
 
+/**
+ * The method of a call that only carries the trace context of the next call, as its argument. Its epoch is 0,
+ * so a node that does not know it answers `moved`, to a ticket for which nobody waits.
+ */
+export const TRACE_METHOD = "\0trace";
+
 /** A call that has arrived. Its ticket names it in the reply. */
 export interface ReceivedCall extends SentCall {
   readonly ticket: number;

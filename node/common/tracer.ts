@@ -1,0 +1,32 @@
+/**
+ * Carries traces through object calls and jobs. Middleware cannot: several calls share one event, and a job
+ * is stored in between.
+ */
+
+/** The key under which middleware offers a {@linkcode Tracer}. It is the same in all copies of devts. */
+export const TRACER: unique symbol = Symbol.for("devts.tracer");
+
+/** Maximum length of a trace context, in characters. */
+export const MAX_TRACE = 1_000;
+
+/** Records spans. A span ends when its work returns, or when the promise that it returns settles. */
+export interface Tracer {
+  /** Runs work in a child of the current span. */
+  start<T>(operation: "call" | "add", name: string, work: () => T): T;
+  /** Returns the current trace context as a string of at most {@linkcode MAX_TRACE} characters. */
+  inject(): string | undefined;
+  /** Runs work in a child of the span whose context `inject` has returned, or else in a new trace. */
+  resume<T>(
+    trace: string | undefined,
+    name: string,
+    work: () => T,
+    id?: string,
+  ): T;
+}
+
+/** Returns the tracer of the first middleware that has one. */
+export function tracerOf(
+  middleware: readonly (object & { readonly [TRACER]?: Tracer })[],
+): Tracer | null {
+  return middleware.find((one) => one[TRACER])?.[TRACER] ?? null;
+}
