@@ -1,5 +1,5 @@
 /** Objects and jobs in a cluster whose servers are upgraded from a released version. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { HOSTS, ObjectsCluster } from "./harness/_objects_cluster.ts";
 import { ObjectsProcess } from "./harness/objects_process.ts";
 import { NodeProcess } from "./harness/process.ts";
@@ -104,5 +104,46 @@ Deno.test({
         assertEquals(await cluster.node(id).order("result", `job ${i}`), 2 * i);
       }
     }
+  },
+});
+
+Deno.test({
+  name:
+    "an owner of 0.3.0 runs no call with an idempotency key, and preserves the results of such calls",
+  ignore: version3 === null,
+  async fn() {
+    assert(version3 !== null);
+    await using stack = new AsyncDisposableStack();
+    const folder = await Deno.makeTempDir();
+    stack.defer(() => Deno.remove(folder, { recursive: true }));
+    const settings = { id: "n0", voters: ["n0"], file: `${folder}/n0.db` };
+    {
+      await using first = new ObjectsProcess(settings);
+      assertEquals(Object(await first.order("addOnce", "k", "first"))[0], 1);
+      await first.order("close");
+    }
+    {
+      await using old = new ObjectsProcess(settings, [], version3);
+      await using caller = new ObjectsProcess({
+        id: "caller",
+        voters: ["n0"],
+        timeout: 3_000,
+      });
+      await caller.order(
+        "join",
+        await old.order("listen", "tcp://127.0.0.1:0"),
+      );
+      await old.order("add", "k", 1);
+      await caller.order("ready");
+      await assertRejects(
+        () => caller.order("addOnce", "k", "second"),
+        Error,
+        "no answer in time",
+      );
+      assertEquals(await old.order("sum", "k"), 2);
+      await old.order("close");
+    }
+    const last = stack.use(new ObjectsProcess(settings));
+    assertEquals(Object(await last.order("addOnce", "k", "first"))[0], 1);
   },
 });

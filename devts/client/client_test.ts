@@ -1,0 +1,131 @@
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { type App, startApp, until } from "../gateway/_app.ts";
+import { client, type ClientOptions, store } from "./mod.ts";
+
+/** Returns a client of Ada. `around` stands for the network. */
+function clientOf(
+  { handler }: App,
+  around = (answer: Promise<Response>, _url: string) => answer,
+  options: ClientOptions = {},
+) {
+  return client<App["handler"]>("http://app.test/api/", {
+    headers: () => ({ authorization: "ada" }),
+    fetch: (url, init) => around(handler(new Request(url, init)), url),
+    ...options,
+  });
+}
+
+Deno.test("a client has the types of its gateway", async () => {
+  await using app = await startApp();
+  const api = clientOf(app);
+  const room = api.rooms("a/b ü?");
+  const count: number = await room.say("hello");
+  const now: string = await room.now();
+  const sum: number = await api.sums.result(await api.sums.add([1, 2]));
+  assertEquals([count, now, sum], [1, new Date(0).toJSON(), 3]);
+  assertEquals(await app.rooms.get("a/b ü?").lines(), ["ada: hello"]);
+  await api.ping.emit(1);
+  // @ts-expect-error a wrong argument
+  await assertRejects(() => room.say(1), Error, "Argument 1 is invalid");
+  // @ts-expect-error a method of the class that is not listed
+  await assertRejects(() => room.wipe(), Error, "no such route");
+  // @ts-expect-error wrong data of a job
+  await assertRejects(() => api.sums.add("1"), Error, "data is invalid");
+  // @ts-expect-error wrong data of an event
+  await assertRejects(() => api.ping.emit("1"), Error, "is invalid");
+  // @ts-expect-error objects without a rule for watches
+  assert(api.unwatched("a").watch);
+  const failed = await api.sums.add([]);
+  await assertRejects(() => api.sums.result(failed), Error, "has failed");
+  await assertRejects(() => api.rooms("..").say(""), TypeError, "cannot be");
+});
+
+Deno.test("calls and jobs whose answers are lost take effect once, and events are not repeated", async () => {
+  await using app = await startApp();
+  let requests = 0;
+  const api = clientOf(app, async (answer) => {
+    const response = await answer;
+    if (++requests % 3 === 1) throw new TypeError("connection reset");
+    return requests % 3 ? new Response("<html>", { status: 502 }) : response;
+  });
+  assertEquals(await api.rooms("a").twice(), [1, 2]);
+  await api.sums.add([1]);
+  const counts = Object.values(await app.sums.counts());
+  assertEquals(counts.reduce((sum, n) => sum + n), 1);
+  await assertRejects(() => api.ping.emit(1), Error, "Cannot reach");
+  assertEquals(requests, 7);
+});
+
+Deno.test("a client retries neither refusals nor past its time limit", async () => {
+  await using app = await startApp();
+  const refused = await assertRejects(() =>
+    clientOf(app).rooms("a").fail(true)
+  );
+  const { status, message } = Object(refused);
+  assertEquals([status, message, app.handler.counters.requests], [
+    409,
+    "Taken",
+    1,
+  ]);
+  const down = clientOf(app, (answer) => answer.then(() => Promise.reject()), {
+    timeout: 50,
+  });
+  const error = await assertRejects(() => down.rooms("a").now());
+  assertEquals(Object(error).code, "unreachable");
+});
+
+Deno.test("watches share a connection, reconnect, and report their status", async () => {
+  await using app = await startApp();
+  let cut = new AbortController();
+  let connections = 0;
+  const api = clientOf(app, async (answer) => {
+    connections++;
+    const { body } = await answer;
+    return new Response(body?.pipeThrough(new TransformStream(), cut));
+  });
+  const statuses: string[] = [];
+  const stores = ["a", "b", "vault"].map((key) =>
+    store(api.rooms(key), (lines, line) => [...lines, line])
+  );
+  const stops = stores.map(({ subscribe, getSnapshot }, at) =>
+    subscribe(() => {
+      const { status } = getSnapshot();
+      if (at === 0 && statuses.at(-1) !== status) statuses.push(status);
+    })
+  );
+  const shown = (): string =>
+    stores.map(({ getSnapshot }) => Object.values(getSnapshot()).join(" "))
+      .join("|");
+  await until(() => shown() === " open| open| closed");
+  await app.rooms.get("a").say("1\n\n\u2028");
+  await until(() => shown() === "1\n\n\u2028 open| open| closed");
+  assertEquals(connections, 1);
+  cut.abort();
+  cut = new AbortController();
+  await app.rooms.get("b").say("2");
+  await until(() => shown().endsWith("open|2 open| closed"));
+  app.users.get("ada")?.barred.push("a");
+  await app.handler.recheck();
+  await until(() => shown().endsWith("closed|2 open| closed"));
+  assertEquals(statuses, [
+    "connecting",
+    "open",
+    "connecting",
+    "open",
+    "closed",
+  ]);
+  for (const stop of stops) stop();
+  await until(() => app.handler.counters.watches === 0);
+  assertEquals(connections, 2);
+});
+
+Deno.test("the client takes under 5 KB, minified and gzipped", async () => {
+  const { stdout, success } = await new Deno.Command(Deno.execPath(), {
+    args: ["bundle", "--minify", new URL("mod.ts", import.meta.url).pathname],
+  }).output();
+  assert(success && stdout.length > 1_000);
+  const zipped = new Blob([stdout]).stream()
+    .pipeThrough(new CompressionStream("gzip"));
+  const { length } = await new Response(zipped).bytes();
+  assert(length < 5_000, `${length} bytes`);
+});

@@ -1,0 +1,75 @@
+/**
+ * A typed client of a gateway, for browsers and all runtimes.
+ *
+ * @module
+ */
+import { connect } from "./connect.ts";
+import type {
+  Client,
+  ClientOptions,
+  Snapshot,
+  Store,
+  Watchable,
+} from "./types.ts";
+import { watcher } from "./watcher.ts";
+
+export type * from "./types.ts";
+
+/**
+ * Returns a client of the gateway at a URL. Its calls are retried and take effect once. Its watches share
+ * one connection, and reconnect.
+ *
+ * @example
+ * ```ts ignore
+ * import type { handler } from "./server.ts";
+ *
+ * const room = client<typeof handler>("/api").rooms("lobby");
+ * room.watch({ start: showAll, event: showOne });
+ * await room.say("hello");
+ * ```
+ *
+ * @typeParam G The type of the result of `gateway()`.
+ */
+export function client<G extends { readonly definition?: unknown }>(
+  url: string | URL,
+  options: ClientOptions = {},
+): Client<NonNullable<G["definition"]>> {
+  // It has a property for each name, which the compiler cannot see.
+  return Object(connect(url, options, watcher));
+}
+
+/**
+ * Keeps the state of an object up to date while it has subscribers, for `useSyncExternalStore` and the like.
+ *
+ * @param reduce Returns a new state with an event applied.
+ */
+export function store<S, E>(
+  object: Watchable<S, E>,
+  reduce: (state: S, event: E) => S,
+): Store<S> {
+  const listeners = new Set<{ readonly call: () => void }>();
+  let snapshot: Snapshot<S> = { state: undefined, status: "connecting" };
+  let state: S;
+  let stop: (() => void) | undefined;
+  const update = (changes: Partial<Snapshot<S>>): void => {
+    snapshot = { ...snapshot, ...changes };
+    for (const { call } of listeners) call();
+  };
+  return {
+    getSnapshot: () => snapshot,
+    subscribe(call): () => void {
+      const listener = { call };
+      listeners.add(listener);
+      if (listeners.size === 1) {
+        stop = object.watch({
+          start: (first) => update({ state: state = first }),
+          event: (event) => update({ state: state = reduce(state, event) }),
+          status: (status) => update({ status }),
+        });
+      }
+      return () => {
+        if (listeners.delete(listener) && listeners.size === 0) stop?.();
+      };
+    },
+  };
+}

@@ -1,0 +1,164 @@
+/** Types of the client. Most are derived from the definition of a gateway. */
+
+/** Options of {@linkcode client}. */
+export interface ClientOptions {
+  /** Headers of each request, or a function that returns them, such as with a fresh token. */
+  readonly headers?:
+    | Record<string, string>
+    | (() => Record<string, string> | Promise<Record<string, string>>);
+  /**
+   * Whether requests carry cookies. Pass `include` for a gateway of another origin.
+   *
+   * @default {"same-origin"}
+   */
+  readonly credentials?: "include" | "omit" | "same-origin";
+  /**
+   * Time limit of a call with all its retries, in ms.
+   *
+   * @default {30_000}
+   */
+  readonly timeout?: number;
+  /**
+   * Sends a request.
+   *
+   * @default {fetch}
+   */
+  readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
+}
+
+/** The error with which a call rejects, or a watch ends. */
+export interface RequestError extends Error {
+  /** The HTTP status; 0 if there was no answer. */
+  readonly status: number;
+  /** The cause, such as `forbidden`, or `unreachable` if there was no answer. */
+  readonly code: string;
+}
+
+/** State of a watch. It is `open` from its `start` on, and `closed` once the gateway has refused it for good. */
+export type WatchStatus = "connecting" | "open" | "closed";
+
+/** Receives the state and the events of an object. */
+export interface Watcher<S, E> {
+  /** Gets the result of `onWatch`: first, and again after each reconnect or failover. */
+  start(state: S): void;
+  /** Gets each event after that state. */
+  event(event: E): void;
+  /** Gets each change of the status, with its cause. */
+  status?(status: WatchStatus, error?: RequestError): void;
+}
+
+/** An object that can be watched. */
+export interface Watchable<S, E> {
+  /** Watches the object until the returned function is called. */
+  watch(watcher: Watcher<S, E>): () => void;
+}
+
+/** A job, as its client sees it. */
+export interface JobView<R> {
+  /** Id of the job. */
+  readonly id: string;
+  /** State of the job. */
+  readonly state: "waiting" | "running" | "done" | "failed";
+  /** `true` if it has failed because it was cancelled. */
+  readonly cancelled: boolean;
+  /** Result of the handler, or `null`. */
+  readonly result: R | null;
+  /** Last report of the handler, or `null`. */
+  readonly progress: unknown;
+  /** Number of attempts that have started. */
+  readonly attempts: number;
+}
+
+/** A queue, as its client sees it. */
+export interface QueueClient<T, R> {
+  /** Adds a job, and resolves to its id. */
+  add(
+    data: T,
+    options?: import("../gateway/types.ts").JobOptions,
+  ): Promise<string>;
+  /** Returns a job. */
+  get(id: string): Promise<JobView<R>>;
+  /** Resolves to the result of a job, however long that takes. Rejects with the code `failed` if it fails. */
+  result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
+}
+
+/** A value after its way through JSON. */
+export type Json<T> = unknown extends T ? T
+  : T extends { toJSON(): infer J } ? J
+  : T extends bigint | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+    ? never
+  : T extends object ? { [K in keyof T]: Json<T[K]> }
+  : T;
+
+/** The result of a call, in which `null` stands for `undefined`. */
+export type Result<T> = T extends undefined ? null : Json<T>;
+
+/** The input of a Standard Schema. */
+export type Input<S> = S extends
+  { "~standard": { types?: { input: infer I } | undefined } } ? I
+  : unknown;
+
+/** A listed method, as its client sees it. */
+export type MethodClient<M> = (M extends { run: infer F } ? F : M) extends
+  (object: never, user: never, ...args: infer A) => infer R
+  ? (...args: A) => Promise<Result<Awaited<R>>>
+  : never;
+
+/** An object, as its client sees it. */
+export type ObjectClient<Route> =
+  & (Route extends { methods: infer M }
+    ? { readonly [K in keyof M]: MethodClient<M[K]> }
+    : unknown)
+  & (Route extends {
+    watch: unknown;
+    objects: {
+      watch(
+        key: string,
+        handler: { start(state: infer S): void; event(event: infer E): void },
+      ): unknown;
+    };
+  } ? Watchable<Json<S>, Json<E>>
+    : unknown);
+
+/** The client of the gateway with a definition. */
+export type Client<D> =
+  & (D extends { objects: infer O }
+    ? { readonly [N in keyof O]: (key: string) => ObjectClient<O[N]> }
+    : unknown)
+  & (D extends { jobs: infer Q } ? {
+      readonly [N in keyof Q]: Q[N] extends {
+        jobs: {
+          add(data: infer T): unknown;
+          result(id: string): Promise<infer R>;
+        };
+      } ? QueueClient<Q[N] extends { data: infer S } ? Input<S> : T, Result<R>>
+        : never;
+    }
+    : unknown)
+  & (D extends { events: infer E } ? {
+      readonly [N in keyof E]: {
+        /** Emits the event. It is not retried, as it could arrive twice. */
+        emit(
+          data: E[N] extends { data: infer S } ? Input<S>
+            : E[N] extends { emit(user: never, data: infer T): unknown } ? T
+            : unknown,
+        ): Promise<void>;
+      };
+    }
+    : unknown);
+
+/** The state of an object and the status of its watch. */
+export interface Snapshot<S> {
+  /** The state; `undefined` until the first one arrives. */
+  readonly state: S | undefined;
+  /** The status of the watch. */
+  readonly status: WatchStatus;
+}
+
+/** The arguments of React's `useSyncExternalStore`. */
+export interface Store<S> {
+  /** Calls a listener after each change, until the returned function is called. */
+  readonly subscribe: (listener: () => void) => () => void;
+  /** Returns the same value until something changes. */
+  readonly getSnapshot: () => Snapshot<S>;
+}

@@ -1,0 +1,136 @@
+/** An application with a gateway, for tests. */
+import { createNode } from "@devts/devts";
+import { KeyedObject, objects } from "@devts/node/objects";
+import { memoryStorage } from "@devts/node/storage";
+import { z } from "zod";
+import { jobs, PermanentError } from "../jobs/mod.ts";
+import { gateway, GatewayError, type GatewayOptions } from "./mod.ts";
+
+export class Room extends KeyedObject<string> {
+  say(line: string): number {
+    this.store.append("line/", line);
+    this.emit(line);
+    return this.lines().length;
+  }
+  lines(): string[] {
+    return this.store.list("line/");
+  }
+  wipe(): void {
+    this.store.clear();
+  }
+  fail(isPublic: boolean): void {
+    throw isPublic ? new GatewayError(409, "Taken") : new Error("secret");
+  }
+  shout(length: number): void {
+    this.emit("x".repeat(length));
+  }
+  override onWatch(): string[] {
+    return this.lines();
+  }
+}
+
+type Options = Pick<
+  GatewayOptions<unknown, unknown, unknown, unknown>,
+  "limits" | "origins" | "prefix" | "rateLimit"
+>;
+
+/** Starts the application. The header `authorization` is the name of the user. */
+export async function startApp(options: Options = {}) {
+  const node = createNode({
+    cluster: "test",
+    storage: memoryStorage(),
+    logLevel: "none",
+  });
+  const rooms = node.use("rooms", objects(Room));
+  const sums = node.use("sums", jobs<number[], number>());
+  sums.work((all) => {
+    if (all.length === 0) throw new PermanentError("secret");
+    return all.reduce((sum, n) => sum + n);
+  });
+  const users = new Map([
+    ["ada", { id: "ada", barred: ["vault"] }],
+    ["bob", { id: "bob", barred: ["vault"] }],
+  ]);
+  const errors: unknown[] = [];
+  const handler = gateway({
+    authorize: ({ headers }) => users.get(headers.get("authorization") ?? ""),
+    objects: {
+      rooms: {
+        objects: rooms,
+        watch: (user, key) => !user.barred.includes(key),
+        methods: {
+          say: {
+            args: [z.string().max(100)],
+            run: (room, user, line: string) => room.say(`${user.id}: ${line}`),
+          },
+          twice: async (room) => [await room.say("1"), await room.say("2")],
+          fail: (room, _user, isPublic: boolean) => room.fail(isPublic),
+          now: () => new Date(0),
+        },
+      },
+      unwatched: { objects: rooms },
+    },
+    jobs: {
+      sums: {
+        jobs: sums,
+        data: z.array(z.number()),
+        add: (user, data) => user.id === "ada" || data.length < 3,
+      },
+      closed: { jobs: sums },
+    },
+    events: {
+      ping: { node, data: z.number(), emit: (user) => user.id === "ada" },
+    },
+    onError: (error) => void errors.push(error),
+    ...options,
+  });
+  await Promise.all([rooms.ready, sums.ready]);
+  /** Sends a request of Ada. With a body, it is a POST. */
+  const send = (
+    path: string,
+    body?: unknown,
+    headers: Record<string, string> = {},
+  ): Promise<Response> =>
+    handler(
+      new Request(`http://app.test/api${path}`, {
+        headers: { authorization: "ada", ...headers },
+        ...body !== undefined && {
+          method: "POST",
+          body: typeof body === "string" ? body : JSON.stringify(body),
+        },
+      }),
+    );
+  return {
+    node,
+    rooms,
+    sums,
+    users,
+    errors,
+    handler,
+    send,
+    [Symbol.asyncDispose]: (): Promise<void> => node.close(),
+  };
+}
+
+export type App = Awaited<ReturnType<typeof startApp>>;
+
+/** Waits until a condition holds, for up to a minute. */
+export async function until(condition: () => unknown): Promise<void> {
+  for (const end = Date.now() + 60_000; !await condition();) {
+    if (Date.now() > end) throw new Error(`Still false: ${condition}`);
+    await new Promise((resolve) => setTimeout(resolve, 5));
+  }
+}
+
+/** Reads a stream of events until it has a text, and returns all that it has read. */
+export async function readUntil(
+  { body }: Response,
+  wanted: string,
+): Promise<string> {
+  let text = "";
+  for await (const part of body?.values({ preventCancel: true }) ?? []) {
+    text += new TextDecoder().decode(part);
+    if (text.includes(wanted)) return text;
+  }
+  throw new Error(`The stream ended without ${wanted}: ${text.slice(-500)}`);
+}

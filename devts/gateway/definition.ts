@@ -1,0 +1,238 @@
+/**
+ * Checks the options of a gateway, and copies what they list into maps. Requests look names up only there, so
+ * nothing inherited or unlisted can be reached.
+ */
+import type { StandardSchema } from "@devts/node";
+import type { CallOptions, WatchHandler } from "@devts/node/objects";
+import type { Jobs } from "../jobs/types.ts";
+import type { GatewayLimits, GatewayOptions, JobOptions } from "./types.ts";
+
+/** A function of the application. Its types were checked where it was passed. */
+export type Rule = (...args: unknown[]) => unknown;
+
+export interface Method {
+  readonly run: Rule;
+  readonly args: readonly StandardSchema[] | undefined;
+}
+
+export interface ListedObjects {
+  readonly objects: {
+    get(key: string, options?: CallOptions): object;
+    watch(key: string, handler: WatchHandler<unknown, unknown>): Disposable;
+  };
+  readonly watch: Rule | undefined;
+  readonly call: Rule | undefined;
+  readonly methods: ReadonlyMap<string, Method>;
+}
+
+export interface ListedJobs {
+  readonly jobs: Jobs<unknown, unknown>;
+  readonly add: Rule | undefined;
+  readonly get: Rule | undefined;
+  readonly data: StandardSchema | undefined;
+  readonly options: readonly string[];
+}
+
+export interface ListedEvent {
+  readonly node: { emit: Rule };
+  readonly emit: Rule;
+  readonly data: StandardSchema | undefined;
+}
+
+/** The checked options of a gateway. */
+export interface Definition {
+  readonly authorize: Rule;
+  readonly userId: Rule | undefined;
+  readonly objects: ReadonlyMap<string, ListedObjects>;
+  readonly jobs: ReadonlyMap<string, ListedJobs>;
+  readonly events: ReadonlyMap<string, ListedEvent>;
+  readonly origins: ReadonlySet<string>;
+  /** Without a slash at its end; `undefined` for any. */
+  readonly prefix: string | undefined;
+  readonly limits: Required<GatewayLimits>;
+}
+
+const LIMITS: Required<GatewayLimits> = {
+  body: 2 ** 18,
+  requests: 1_000,
+  watchesPerUser: 100,
+  watches: 50_000,
+  buffer: 2 ** 20,
+  recheck: 10_000,
+};
+
+/** The JSON types of the options of a job. */
+export const JOB_OPTIONS: Readonly<Record<keyof JobOptions, string>> = {
+  id: "string",
+  key: "string",
+  delay: "number",
+  priority: "number",
+  attempts: "number",
+  backoff: "number",
+  runTimeout: "number",
+};
+
+/** Names of methods that the client or the routes need for themselves. */
+const RESERVED = ["watch", "events", "then", "toJSON"];
+
+/** @throws {TypeError} If an option is unknown or malformed: a misspelt rule must not leave a route open. */
+export function definitionOf(
+  options: GatewayOptions<never, never, unknown, unknown> | object,
+): Definition {
+  const { authorize, userId, origins = [], prefix, limits, ...routes } =
+    fieldsOf("options", options, {
+      authorize: "function",
+      userId: "function?",
+      objects: "object?",
+      jobs: "object?",
+      events: "object?",
+      origins: "object?",
+      prefix: "string?",
+      limits: "object?",
+      rateLimit: "object?",
+      onError: "function?",
+    });
+  const objects = mapOf("objects", routes.objects, listedObjects);
+  const jobs = mapOf("jobs", routes.jobs, listedJobs);
+  const events = mapOf("events", routes.events, listedEvent);
+  return {
+    authorize,
+    userId,
+    objects,
+    jobs,
+    events,
+    origins: new Set(Array.from(origins, originOf)),
+    prefix: prefix?.replace(/^\/*/, "/").replace(/\/+$/, ""),
+    limits: limitsOf(limits ?? {}),
+  };
+}
+
+function listedObjects(path: string, route: unknown): ListedObjects {
+  const { objects, watch, call, methods } = fieldsOf(path, route, {
+    objects: "object",
+    watch: "function?",
+    call: "function?",
+    methods: "object?",
+  });
+  if (typeof objects.watch !== "function") {
+    refuse(`${path}.objects must be the result of node.use(name, objects(…))`);
+  }
+  const listed = mapOf(`${path}.methods`, methods, methodOf);
+  for (const name of RESERVED) {
+    if (listed.has(name)) refuse(`${path}.methods.${name} needs another name`);
+  }
+  const mayWatch = watch && ((user: unknown, key: unknown) => watch(user, key));
+  return { objects, watch, call: call ?? mayWatch, methods: listed };
+}
+
+function methodOf(path: string, method: unknown): Method {
+  const { run, args } = fieldsOf(
+    path,
+    typeof method === "function" ? { run: method } : method,
+    { run: "function", args: "object?" },
+  );
+  if (args !== undefined && !(Array.isArray(args) && args.every(isSchema))) {
+    refuse(
+      `${path}.args must be an array with a Standard Schema for each argument`,
+    );
+  }
+  return { run, args };
+}
+
+function listedJobs(path: string, route: unknown): ListedJobs {
+  const { jobs, add, get, data, options = ["id", "delay", "priority", "key"] } =
+    fieldsOf(path, route, {
+      jobs: "object",
+      add: "function?",
+      get: "function?",
+      data: "schema?",
+      options: "object?",
+    });
+  if (typeof jobs.add !== "function") {
+    refuse(`${path}.jobs must be the result of node.use(name, jobs())`);
+  }
+  for (const name of options) {
+    if (Object.hasOwn(JOB_OPTIONS, name)) continue;
+    refuse(
+      `${path}.options can only have ${Object.keys(JOB_OPTIONS).join(", ")}`,
+    );
+  }
+  return { jobs, add, get, data, options };
+}
+
+function listedEvent(path: string, route: unknown): ListedEvent {
+  const { node, emit, data } = fieldsOf(path, route, {
+    node: "object",
+    emit: "function",
+    data: "schema?",
+  });
+  return { node, emit, data };
+}
+
+function limitsOf(given: object): Required<GatewayLimits> {
+  const limits = { ...LIMITS };
+  for (const [name, value] of Object.entries(given)) {
+    if (!Object.hasOwn(LIMITS, name)) unknownField("limits", name, LIMITS);
+    if (value === undefined) continue;
+    const max = name === "recheck" ? 2 ** 31 - 1 : Infinity;
+    if (typeof value !== "number" || !(value >= 1 && value <= max)) {
+      refuse(`limits.${name} must be a number from 1 to ${max}`);
+    }
+    Reflect.set(limits, name, value);
+  }
+  return limits;
+}
+
+function originOf(text: unknown): string {
+  const url = URL.parse(String(text));
+  if (!url?.host || url.host.includes("*")) {
+    refuse(
+      `"${text}" is no origin; list each one, such as "https://app.example.com"`,
+    );
+  }
+  return `${url.protocol}//${url.host}`;
+}
+
+function mapOf<T>(
+  path: string,
+  entries: object | undefined,
+  check: (path: string, value: unknown) => T,
+): Map<string, T> {
+  return new Map(
+    Object.entries(entries ?? {})
+      .map(([name, value]) => [name, check(`${path}.${name}`, value)]),
+  );
+}
+
+/** Returns an object after checking the types of its fields. A type that ends with "?" is optional. */
+function fieldsOf(
+  path: string,
+  value: unknown,
+  types: Readonly<Record<string, string>>,
+): ReturnType<ObjectConstructor> {
+  const fields = Object(value);
+  for (const name of Object.keys(fields)) {
+    if (!Object.hasOwn(types, name)) unknownField(path, name, types);
+  }
+  for (const [name, wanted] of Object.entries(types)) {
+    const field: unknown = fields[name];
+    if (field === undefined && wanted.endsWith("?")) continue;
+    const type = wanted.replace("?", "");
+    const actual: string = field === null ? "null" : typeof field;
+    if (type === "schema" ? isSchema(field) : actual === type) continue;
+    refuse(`${path}.${name} must be of the type ${type}, not ${actual}`);
+  }
+  return fields;
+}
+
+function isSchema(value: unknown): boolean {
+  return "~standard" in Object(value);
+}
+
+function unknownField(path: string, name: string, known: object): never {
+  refuse(`${path} has no "${name}", only ${Object.keys(known).join(", ")}`);
+}
+
+function refuse(why: string): never {
+  throw new TypeError(`Cannot create a gateway: ${why}`);
+}

@@ -1,0 +1,258 @@
+import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import fc from "fast-check";
+import { readUntil, startApp, until } from "./_app.ts";
+import { gateway } from "./mod.ts";
+
+const SAY = "/objects/rooms/a/say";
+const EVENTS = "/objects/rooms/a/events";
+const BOB = { authorization: "bob" };
+
+/** Returns the status of an answer, with the code of its error. */
+async function outcome(answer: Promise<Response>): Promise<string> {
+  const response = await answer;
+  const { error } = await response.json();
+  return [response.status, error?.code].join(" ").trim();
+}
+
+Deno.test("nothing unlisted can be reached", async () => {
+  await using app = await startApp();
+  await app.rooms.get("a").say("kept");
+  const names = [
+    ...Object.getOwnPropertyNames(Object.prototype),
+    ...["wipe", "lines", "onWatch", "onAlarm", "store", "emit", "setAlarm"],
+    ...["get", "size", "prototype", "Say", "say.call", "say%2F", "", "%20say"],
+    "idempotent%20wipe",
+  ];
+  const posts = names.flatMap((name) => [
+    `/objects/rooms/a/${name}`,
+    `/objects/${name}/a/say`,
+    `/objects/rooms/a/say/${name}`,
+    `/jobs/${name}`,
+    `/events/${name}`,
+    `/${name}`,
+  ]);
+  for (const path of [...posts, "/objects/unwatched/a/say", "/jobs/closed"]) {
+    assertEquals(await outcome(app.send(path, ["x"])), "404 not_found", path);
+  }
+  const id = await app.sums.add([1]);
+  for (const name of [...names, "unwatched"]) {
+    const path = `/objects/${name}/a/events`;
+    assertEquals(await outcome(app.send(path)), "404 not_found", path);
+    const all = await app.send("/watch", [[name, "a"]]);
+    assertMatch(await all.text(), /^:\n\nevent: end\n.*not_found.*\n\n$/);
+  }
+  for (const path of [`/jobs/closed/${id}`, `/jobs/sums/${id}`]) {
+    assertEquals(await outcome(app.send(path)), "404 not_found", path);
+  }
+  assertEquals(await outcome(app.send(SAY)), "405 method_not_allowed");
+  assertEquals(await app.rooms.get("a").lines(), ["kept"]);
+  assertEquals(app.errors, []);
+});
+
+Deno.test("no path or body makes the gateway fail", async () => {
+  await using app = await startApp({ limits: { requests: Infinity } });
+  const segment = fc.oneof(
+    fc.string(),
+    fc.constantFrom("rooms", "a", "say", "sums", "%", "%ff"),
+  );
+  const path = fc.oneof(
+    fc.constantFrom(SAY, "/jobs/sums", "/events/ping", "/watch"),
+    fc.tuple(
+      fc.constantFrom("/objects", "/jobs", "/events"),
+      fc.array(segment, { maxLength: 4 }),
+    )
+      .map(([first, rest]) => [first, ...rest].join("/")),
+  );
+  const options = fc.dictionary(
+    fc.constantFrom("id", "key", "delay", "priority", "replace"),
+    fc.jsonValue(),
+  );
+  const body = fc.oneof(
+    fc.string(),
+    fc.json(),
+    options.map((options) => JSON.stringify({ data: [1], ...options })),
+  );
+  await fc.assert(
+    fc.asyncProperty(path, body, async (path, body) => {
+      const response = await app.send(path, body);
+      await response.body?.cancel();
+      return response.status < 500;
+    }),
+    { seed: 1, numRuns: 500 },
+  );
+  assertEquals(app.errors, []);
+});
+
+Deno.test("each route needs a user and a right, and only listed origins are served", async () => {
+  await using app = await startApp({ origins: ["https://Friend.test:443/"] });
+  for (
+    const path of [SAY, "/jobs/sums", "/events/ping", "/watch", "/openapi.json"]
+  ) {
+    const answer = app.send(path, [], { authorization: "eve" });
+    assertEquals(await outcome(answer), "401 unauthorized");
+  }
+  for (
+    const answer of [
+      app.send("/objects/rooms/vault/events"),
+      app.send("/objects/rooms/%76ault/say", ["x"]),
+      app.send("/jobs/sums", { data: [1, 2, 3] }, BOB),
+      app.send("/events/ping", 1, BOB),
+    ]
+  ) assertEquals(await outcome(answer), "403 forbidden");
+  for (
+    const [expected, headers] of [
+      ["403 origin", { origin: "https://other.test" }],
+      ["403 origin", { origin: "null" }],
+      ["403 origin", { origin: "http://app.test:81" }],
+      ["403 origin", { "sec-fetch-site": "same-site" }],
+      ["200", { origin: "http://app.test" }],
+      ["200", { origin: "https://a.test", "sec-fetch-site": "same-origin" }],
+      ["200", { origin: "http://a.test", "x-forwarded-host": "a.test" }],
+    ] as const
+  ) assertEquals(await outcome(app.send(SAY, ["x"], headers)), expected);
+  const headers = {
+    origin: "https://friend.test",
+    "sec-fetch-site": "cross-site",
+  };
+  const preflight = await app.handler(
+    new Request(`http://app.test${SAY}`, { method: "OPTIONS", headers }),
+  );
+  for (const response of [preflight, await app.send(SAY, ["x"], headers)]) {
+    assert(response.ok);
+    assertEquals(
+      response.headers.get("access-control-allow-origin"),
+      headers.origin,
+    );
+  }
+});
+
+Deno.test("errors show only what the application has made public", async () => {
+  await using app = await startApp();
+  const hidden = await app.send("/objects/rooms/a/fail", [false]);
+  assertEquals(hidden.status, 500);
+  assert(!(await hidden.text()).includes("secret"));
+  assertEquals(app.errors.map(String), ["Error: secret"]);
+  assertEquals(await (await app.send("/objects/rooms/a/fail", [true])).json(), {
+    error: { status: 409, code: "refused", message: "Taken" },
+  });
+  const { id } = await (await app.send("/jobs/sums", { data: [] })).json();
+  const job = await (await app.send(`/jobs/sums/${id}?wait=30`)).text();
+  assert(job.includes('"failed"') && !job.includes("secret"), job);
+  await app.node.close();
+  assertEquals(await outcome(app.send(SAY, ["x"])), "503 unavailable");
+});
+
+Deno.test("idempotency keys and the ids of jobs belong to their user", async () => {
+  await using app = await startApp();
+  const answer = async (path: string, body: unknown, user = {}) =>
+    await (await app.send(path, body, { "idempotency-key": "1", ...user }))
+      .json();
+  assertEquals(await answer(SAY, ["x"]), { result: 1 });
+  assertEquals(await answer(SAY, ["x"], BOB), { result: 2 });
+  assertEquals(await answer(SAY, ' [ "x" ]'), { result: 1 });
+  assertEquals(await answer(SAY, ["y"]), { result: 3 });
+  for (const job of [{ data: [1] }, { data: [1], id: "mine" }]) {
+    const { id } = await answer("/jobs/sums", job);
+    assertEquals(await answer("/jobs/sums", job), { id });
+    assert((await answer("/jobs/sums", job, BOB)).id !== id);
+    assertEquals(
+      (await answer(`/jobs/sums/${id}?wait=30`, undefined)).result,
+      1,
+    );
+    assertEquals(
+      (await answer(`/jobs/sums/${id}`, undefined, BOB)).error.status,
+      404,
+    );
+  }
+  assertEquals((await answer("/events/ping", 1)).error.status, 400);
+  const pings: unknown[] = [];
+  app.node.on("ping", (data) => void pings.push(data));
+  assertEquals(await outcome(app.send("/events/ping", 7)), "202");
+  await until(() => pings[0] === 7);
+});
+
+Deno.test("sizes, rates and watches have limits", async () => {
+  const limits = { body: 100, requests: 12, watchesPerUser: 2, watches: 3 };
+  await using app = await startApp({ limits });
+  assertEquals(await outcome(app.send(SAY, ["x".repeat(97)])), "413 too_large");
+  for (
+    const body of [
+      "[".repeat(40) + "]".repeat(40),
+      '["a", 1]',
+      "{}",
+      '["\\ud800"]',
+    ]
+  ) {
+    assertEquals(await outcome(app.send(SAY, body)), "400 invalid");
+  }
+  const job = { data: [], attempts: 1e9 };
+  assertEquals(await outcome(app.send("/jobs/sums", job)), "400 invalid");
+  const open = [await app.send(EVENTS), await app.send(EVENTS)];
+  assertEquals(await outcome(app.send(EVENTS)), "429 too_many_watches");
+  open.push(await app.send(EVENTS, undefined, BOB));
+  assertEquals(
+    await outcome(app.send(EVENTS, undefined, BOB)),
+    "503 too_many_watches",
+  );
+  for (const { body } of open) await body?.cancel();
+  assertEquals(app.handler.counters.watches, 0);
+  await until(async () =>
+    await outcome(app.send(SAY, ["x"])) === "429 rate_limited"
+  );
+  assertEquals(await outcome(app.send(SAY, ["x"], BOB)), "200");
+});
+
+Deno.test("a watch ends when its reader is slow, or its user has logged out", async () => {
+  await using app = await startApp({ limits: { buffer: 1_000, recheck: 20 } });
+  await app.rooms.get("a").say("a state can exceed the buffer".repeat(100));
+  const slow = await app.send(EVENTS);
+  const fast = await app.send(EVENTS, undefined, BOB);
+  await readUntil(fast, "event: start");
+  for (let i = 0; i < 10; i++) {
+    assertEquals(app.handler.counters.watches > 0, true);
+    await app.rooms.get("a").shout(600);
+    await readUntil(fast, "xxx");
+  }
+  assertMatch(await slow.text(), /^event: end\n.*too_slow.*\n\n$/);
+  app.users.delete("bob");
+  await readUntil(fast, "unauthorized");
+  assertEquals(app.handler.counters.watches, 0);
+});
+
+Deno.test("the description has the listed routes, and a prefix can be fixed", async () => {
+  await using app = await startApp({ prefix: "/api/" });
+  const { servers, paths } = await (await app.send("/openapi.json")).json();
+  assertEquals(servers, [{ url: "/api" }]);
+  assertEquals(Object.keys(paths), [
+    ...["say", "twice", "fail", "now", "events"].map((name) =>
+      `/objects/rooms/{key}/${name}`
+    ),
+    ...["/watch", "/jobs/sums", "/jobs/sums/{id}", "/events/ping"],
+  ]);
+  const { content } = paths["/objects/rooms/{key}/say"].post.requestBody;
+  assertEquals(content["application/json"].schema.prefixItems, [{
+    type: "string",
+    maxLength: 100,
+  }]);
+  assertEquals(await outcome(app.send(`/more${SAY}`, ["x"])), "404 not_found");
+});
+
+Deno.test("a misspelt or missing option is refused", () => {
+  const objects = { watch() {} };
+  const authorize = (): null => null;
+  for (
+    const [options, message] of [
+      [{}, "authorize must be"],
+      [
+        { authorize, objects: { a: { objects, calls: authorize } } },
+        'no "calls"',
+      ],
+      [
+        { authorize, objects: { a: { objects, watch: true } } },
+        "watch must be",
+      ],
+      [{ authorize, origins: ["*"] }, "is no origin"],
+      [{ authorize, limits: { body: "1mb" } }, "limits.body"],
+    ] as const
+  ) assertThrows(() => gateway(Object(options)), TypeError, message);
+});

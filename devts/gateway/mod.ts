@@ -1,0 +1,166 @@
+/**
+ * Lets browsers and programs in any language call objects, watch them, add jobs and emit events, over HTTP
+ * and JSON.
+ *
+ * @module
+ */
+import { connect } from "../client/connect.ts";
+import { watcher } from "../client/watcher.ts";
+import { callerOf, listedOrigin, Quotas, rateLimited } from "./access.ts";
+import { definitionOf } from "./definition.ts";
+import { Problems, Refusal } from "./errors.ts";
+import {
+  type Answer,
+  type Incoming,
+  json,
+  responseOf,
+  WebIncoming,
+} from "./http.ts";
+import { targetOf } from "./input.ts";
+import { NodeIncoming, rawResponse, send } from "./node_http.ts";
+import { UserRequest } from "./routes.ts";
+import type { Gateway, GatewayCounters, GatewayOptions } from "./types.ts";
+import type { Shared } from "./watches.ts";
+
+export { GatewayError } from "./errors.ts";
+export type * from "./types.ts";
+
+/** The client, for pages without a bundler. `__name` is a helper that tsx and esbuild add to functions. */
+const CLIENT: Answer = {
+  status: 200,
+  headers: { "content-type": "text/javascript", "cache-control": "no-cache" },
+  body: `const __name = (value) => value;
+export const client = (url, options = {}) => (${connect})(url, options, ${watcher});
+`,
+};
+
+/**
+ * Returns a handler of requests for the listed objects, queues and events. Nothing else can be reached.
+ *
+ * @example
+ * ```ts
+ * import { createNode } from "@devts/devts";
+ * import { gateway } from "@devts/devts/gateway";
+ * import { KeyedObject, objects } from "@devts/devts/objects";
+ * import { memoryStorage } from "@devts/devts/storage";
+ *
+ * class Room extends KeyedObject<string> {
+ *   say(line: string): void {
+ *     this.emit(line);
+ *   }
+ * }
+ *
+ * await using node = createNode({ cluster: "demo", storage: memoryStorage() });
+ * const handler = gateway({
+ *   authorize: (request) => request.headers.get("x-user"), // set by your proxy
+ *   objects: {
+ *     rooms: {
+ *       objects: node.use("rooms", objects(Room)),
+ *       watch: (_user, key) => key === "lobby",
+ *       methods: {
+ *         say: (room, user, line: string) => room.say(`${user}: ${line}`),
+ *       },
+ *     },
+ *   },
+ * });
+ * ```
+ *
+ * @throws {TypeError} If an option is unknown or malformed.
+ */
+export function gateway<U, C, S, Q, D>(
+  options: GatewayOptions<U, C, S, Q> & D,
+): Gateway<D> {
+  const definition = definitionOf(options);
+  const { rateLimit, onError } = options;
+  const quotas = new Quotas(definition.limits);
+  const problems = new Problems(onError);
+  const shared: Shared = {
+    definition,
+    quotas,
+    problems,
+    connections: new Set(),
+  };
+  let requests = 0;
+
+  /** Never rejects. */
+  async function answer(incoming: Incoming): Promise<Answer> {
+    requests++;
+    let origin: string | null = null;
+    try {
+      origin = listedOrigin(incoming, definition.origins);
+      const { method, context } = incoming;
+      if (method === "OPTIONS") return withOrigin(preflight(incoming), origin);
+      if (method !== "GET" && method !== "POST") {
+        const allow = "GET, POST";
+        throw new Refusal(405, "Use GET or POST", undefined, { allow });
+      }
+      const target = targetOf(incoming.target, definition.prefix);
+      if (target.segments.length === 0) {
+        throw new Refusal(404, "There is no such route");
+      }
+      if (target.segments[0] === "client.js") return withOrigin(CLIENT, origin);
+      const user = await definition.authorize(incoming.request(), context);
+      const caller = callerOf(definition, user);
+      quotas.takeRequest(caller);
+      const taken = rateLimit && await rateLimit.take(caller.id);
+      if (taken && !taken.isAllowed) throw rateLimited(taken.retryAfter);
+      const request = new UserRequest(shared, incoming, caller);
+      return withOrigin(await request.answer(target), origin);
+    } catch (error) {
+      const problem = problems.of(error);
+      const refusal = json({ error: problem }, problem.status);
+      const headers = error instanceof Refusal ? error.headers : {};
+      return withOrigin(withHeaders(refusal, headers), origin);
+    }
+  }
+
+  const counters: GatewayCounters = {
+    get requests(): number {
+      return requests;
+    },
+    get watches(): number {
+      return quotas.watches;
+    },
+    errors: problems.counts,
+  };
+  const handler = (request: Request, context?: unknown): Promise<Response> =>
+    answer(new WebIncoming(request, context)).then(responseOf);
+  return Object.assign(handler, {
+    counters,
+    node(request: object, response: object): void {
+      const raw = rawResponse(response);
+      answer(new NodeIncoming(request)).then((answer) => send(raw, answer))
+        .catch((error) => {
+          problems.of(error);
+          raw.destroy();
+        });
+    },
+    async recheck(): Promise<void> {
+      await Promise.all([...shared.connections].map((one) => one.recheck()));
+    },
+  });
+}
+
+function preflight(incoming: Incoming): Answer {
+  const headers = {
+    "access-control-allow-methods": "GET, POST",
+    "access-control-allow-headers":
+      incoming.header("access-control-request-headers") ?? "",
+    "access-control-max-age": "600",
+  };
+  return { status: 204, headers, body: null };
+}
+
+/** Lets pages of a listed origin read an answer. */
+function withOrigin(answer: Answer, origin: string | null): Answer {
+  return origin === null ? answer : withHeaders(answer, {
+    "access-control-allow-origin": origin,
+    "access-control-allow-credentials": "true",
+    "access-control-expose-headers": "retry-after",
+    vary: "origin",
+  });
+}
+
+function withHeaders(answer: Answer, headers: Answer["headers"]): Answer {
+  return { ...answer, headers: { ...answer.headers, ...headers } };
+}

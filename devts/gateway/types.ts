@@ -1,0 +1,199 @@
+/** Public types of `gateway()`. */
+import type { StandardSchema } from "@devts/node";
+import type { AddOptions } from "../jobs/types.ts";
+import type { RateLimit } from "../rate_limit/mod.ts";
+
+/** The verdict of a rule. Only `true` allows. */
+export type Verdict = boolean | undefined | Promise<boolean | undefined>;
+
+/** A method that clients can call. It gets the object, the user, and the client's arguments. */
+export type MethodFunction<O, U> = (
+  object: O,
+  user: U,
+  ...args: never[]
+) => unknown;
+
+/** A method whose arguments are checked first. */
+export interface CheckedMethod<O, U> {
+  /** A Standard Schema for each argument. Further arguments are refused. */
+  readonly args: readonly StandardSchema[];
+  /** The method. It gets the outputs of the schemas. */
+  readonly run: MethodFunction<O, U>;
+}
+
+/** The type that `get` of some objects returns. */
+export type HandleOf<S> = S extends { get(key: string): infer O } ? O : never;
+
+/** The part of a class of objects that clients can reach. */
+export interface ObjectsRoute<S, U> {
+  /** The result of `node.use(name, objects(Class))`. */
+  readonly objects: S;
+  /** Decides who may watch a key. Without it, nobody may. */
+  readonly watch?: (user: U, key: string) => Verdict;
+  /**
+   * Decides who may call a listed method of a key.
+   *
+   * @default {`watch`, or without that every user}
+   */
+  readonly call?: (user: U, key: string, method: string) => Verdict;
+  /** The methods that clients can call. */
+  readonly methods?: Readonly<
+    Record<
+      string,
+      MethodFunction<HandleOf<S>, U> | CheckedMethod<HandleOf<S>, U>
+    >
+  >;
+}
+
+/** The options of a job that a client can pass. */
+export type JobOptions = Omit<AddOptions, "transaction" | "replace">;
+
+/** The type of the data of a queue. */
+export type DataOf<Q> = Q extends { add(data: infer T): unknown } ? T : never;
+
+/** A queue that clients can reach. */
+export interface JobsRoute<Q, U> {
+  /** The result of `node.use(name, jobs())`. */
+  readonly jobs: Q;
+  /** Decides who may add a job. Without it, nobody may. Without `data`, the data is unchecked. */
+  readonly add?: (user: U, data: DataOf<Q>, options: JobOptions) => Verdict;
+  /** Decides who may read a job that another user, or the application, has added. */
+  readonly get?: (user: U, id: string) => Verdict;
+  /** A Standard Schema for the data. */
+  readonly data?: StandardSchema<unknown, DataOf<Q>>;
+  /**
+   * The options that clients may pass.
+   *
+   * @default {["id", "delay", "priority", "key"]}
+   */
+  readonly options?: readonly (keyof JobOptions)[];
+}
+
+/** An event that clients can emit. */
+export interface EventRoute<U> {
+  /** The node that emits it. */
+  readonly node: { emit(name: never, ...rest: never): Promise<unknown> };
+  /** Decides who may emit it. */
+  readonly emit: (user: U, data: never) => Verdict;
+  /** A Standard Schema for the data. */
+  readonly data?: StandardSchema;
+}
+
+/** Limits of a gateway, on each server. */
+export interface GatewayLimits {
+  /**
+   * Maximum length of a request's body, in bytes.
+   *
+   * @default {262_144}
+   */
+  readonly body?: number;
+  /**
+   * Maximum number of a user's requests in 10 seconds.
+   *
+   * @default {1_000}
+   */
+  readonly requests?: number;
+  /**
+   * Maximum number of a user's watches, including waits for jobs.
+   *
+   * @default {100}
+   */
+  readonly watchesPerUser?: number;
+  /**
+   * The same for all users together.
+   *
+   * @default {50_000}
+   */
+  readonly watches?: number;
+  /**
+   * Maximum length of the events that wait for a slow reader, in characters. Beyond it, its connection ends.
+   *
+   * @default {1_048_576}
+   */
+  readonly buffer?: number;
+  /**
+   * Interval at which `authorize` and `watch` are asked again for open watches, in ms.
+   *
+   * @default {10_000}
+   */
+  readonly recheck?: number;
+}
+
+/**
+ * Options of {@linkcode gateway}.
+ *
+ * @typeParam U The user.
+ * @typeParam C The context that the web server passes beside the request.
+ * @typeParam S The objects, by name.
+ * @typeParam Q The queues, by name.
+ */
+export interface GatewayOptions<U, C, S, Q> {
+  /**
+   * Returns the user of a request, or `null` to refuse it. It must not read the body. `context` is the second
+   * argument of the handler, or with {@linkcode Gateway.node} the framework's request.
+   */
+  readonly authorize: (
+    request: Request,
+    context: C,
+  ) => U | null | undefined | Promise<U | null | undefined>;
+  /**
+   * Returns a user's stable id. Limits, idempotency keys and jobs belong to it.
+   *
+   * @default {the user's `id` or `sub`, or else the whole user as JSON}
+   */
+  readonly userId?: (user: NoInfer<U>) => string;
+  /** The objects that clients can reach, by their name in URLs. */
+  readonly objects?: {
+    readonly [N in keyof S]: ObjectsRoute<S[N], NoInfer<U>>;
+  };
+  /** The queues that clients can reach, by their name in URLs. */
+  readonly jobs?: { readonly [N in keyof Q]: JobsRoute<Q[N], NoInfer<U>> };
+  /** The events that clients can emit, by their name. */
+  readonly events?: Readonly<Record<string, EventRoute<NoInfer<U>>>>;
+  /** Other origins whose pages may use the gateway, such as `https://app.example.com`. */
+  readonly origins?: readonly string[];
+  /**
+   * The path in front of the routes.
+   *
+   * @default {any path without a segment `objects`, `jobs`, `events` or `watch`}
+   */
+  readonly prefix?: string;
+  /** Limits on each server. */
+  readonly limits?: GatewayLimits;
+  /** A limit of each user's requests on all servers together: the result of `rateLimit()`. */
+  readonly rateLimit?: Pick<RateLimit, "take">;
+  /**
+   * Gets the errors that clients see only as status 500, 503 or 504, up to ten a second.
+   *
+   * @default {prints them}
+   */
+  readonly onError?: (error: unknown) => void;
+}
+
+/** Counters of a gateway, on one server. */
+export interface GatewayCounters {
+  /** Number of requests. */
+  readonly requests: number;
+  /** Number of open watches, including waits for jobs. */
+  readonly watches: number;
+  /** Number of refusals and failures, by their code. */
+  readonly errors: Readonly<Record<string, number>>;
+}
+
+/**
+ * A handler of requests.
+ *
+ * @typeParam D The options that define it, from which `client()` takes its types.
+ */
+export interface Gateway<D = unknown> {
+  /** Answers a request in `Deno.serve`, `Bun.serve`, Hono or Next.js. It never rejects. */
+  (request: Request, context?: unknown): Promise<Response>;
+  /** Answers a request in `node:http`, Express or Fastify. */
+  readonly node: (request: object, response: object) => void;
+  /** Checks the rights of this server's open watches now, and ends those that have lost them. */
+  recheck(): Promise<void>;
+  /** The counters of this server. */
+  readonly counters: GatewayCounters;
+  /** The definition. Exists only at compile time. */
+  readonly definition?: D;
+}
