@@ -78,7 +78,7 @@ export function connect(
     // `randomUUID` exists only on HTTPS pages.
     const key = crypto.getRandomValues(new Uint32Array(4)).join("-");
     const hasKey = isIdempotent && body !== undefined;
-    const headers = hasKey ? { "idempotency-key": key } : {};
+    const headers = hasKey ? { "idempotency-key": key } : undefined;
     const end = Date.now() + timeout;
     for (let failures = 0;; failures++) {
       const late = new AbortController();

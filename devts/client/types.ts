@@ -69,12 +69,30 @@ export interface JobView<R> {
   readonly attempts: number;
 }
 
+/** The options of a job, as in `jobs.add`. The gateway says which ones it takes. */
+export interface JobOptions {
+  /** Id among the user's jobs. If there is a job with this id, no second one is added. */
+  readonly id?: string;
+  /** Time until the job may start, in ms. */
+  readonly delay?: number;
+  /** Jobs with a higher priority start first. */
+  readonly priority?: number;
+  /** Jobs with the same key share the queue's limit `perKey`. */
+  readonly key?: string;
+  /** Number of attempts. */
+  readonly attempts?: number;
+  /** Delay before the first retry, in ms. */
+  readonly backoff?: number;
+  /** Time limit of an attempt, in ms. */
+  readonly runTimeout?: number;
+}
+
 /** A queue, as its client sees it. */
 export interface QueueClient<T, R> {
   /** Adds a job, and resolves to its id. */
   add(
     data: T,
-    options?: import("../gateway/types.ts").JobOptions,
+    options?: JobOptions,
   ): Promise<string>;
   /** Returns a job. */
   get(id: string): Promise<JobView<R>>;

@@ -1,6 +1,6 @@
 /** Public types of `gateway()`. */
 import type { StandardSchema } from "@devts/node";
-import type { AddOptions } from "../jobs/types.ts";
+import type { JobOptions } from "../client/types.ts";
 import type { RateLimit } from "../rate_limit/mod.ts";
 
 /** The verdict of a rule. Only `true` allows. */
@@ -45,8 +45,7 @@ export interface ObjectsRoute<S, U> {
   >;
 }
 
-/** The options of a job that a client can pass. */
-export type JobOptions = Omit<AddOptions, "transaction" | "replace">;
+export type { JobOptions };
 
 /** The type of the data of a queue. */
 export type DataOf<Q> = Q extends { add(data: infer T): unknown } ? T : never;
