@@ -12,13 +12,15 @@ const pause = (ms: number): Promise<void> =>
 /** The servers 1, 2 and 3 of an example, with their files in a folder of their own. */
 export class Servers implements AsyncDisposable {
   readonly #script: string;
+  readonly #env: Readonly<Record<string, string>>;
   readonly #folder = Deno.makeTempDirSync({ prefix: "devts_servers_" });
   readonly #ports = freePorts();
   readonly #processes = new Map<number, Process>();
   #next = 0;
 
-  /** Starts them. */
-  constructor(script: string) {
+  /** Starts them, with further environment variables. */
+  constructor(script: string, env: Readonly<Record<string, string>> = {}) {
+    this.#env = env;
     this.#script = script;
     for (const id of IDS) this.start(id);
   }
@@ -28,15 +30,16 @@ export class Servers implements AsyncDisposable {
     const process = start(this.#script, [`${id}`, `${this.#ports}`], {
       permissions: ["-A", "--no-check"],
       cwd: this.#folder,
+      env: this.#env,
     });
     this.#processes.set(id, process);
   }
 
-  /** Sends a signal to a server. With one that ends it, resolves after its end. */
-  async signal(id: number, signal: Deno.Signal): Promise<void> {
+  /** Sends a signal to a server. With one that ends it, resolves to its exit code. */
+  async signal(id: number, signal: Deno.Signal): Promise<number | undefined> {
     const process = this.#processes.get(id);
     process?.kill(signal);
-    if (!/STOP|CONT/.test(signal)) await process?.status;
+    if (!/STOP|CONT/.test(signal)) return (await process?.status)?.code;
   }
 
   /** Address of a path at a server. */
@@ -84,7 +87,7 @@ export class Servers implements AsyncDisposable {
    * one, this resolves only after another server has taken it over.
    */
   async trouble(read: (id: number) => Promise<void>): Promise<void> {
-    for (const id of IDS) await this.#answers(id);
+    await this.ready();
     await read(1);
     await this.signal(1, "SIGKILL");
     this.start(1);
@@ -112,6 +115,11 @@ export class Servers implements AsyncDisposable {
       }
       await pause(4_000 * Math.random());
     }
+  }
+
+  /** Waits until all servers answer requests. */
+  async ready(): Promise<void> {
+    for (const id of IDS) await this.#answers(id);
   }
 
   /** Waits until a server answers requests. It may lack the newest data then. */

@@ -12,13 +12,16 @@
  * new WebsocketProvider("ws://127.0.0.1:8001", "notes", doc);
  * ```
  *
- * In a project of your own: `npm install @devts/devts ws yjs y-protocols`, then `node documents.ts 1`.
+ * The data is in SQLite files, or with `DATABASE_URL` in PostgreSQL, where one server is enough.
+ *
+ * In a project of your own: `npm install @devts/devts pg ws yjs y-protocols`, then `node documents.ts 1`.
  *
  * @module
  */
 import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
 import { documents } from "@devts/devts/documents";
+import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 // @ts-types="@types/ws"
 import { WebSocketServer } from "ws";
@@ -26,11 +29,14 @@ import { WebSocketServer } from "ws";
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const voters = ["1", "2", "3"];
 const addresses = voters.map((id) => `tcp://127.0.0.1:${+ports + 10 + +id}`);
-const storage = sqlite(`documents-${id}.db`);
-const node = createNode({ cluster: "texts", id, voters, storage });
+const url = process.env.DATABASE_URL;
+const data = url
+  ? { storage: postgres(url) }
+  : { storage: sqlite(`documents-${id}.db`), id, voters };
+const node = createNode({ cluster: "texts", ...data });
 exitOnSignal(node);
 const texts = node.use("texts", documents());
-await node.start({ listen: addresses[+id - 1], join: addresses });
+await node.start(url ? {} : { listen: addresses[+id - 1], join: addresses });
 
 const server = new WebSocketServer({ host: "127.0.0.1", port: +ports + +id });
 server.on("connection", (socket, { url = "/" }) => {

@@ -8,13 +8,16 @@
  *
  * Then open http://127.0.0.1:8001, and send some mails. Kill a server meanwhile: none is lost.
  *
- * In a project of your own: `npm install @devts/devts express`, then `node jobs.ts 1`.
+ * The data is in SQLite files, or with `DATABASE_URL` in PostgreSQL, where one server is enough.
+ *
+ * In a project of your own: `npm install @devts/devts express pg`, then `node jobs.ts 1`.
  *
  * @module
  */
 import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
 import { jobs } from "@devts/devts/jobs";
+import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 // @ts-types="@types/express"
 import express from "express";
@@ -34,10 +37,13 @@ async function send({ to }: Mail, id: string): Promise<string> {
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const voters = ["1", "2", "3"];
 const addresses = voters.map((id) => `tcp://127.0.0.1:${+ports + 10 + +id}`);
-const node = createNode({ cluster: "mails", id });
+const url = process.env.DATABASE_URL;
+const data = url
+  ? { storage: postgres(url) }
+  : { storage: sqlite(`jobs-${id}.db`), id, voters };
+const node = createNode({ cluster: "mails", ...data });
 exitOnSignal(node);
-const storage = sqlite(`jobs-${id}.db`);
-const mails = node.use("mails", jobs<Mail, string>({ voters, storage }));
+const mails = node.use("mails", jobs<Mail, string>());
 mails.work((mail, { id }) => send(mail, id));
 
 const app = express();
@@ -71,8 +77,7 @@ function escape(text: string): string {
   return text.replaceAll(/[&<"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
 }
 
-await node.listen(addresses[+id - 1] ?? "");
-await node.join(...addresses);
+await node.start(url ? {} : { listen: addresses[+id - 1], join: addresses });
 app.listen(+ports + +id, "127.0.0.1");
 await mails.schedule("report", "* * * * *", {
   data: { to: "boss", text: "All is well" },

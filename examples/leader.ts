@@ -8,12 +8,13 @@
  * deno run --allow-net=127.0.0.1 --allow-read=. --allow-write=. --allow-env --allow-sys examples/leader.ts 7946 --id c
  * ```
  *
+ * With `DATABASE_URL`, PostgreSQL decides in place of the three, and they find each other there.
+ *
  * @module
  */
 import { DatabaseSync } from "node:sqlite";
 import { createNode } from "@devts/devts";
 import { coordination, type Lease } from "@devts/devts/coordination";
-import { sqlite } from "@devts/devts/storage/sqlite";
 import {
   type Arguments,
   NODE_OPTIONS,
@@ -21,6 +22,7 @@ import {
   type Usage,
   UsageError,
 } from "./lib/arguments.ts";
+import { nodeStorage } from "./lib/data.ts";
 import { interrupted, run } from "./lib/program.ts";
 
 /** The nodes that vote. */
@@ -82,13 +84,12 @@ async function main(args: Arguments): Promise<void> {
     console.log(`${id} leads no more`);
   }
 
-  const node = createNode(options);
-  const storage = sqlite(`${files}/votes-${id}.db`);
-  const agreed = coordination({ voters: VOTERS, storage, ttl: TTL });
-  const one = node.use("one", agreed);
-  await node.listen(listen);
-  await node.join(...entries);
-  await Promise.race([one.lead("billing", sendBills), stop]);
+  const data = nodeStorage(`${files}/votes-${id}.db`, VOTERS);
+  const node = createNode({ ...options, ...data });
+  const one = node.use("one", coordination({ ttl: TTL }));
+  const leading = node.start({ listen, join: entries })
+    .then(() => one.lead("billing", sendBills));
+  await Promise.race([leading, stop]);
   await node.close(); // leaves the cluster
   database.close();
 }

@@ -7,13 +7,16 @@
  * curl -b cookies http://127.0.0.1:8002/
  * ```
  *
- * In a project of your own, it needs `npm install @hono/node-server hono`.
+ * The data is in SQLite files, or with `DATABASE_URL` in PostgreSQL, where one server is enough.
+ *
+ * In a project of your own, it needs `npm install @hono/node-server hono pg`.
  *
  * @module
  */
 import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
 import { type Sessions, sessions } from "@devts/devts/sessions";
+import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { serve } from "@hono/node-server";
 import { Hono } from "hono";
@@ -43,11 +46,16 @@ export function sessionsApp(all: Sessions): Hono {
 if (import.meta.main) {
   const [id = "1", ports = "8000"] = process.argv.slice(2);
   const voters = ["1", "2", "3"];
-  const storage = sqlite(`sessions-${id}.db`);
-  const node = createNode({ cluster: "sessions", id, voters, storage });
+  const url = process.env.DATABASE_URL;
+  const data = url
+    ? { storage: postgres(url) }
+    : { storage: sqlite(`sessions-${id}.db`), id, voters };
+  const node = createNode({ cluster: "sessions", ...data });
   exitOnSignal(node);
   const app = sessionsApp(node.use("sessions", sessions()));
   const address = (id: string) => `tcp://127.0.0.1:${+ports + 10 + +id}`;
-  await node.start({ listen: address(id), join: voters.map(address) });
+  await node.start(
+    url ? {} : { listen: address(id), join: voters.map(address) },
+  );
   serve({ fetch: app.fetch, hostname: "127.0.0.1", port: +ports + +id });
 }

@@ -1,16 +1,26 @@
 /**
- * A shop on three servers, which share the sessions, the carts and a limit of logins. If one of them
- * fails, its customers continue at the others. Start each in a terminal of its own:
+ * A complete application: sessions, a limit of logins, carts, a queue of mails with a schedule, a support
+ * room for each customer, the dashboard, and a graceful shutdown. If a server fails, its customers continue at
+ * the others. Start three, each in a terminal of its own:
  *
  * ```sh
  * deno run -A examples/shop.ts 1 # and the same with 2 and 3
+ * curl -c cookies -d user=ada http://127.0.0.1:8001/login
+ * curl -b cookies -d id=1 -d article=tea http://127.0.0.1:8002/cart
+ * curl -b cookies --json '["Hello"]' http://127.0.0.1:8003/api/objects/rooms/ada/say
  * ```
  *
- * Then log in with `curl -c cookies -d user=ada http://127.0.0.1:8001/login`, and put something into
- * the cart with `curl -b cookies -d id=1 -d article=tea http://127.0.0.1:8002/cart`.
+ * These keep their data in SQLite files. In production, run any number without arguments, and set:
  *
- * In a project of your own, install `@devts/devts`, `express`, `express-rate-limit` and
- * `express-session`. Then `node shop.ts 1` starts it.
+ * | variable | value |
+ * | --- | --- |
+ * | `DATABASE_URL` | the URL of PostgreSQL |
+ * | `CLUSTER_SECRET`, `COOKIE_SECRET` | two results of `devts secret` |
+ * | `DASHBOARD_PASSWORD` | 16 characters or more, for `/devts/` |
+ * | `HOST`, `PORT` | such as `0.0.0.0` and `8000`, behind one proxy with TLS; its probe is `/devts/ready` |
+ *
+ * In a project of your own, install `@devts/devts`, `@hono/node-server`, `express`, `express-rate-limit`,
+ * `express-session`, `pg` and `zod`. Then `node shop.ts 1` starts it.
  *
  * @module
  */
@@ -18,15 +28,21 @@ import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
 import { expressSessionStore } from "@devts/devts/adapters/express-session";
 import { rateLimitStore } from "@devts/devts/adapters/rate-limit";
+import { gateway } from "@devts/devts/gateway";
+import { inspect } from "@devts/devts/inspect";
+import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { rateLimit } from "@devts/devts/rate-limit";
 import { sessions } from "@devts/devts/sessions";
+import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
+import { getRequestListener } from "@hono/node-server";
 // @ts-types="@types/express"
-import express from "express";
+import express, { type Request } from "express";
 import { rateLimit as limiter } from "express-rate-limit";
 // @ts-types="@types/express-session"
 import session from "express-session";
+import { z } from "zod";
 
 declare module "express-session" {
   interface SessionData {
@@ -60,26 +76,83 @@ class Cart extends KeyedObject {
   }
 }
 
+/** The conversation of a customer with the support. */
+class Room extends KeyedObject<string> {
+  say(line: string): void {
+    this.store.append("line/", line);
+    this.emit(line);
+  }
+
+  override onWatch(): string[] {
+    return this.store.list("line/", { last: 100 });
+  }
+}
+
+const Mail = z.object({ to: z.string(), text: z.string().max(10_000) });
+
+const { env } = process;
+const { DATABASE_URL: url, CLUSTER_SECRET: secret, HOST = "127.0.0.1" } = env;
+const isLocal = HOST === "127.0.0.1";
+if (!isLocal && !env.COOKIE_SECRET) throw new Error("Set COOKIE_SECRET");
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const voters = ["1", "2", "3"];
 const addresses = voters.map((id) => `tcp://127.0.0.1:${+ports + 10 + +id}`);
-const storage = sqlite(`shop-${id}.db`);
-const node = createNode({ cluster: "shop", id, voters, storage });
+const storage = url ? postgres(url) : sqlite(`shop-${id}.db`);
+const node = createNode({
+  cluster: "shop",
+  storage,
+  ...!url && { id, voters },
+  ...secret && { secret },
+});
+// At SIGTERM, this finishes requests and jobs, and hands the objects off.
 exitOnSignal(node);
 const rule = { limit: 20, window: 60_000 };
 const carts = node.use("carts", objects(Cart));
 // With a storage, the limit is strict: not even a crash lets one more login through.
 const logins = node.use("logins", rateLimit({ ...rule, storage }));
 const store = node.use("sessions", sessions());
+const rooms = node.use("rooms", objects(Room));
+const mails = node.use("mails", jobs<z.infer<typeof Mail>, string>());
+// Call your mail service here. A job can run twice, so pass its id as the idempotency key.
+mails.work(({ to }) => `sent to ${to}`);
+
+const api = gateway({
+  // `request.session` is a copy. An open watch must see a logout.
+  authorize: async (_, { sessionID }: Request) => {
+    const user = (await store.get(sessionID))?.user;
+    return typeof user === "string" ? user : null;
+  },
+  objects: {
+    rooms: {
+      objects: rooms,
+      watch: (user, key) => key === user,
+      methods: {
+        say: {
+          args: [z.string().max(1_000)],
+          run: (room, user, text: string) => room.say(`${user}: ${text}`),
+        },
+      },
+    },
+  },
+  jobs: {
+    mails: { jobs: mails, data: Mail, add: (user, { to }) => to === user },
+  },
+});
+const credential = env.DASHBOARD_PASSWORD;
+const dashboard = inspect(node, credential ? { credential } : {});
 
 const app = express();
-app.use(express.urlencoded());
+if (!isLocal) app.set("trust proxy", 1);
+app.use("/devts", getRequestListener((request) => dashboard(request)));
 app.use(session({
   store: expressSessionStore(store, session.Store),
-  secret: process.env.COOKIE_SECRET ?? "only for this example",
+  secret: env.COOKIE_SECRET ?? "only for this example",
+  cookie: { sameSite: "lax", secure: "auto", maxAge: 86_400_000 },
   resave: false,
   saveUninitialized: false,
 }));
+app.use("/api", api.node);
+app.use(express.urlencoded());
 const limit = limiter({
   limit: rule.limit,
   windowMs: rule.window,
@@ -87,6 +160,7 @@ const limit = limiter({
   keyGenerator: ({ body }) => String(body?.user),
 });
 app.post("/login", limit, (request, response, next) => {
+  // First check a password.
   request.session.regenerate((error) => {
     if (error) return next(error);
     request.session.user = String(request.body.user);
@@ -105,12 +179,20 @@ app.post("/cart", async ({ session, body }, response) => {
   response.sendStatus(204);
 });
 app.post("/cart/order", async ({ session, body }, response) => {
-  await carts.get(session.user!).order(String(body.id));
+  const to = session.user!;
+  await carts.get(to).order(String(body.id));
+  // With this id, a repeated request sends one mail.
+  const id = JSON.stringify([to, body.id]);
+  await mails.add({ to, text: "Thank you for your order" }, { id });
   response.sendStatus(204);
 });
 app.post("/logout", ({ session }, response, next) => {
   session.destroy((error) => error ? next(error) : response.sendStatus(204));
 });
 
-await node.start({ listen: addresses[+id - 1], join: addresses });
-app.listen(+ports + +id, "127.0.0.1");
+await node.start(url ? {} : { listen: addresses[+id - 1], join: addresses });
+await mails.schedule("report", "0 7 * * *", {
+  data: { to: "owner", text: "Your daily report" },
+  timeZone: "Europe/Berlin",
+});
+app.listen(Number(env.PORT ?? +ports + +id), HOST);

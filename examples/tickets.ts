@@ -8,6 +8,8 @@
  * deno run --allow-net=127.0.0.1 --allow-read=. --allow-write=. --allow-env --allow-sys examples/tickets.ts 7946 --id c
  * ```
  *
+ * With `DATABASE_URL`, PostgreSQL decides in place of the three, and they find each other there.
+ *
  * @module
  */
 import { createNode } from "@devts/devts";
@@ -16,7 +18,6 @@ import {
   coordination,
   CoordinationError,
 } from "@devts/devts/coordination";
-import { sqlite } from "@devts/devts/storage/sqlite";
 import {
   type Arguments,
   NODE_OPTIONS,
@@ -24,6 +25,7 @@ import {
   type Usage,
   UsageError,
 } from "./lib/arguments.ts";
+import { nodeStorage } from "./lib/data.ts";
 import { interrupted, run } from "./lib/program.ts";
 
 /** The nodes that vote. */
@@ -73,14 +75,13 @@ async function main(args: Arguments): Promise<void> {
   if (!VOTERS.includes(id)) throw new UsageError("--id is a, b or c");
   const stop = interrupted();
 
-  const node = createNode(options);
   const files = args.values.get("files") ?? ".";
-  const storage = sqlite(`${files}/votes-${id}.db`);
-  const one = node.use("one", coordination({ voters: VOTERS, storage }));
-  await node.listen(listen);
-  await node.join(...entries);
+  const data = nodeStorage(`${files}/votes-${id}.db`, VOTERS);
+  const node = createNode({ ...options, ...data });
+  const one = node.use("one", coordination());
 
   async function serve(): Promise<void> {
+    await node.start({ listen, join: entries });
     for (let customer = 1;; customer++) {
       const ticket = await sell(one, `${id}${customer}`);
       if (ticket === null) break;

@@ -1,6 +1,9 @@
 import { mkdir } from "node:fs/promises";
+import process from "node:process";
+import type { NodeOptions } from "@devts/devts";
 import type { StateOptions } from "@devts/devts/state";
 import type { Storage } from "@devts/devts/storage";
+import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import type { Arguments, Usage } from "./arguments.ts";
 
@@ -13,7 +16,19 @@ export const dataOption: Usage["options"] = {
   },
 };
 
-/** Opens the storage in the directory given by `--data`; returns null without the option. */
+/** Returns the storage of a node: PostgreSQL with `DATABASE_URL`, and otherwise a SQLite file for each voter. */
+export function nodeStorage(
+  file: string,
+  voters: readonly string[],
+): Pick<NodeOptions, "storage" | "voters"> {
+  const url = process.env.DATABASE_URL;
+  return url ? { storage: postgres(url) } : { storage: sqlite(file), voters };
+}
+
+/**
+ * Opens the storage of replicated state in the directory given by `--data`; returns null without the option.
+ * Each node has its own replica, so it cannot be in a shared database.
+ */
 export async function storageIn(
   { values }: Arguments,
   file: string,

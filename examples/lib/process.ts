@@ -36,6 +36,8 @@ export interface StartOptions {
   readonly print?: (line: string) => void;
   /** Folder in which it runs. @default {that of the caller} */
   readonly cwd?: string;
+  /** Further environment variables. @default {none, and no DATABASE_URL} */
+  readonly env?: Readonly<Record<string, string>>;
   /** Another runtime, which starts the copy of the example in `cwd`. @default {Deno} */
   readonly runtime?: string | undefined;
 }
@@ -70,6 +72,7 @@ class ChildProcess implements Process {
       permissions = permissionsOf(script),
       print = () => {},
       cwd = ".",
+      env,
       runtime,
     }: StartOptions,
   ) {
@@ -86,7 +89,7 @@ class ChildProcess implements Process {
       args: [...command, ...args],
       cwd,
       // Colours are up to the program that prints these lines.
-      env: { NO_COLOR: "1" },
+      env: { NO_COLOR: "1", DATABASE_URL: "", ...env },
       stdin: "piped",
       stdout: "piped",
       stderr: "piped",

@@ -1,7 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
-import { Servers } from "./_servers.ts";
+import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { Servers } from "../examples/_servers.ts";
 
 const LIMIT = 20;
+const PASSWORD = "only for this test";
+const hasPython = await new Deno.Command("sh", {
+  args: ["-c", "command -v python3"],
+})
+  .output().then(({ success }) => success);
 
 /** A browser with a cookie. */
 class Customer {
@@ -33,8 +39,12 @@ class Customer {
   }
 }
 
-Deno.test("shop.ts keeps all carts and sessions while its servers are killed, stopped and restarted", async () => {
-  await using servers = new Servers("shop.ts");
+Deno.test("shop.ts keeps all carts and sessions while its servers are killed, stopped and restarted", async (test) => {
+  await using database = POSTGRES_BIN ? await Postgres.start() : null;
+  await using servers = new Servers("shop.ts", {
+    DATABASE_URL: database?.url ?? "",
+    DASHBOARD_PASSWORD: PASSWORD,
+  });
   let isOver = false;
   const added = new Map<string, string[]>();
 
@@ -96,4 +106,46 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
     );
     assert(minute.length < LIMIT, `${minute.length + 1} logins in a minute`);
   }
+
+  await test.step({
+    name:
+      "client.py adds a job, awaits it, calls a room and follows its events",
+    ignore: !hasPython,
+    async fn() {
+      const { stdout, stderr } = await new Deno.Command("python3", {
+        args: [
+          `${import.meta.dirname}/../examples/client.py`,
+          servers.url(2, ""),
+        ],
+        env: { no_proxy: "127.0.0.1" },
+      }).output();
+      assertEquals(
+        new TextDecoder().decode(stdout),
+        "job: done sent to guido\nstart []\nevent guido: Where is my tea?\n",
+        new TextDecoder().decode(stderr),
+      );
+    },
+  });
+  await test.step("the dashboard needs its password, and a room its customer", async () => {
+    const status = async (path: string, headers = {}): Promise<number> =>
+      (await servers.fetch(path, { headers })).status;
+    assertEquals(await status("/devts/ready"), 200);
+    assertEquals(await status("/devts/"), 401);
+    const authorization = `Bearer ${PASSWORD}`;
+    assertEquals(await status("/devts/", { authorization }), 200);
+    const events = "/api/objects/rooms/guido/events";
+    assertEquals(await status(events), 401);
+    assertEquals(await status(events, { cookie: customers[0]?.cookie }), 403);
+  });
+  await test.step("a server with an open watch exits cleanly at SIGTERM", async () => {
+    const events = await fetch(
+      servers.url(3, "/api/objects/rooms/ada/events"),
+      {
+        headers: { cookie: customers[0]?.cookie ?? "" },
+      },
+    );
+    assertEquals(events.status, 200);
+    assertEquals(await servers.signal(3, "SIGTERM"), 0);
+    await events.text().catch(() => {});
+  });
 });

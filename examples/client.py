@@ -1,0 +1,60 @@
+"""Uses the gateway of shop.ts from Python, with the standard library alone.
+
+Start the shop's servers, then: python3 examples/client.py http://127.0.0.1:8001
+"""
+
+import http.client
+import json
+import sys
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+import uuid
+
+SHOP = sys.argv[1] if len(sys.argv) > 1 else "http://127.0.0.1:8001"
+opener = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
+
+
+def request(path, body=None):
+    """Sends a POST, or without a body a GET. Retries share a key, so they take effect once."""
+    headers = {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4())}
+    data = None if body is None else json.dumps(body).encode()
+    deadline = time.monotonic() + 30
+    while True:
+        try:
+            sent = urllib.request.Request(f"{SHOP}/api{path}", data, headers)
+            with opener.open(sent, timeout=15) as response:
+                return json.load(response)
+        except (OSError, http.client.HTTPException) as error:
+            is_answer = isinstance(error, urllib.error.HTTPError)
+            if is_answer and error.code not in (429, 502, 503, 504):
+                raise RuntimeError(error.read().decode()) from error
+            if time.monotonic() > deadline:
+                raise
+        time.sleep(1)
+
+
+def watch(path):
+    """Yields ("start", state), then ("event", event) for each event, until the connection ends."""
+    with opener.open(f"{SHOP}/api{path}/events", timeout=15) as response:
+        for line in response:
+            field, _, value = line.decode().rstrip("\n").partition(": ")
+            if field == "event":
+                name = value
+            elif field == "data":
+                yield name, json.loads(value)
+
+
+opener.open(f"{SHOP}/login", b"user=guido").close()
+
+job_id = request("/jobs/mails", {"data": {"to": "guido", "text": "Welcome"}})["id"]
+job = {"state": "waiting"}
+while job["state"] in ("waiting", "running"):
+    job = request(f"/jobs/mails/{urllib.parse.quote(job_id, safe='')}?wait=10")
+print("job:", job["state"], job["result"])
+
+events = watch("/objects/rooms/guido")
+print(*next(events))
+request("/objects/rooms/guido/say", ["Where is my tea?"])
+print(*next(events))
