@@ -3,6 +3,7 @@
 /** The command `new`: writes a small project to begin with. */
 import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import config from "../../deno.json" with { type: "json" };
 import {
   type Arguments,
@@ -10,6 +11,7 @@ import {
   hintFor,
   UsageError,
 } from "./arguments.ts";
+import { copyPackage, sourceOf } from "./package_source.ts";
 import { CHAT } from "./templates/chat.ts";
 import { JOBS } from "./templates/jobs.ts";
 import { ROOMS } from "./templates/rooms.ts";
@@ -18,6 +20,7 @@ import {
   projectFiles,
   type Runtime,
   type Template,
+  VENDOR,
 } from "./templates/template.ts";
 
 const TEMPLATES: ReadonlyMap<string, Template> = new Map([
@@ -53,19 +56,28 @@ async function create(
   const folder = resolve(path);
   await assertEmpty(folder, path);
   const runtime = runtimeAtHand();
-  const files = projectFiles(
-    packageName(basename(folder)),
-    template,
+  const source = await sourceOf(import.meta.url);
+  const files = projectFiles(template, {
+    name: packageName(basename(folder)),
     runtime,
-    config.version,
-  );
+    version: config.version,
+    format: source.format,
+    isVendored: source.folder !== null,
+    secret: encodeSecret(createSecret()),
+    password: crypto.randomUUID(),
+  });
   for (const [file, text] of files) {
     await mkdir(dirname(join(folder, file)), { recursive: true });
-    await writeFile(join(folder, file), text, { flag: "wx" });
+    const mode = file === ".env" ? 0o600 : 0o666;
+    await writeFile(join(folder, file), text, { flag: "wx", mode });
   }
+  await copyPackage(source, join(folder, VENDOR));
+  const copy = source.folder === null
+    ? ""
+    : `, and this copy of devts to ${VENDOR}`;
   const commands = [`cd ${shellWord(path)}`, ...firstCommands(runtime)];
   console.log(
-    `Wrote ${files.size} files to ${path}. Continue with:\n\n${
+    `Wrote ${files.size} files to ${path}${copy}. Continue with:\n\n${
       commands.map((command) => `  ${command}`).join("\n")
     }\n\nREADME.md in the folder says more.`,
   );

@@ -2,8 +2,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { once } from "node:events";
 import type { Server } from "node:http";
 import { run } from "./_run.ts";
-
-const ROOT = new URL("../../", import.meta.url).pathname;
+import { sourceOf } from "./package_source.ts";
 
 /** Runs a test with a new folder, and removes the folder. */
 async function inFolder(
@@ -26,18 +25,59 @@ Deno.test("`new` writes projects that are formatted, and whose tests pass", () =
       assertEquals([code, errors], [0, ""]);
       assertStringIncludes(out, `cd ${path}`);
       config = JSON.parse(await Deno.readTextFile(`${path}/deno.json`));
+      await deno(path, "fmt", "--check");
     }
-    await deno(folder, "fmt", "--check");
 
-    // One configuration for all, so that the sources are checked once. This checkout takes the place
-    // of the published package.
+    // One configuration for all, so that the sources are checked once. No registry has this
+    // checkout, so each project has a copy of it.
+    await Deno.rename(`${folder}/chat/vendor`, `${folder}/vendor`);
     for (const template of ["chat", "rooms", "jobs"]) {
       await Deno.remove(`${folder}/${template}/deno.json`);
+      if (template === "chat") continue;
+      await Deno.remove(`${folder}/${template}/vendor`, { recursive: true });
     }
-    const linked = JSON.stringify({ ...config, links: [ROOT] });
-    await Deno.writeTextFile(`${folder}/deno.json`, linked);
+    await Deno.writeTextFile(`${folder}/deno.json`, JSON.stringify(config));
     await deno(folder, "check");
     await deno(folder, "task", "test", "--no-check");
+
+    const { success, stderr } = await new Deno.Command(Deno.execPath(), {
+      args: ["run", "-A", "jobs/cluster.ts"],
+      cwd: folder,
+      env: { DATABASE_URL: "", VOTERS: "", CLUSTER_JOIN: "tcp://127.0.0.1:1" },
+    }).output();
+    assertEquals(success, false);
+    assertStringIncludes(
+      new TextDecoder().decode(stderr),
+      "Cannot use CLUSTER_JOIN",
+    );
+  }));
+
+Deno.test("`new` copies its package unless a registry has it", () =>
+  inFolder(async (folder) => {
+    const own = `${folder}/node_modules/@devts/devts`;
+    await Deno.mkdir(own, { recursive: true });
+    await Deno.writeTextFile(
+      `${own}/package.json`,
+      '{ "name": "@devts/devts" }',
+    );
+    for (
+      const [resolved, copied] of [
+        ["file:devts-devts-0.4.0.tgz", own],
+        ["https://npm.example/@devts/devts/-/devts-0.4.0.tgz", null],
+      ] as const
+    ) {
+      const packages = { "node_modules/@devts/devts": { resolved } };
+      const lock = `${folder}/node_modules/.package-lock.json`;
+      await Deno.writeTextFile(lock, JSON.stringify({ packages }));
+      assertEquals(await sourceOf(`file://${own}/_shared/cli.js`), {
+        format: "npm",
+        folder: copied,
+      });
+    }
+    assertEquals(await sourceOf("https://jsr.example/cli/mod.ts"), {
+      format: "jsr",
+      folder: null,
+    });
   }));
 
 /** Runs Deno in a folder, and fails if it does. */
@@ -53,7 +93,7 @@ async function deno(cwd: string, ...args: string[]): Promise<void> {
 
 Deno.test("the web server of a project goes on after a request has failed", () =>
   inFolder(async (folder) => {
-    await run("new", "jobs", folder);
+    await run("new", "chat", folder);
     const { webServer } = await import(`${folder}/web.ts`);
     const server: Server = webServer(() => Promise.reject("test"));
     server.listen(0, "127.0.0.1");

@@ -1,7 +1,5 @@
 /** The template `chat`: a typed contract, and a node beside a web server. */
-import { READ_LINE } from "./read_line.ts";
 import type { Template } from "./template.ts";
-import { WEB_FILE } from "./web_file.ts";
 
 /** A chat: what a visitor of one process says, the visitors of all processes read. */
 export const CHAT: Template = {
@@ -12,6 +10,10 @@ export const CHAT: Template = {
   servers: `Processes on several machines need these environment variables:
 
 - \`CLUSTER_SECRET\`: a secret, the same for all
+- \`DATABASE_URL\`: a PostgreSQL in which they find each other
+
+Without PostgreSQL, each needs \`CLUSTER_SECRET\` and:
+
 - \`CLUSTER_LISTEN\`: the own address, such as \`tcp://10.0.0.7:9000\`
 - \`CLUSTER_JOIN\`: the addresses of the others, separated by spaces
 `,
@@ -30,27 +32,54 @@ export interface Line {
 `,
     "main.ts": `import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
+import { postgres } from "@devts/devts/storage/postgres";
 import { chatServer } from "./chat.ts";
 import type { Events } from "./events.ts";
 
-// Each process has a port for browsers and, 1,000 above it, one for the other processes.
 const { env } = process;
 const port = Number(env.PORT ?? process.argv[2] ?? 8000);
-const listen = env.CLUSTER_LISTEN ?? \`tcp://127.0.0.1:\${port + 1000}\`;
-const join = env.CLUSTER_JOIN ??
-  "tcp://127.0.0.1:9000 tcp://127.0.0.1:9001 tcp://127.0.0.1:9002";
 // Without a secret, only processes of the same machine can join.
-const secret = env.CLUSTER_SECRET;
+const { CLUSTER_SECRET: secret, DATABASE_URL: url } = env;
+// Without a database, each process listens for the others 1,000 above its port for browsers.
+const local = url ? undefined : {
+  listen: \`tcp://127.0.0.1:\${port + 1000}\`,
+  join: "tcp://127.0.0.1:9000 tcp://127.0.0.1:9001 tcp://127.0.0.1:9002",
+};
 
-const node = createNode<Events>({ cluster: "chat", ...(secret && { secret }) });
+const node = createNode<Events>({
+  cluster: "chat",
+  storage: url ? postgres(url) : undefined,
+  ...(secret && { secret }),
+});
 const server = chatServer(node);
 exitOnSignal(node, { timeout: 8_000 });
-await node.listen(listen);
-await node.join(...join.split(" ").filter(Boolean));
+await node.start({
+  listen: env.CLUSTER_LISTEN ?? local?.listen,
+  join: env.CLUSTER_JOIN ?? local?.join,
+});
 server.listen(port, env.HOST ?? "127.0.0.1");
 console.log(\`Open http://127.0.0.1:\${port}\`);
 `,
-    "web.ts": WEB_FILE,
+    "web.ts": `import {
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+} from "node:http";
+
+/** Creates a web server. It goes on if an answer fails, such as when a visitor leaves. */
+export function webServer(
+  answer: (request: IncomingMessage, response: ServerResponse) => Promise<void>,
+): Server {
+  return createServer((request, response) => {
+    answer(request, response).catch((error) => {
+      console.error(error);
+      if (response.headersSent) response.destroy();
+      else response.writeHead(500).end();
+    });
+  });
+}
+`,
     "chat.ts":
       `import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Node } from "@devts/devts";
@@ -75,7 +104,10 @@ export function chatServer(node: Node<Events>): Server {
     if (method === "GET" && url === "/") {
       response.setHeader("content-type", "text/html; charset=utf-8").end(PAGE);
     } else if (method === "GET" && url === "/lines") {
-      response.writeHead(200, { "content-type": "text/event-stream" });
+      response.writeHead(200, {
+        "content-type": "text/event-stream",
+        "x-accel-buffering": "no", // for nginx
+      });
       response.flushHeaders();
       visitors.add(response);
       response.on("close", () => visitors.delete(response));
@@ -92,7 +124,26 @@ export function chatServer(node: Node<Events>): Server {
   });
 }
 
-${READ_LINE}`,
+async function textOf(request: IncomingMessage): Promise<string> {
+  let text = "";
+  for await (const part of request.setEncoding("utf8")) {
+    text += part;
+    if (text.length > MAX_LENGTH) return "";
+  }
+  return text;
+}
+
+/** Returns the line in a request, or undefined if the request is malformed. */
+function parseLine(text: string): Line | undefined {
+  try {
+    const line = JSON.parse(text);
+    if (typeof line?.name !== "string" || typeof line.text !== "string") return;
+    return { name: line.name, text: line.text };
+  } catch {
+    return;
+  }
+}
+`,
     "page.ts": `/** The page of the chat. */
 export const PAGE = \`<!doctype html>
 <meta charset="utf-8">

@@ -1,7 +1,6 @@
 /** The template `jobs`: a durable queue, and a web server that adds jobs to it. */
 import { CLUSTER_FILE, SERVERS } from "./servers.ts";
 import type { Template } from "./template.ts";
-import { WEB_FILE } from "./web_file.ts";
 
 /** A queue of jobs. */
 export const JOBS: Template = {
@@ -9,31 +8,40 @@ export const JOBS: Template = {
   start: `In another terminal, add a job, and look at it with the printed id:
 
 \`\`\`sh
-curl -d "the text" http://127.0.0.1:8000/jobs
-curl http://127.0.0.1:8000/jobs/ID
+curl -d '{ "data": "the text" }' http://127.0.0.1:8000/jobs/texts
+curl http://127.0.0.1:8000/jobs/texts/ID
 \`\`\``,
   servers: SERVERS,
   files: {
     "cluster.ts": CLUSTER_FILE,
-    "main.ts": `import process from "node:process";
+    "main.ts": `import { createServer } from "node:http";
+import process from "node:process";
+import { gateway } from "@devts/devts/gateway";
 import { jobs } from "@devts/devts/jobs";
-import { data, join, node } from "./cluster.ts";
-import { jobServer } from "./server.ts";
+import { node, start } from "./cluster.ts";
 import { countWords } from "./work.ts";
 
-const port = Number(process.env.PORT ?? process.argv[2] ?? 8000);
-const texts = node.use("texts", jobs<string, number>(data));
-await join();
-await texts.ready;
+const texts = node.use("texts", jobs<string, number>());
 texts.work(countWords);
-jobServer(texts).listen(port, process.env.HOST ?? "127.0.0.1");
-console.log(\`Takes jobs at http://127.0.0.1:\${port}/jobs\`);
+
+const api = gateway({
+  // Everybody is the same guest, and shares its limits. Return the logged-in user here, or null.
+  authorize: () => "guest",
+  jobs: {
+    texts: { jobs: texts, add: (_user, text) => typeof text === "string" },
+  },
+});
+
+const port = Number(process.env.PORT ?? process.argv[2] ?? 8000);
+await start();
+createServer(api.node).listen(port, process.env.HOST ?? "127.0.0.1");
+console.log(\`Takes jobs at http://127.0.0.1:\${port}/jobs/texts\`);
 `,
     "work.ts": `import type { JobContext } from "@devts/devts/jobs";
 
 /**
  * Does a job. If this throws, or the process ends, the job runs again with the same id: so make the
- * work safe to repeat.
+ * work idempotent.
  */
 export async function countWords(
   text: string,
@@ -44,49 +52,17 @@ export async function countWords(
   return await Promise.resolve(text.split(/\\s+/).filter(Boolean).length);
 }
 `,
-    "web.ts": WEB_FILE,
-    "server.ts": `import type { Server } from "node:http";
-import type { Jobs } from "@devts/devts/jobs";
-import { webServer } from "./web.ts";
-
-/** Maximum length of a text, in characters. */
-const MAX_LENGTH = 100_000;
-
-/** Creates the web server: POST /jobs adds a job, and GET /jobs/ID shows it. */
-export function jobServer(texts: Jobs<string, number>): Server {
-  return webServer(async (request, response) => {
-    const { method, url = "" } = request;
-    const id = /^\\/jobs\\/([\\w-]+)$/.exec(url)?.[1];
-    const send = (status: number, value: unknown): void => {
-      response.writeHead(status, { "content-type": "application/json" })
-        .end(\`\${JSON.stringify(value)}\\n\`);
-    };
-    if (method === "GET" && id) {
-      const job = await texts.get(id);
-      return send(job ? 200 : 404, job);
-    }
-    if (method !== "POST" || url !== "/jobs") return send(404, null);
-    let text = "";
-    for await (const part of request.setEncoding("utf8")) {
-      text += part;
-      if (text.length > MAX_LENGTH) return send(413, null);
-    }
-    send(202, { id: await texts.add(text) });
-  });
-}
-`,
     "jobs_test.ts": `import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createNode } from "@devts/devts";
-import { memoryRegisters } from "@devts/devts/coordination";
 import { jobs } from "@devts/devts/jobs";
 import { memoryStorage } from "@devts/devts/storage";
 import { countWords } from "./work.ts";
 
 test("the queue counts words", async () => {
-  const node = createNode({ cluster: "test", logLevel: "none" });
-  const data = { registers: memoryRegisters(), storage: memoryStorage() };
-  const texts = node.use("texts", jobs<string, number>(data));
+  const storage = memoryStorage();
+  const node = createNode({ cluster: "test", storage, logLevel: "none" });
+  const texts = node.use("texts", jobs<string, number>());
   texts.work(countWords);
   const id = await texts.add("one two  three");
   assert.equal(await texts.result(id), 3);

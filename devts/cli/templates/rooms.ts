@@ -1,8 +1,6 @@
 /** The template `rooms`: each room lives on one server, with its history. */
 import { CLUSTER_FILE, SERVERS } from "./servers.ts";
-import { READ_LINE } from "./read_line.ts";
 import type { Template } from "./template.ts";
-import { WEB_FILE } from "./web_file.ts";
 
 /** Chat rooms with a history. */
 export const ROOMS: Template = {
@@ -21,7 +19,7 @@ export interface Line {
 
 /** A room. It lives on one server, and on another one if that fails. */
 export class Room extends KeyedObject<Line> {
-  /** Adds a line. All visitors see it once it is safe. */
+  /** Adds a line. All visitors see it once it is committed. */
   say(line: Line): void {
     this.store.append("line/", line);
     this.emit(line);
@@ -33,58 +31,37 @@ export class Room extends KeyedObject<Line> {
   }
 }
 `,
-    "main.ts": `import process from "node:process";
+    "main.ts": `import { createServer } from "node:http";
+import process from "node:process";
+import { gateway } from "@devts/devts/gateway";
 import { objects } from "@devts/devts/objects";
-import { data, join, node } from "./cluster.ts";
+import { node, start } from "./cluster.ts";
+import { PAGE } from "./page.ts";
 import { Room } from "./room.ts";
-import { roomServer } from "./server.ts";
+
+const api = gateway({
+  // Everybody is the same guest, and shares its limits. Return the logged-in user here, or null.
+  authorize: () => "guest",
+  objects: {
+    rooms: {
+      objects: node.use("rooms", objects(Room)),
+      watch: () => true,
+      methods: {
+        say: (room, _user, name: string, text: string) =>
+          room.say({ name: String(name), text: String(text) }),
+      },
+    },
+  },
+});
 
 const port = Number(process.env.PORT ?? process.argv[2] ?? 8000);
-const rooms = node.use("rooms", objects(Room, data));
-await join();
-await rooms.ready;
-roomServer(rooms).listen(port, process.env.HOST ?? "127.0.0.1");
+await start();
+createServer((request, response) => {
+  if (request.url?.startsWith("/api/")) return api.node(request, response);
+  response.setHeader("content-type", "text/html; charset=utf-8").end(PAGE);
+}).listen(port, process.env.HOST ?? "127.0.0.1");
 console.log(\`Open http://127.0.0.1:\${port}/lobby\`);
 `,
-    "web.ts": WEB_FILE,
-    "server.ts": `import type { IncomingMessage, Server } from "node:http";
-import type { Objects } from "@devts/devts/objects";
-import { PAGE } from "./page.ts";
-import type { Line, Room } from "./room.ts";
-import { webServer } from "./web.ts";
-
-/** Maximum length of a request, in characters. */
-const MAX_LENGTH = 10_000;
-
-/** Creates the web server of one process. Every one of them serves all rooms. */
-export function roomServer(rooms: Objects<Room>): Server {
-  return webServer(async (request, response) => {
-    const { method, url = "/" } = request;
-    const [, room = "", path] = url.split("/");
-    if (method === "GET" && room !== "" && path === undefined) {
-      response.setHeader("content-type", "text/html; charset=utf-8").end(PAGE);
-    } else if (method === "GET" && path === "lines") {
-      response.writeHead(200, { "content-type": "text/event-stream" });
-      response.flushHeaders();
-      const send = (event: string, data: unknown): void => {
-        response.write(\`event: \${event}\\ndata: \${JSON.stringify(data)}\\n\\n\`);
-      };
-      const visit = rooms.watch(room, {
-        start: (lines) => send("start", lines),
-        event: (line) => send("line", line),
-      });
-      response.on("close", () => visit[Symbol.dispose]());
-    } else if (method === "POST" && path === "lines") {
-      const line = parseLine(await textOf(request));
-      if (line) await rooms.get(room).say(line);
-      response.writeHead(line ? 204 : 400).end();
-    } else {
-      response.writeHead(404).end();
-    }
-  });
-}
-
-${READ_LINE}`,
     "page.ts": `/** The page of a room. */
 export const PAGE = \`<!doctype html>
 <meta charset="utf-8">
@@ -105,8 +82,10 @@ export const PAGE = \`<!doctype html>
   <button>Say</button>
 </form>
 <script type="module">
-  const path = location.pathname + "/lines";
-  document.querySelector("h1").textContent = decodeURI(location.pathname.slice(1));
+  import { client } from "/api/client.js";
+  const key = decodeURIComponent(location.pathname.slice(1)) || "lobby";
+  const room = client("/api").rooms(key);
+  document.querySelector("h1").textContent = key;
   const list = document.querySelector("ol");
   const form = document.querySelector("form");
   const add = ({ name, text }) => {
@@ -114,19 +93,21 @@ export const PAGE = \`<!doctype html>
     item.textContent = name + ": " + text;
     list.append(item);
   };
-  const lines = new EventSource(path);
-  lines.addEventListener("start", ({ data }) => {
-    list.replaceChildren();
-    JSON.parse(data).forEach(add);
+  room.watch({
+    start: (lines) => {
+      list.replaceChildren();
+      lines.forEach(add);
+    },
+    event: add,
   });
-  lines.addEventListener("line", ({ data }) => add(JSON.parse(data)));
-  form.onsubmit = async (event) => {
+  form.onsubmit = (event) => {
     event.preventDefault();
-    const body = JSON.stringify(Object.fromEntries(new FormData(form)));
-    const { ok } = await fetch(path, { method: "POST", body })
-      .catch(() => ({ ok: false }));
-    if (ok) form.text.value = "";
-    else alert("It was not sent. Try again.");
+    const text = form.text.value;
+    form.text.value = "";
+    room.say(form.name.value, text).catch((error) => {
+      form.text.value ||= text;
+      alert(error.message);
+    });
   };
 </script>
 \`;
@@ -134,15 +115,14 @@ export const PAGE = \`<!doctype html>
     "room_test.ts": `import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createNode } from "@devts/devts";
-import { memoryRegisters } from "@devts/devts/coordination";
 import { objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { type Line, Room } from "./room.ts";
 
 test("a new visitor sees what was said before", async () => {
-  const node = createNode({ cluster: "test", logLevel: "none" });
-  const data = { registers: memoryRegisters(), storage: memoryStorage() };
-  const rooms = node.use("rooms", objects(Room, data));
+  const storage = memoryStorage();
+  const node = createNode({ cluster: "test", storage, logLevel: "none" });
+  const rooms = node.use("rooms", objects(Room));
   await rooms.get("lobby").say({ name: "ada", text: "hello" });
 
   const lines = await new Promise<Line[]>((start) => {

@@ -1,4 +1,8 @@
 /** What a template of `devts new` consists of, and the files that each project has. */
+import { COMPOSE_FILE } from "./compose.ts";
+
+/** The folder of a project with its copy of devts, if no registry has that. */
+export const VENDOR = "vendor/devts";
 
 /** A small project to begin with. */
 export interface Template {
@@ -14,6 +18,20 @@ export interface Template {
 
 /** A runtime for which `devts new` writes projects. */
 export type Runtime = "deno" | "node" | "bun";
+
+/** What differs between two projects of a template. */
+export interface Project {
+  readonly name: string;
+  readonly runtime: Runtime;
+  /** The version of devts, and whether it is that of JSR or of npm. */
+  readonly version: string;
+  readonly format: "jsr" | "npm";
+  /** `true` if devts is in {@linkcode VENDOR}. */
+  readonly isVendored: boolean;
+  /** The secret of the cluster, and the password of its database, for Compose. */
+  readonly secret: string;
+  readonly password: string;
+}
 
 /** The commands of a project. */
 interface Commands {
@@ -46,21 +64,26 @@ const COMMANDS: Readonly<Record<Runtime, Commands>> = {
 
 /** Returns the files of a project, by path. */
 export function projectFiles(
-  name: string,
   { about, start, servers, files }: Template,
-  runtime: Runtime,
-  version: string,
+  project: Project,
 ): ReadonlyMap<string, string> {
+  const { name, runtime, isVendored, secret, password } = project;
   const commands = COMMANDS[runtime];
   const [manifest, text] = runtime === "deno"
-    ? ["deno.json", denoManifest(version)]
-    : ["package.json", packageManifest(name, runtime, version)];
+    ? ["deno.json", denoManifest(project)]
+    : ["package.json", packageManifest(project)];
+  const isLinked = runtime === "deno" && isVendored && project.format === "jsr";
+  const newSecret = isLinked
+    ? `deno run ${VENDOR}/devts/cli/mod.ts secret`
+    : commands.secret;
   return new Map([
     ...Object.entries(files),
     [manifest, `${JSON.stringify(text, null, 2)}\n`],
-    ["Dockerfile", dockerfile(runtime)],
-    [".dockerignore", "node_modules\n.git\ndata.db*\n"],
-    [".gitignore", "node_modules\ndata.db*\n"],
+    ["Dockerfile", dockerfile(project)],
+    ["compose.yaml", COMPOSE_FILE],
+    [".env", `APP_SECRET=${secret}\nDB_PASSWORD=${password}\n`],
+    [".dockerignore", "node_modules\n.git\n.env\ndata.db*\n"],
+    [".gitignore", "node_modules\n.env\ndata.db*\n"],
     [
       "README.md",
       `# ${name}
@@ -79,15 +102,13 @@ ${servers}
 This prints a new secret:
 
 \`\`\`sh
-${commands.secret}
+${newSecret}
 \`\`\`
 
-This starts it in a container. If there are several, each needs
-\`CLUSTER_LISTEN=tcp://0.0.0.0:9000\`, and a volume for \`/data\`:
+This starts PostgreSQL and three replicas, at http://127.0.0.1:8000:
 
 \`\`\`sh
-docker build --tag app .
-docker run --publish 8000:8000 app
+docker compose up --build
 \`\`\`
 `,
     ],
@@ -100,21 +121,27 @@ export function firstCommands(runtime: Runtime): readonly string[] {
   return [install, test, `${start} 8000`];
 }
 
-function denoManifest(version: string): object {
+/** The driver of PostgreSQL, which the npm package does not install by itself. */
+const PG = "^8.16.0";
+
+function denoManifest({ version, format, isVendored }: Project): object {
   return {
     tasks: {
       start:
         "deno run --allow-net --allow-env --allow-sys --allow-read --allow-write main.ts",
       test: "deno test --allow-net --allow-env --allow-sys",
     },
-    imports: { "@devts/devts": `jsr:@devts/devts@^${version}` },
+    imports: {
+      "@devts/devts": `${format}:@devts/devts@^${version}`,
+      ...format === "npm" && { pg: `npm:pg@${PG}` },
+    },
+    ...format === "npm" && { nodeModulesDir: "auto" },
+    ...isVendored && { links: [`./${VENDOR}`], exclude: [VENDOR] },
   };
 }
 
 function packageManifest(
-  name: string,
-  runtime: "node" | "bun",
-  version: string,
+  { name, runtime, version, isVendored }: Project,
 ): object {
   return {
     name,
@@ -124,11 +151,15 @@ function packageManifest(
       ? { start: "node main.ts", test: "node --test" }
       : { start: "bun main.ts", test: "bun test" },
     ...runtime === "node" && { engines: { node: ">=22.18" } },
-    dependencies: { "@devts/devts": `^${version}` },
+    dependencies: {
+      "@devts/devts": isVendored ? `file:${VENDOR}` : `^${version}`,
+      pg: PG,
+    },
   };
 }
 
-function dockerfile(runtime: Runtime): string {
+function dockerfile({ runtime, isVendored }: Project): string {
+  const vendor = isVendored ? [`COPY ${VENDOR} ${VENDOR}`] : [];
   const { image, user, build, command } = {
     deno: {
       image: "denoland/deno:2.9.6",
@@ -140,6 +171,7 @@ function dockerfile(runtime: Runtime): string {
       image: "node:24-slim",
       user: "node",
       build: [
+        ...vendor,
         "COPY package*.json ./",
         "RUN npm install --omit=dev",
         "COPY . .",
@@ -150,6 +182,7 @@ function dockerfile(runtime: Runtime): string {
       image: "oven/bun:1",
       user: "bun",
       build: [
+        ...vendor,
         "COPY package.json bun.lock* ./",
         "RUN bun install --production",
         "COPY . .",
@@ -160,7 +193,7 @@ function dockerfile(runtime: Runtime): string {
   return `FROM ${image}
 WORKDIR /app
 ENV PORT=8000 HOST=0.0.0.0 DATA=/data/data.db
-EXPOSE 8000 9000
+EXPOSE 8000 7946 9000
 ${build.join("\n")}
 RUN install --directory --owner=${user} /data
 VOLUME /data
