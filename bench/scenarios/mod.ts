@@ -10,6 +10,7 @@
 import { clusters } from "./clusters.ts";
 import { history } from "./history.ts";
 import { growth } from "./growth.ts";
+import { gateway } from "./gateway.ts";
 import { idle } from "./idle.ts";
 import { idleKeys } from "./idle_keys.ts";
 import { objects } from "./objects.ts";
@@ -31,6 +32,7 @@ const SCENARIOS: readonly Scenario[] = [
   ...registers,
   ...objects,
   ...idleKeys,
+  ...gateway,
   ...growth,
 ];
 

@@ -1,5 +1,6 @@
 import { assertMatch } from "@std/assert";
 import { clusters } from "./clusters.ts";
+import { gateway } from "./gateway.ts";
 import { idle } from "./idle.ts";
 import { idleKeys } from "./idle_keys.ts";
 import { objects } from "./objects.ts";
@@ -9,7 +10,7 @@ import { streams } from "./streams.ts";
 
 /** Scenarios that only have more processes, longer messages or another stall than others. */
 const VARIANTS =
-  /to [15]0 processes|1024 KiB|by a signal|objects, 1 caller|SIGSTOP|^100000/;
+  /to [15]0 processes|1024 KiB|by a signal|objects, 1 caller|SIGSTOP|^100000|Idempotency/;
 
 for (
   const { name, measure } of [
@@ -19,6 +20,7 @@ for (
     ...streams,
     ...objects,
     ...idleKeys,
+    ...gateway,
     ...state,
   ]
 ) {
