@@ -1,5 +1,6 @@
 /** Backups and restores between clusters in virtual time. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { AdminClient } from "@devts/node/internal";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { Cluster } from "./_clusters.ts";
 import { MemoryFile } from "./_memory_file.ts";
@@ -318,6 +319,27 @@ Deno.test("an interrupted restore shows nothing, and can be repeated with the sa
     await target.restore(next);
     assertEquals<unknown>(await target.read([...KEYS, "only"]), expected);
   }
+});
+
+Deno.test("a repeated restore spares the features that take calls again", async () => {
+  const file = new MemoryFile();
+  await backupOf(file, 1);
+  const target = await Cluster.of("x");
+  // The operator's node stops hearing of the queue after it was marked as loaded.
+  const { setFreeze } = AdminClient.prototype;
+  AdminClient.prototype.setFreeze = function (feature, to, minEpoch) {
+    return to === null && feature.name === "mails/jobs"
+      ? Promise.reject(new Error("no answer"))
+      : setFreeze.call(this, feature, to, minEpoch);
+  };
+  await refusal(target, file, "until you repeat the restore").finally(() =>
+    AdminClient.prototype.setFreeze = setFreeze
+  );
+  await target.write(KEYS, 2);
+  await target.restore(file);
+  assertEquals(await target.read(KEYS), all([1, 2]));
+  await target.settle(target.server.mails.add("ada"));
+  await refusal(target, file, "has data");
 });
 
 Deno.test("a backup and a restore each survive the crash of a server", async () => {

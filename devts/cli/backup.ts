@@ -1,14 +1,16 @@
 // deno-lint-ignore-file no-console -- writes for a person
 
 /** The commands `devts backup`, `devts restore` and `devts unfreeze`. */
+import type { Node } from "@devts/node";
 import { printable } from "@devts/node/internal";
 import {
   backup,
-  type BackupProgress,
   type BackupSummary,
   restore,
+  type TransferOptions,
   unfreeze,
 } from "../backup/mod.ts";
+import { exitOnSignal } from "../compose/shutdown.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { printJson, printTable, showProgress } from "./output.ts";
 
@@ -40,9 +42,11 @@ async function runBackup(
   { node, args: [file = ""], flag, isJson }: Session,
 ): Promise<void> {
   const freeze = flag("freeze");
-  const summary = await withProgress(
+  const summary = await transfer(
+    node,
     "Backing up",
-    (onProgress) => backup(node, file, { freeze, onProgress }),
+    "No backup was written",
+    (options) => backup(node, file, { ...options, freeze }),
   );
   if (isJson) return printJson({ file, frozen: freeze, ...summary });
   printFeatures(summary);
@@ -59,10 +63,12 @@ async function runRestore(
 ): Promise<void> {
   const skip =
     text("skip")?.split(",").map((name) => name.trim()).filter(Boolean) ?? [];
-  const summary = await withProgress(
+  const summary = await transfer(
+    node,
     "Restoring",
-    (onProgress) =>
-      restore(node, file, { overwrite: flag("overwrite"), skip, onProgress }),
+    "The restore has not finished: repeat it",
+    (options) =>
+      restore(node, file, { ...options, overwrite: flag("overwrite"), skip }),
   );
   if (isJson) return printJson({ file, ...summary });
   printFeatures(summary);
@@ -85,20 +91,31 @@ async function runUnfreeze({ node, isJson }: Session): Promise<void> {
     );}
 }
 
-async function withProgress<T>(
+/** Shows the progress of some work. A signal stops it, lets it clean up, and makes the exit code 1. */
+async function transfer<T>(
+  node: Node,
   verb: string,
-  work: (onProgress: (progress: BackupProgress) => void) => Promise<T>,
+  ifInterrupted: string,
+  work: (options: TransferOptions) => Promise<T>,
 ): Promise<T> {
-  try {
-    return await work(({ phase, part, keys }) =>
+  const abort = new AbortController();
+  const running = work({
+    signal: abort.signal,
+    onProgress: ({ phase, part, keys }) =>
       showProgress(
         `${phase === "checking" ? "Checking" : verb}, ${keys} keys`,
         Math.min(part, 0.99),
-      )
-    );
-  } finally {
-    showProgress(verb, 1);
-  }
+      ),
+  }).finally(() => showProgress(verb, 1));
+  using _ = exitOnSignal(node, {
+    async before() {
+      abort.abort(new Error(ifInterrupted));
+      await running.catch(() => {});
+      // An error would be printed with its stack.
+      throw "Interrupted.";
+    },
+  });
+  return await running;
 }
 
 function printFeatures({ features }: BackupSummary): void {

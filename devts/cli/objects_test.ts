@@ -5,9 +5,11 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import { createNode } from "@devts/devts";
+import { memoryRegisters } from "@devts/node/coordination";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
 import { jobs } from "../jobs/mod.ts";
+import { rateLimit } from "../rate_limit/mod.ts";
 import { sessions } from "../sessions/mod.ts";
 import { type Result, run } from "./_run.ts";
 
@@ -37,6 +39,11 @@ Deno.test("`objects keys`, `show` and `call`", async (test) => {
   const carts = node.use("carts", objects(Cart));
   const logins = node.use("logins", sessions());
   node.use("mails", jobs());
+  // Its counts are no feature to tools.
+  node.use(
+    "limit",
+    rateLimit({ limit: 1, window: 60_000, registers: memoryRegisters() }),
+  );
   const address = await node.listen("tcp://127.0.0.1:0");
   await Promise.all([
     carts.get("ada").add("tea", 2),
