@@ -45,10 +45,16 @@ export function listedOrigin(
 /** Returns the caller for a result of `authorize`. @throws {Refusal} If that is no user. */
 export function callerOf({ userId }: Definition, user: unknown): Caller {
   if (!user && user !== 0) throw new Refusal(401, "Log in first");
-  const { id, sub } = Object(user);
+  // Strings have a method `sub`.
+  const { id, sub } = Object(typeof user === "object" ? user : null);
   const own: unknown = userId ? userId(user) : id ?? sub ?? user;
-  if (own === undefined || own === null) {
-    throw new TypeError("Cannot identify a user: userId() returned nothing");
+  if (
+    own === undefined || own === null || typeof own === "function" ||
+    own instanceof Promise
+  ) {
+    throw new TypeError(
+      "Cannot identify a user: pass userId(), and return a string from it",
+    );
   }
   return { user, id: typeof own === "object" ? JSON.stringify(own) : `${own}` };
 }

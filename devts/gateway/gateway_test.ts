@@ -1,6 +1,8 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { readUntil, startApp, until } from "./_app.ts";
+import { callerOf } from "./access.ts";
+import { definitionOf } from "./definition.ts";
 import { gateway } from "./mod.ts";
 
 const SAY = "/objects/rooms/a/say";
@@ -169,6 +171,16 @@ Deno.test("idempotency keys and the ids of jobs belong to their user", async () 
   app.node.on("ping", (data) => void pings.push(data));
   assertEquals(await outcome(app.send("/events/ping", 7)), "202");
   await until(() => pings[0] === 7);
+});
+
+Deno.test("users of each form have an id of their own", () => {
+  const definition = definitionOf({ authorize() {} });
+  const users = ["ada", 0, { id: 7, seen: 1 }, { sub: "eve" }, { name: "bob" }];
+  assertEquals(
+    users.map((user) => callerOf(definition, user).id),
+    ["ada", "0", "7", "eve", '{"name":"bob"}'],
+  );
+  assertThrows(() => callerOf(definition, { id() {} }), TypeError, "userId");
 });
 
 Deno.test("sizes, rates and watches have limits", async () => {
