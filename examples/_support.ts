@@ -61,3 +61,5 @@ export async function greet(
   await Promise.all(ends.map(({ promise }) => promise));
   return seen;
 }
+
+export { type Process, start } from "./lib/process.ts";

@@ -1,12 +1,12 @@
 /**
- * The program and the Dockerfile of the page on deployment: containers join by the name of
- * their service. Each container is a network namespace, and one more has a DNS server.
+ * The application of the page on VMs: servers join by one DNS name.
+ * Each server is a network namespace, and one more has a DNS server.
  *
  * `SEEDS=100` starts the cluster 100 times.
  */
 import { assertEquals } from "@std/assert";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
-import { z } from "zod";
+
 import { ROOT } from "../tools/members.ts";
 import { Networks } from "./harness/networks.ts";
 import { rounds } from "./harness/seeds.ts";
@@ -37,15 +37,11 @@ const timer = setInterval(() => {
 Deno.addSignalListener("SIGTERM", () => clearInterval(timer));
 `;
 
-/** Returns the program of the page, with load, and the command of its Dockerfile. */
-async function readPage(): Promise<[program: string, command: string[]]> {
+/** Returns the program of the page, with load. */
+async function readProgram(): Promise<string> {
   const page = await Deno.readTextFile(new URL("docs/deploy/vms.md", ROOT));
   const [, program = ""] = /^```ts ignore\n([^]*?)^```/m.exec(page) ?? [];
-  const [, command = ""] = /^CMD (.*)$/m.exec(page) ?? [];
-  return [
-    program.replace("// Register handlers here.", LOAD),
-    z.array(z.string()).parse(JSON.parse(command)),
-  ];
+  return program.replace("// Add features and handlers here.", LOAD);
 }
 
 /** A running program. Disposing kills it. */
@@ -111,13 +107,12 @@ class Program implements AsyncDisposable {
 }
 
 Deno.test({
-  name:
-    `containers join by the name of their service, and stop without a failed request${
-      unavailable === null ? "" : ` (skipped: ${unavailable})`
-    }`,
+  name: `servers join by one DNS name, and stop without a failed request${
+    unavailable === null ? "" : ` (skipped: ${unavailable})`
+  }`,
   ignore: unavailable !== null,
   fn: async () => {
-    const [program, [, run = "", ...args]] = await readPage();
+    const program = await readProgram();
     const folder = await Deno.makeTempDir();
     const [secret, names] = [`${folder}/secret`, `${folder}/names`];
     await Deno.writeTextFile(`${folder}/main.ts`, program);
@@ -143,8 +138,14 @@ Deno.test({
           ...networks.on(host),
           ...["sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"'],
           `${folder}/resolv.conf`,
-          ...[Deno.execPath(), run, "--no-check", "--config", CONFIG],
-          ...args.map((arg) => arg.replace("/run/secrets/cluster", secret)),
+          ...[Deno.execPath(), "run", "--no-check", "--config", CONFIG],
+          ...[
+            "--allow-net",
+            "--allow-read=secret",
+            "main.ts",
+            host,
+            "tcp://node:7946",
+          ],
         ], folder),
       );
     }

@@ -82,19 +82,28 @@ for (const runtime of runtimes) {
 
 const node = runtimes.find((runtime) => runtime.endsWith("node"));
 for (const version of node ? [5, 7] : []) {
-  Deno.test(`the first programs compile with TypeScript ${version} and the tsconfig.json of their page`, async () => {
+  Deno.test(`the first programs compile with TypeScript ${version} and the tsconfig.json of the manual`, async () => {
     await using directory = await project();
     const save = (file: string, text = ""): Promise<void> =>
       Deno.writeTextFile(`${directory.path}/${file}`, text);
     await save("package.json", '{ "type": "module" }');
     let count = 0;
-    for (const page of ["README.md", "docs/tutorial.md"]) {
+    for (
+      const page of [
+        "README.md",
+        "docs/tutorial.md",
+        "docs/deploy/vms.md",
+        "docs/guides/testing.md",
+      ]
+    ) {
       const text = await Deno.readTextFile(new URL(page, ROOT));
       const [, config] = /^```json\n(.*?)^```/ms.exec(text) ?? [];
       if (config) await save("tsconfig.json", config);
       // The others are parts of these.
       for (const [, code] of text.matchAll(/^```ts ignore\n(.*?)^```/gms)) {
-        if (code?.includes("createNode }")) await save(`${count++}.ts`, code);
+        if (code?.includes("import { createNode")) {
+          await save(`${count++}.ts`, code);
+        }
       }
     }
     const compiler = new URL(
@@ -105,6 +114,6 @@ for (const version of node ? [5, 7] : []) {
       args: [`${compiler.pathname}bin/tsc`],
       cwd: directory.path,
     }).output();
-    assertEquals([new TextDecoder().decode(stdout), count], ["", 5]);
+    assertEquals([new TextDecoder().decode(stdout), count], ["", 4]);
   });
 }

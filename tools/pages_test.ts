@@ -148,8 +148,9 @@ async function namesOfApi(): Promise<readonly (readonly [string, string])[]> {
 Deno.test("the reference has all options, methods, errors, system events, counters and limits, with their defaults", async () => {
   const names = await namesOfApi();
   assert(names.length > 150, `${names.length} names were found`);
-  // The reasons of failed deliveries are on a separate page.
-  const pages = ["docs/reference/node.md", "docs/guides/delivery.md"];
+  const pages = ["node", "errors", "counters", "limits", "events"].map((name) =>
+    `docs/reference/${name}.md`
+  );
   const texts = await Promise.all(
     pages.map((page) => textOf(new URL(page, ROOT))),
   );
@@ -195,7 +196,7 @@ async function packagesOf(file: URL): Promise<Set<string>> {
   for (const [, path = ""] of imports) {
     if (path.startsWith(".")) {
       for (const one of await packagesOf(new URL(path, file))) found.add(one);
-    } else if (!/^(?:node:|@devts\/)/.test(path)) {
+    } else if (!/^(?:node:|@devts\/|\/)/.test(path)) {
       found.add(/^(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? path);
     }
   }

@@ -196,7 +196,7 @@ export interface NodeOptions {
    */
   readonly meta?: unknown;
   /**
-   * Limits for queues, tables and unauthenticated peers. `docs/reference/node.md` lists them
+   * Limits for queues, tables and unauthenticated peers. `docs/reference/limits.md` lists them
    * with their counters.
    *
    * @default {suitable for a cluster of some tens of nodes}

@@ -1,0 +1,212 @@
+/** Runs the programs of the manual that need processes, as its reader does. */
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { fileURLToPath } from "node:url";
+import { relative } from "node:path";
+import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { type Process, start } from "../examples/_support.ts";
+
+const ROOT = new URL("../", import.meta.url);
+const PAGES = await Promise.all(
+  ["README", "docs/tutorial", "docs/deploy/shutdown", "docs/guides/testing"]
+    .map(
+      (page) => Deno.readTextFile(new URL(`${page}.md`, ROOT)),
+    ),
+);
+
+/** Programs of the pages in a folder of their own, with free ports. */
+class Programs implements AsyncDisposable {
+  readonly #folder = Deno.makeTempDirSync();
+  readonly #ports = new Map(
+    ["8000", "8001", "8002", "8003"].map((port) => [port, freePort()]),
+  );
+  readonly #processes: Process[] = [];
+
+  /** Saves the first program that a page shows after a text. */
+  save(file: string, after: string, change = (code: string) => code): void {
+    Deno.writeTextFileSync(
+      `${this.#folder}/${file}`,
+      change(this.#withFreePorts(codeAfter(after))),
+    );
+  }
+
+  /** Runs a program in the folder, with these environment variables. */
+  run(file: string, variables: Readonly<Record<string, string>> = {}): Process {
+    const script = relative(
+      fileURLToPath(new URL("examples/", ROOT)),
+      `${this.#folder}/${file}`,
+    );
+    const config = fileURLToPath(new URL("deno.json", ROOT));
+    const process = start(script, [], {
+      permissions: [`--config=${config}`, "--no-lock", "-A"],
+      cwd: this.#folder,
+      env: variables,
+    });
+    this.#processes.push(process);
+    return process;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const process of this.#processes) {
+      await process[Symbol.asyncDispose]();
+    }
+    await Deno.remove(this.#folder, { recursive: true });
+  }
+
+  /** Returns the free port that stands for a port of the page. */
+  port(port: string): number | undefined {
+    return this.#ports.get(port);
+  }
+
+  /** Runs a file with tests, and returns its output. */
+  async test(file: string): Promise<string> {
+    const config = fileURLToPath(new URL("deno.json", ROOT));
+    const { stdout } = await new Deno.Command(Deno.execPath(), {
+      args: ["test", "--no-check", `--config=${config}`, "--no-lock", file],
+      cwd: this.#folder,
+      env: { NO_COLOR: "1" },
+    }).output();
+    return new TextDecoder().decode(stdout);
+  }
+
+  #withFreePorts(text: string): string {
+    return text.replaceAll(
+      /\b800[0-3]\b/g,
+      (port) => `${this.#ports.get(port)}`,
+    );
+  }
+}
+
+/** Returns a free port, outside the range that systems use for outgoing connections. */
+function freePort(): number {
+  for (;;) {
+    const port = 10_000 + Math.floor(20_000 * Math.random());
+    try {
+      Deno.listen({ hostname: "127.0.0.1", port }).close();
+      return port;
+    } catch (error) {
+      if (!(error instanceof Deno.errors.AddrInUse)) throw error;
+    }
+  }
+}
+
+/** Returns the first program that a page shows after a text. */
+function codeAfter(text: string): string {
+  const page = PAGES.find((page) => page.includes(text));
+  assert(page !== undefined, `No page has "${text}"`);
+  const [, code] =
+    /^```ts ignore\n(.*?)^```/ms.exec(page.slice(page.indexOf(text))) ?? [];
+  assert(code !== undefined, `The page has no program after "${text}"`);
+  return code;
+}
+
+/** Returns the answer of a web server, once it listens. */
+async function answerOf(url: string): Promise<string> {
+  for (;;) {
+    try {
+      const headers = { connection: "close" };
+      return await (await fetch(url, { headers })).text();
+    } catch {
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+  }
+}
+
+/** Starts the shop of the tutorial on a port of the page. */
+async function openShop(
+  programs: Programs,
+  port: string,
+  database = "",
+): Promise<Process> {
+  const PORT = `${programs.port(port)}`;
+  const shop = programs.run("server.ts", { PORT, DATABASE_URL: database });
+  await shop.line(/^open on port/);
+  return shop;
+}
+
+async function buy(programs: Programs, port: string): Promise<string> {
+  const url = `http://127.0.0.1:${programs.port(port)}/friday`;
+  const headers = { connection: "close" };
+  return await (await fetch(url, { method: "POST", headers })).text();
+}
+
+Deno.test("README: each run sells the next seat", async () => {
+  await using programs = new Programs();
+  programs.save("shop.ts", "`shop.ts`:");
+  for (const seat of [1, 2]) {
+    const shop = programs.run("shop.ts");
+    await shop.line(new RegExp(`^seat ${seat} is sold$`));
+    await shop.line(new RegExp(`^mail: You have seat ${seat}$`));
+    assertEquals((await shop.status).code, 0);
+  }
+});
+
+Deno.test("tutorial: the shop on a laptop keeps its seats across a restart", async () => {
+  await using programs = new Programs();
+  programs.save("server.ts", "`server.ts`:");
+  for (const seat of [1, 2]) {
+    const shop = await openShop(programs, "8000");
+    assertEquals(await buy(programs, "8000"), `seat ${seat}\n`);
+    await shop.line(new RegExp(`^mail: You have seat ${seat} for friday$`));
+    shop.kill("SIGINT");
+    assertEquals((await shop.status).code, 0);
+  }
+});
+
+Deno.test({
+  name:
+    "tutorial: three shops on PostgreSQL sell no seat twice while they are killed",
+  ignore: POSTGRES_BIN === undefined,
+  fn: async () => {
+    await using database = await Postgres.start();
+    await using programs = new Programs();
+    programs.save("server.ts", "`server.ts`:");
+    const ports = ["8001", "8002", "8003"];
+    const shops = await Promise.all(
+      ports.map((port) => openShop(programs, port, database.url)),
+    );
+    for (const [index, port] of ports.entries()) {
+      assertEquals(await buy(programs, port), `seat ${index + 1}\n`);
+      shops[index]?.kill("SIGKILL");
+    }
+  },
+});
+
+Deno.test({
+  name: "shutdown: a node that gets SIGTERM leaves the cluster",
+  ignore: Deno.build.os === "windows",
+  fn: async () => {
+    await using programs = new Programs();
+    programs.save("stop.ts", "# Graceful shutdown");
+    const node = programs.run("stop.ts");
+    await node.line(/listens on/);
+    node.kill("SIGTERM");
+    const { code, signal } = await node.status;
+    assertEquals({ code, signal }, { code: 0, signal: null });
+  },
+});
+
+Deno.test({
+  name: "shutdown: a web server answers until its node has left the cluster",
+  ignore: Deno.build.os === "windows",
+  fn: async () => {
+    await using programs = new Programs();
+    programs.save(
+      "web.ts",
+      "## Behind a load balancer",
+      (code) => code.replace("5_000", "100"),
+    );
+    const node = programs.run("web.ts");
+    await node.line(/listens on/);
+    const url = `http://127.0.0.1:${programs.port("8000")}/`;
+    assertEquals(await answerOf(url), "12 in stock");
+    node.kill("SIGTERM");
+    const { code, signal } = await node.status;
+    assertEquals({ code, signal }, { code: 0, signal: null });
+  },
+});
+
+Deno.test("testing: the tests of a test runner pass", async () => {
+  await using programs = new Programs();
+  programs.save("price_test.ts", "Vitest and Jest:");
+  assertMatch(await programs.test("price_test.ts"), /1 passed/);
+});
