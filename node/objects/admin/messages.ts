@@ -117,6 +117,11 @@ export interface Task {
   readonly entries?: readonly KeyEntry[];
 }
 
+/** A task with its defaults. */
+export type ReceivedTask =
+  & Required<Omit<Task, "freeze">>
+  & Pick<Task, "freeze">;
+
 export interface TaskResult {
   /** The epoch of the owner. */
   readonly epoch: number;
@@ -138,7 +143,7 @@ export function encodeTask(
 }
 
 /** @throws {SyntaxError} If the bytes are no task. */
-export function decodeTask(bytes: Uint8Array): Required<Task> {
+export function decodeTask(bytes: Uint8Array): ReceivedTask {
   const reader = readerOf(bytes, "a task");
   const kind = KINDS[reader.u8()];
   if (!kind) throw reader.malformed("its kind is unknown");

@@ -8,7 +8,7 @@ import { partitionOf } from "../placement/table.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import { MovedError } from "../replication/quorum.ts";
 import type { KeyEntry, Rows } from "./entries.ts";
-import type { Task, TaskResult } from "./messages.ts";
+import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
 import type { RestoreRules } from "./traits.ts";
 
 /** Length of the data after which a result takes no further key or row, in bytes. */
@@ -33,7 +33,7 @@ type Page = Omit<TaskResult, "epoch">;
 /** Runs a task. Rejects with a `MovedError` or an `OutageError` if it should be retried. */
 export async function runTask(
   context: TaskContext,
-  task: Required<Task>,
+  task: ReceivedTask,
 ): Promise<TaskResult> {
   checkFreeze(context, task.freeze);
   const page = await TASKS[task.kind](context, task);
@@ -44,7 +44,7 @@ export async function runTask(
 
 const TASKS: Record<
   Task["kind"],
-  (context: TaskContext, task: Required<Task>) => Promise<Page>
+  (context: TaskContext, task: ReceivedTask) => Promise<Page>
 > = {
   async export({ own }, { after }) {
     const keys = await nextKeys(own, after);
@@ -149,7 +149,7 @@ function shown({ nameOf }: TaskContext, key: string): KeyEntry {
 function rowsPage(
   context: TaskContext,
   { key, store, replicas }: LiveObject,
-  { after, count }: Required<Task>,
+  { after, count }: ReceivedTask,
 ): Page {
   const rows = new Map<string, Uint8Array>();
   const names = store.names("", {
