@@ -27,8 +27,12 @@ const BAR = 20;
 const TITLE = 34;
 const MARGIN = 12;
 
-/** Draws horizontal bars on a common scale. */
-export function bars(title: string, groups: readonly Group[]): string {
+/** Draws horizontal bars on a common scale, with a dashed line at the value `mark`. */
+export function bars(
+  title: string,
+  groups: readonly Group[],
+  mark?: number,
+): string {
   const values = groups.flatMap((group) => group.bars.map((bar) => bar.value));
   const scale = (WIDTH - NAMES - LABELS) / Math.max(1, ...values);
   const lines: string[] = [];
@@ -36,8 +40,16 @@ export function bars(title: string, groups: readonly Group[]): string {
   for (const group of groups) {
     y += TITLE;
     lines.push(text({ x: MARGIN, y: y - 10, bold: true }, group.title));
+    if (mark !== undefined) {
+      const x = (NAMES + scale * mark).toFixed(1);
+      lines.push(
+        `<path d="M${x} ${y}v${
+          BAR * group.bars.length
+        }" stroke="${GREY}" stroke-dasharray="2 3"/>`,
+      );
+    }
     for (const bar of group.bars) {
-      lines.push(...drawn(bar, y, scale * bar.value));
+      lines.push(...drawn(bar, y, scale * bar.value, scale * (mark ?? 0)));
       y += BAR;
     }
   }
@@ -55,6 +67,7 @@ function drawn(
   { name, label, colour }: Bar,
   y: number,
   length: number,
+  mark: number,
 ): string[] {
   const width = Math.max(1, length).toFixed(1);
   const baseline = y + BAR - 6;
@@ -63,7 +76,7 @@ function drawn(
     `<rect x="${NAMES}" y="${y + 2}" width="${width}" height="${
       BAR - 4
     }" rx="2" fill="${escaped(colour)}"/>`,
-    text({ x: NAMES + Math.max(1, length) + 6, y: baseline }, label),
+    text({ x: NAMES + Math.max(1, length, mark) + 6, y: baseline }, label),
   ];
 }
 

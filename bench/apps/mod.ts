@@ -1,133 +1,144 @@
 // deno-lint-ignore-file no-console -- prints its results
 
 /**
- * `deno task bench:apps [TEXT]` compares a chat, jobs, rate limits, sessions and documents with packages for
- * Redis, and prints Markdown. With a text, it measures only the workloads whose name contains it.
- * Without one, it also writes `bench/results/apps.md`. `--built` uses the last build of this project.
+ * `deno task bench:apps` compares objects, jobs, sessions, rate limits and documents with packages for Redis
+ * and PostgreSQL at equal durability, and prints Markdown. A complete run also writes `bench/results/`.
  *
  * @module
  */
-import { ROOT } from "../../tools/members.ts";
-import { fitting, median } from "../figures.ts";
-import { rateText, ratioText } from "../report.ts";
-import { platform, type Versions } from "../versions.ts";
-import { install, versions } from "./systems.ts";
-import { start, type Turn, type Work, WORKS } from "./works.ts";
+import { parseArgs } from "@std/cli/parse-args";
+import { platform } from "../versions.ts";
+import { install, versions } from "./install.ts";
+import { measure, type Plan } from "./measure.ts";
+import { chart, page, rows, type Table } from "./report.ts";
+import {
+  type Group,
+  GROUPS,
+  type Running,
+  type Setup,
+  SETUPS,
+} from "./setups.ts";
+import { type Work, WORKS } from "./works.ts";
 
-const REPETITIONS = 5;
-/** Duration of a turn of the slower system, in ms. */
-const DURATION = 2_000;
+const USAGE = `Usage: deno task bench:apps [OPTION]...
 
-/** The turns of each system. */
-type Results = ReadonlyMap<string, readonly Turn[]>;
+--work NAME   ${WORKS.map(({ name }) => name).join(", ")}
+--setup NAME  a group (${
+  Object.keys(GROUPS).join(", ")
+}), or one of its setups, such as three/devts
+--turns N     number of turns of each setup (5)
+--seconds N   duration of a turn (1.5)
+--built       uses the last build of devts
 
-async function measure(work: Work): Promise<Results> {
+--work and --setup take several names with commas.`;
+
+/** Measures the setups of one group. Each keeps its processes for all workloads. */
+async function measureGroup(
+  group: Group,
+  setups: readonly Setup[],
+  works: readonly Work[],
+  plan: Plan,
+): Promise<Table[]> {
   await using stack = new AsyncDisposableStack();
-  const systems = await start(work, stack);
-  const turns = new Map<string, Turn[]>();
-  const rates: number[] = [];
-  for (const { run } of systems) {
-    await run(work.warmUp);
-    rates.push((await run(work.warmUp / 4)).rate);
-  }
-  const count = fitting(Math.min(...rates), DURATION);
-  for (let turn = 0; turn < REPETITIONS; turn++) {
-    for (const { name, run } of turn % 2 ? systems.toReversed() : systems) {
-      const result = await run(count);
-      turns.set(name, [...turns.get(name) ?? [], result]);
-      console.error(`${work.name}: ${name} ${rateText(result.rate)}/s`);
+  const started = new Map<string, Running>();
+  const tables: Table[] = [];
+  for (const work of works.filter(({ groups }) => groups.includes(group))) {
+    const entrants = new Map<string, Running>();
+    for (const { name, only, start } of setups) {
+      if (only && !only.includes(work.name)) continue;
+      const running = started.get(name) ?? await start(stack);
+      started.set(name, running);
+      entrants.set(name, running);
+    }
+    if (entrants.size === 0) continue;
+    try {
+      const table = {
+        group,
+        title: work.title,
+        results: await measure(work, entrants, plan),
+      };
+      for (const row of rows(table)) console.error(`${group} ${row}`);
+      tables.push(table);
+    } catch (error) {
+      console.error(`Cannot measure ${work.name} in ${group}:`, error);
+      Deno.exitCode = 1;
     }
   }
-  return turns;
+  return tables;
 }
 
-function tableOf({ unit }: Work, results: Results): string {
-  const figure = (turns: readonly Turn[], name: keyof Turn): number =>
-    median(turns.map((turn) => turn[name]));
-  const [devts = []] = results.values();
-  const rows = [...results].map(([name, turns]) => {
-    const rates = turns.map(({ rate }) => rate);
-    const cells = [
-      rateText(figure(turns, "rate")),
-      `${rateText(Math.min(...rates))} to ${rateText(Math.max(...rates))}`,
-      ratioText(figure(turns, "rate"), figure(devts, "rate")),
-      figure(turns, "cpu").toFixed(0),
-      figure(turns, "memory").toFixed(0),
-    ];
-    return `| ${[name, ...cells].join(" | ")} |`;
+async function write(name: string, text: string): Promise<void> {
+  const file = new URL(`../results/${name}`, import.meta.url);
+  await Deno.writeTextFile(file, text);
+  const args = ["fmt", "--quiet", file.pathname];
+  await new Deno.Command(Deno.execPath(), { args }).output();
+}
+
+async function main(args: string[]): Promise<void> {
+  const unknown: string[] = [];
+  const flags = parseArgs(args, {
+    boolean: ["built", "help"],
+    string: ["work", "setup", "turns", "seconds"],
+    default: { work: "", setup: "", turns: "5", seconds: "1.5" },
+    unknown: (text) => void unknown.push(text),
   });
-  return [
-    `| | ${unit}/s | lowest to highest | × devts | CPU µs | MiB |`,
-    "| --- | ---: | ---: | ---: | ---: | ---: |",
-    ...rows,
-  ].join("\n");
-}
-
-const NOTES =
-  `- Three web servers, each a process of Node.js, use devts or the other package. Redis
-  is a fourth process. devts stores everything on all three servers. All processes run on one
-  machine, and share its processors and its disk.
-- **Without sync**, devts uses \`memoryStorage()\`, and Redis neither snapshots nor a log. **With
-  sync**, the data is on the disk before an answer: \`sqlite()\` on two of three servers, and Redis
-  with \`appendfsync always\`.
-- \`CPU µs\` is the CPU time of all servers for each operation, with Redis and without the clients.
-  \`MiB\` is their memory.
-- Every figure is the median of ${REPETITIONS} turns. The systems take turns, after a warm-up.
-- **A change** can cost devts more than Redis: it travels to the server that
-  owns its key, and to the copies on two others. Redis has one copy, and all servers stop with it. A request
-  that changes a session reads it first. That takes up to eight messages between servers, and two commands
-  of Redis.
-- A server has 64 calls open at the same time. One server adds the jobs, and all three do up to 10
-  at a time. 64 users send their requests to the servers in turn. The visitors of each room use WebSockets
-  to all three servers, and say one line of 80 characters after the other.
-- A run fails if a visitor misses a line, a session a request, or a text a keystroke.`;
-
-function pageOf(sections: readonly string[], all: Versions): string {
-  const text = Object.entries(all).map((entry) => entry.join(" ")).join(", ");
-  return `${
-    [
-      "# Benchmark of a chat, jobs, limits, sessions and documents",
-      ...sections,
-      "## How to read it",
-      NOTES,
-      `Measured on ${text}.`,
-    ].join("\n\n")
-  }\n`;
-}
-
-/** Runs the command line, and returns the exit code. */
-async function main(args: readonly string[]): Promise<number> {
-  const text = args.filter((arg) => arg !== "--built").join(" ");
-  const titleOf = ({ name, isDurable }: Work): string =>
-    `${name}, ${isDurable ? "with" : "without"} sync`;
-  const works = WORKS.filter((work) => titleOf(work).includes(text));
-  if (works.length === 0) {
-    const names = WORKS.map((work) => `  ${titleOf(work)}`).join("\n");
-    console.error(`Cannot measure "${text}": the workloads are\n${names}`);
-    return 2;
-  }
-  if (!args.includes("--built")) await install();
-  const sections: string[] = [];
-  let failed = 0;
-  for (const work of works) {
-    const table = await measure(work).then(
-      (results) => tableOf(work, results),
-      (error) => {
-        failed++;
-        return `Failed: ${error}`;
-      },
+  const plan = {
+    turns: Number(flags.turns),
+    seconds: Number(flags.seconds),
+  };
+  const choose = <T>(
+    all: readonly T[],
+    list: string,
+    namesOf: (one: T) => string[],
+  ): T[] => {
+    const chosen = list === "" ? [] : list.split(",");
+    unknown.push(
+      ...chosen.filter((name) => !all.flatMap(namesOf).includes(name)),
     );
-    sections.push(`## ${titleOf(work)}\n\n${table}`);
+    return all.filter((one) =>
+      chosen.length === 0 || namesOf(one).some((name) => chosen.includes(name))
+    );
+  };
+  const works = choose(WORKS, String(flags.work), ({ name }) => [name]);
+  const setups = choose(
+    SETUPS,
+    String(flags.setup),
+    ({ group, name }) => [group, `${group}/${name}`],
+  );
+  if (!(Number.isInteger(plan.turns) && plan.turns > 0)) {
+    unknown.push(`--turns ${flags.turns}`);
   }
-  const page = pageOf(sections, { ...await platform(), ...await versions() });
-  console.log(page);
-  if (text === "" && failed === 0) {
-    const file = new URL("bench/results/apps.md", ROOT);
-    await Deno.writeTextFile(file, page);
-    const args = ["fmt", "--quiet", file.pathname];
-    await new Deno.Command(Deno.execPath(), { args }).output();
+  if (!(Number.isFinite(plan.seconds) && plan.seconds > 0)) {
+    unknown.push(`--seconds ${flags.seconds}`);
   }
-  return failed === 0 ? 0 : 1;
+  if (flags.help || unknown.length > 0) {
+    for (const text of unknown) console.error(`Cannot use "${text}"`);
+    console.error(USAGE);
+    Deno.exitCode = flags.help ? 0 : 2;
+    return;
+  }
+  if (!flags.built) await install();
+  const loads = [Deno.loadavg()[0]];
+  const tables: Table[] = [];
+  for (const [group, some] of Map.groupBy(setups, ({ group }) => group)) {
+    tables.push(...await measureGroup(group, some, works, plan));
+    loads.push(Deno.loadavg()[0]);
+  }
+  const all = Object.entries({ ...await platform(), ...await versions() });
+  const text = page(
+    tables,
+    `Measured in ${plan.turns} turns of ${plan.seconds} s. Load average at the start and after each group: ${
+      loads.map((load) => load?.toFixed(1)).join(", ")
+    }. ${all.map((entry) => entry.join(" ")).join(", ")}.`,
+  );
+  console.log(text);
+  if (
+    works.length + setups.length === WORKS.length + SETUPS.length &&
+    Deno.exitCode === 0
+  ) {
+    await write("apps.md", text);
+    await write("apps.svg", chart(tables));
+  }
 }
 
-if (import.meta.main) Deno.exitCode = await main(Deno.args);
+if (import.meta.main) await main(Deno.args);

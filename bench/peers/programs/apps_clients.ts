@@ -10,9 +10,8 @@ import { HocuspocusProvider } from "@hocuspocus/provider";
 import { WebsocketProvider } from "y-websocket";
 // @ts-ignore -- installed when it is first needed
 import { Doc } from "yjs";
-import { now, until } from "../../serve.ts";
-
-import { cpuTime, serve } from "./role.ts";
+import { until } from "../../serve.ts";
+import { serve } from "./role.ts";
 
 /** Number of users, each with a session. */
 const USERS = 64;
@@ -63,32 +62,30 @@ async function openText(
   const provider = isOther
     ? new HocuspocusProvider({ url, name, document })
     : new WebsocketProvider(url, name, document, { disableBc: true });
-  if (!await until(() => provider.synced || provider.isSynced, PATIENCE)) {
+  if (!await until(() => provider.synced, PATIENCE)) {
     throw new Error(`Cannot open a document at ${url}`);
   }
   return document.getText();
 }
 
 await serve({
-  cpu: () => ({ cpu: cpuTime() }),
   /** Sends requests. Those of a user come one after the other, and to another server each time. */
   sessions: async (args) => {
     const ports = args.text("ports").split(" ").map(Number);
-    const each = Math.ceil(args.number("count") / USERS);
+    let left = args.number("count");
     const path = args.text("path");
-    const begin = now();
     await Promise.all(Array.from({ length: USERS }, async (_, user) => {
       if (!cookies.has(user)) await visit(ports[0] ?? 0, "/", user);
-      for (let i = 0; i < each; i++) {
+      for (let i = 0; left-- > 0; i++) {
         await visit(ports[(user + i) % ports.length] ?? 0, path, user);
       }
     }));
-    return { time: now() - begin };
+    return {};
   },
   /** Opens documents, each at two servers. */
   open: async (args) => {
     const ports = args.text("ports").split(" ").map(Number);
-    const isOther = args.text("system") !== "devts";
+    const isOther = args.text("provider") === "hocuspocus";
     const count = args.number("documents");
     let next = 0;
     const open = async (): Promise<void> => {
@@ -107,7 +104,6 @@ await serve({
   },
   /** Writes to one document after the other, and waits until the readers have all keystrokes. */
   documents: async (args) => {
-    const begin = now();
     const count = args.number("count");
     for (let i = 0; i < count; i++) {
       const written = texts[i % texts.length]?.written;
@@ -121,6 +117,6 @@ await serve({
       PATIENCE,
     );
     if (!isDone) throw new Error("Some keystrokes did not arrive");
-    return { time: now() - begin };
+    return {};
   },
 });

@@ -1,14 +1,13 @@
 /**
- * A web server of `bench:apps` with the built package of devts: `apps_devts.ts ID`.
+ * A server of `bench:apps` with the built package of devts.
  *
  * @module
  */
 import { createServer } from "node:http";
-import process from "node:process";
 // @ts-ignore -- installed when it is first needed
 import { WebSocketServer } from "ws";
+import type { Node } from "@devts/devts";
 import type { ClientSocket } from "@devts/devts/documents";
-import type { ObjectsOptions } from "@devts/devts/objects";
 import { quiet } from "../../serve.ts";
 import { HISTORY } from "./apps_chat.ts";
 import { type Backend, portOf, serveApps } from "./apps_server.ts";
@@ -19,16 +18,18 @@ function load<T>(entry: string): Promise<T> {
 }
 
 type Main = typeof import("@devts/devts");
+type Objects = typeof import("@devts/devts/objects");
 type Storage = typeof import("@devts/devts/storage");
 type Sqlite = typeof import("@devts/devts/storage/sqlite");
+type Postgres = typeof import("@devts/devts/storage/postgres");
 
 const { createNode } = await load<Main>("mod");
+const { KeyedObject, objects } = await load<Objects>("objects");
 const { memoryStorage } = await load<Storage>("storage");
 const { sqlite } = await load<Sqlite>("storage/sqlite");
+const { postgres } = await load<Postgres>("storage/postgres");
 
-const [, , id = ""] = process.argv;
-const node = createNode({ cluster: "bench", id, logger: quiet });
-let options: ObjectsOptions = {};
+let node: Node;
 
 async function ready<T extends { readonly ready: Promise<void> }>(
   behaviour: T,
@@ -39,19 +40,35 @@ async function ready<T extends { readonly ready: Promise<void> }>(
 
 const backend: Backend = {
   async open(args) {
-    const addresses = args.text("addresses").split(" ");
-    await node.listen(args.text("address"));
-    await node.join(...addresses);
-    const file = args.text("file");
-    options = {
-      voters: args.text("voters").split(" "),
-      storage: file === "" ? memoryStorage() : sqlite(file),
-    };
+    const place = args.text("storage");
+    const storage = place === "memory"
+      ? memoryStorage()
+      : place.startsWith("postgres:")
+      ? postgres(place)
+      : sqlite(place);
+    const words = (name: string): string[] =>
+      args.text(name).split(" ").filter(Boolean);
+    const voters = words("voters");
+    node = createNode({
+      cluster: "bench",
+      logger: quiet,
+      storage,
+      ...voters.length > 0 && { id: args.text("id"), voters },
+    });
+    await node.start({ listen: args.text("listen"), join: words("join") });
+  },
+  async counters() {
+    class Counter extends KeyedObject {
+      increment(): number {
+        const count = (this.store.get<number>("count") ?? 0) + 1;
+        this.store.set("count", count);
+        return count;
+      }
+    }
+    const counters = await ready(node.use("counters", objects(Counter)));
+    return (key) => counters.get(key).increment();
   },
   async rooms() {
-    const { KeyedObject, objects } = await load<
-      typeof import("@devts/devts/objects")
-    >("objects");
     class Room extends KeyedObject<string> {
       say(line: string): void {
         this.store.append("line/", line);
@@ -61,21 +78,24 @@ const backend: Backend = {
         return this.store.list<string>("line/", { last: HISTORY });
       }
     }
-    const rooms = await ready(node.use("rooms", objects(Room, options)));
+    const rooms = await ready(node.use("rooms", objects(Room)));
     return {
       say: (room, line) => rooms.get(room).say(line),
       watch: (room, visitor) => rooms.watch(room, visitor),
     };
   },
-  async jobs(handler) {
+  async jobs() {
     const { jobs } = await load<typeof import("@devts/devts/jobs")>("jobs");
-    const queue = await ready(node.use("jobs", jobs<number, number>(options)));
-    queue.work(handler);
+    const queue = await ready(node.use("jobs", jobs<number, void>()));
     return {
       add: (n) => queue.add(n),
-      async left() {
+      work(handler, concurrency) {
+        const worker = queue.work(handler, { concurrency });
+        return Promise.resolve(async () => await worker[Symbol.asyncDispose]());
+      },
+      async isEmpty() {
         const { waiting, running } = await queue.counts();
-        return waiting + running;
+        return waiting + running === 0;
       },
     };
   },
@@ -86,7 +106,7 @@ const backend: Backend = {
     const { rateLimitStore } = await load<
       typeof import("@devts/devts/adapters/rate-limit")
     >("adapters/rate-limit");
-    const all = node.use("limits", rateLimit({ ...rule, ...options }));
+    const all = node.use("limits", rateLimit(rule));
     return rateLimitStore(await ready(all)).increment;
   },
   async sessions(Store) {
@@ -96,14 +116,14 @@ const backend: Backend = {
     const { expressSessionStore } = await load<
       typeof import("@devts/devts/adapters/express-session")
     >("adapters/express-session");
-    const all = node.use("sessions", sessions(options));
+    const all = node.use("sessions", sessions());
     return expressSessionStore(await ready(all), Store);
   },
   async documents() {
     const { documents } = await load<
       typeof import("@devts/devts/documents")
     >("documents");
-    const all = await ready(node.use("texts", documents(options)));
+    const all = await ready(node.use("texts", documents()));
     const server = createServer();
     new WebSocketServer({ server }).on(
       "connection",

@@ -1,8 +1,9 @@
 /**
- * A web server of `bench:apps` with the packages that others use with Redis.
+ * A server of `bench:apps` with the packages that others use with Redis.
  *
  * @module
  */
+import process from "node:process";
 // @ts-ignore -- installed when it is first needed
 import { Redis as RedisExtension } from "@hocuspocus/extension-redis";
 // @ts-ignore -- installed when it is first needed
@@ -12,6 +13,8 @@ import { Queue, Worker } from "bullmq";
 // @ts-ignore -- installed when it is first needed
 import { RedisStore } from "connect-redis";
 // @ts-ignore -- installed when it is first needed
+import { Redis } from "ioredis";
+// @ts-ignore -- installed when it is first needed
 import { RedisStore as RateLimitStore } from "rate-limit-redis";
 // @ts-ignore -- installed when it is first needed
 import { createClient } from "redis";
@@ -20,11 +23,16 @@ import { type Backend, serveApps } from "./apps_server.ts";
 
 const host = "127.0.0.1";
 let port = 0;
+/** How writes wait for a replica: not at all, with one `WAIT` for a batch of them, or with one each. */
+let wait = "";
+/** Waits for one replica, which with the primary is a majority of three. */
+const WAIT = ["WAIT", "1", "0"];
 
 /** The parts of a client of `redis` that this program uses. */
 interface Client {
   connect(): Promise<unknown>;
   sendCommand(args: readonly string[]): Promise<unknown>;
+  set(...args: readonly unknown[]): Promise<unknown>;
   lRange(key: string, start: number, stop: number): Promise<string[]>;
   subscribe(channel: string, listener: (line: string) => void): Promise<void>;
 }
@@ -35,42 +43,84 @@ async function client(): Promise<Client> {
   return one;
 }
 
+/**
+ * Returns a function that resolves once a replica has all earlier writes of a connection. `WAIT` blocks
+ * its connection, so the writes of one turn of the event loop share one.
+ */
+function replication(send: () => Promise<unknown>): () => Promise<unknown> {
+  let batch: Promise<unknown> | null = null;
+  return () =>
+    wait === ""
+      ? Promise.resolve()
+      : batch ??= new Promise((resolve) =>
+        process.nextTick(() => {
+          batch = null;
+          resolve(send());
+        })
+      );
+}
+
 const backend: Backend = {
   open(args) {
-    port = args.number("redis");
+    port = args.number("port");
+    wait = args.text("wait");
     return Promise.resolve();
+  },
+  async counters() {
+    if (wait === "each") {
+      const idle: Client[] = [];
+      return async (key) => {
+        const redis = idle.pop() ?? await client();
+        await Promise.all(
+          [["INCR", key], WAIT].map((command) => redis.sendCommand(command)),
+        );
+        idle.push(redis);
+      };
+    }
+    const redis = await client();
+    const replicated = replication(() => redis.sendCommand(WAIT));
+    return (key) =>
+      Promise.all([redis.sendCommand(["INCR", key]), replicated()]);
   },
   async rooms() {
     const redis = await client();
     const subscriber = await client();
+    const replicated = replication(() => redis.sendCommand(WAIT));
     return {
-      // Both commands leave in one write.
-      say: (room, line) =>
-        Promise.all([
-          redis.sendCommand(["RPUSH", room, line]),
-          redis.sendCommand(["PUBLISH", room, line]),
-        ]),
+      // As with devts, nobody sees a line before it is committed.
+      async say(room, line) {
+        const pushed = redis.sendCommand(["RPUSH", room, line]);
+        if (wait !== "") await Promise.all([pushed, replicated()]);
+        await redis.sendCommand(["PUBLISH", room, line]);
+      },
       async watch(room, visitor) {
         await subscriber.subscribe(room, (line) => visitor.event(line));
         visitor.start(await redis.lRange(room, -HISTORY, -1));
       },
     };
   },
-  async jobs(handler) {
+  async jobs() {
     const connection = { host, port, maxRetriesPerRequest: null };
-    const queue = new Queue("jobs", { connection });
+    const redis = new Redis(connection);
+    const replicated = replication(() => redis.wait(1, 0));
+    const queue = new Queue("jobs", { connection: redis });
     await queue.waitUntilReady();
-    const worker = new Worker(
-      "jobs",
-      ({ data }: { readonly data: number }) => Promise.resolve(handler(data)),
-      { connection, concurrency: 10 },
-    );
-    await worker.waitUntilReady();
     return {
-      add: (n) => queue.add("job", n),
-      async left() {
+      // Only adds wait for a replica: workers have no such option.
+      add: (n) => queue.add("job", n).then(replicated),
+      async work(handler, concurrency) {
+        const worker = new Worker(
+          "jobs",
+          ({ data }: { readonly data: number }) =>
+            Promise.resolve(handler(data)),
+          { connection, concurrency },
+        );
+        await worker.waitUntilReady();
+        return () => worker.close();
+      },
+      async isEmpty() {
         const { wait, active } = await queue.getJobCounts("wait", "active");
-        return wait + active;
+        return wait + active === 0;
       },
     };
   },
@@ -83,7 +133,11 @@ const backend: Backend = {
     return (key) => store.increment(key);
   },
   async sessions() {
-    return new RedisStore({ client: await client() });
+    const redis = await client();
+    const replicated = replication(() => redis.sendCommand(WAIT));
+    const set = redis.set.bind(redis);
+    redis.set = (...args) => Promise.all([set(...args), replicated()]);
+    return new RedisStore({ client: redis });
   },
   async documents() {
     const server = new Server({

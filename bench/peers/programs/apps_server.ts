@@ -1,111 +1,144 @@
 /**
- * The common part of the web servers in `bench:apps`: it uses rooms, jobs, rate limits, sessions and documents
- * in the same way, whichever system they are from.
+ * The common part of the servers in `bench:apps`: it uses each feature in the same way, whichever system
+ * provides it.
  *
  * @module
  */
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import process from "node:process";
 // @ts-ignore -- installed when it is first needed
 import express from "express";
 // @ts-ignore -- installed when it is first needed
 import session from "express-session";
 import type { StoreClass } from "@devts/devts/adapters/express-session";
-import { now, pause } from "../../serve.ts";
+import { pause } from "../../serve.ts";
 import type { Values } from "../../values.ts";
 import { chatServer, type Rooms } from "./apps_chat.ts";
-import { cpuTime, serve } from "./role.ts";
+import { serve } from "./role.ts";
 
-/** A queue whose jobs are done by all servers. */
+/** A queue whose jobs are processed by all servers. */
 export interface Queue {
   add(n: number): Promise<unknown>;
-  /** Returns the number of jobs that have not ended. */
-  left(): Promise<number>;
+  /** Starts a worker. Resolves to a function that stops it. */
+  work(handler: (n: number) => void, concurrency: number): Promise<Stop>;
+  /** Returns true once the completion of every job is committed. */
+  isEmpty(): Promise<boolean>;
 }
 
-/** Counts the requests of a user, as the stores of `express-rate-limit` do. */
-export type Increment = (
-  key: string,
-) => Promise<{ readonly totalHits: number }>;
+type Stop = () => Promise<unknown>;
 
-/** The parts of a system that the servers use. */
+/** Adds one to the number of a key. */
+export type Increment = (key: string) => Promise<unknown>;
+
+/** The features of a system. Each is opened at most once. */
 export interface Backend {
-  /** Connects with the other servers, or with the server of the system. */
+  /** Connects to the other servers, or to the database. */
   open(args: Values): Promise<unknown>;
-  /** Returns the rooms of a chat. */
-  rooms(): Promise<Rooms>;
-  /** Opens a queue, and does up to 10 jobs at a time with this handler. */
-  jobs(handler: (n: number) => number): Promise<Queue>;
-  limits(rule: {
-    readonly limit: number;
-    readonly window: number;
-  }): Promise<Increment>;
+  /** Opens durable counters. */
+  counters(): Promise<Increment>;
+  jobs(): Promise<Queue>;
   /** Returns a store for `express-session`. */
   sessions(Store: StoreClass): Promise<unknown>;
+  /** Returns the rooms of a chat. */
+  rooms?(): Promise<Rooms>;
+  limits?(rule: typeof RULE): Promise<Increment>;
   /** Serves documents of Yjs on a free port, and returns it. */
-  documents(): Promise<number>;
+  documents?(): Promise<number>;
 }
 
 /** The rule of the limits. No user reaches it. */
 const RULE = { limit: 1_000_000, window: 60_000 };
-const USERS = 1_000;
+const KEYS = 1_000;
 
 /** Answers the commands of the benchmark. */
 export async function serveApps(backend: Backend): Promise<never> {
-  let queue: Queue | null = null;
-  let increment: Increment | null = null;
-  const openSessions = async (): Promise<number> => {
-    const store = await backend.sessions(session.Store);
-    return await portOf(createServer(sessionApp(store)));
+  const counters = once(() => backend.counters());
+  const limits = once(() => backend.limits?.(RULE) ?? lacks("rate limits"));
+  const queue = once(() => backend.jobs());
+  const sites: Readonly<Record<string, () => Promise<number>>> = {
+    chat: async () =>
+      portOf(chatServer(await backend.rooms?.() ?? lacks("chat"))),
+    sessions: once(async () =>
+      portOf(createServer(sessionApp(await backend.sessions(session.Store))))
+    ),
+    documents: () => backend.documents?.() ?? lacks("documents"),
   };
-  const apps: Readonly<Record<string, () => Promise<number>>> = {
-    chat: async () => portOf(chatServer(await backend.rooms())),
-    async jobs() {
-      queue = await backend.jobs((n) => n);
-      return 0;
-    },
-    async limits() {
-      increment = await backend.limits(RULE);
-      return 0;
-    },
-    sessions: openSessions,
-    visits: openSessions,
-    documents: () => backend.documents(),
+  /** Times since the last command `latencies`, in ms. */
+  const latencies: number[] = [];
+  let processed = 0;
+  let stop: Stop = () => Promise.resolve();
+  /** Returns a call of a feature. A timed job carries the time of its `add`. */
+  const callOf = async (args: Values, isTimed = false) => {
+    const feature = args.text("feature");
+    if (feature === "jobs") {
+      const { add } = await queue();
+      return () => add(isTimed ? clock() : 0);
+    }
+    const increment = await (feature === "limits" ? limits : counters)();
+    return async () => {
+      const begin = isTimed ? clock() : 0;
+      await increment(`key ${Math.floor(KEYS * Math.random())}`);
+      if (isTimed) latencies.push(clock() - begin);
+    };
+  };
+  const handler = (addedAt: number): void => {
+    processed++;
+    if (addedAt > 0) latencies.push(clock() - addedAt);
   };
   return await serve({
-    open: async (args) => {
-      await backend.open(args);
-      return { port: await apps[args.text("app")]?.() ?? 0 };
+    open: (args) => backend.open(args).then(() => ({})),
+    listen: async (args) => ({ port: await sites[args.text("site")]?.() ?? 0 }),
+    /** Makes `count` calls, `callers` at a time. */
+    async call(args) {
+      const call = await callOf(args);
+      let left = args.number("count");
+      const caller = async (): Promise<void> => {
+        while (left-- > 0) await call();
+      };
+      await Promise.all(Array.from({ length: args.number("callers") }, caller));
+      return {};
     },
-    cpu: () => ({ cpu: cpuTime() }),
-    /** Adds jobs, and waits until the servers have done them. */
-    jobs: async (args) => {
-      const begin = now();
-      await inFlight(args, (n) => queue?.add(n));
-      const added = now() - begin;
-      while (await queue?.left() !== 0) await pause(5);
-      return { time: now() - begin, added };
+    /** Makes `count` timed calls, with a pause after each. */
+    async time(args) {
+      const call = await callOf(args, true);
+      for (let left = args.number("count"); left > 0; left--) {
+        await call();
+        if (args.number("pause") > 0) await pause(args.number("pause"));
+      }
+      return {};
     },
-    /** Counts requests of many users. */
-    limits: async (args) => {
-      const begin = now();
-      await inFlight(args, (n) => increment?.(`user ${n % USERS}`));
-      return { time: now() - begin };
+    latencies: () => ({ all: latencies.splice(0).join(" ") }),
+    async work(args) {
+      stop = await (await queue()).work(handler, args.number("concurrency"));
+      return {};
+    },
+    stop: () => stop().then(() => ({})),
+    /** Returns the number of jobs that this server has processed since the last time. */
+    processed() {
+      const count = processed;
+      processed = 0;
+      return { count };
+    },
+    async empty() {
+      while (!await (await queue()).isEmpty()) await pause(5);
+      return {};
     },
   });
 }
 
-/** Makes `count` calls, with up to `inFlight` at the same time. */
-export async function inFlight(
-  args: Values,
-  call: (n: number) => unknown,
-): Promise<void> {
-  const count = args.number("count");
-  let n = 0;
-  const callers = Array.from({ length: args.number("inFlight") }, async () => {
-    while (n < count) await call(n++);
-  });
-  await Promise.all(callers);
+/** Returns the time in ms, on a monotonic clock that all processes of the machine share. */
+function clock(): number {
+  return Number(process.hrtime.bigint()) / 1e6;
+}
+
+function once<T>(open: () => Promise<T>): () => Promise<T> {
+  let opened: Promise<T> | undefined;
+  return () => opened ??= open();
+}
+
+function lacks(feature: string): never {
+  throw new Error(`This system has no ${feature}`);
 }
 
 /** Listens on a free port, and returns it. */

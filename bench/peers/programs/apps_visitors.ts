@@ -5,7 +5,6 @@
  */
 // @ts-ignore -- installed when it is first needed
 import { WebSocket } from "ws";
-import { now } from "../../serve.ts";
 import type { ChatSocket } from "./apps_chat.ts";
 import { serve } from "./role.ts";
 
@@ -64,11 +63,10 @@ await serve({
   },
   /** Sends lines in all rooms at the same time. */
   say: async (args) => {
-    const begin = now();
     let left = args.number("count");
     await Promise.all(rooms.map(async (room) => {
       while (left-- > 0) await room.say();
     }));
-    return { time: now() - begin };
+    return {};
   },
 });

@@ -1,0 +1,2 @@
+/** The PostgreSQL of the tests, for benchmarks. */
+export { Postgres, POSTGRES_BIN, sql } from "../../devts/postgres/_server.ts";
