@@ -12,7 +12,7 @@ export interface Browser extends AsyncDisposable {
   /** Runs an expression in the page until its value is true. */
   until(expression: string): Promise<void>;
   /** Returns a picture of the whole page, as a PNG. */
-  picture(): Promise<Uint8Array>;
+  picture(width?: number): Promise<Uint8Array>;
 }
 
 /** Returns the path of Chromium; null if it is not installed. */
@@ -58,7 +58,7 @@ export async function openPage(
   return {
     ended,
     until: (expression) => Promise.race([until(profile, expression), ended]),
-    picture: () => Promise.race([picture(profile), ended]),
+    picture: (width) => Promise.race([picture(profile, width), ended]),
     async [Symbol.asyncDispose]() {
       killQuietly(child);
       await child.status;
@@ -89,13 +89,18 @@ async function until(profile: string, expression: string): Promise<void> {
   await closed;
 }
 
-async function picture(profile: string): Promise<Uint8Array> {
+async function picture(profile: string, width = 0): Promise<Uint8Array> {
   const socket = new WebSocket(await addressOfPage(profile));
   const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const method = "Page.captureScreenshot";
-  const params = { captureBeyondViewport: true };
-  socket.onopen = () => socket.send(JSON.stringify({ id: 1, method, params }));
-  socket.onmessage = ({ data }) => resolve(data);
+  const send = (id: number, method: string, params: object): void =>
+    socket.send(JSON.stringify({ id, method, params }));
+  // A window cannot be as narrow as a phone. A width of 0 keeps that of the window.
+  const metrics = { width, height: 0, deviceScaleFactor: 0, mobile: false };
+  socket.onopen = () => send(1, "Emulation.setDeviceMetricsOverride", metrics);
+  socket.onmessage = ({ data }) => {
+    if (JSON.parse(data).id !== 1) return resolve(data);
+    send(2, "Page.captureScreenshot", { captureBeyondViewport: true });
+  };
   socket.onerror = reject;
   const answer = await promise.finally(() => socket.close());
   return Uint8Array.fromBase64(JSON.parse(answer).result.data);

@@ -25,8 +25,8 @@ async function documentOf(chromium: string, url: string): Promise<string> {
 
 Deno.test({
   name: chromium === null
-    ? "the live page works (skipped: there is no Chromium)"
-    : "the live page shows all nodes and their problems, and names stay text",
+    ? "the dashboard works (skipped: there is no Chromium)"
+    : "the dashboard shows all nodes and their problems, and names stay text",
   ignore: chromium === null,
   async fn() {
     assert(chromium !== null);

@@ -4,7 +4,9 @@ import { parseArgs } from "@std/cli/parse-args";
 /** The options that have a value, with what a shell completes: files, these words, or nothing. */
 export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
   new Map<string, "files" | readonly string[]>([
-    ...["secret", "identity", "grant"].map((name) => [name, "files"] as const),
+    ...["secret", "identity", "grant", "credential"].map((name) =>
+      [name, "files"] as const
+    ),
     ["router", ["peer", "hop", "path", "map", "gossip"]],
     ...[
       ...["join", "cluster", "authority", "timeout", "listen", "port", "count"],

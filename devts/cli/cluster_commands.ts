@@ -24,7 +24,7 @@ import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
 import { remove } from "./remove.ts";
 import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
 import { servePage } from "../inspect/server.ts";
-import { readText } from "../compose/key_files.ts";
+import { readPrivateText, readText } from "../compose/key_files.ts";
 
 /** The commands that join a cluster. */
 export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
@@ -113,7 +113,7 @@ export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
   inCluster(
     "page",
     "",
-    "shows a live page of the cluster until Ctrl-C, on --port N",
+    "shows the dashboard until Ctrl-C, on --port N; with the password in\n--credential FILE, it also retries jobs and shows rows",
     page,
   ),
   inCluster(
@@ -228,7 +228,7 @@ async function objects({ node, isJson }: Session): Promise<void> {
   if (isJson) return printJson(all);
   if (all.length === 0) return;
   printTable(
-    ["name", "node", "parts owned", "in memory", "calls that wait"],
+    ["name", "node", "partitions", "in memory", "waiting calls"],
     all.map(({ name, node, owned, objects, waiting }) => [
       ...[name, node, String(owned), String(objects), String(waiting)],
     ]),
@@ -236,12 +236,12 @@ async function objects({ node, isJson }: Session): Promise<void> {
   for (const { name, node, ownerless, blocked } of all) {
     if (ownerless > 0) {
       console.log(
-        `${ownerless} parts of ${name} have no owner that answers to ${node}: too few nodes with their copies are up`,
+        `${ownerless} partitions of ${name} have no owner that answers to ${node}: too few of their replicas are up`,
       );
     }
     if (blocked > 0) {
       console.log(
-        `${blocked} parts of ${name} take no calls on ${node}: it does not reach most of their copies`,
+        `${blocked} partitions of ${name} take no calls on ${node}: it does not reach a majority of their replicas`,
       );
     }
   }
@@ -416,8 +416,12 @@ async function mapOf({ node, timeout, args: [name = ""] }: Session) {
   return entries;
 }
 
-async function page({ node, number }: Session): Promise<void> {
-  const server = await servePage(node, number("port", 0));
+async function page({ node, number, text }: Session): Promise<void> {
+  const file = text("credential");
+  const options = file === undefined
+    ? {}
+    : { credential: (await readPrivateText(file, "the credential")).trim() };
+  const server = await servePage(node, number("port", 0), options);
   console.log(`The cluster is at ${server.url} until you press Ctrl-C.`);
   await node.closed;
   server[Symbol.dispose]();

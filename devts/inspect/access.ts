@@ -38,7 +38,7 @@ export function guardOf(credential: string | undefined): Guard {
     if (given !== null && isEqual(await digest(given), await expected)) {
       return null;
     }
-    return new Response("This page needs the credential of `inspect`.\n", {
+    return new Response("The dashboard needs the credential of `inspect`.\n", {
       status: 401,
       headers: { "www-authenticate": REALM },
     });

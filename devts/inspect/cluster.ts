@@ -1,21 +1,21 @@
 /** Collects the views of all inspected nodes. */
 import type { Behaviour, Node } from "@devts/node";
 import { type Bench, type BenchEvents, benchOf } from "./speed.ts";
-import { type QueueView, readQueues } from "./queues.ts";
+import { ClusterQueues, type QueueView } from "./queues.ts";
 import { hasFailedRecently, type NodeView, readView, viewOf } from "./view.ts";
 
 /** Time that other nodes have to send their view, in ms. */
 const TIMEOUT = 2_000;
-/** Time for which all pages get the same views, in ms. */
+/** Time for which all browsers get the same views, in ms. */
 const MAX_AGE = 900;
 
 /** The events between inspected nodes. */
 interface ViewEvents extends BenchEvents {
-  /** Returns the view of a node, as a JSON text. */
+  /** Returns the view of a node, as JSON. */
   view(): string;
 }
 
-/** The views of a cluster, as the page gets them. */
+/** The views of a cluster, as the dashboard gets them. */
 export interface ClusterView {
   readonly cluster: string;
   /** The id of the node that answers. */
@@ -37,9 +37,9 @@ export interface ClusterView {
     queued: number,
     roundTrip: number,
   ])[];
-  /** The queues of jobs that the answering node uses. */
+  /** The queues of all nodes. */
   readonly queues?: readonly QueueView[];
-  /** `true` if the page may start failed jobs again. */
+  /** `true` if the dashboard has a credential, so that it may retry jobs and read rows. */
   readonly canRetry?: boolean;
 }
 
@@ -49,6 +49,7 @@ export type ClusterReader = () => Promise<ClusterView>;
 /** Asks the other inspected nodes. */
 interface Inspector {
   readonly read: ClusterReader;
+  readonly queues: ClusterQueues;
   readonly bench: Bench;
 }
 
@@ -69,8 +70,12 @@ function inspectorBehaviour<E extends object>(
 ): Behaviour<Inspector, ViewEvents> {
   return (scope) => {
     scope.on("view", () => JSON.stringify(viewOf(node)));
+    const queues = new ClusterQueues(scope);
     const readNow = async (): Promise<ClusterView> => {
-      const queues = readQueues(node);
+      const [nodes, all] = await Promise.all([readNodes(), queues.read()]);
+      return { ...nodes, queues: all };
+    };
+    const readNodes = async (): Promise<ClusterView> => {
       const views = new Map<string, NodeView>();
       const replies = scope.requestMany("view", undefined, {
         timeout: TIMEOUT,
@@ -81,7 +86,7 @@ function inspectorBehaviour<E extends object>(
       }
       views.set(node.id, viewOf(node));
       const silent = new Set(replies.missing.map((reply) => reply.node));
-      return { ...combined(node, views, silent), queues: await queues };
+      return combined(node, views, silent);
     };
     let readAt = -Infinity;
     let last: Promise<ClusterView> | null = null;
@@ -91,7 +96,7 @@ function inspectorBehaviour<E extends object>(
       readAt = now;
       return last = readNow();
     };
-    return { read, bench: benchOf(scope) };
+    return { read, queues, bench: benchOf(scope) };
   };
 }
 

@@ -1,6 +1,6 @@
 /**
- * The parts of the DOM that the live page uses. Published packages cannot refer to the
- * library `dom` of TypeScript, which would change the global types of the program.
+ * The parts of the DOM that the dashboard uses. Published packages cannot refer to the
+ * library `dom` of TypeScript, which would change the global types of the application.
  */
 
 /** An element of the page. */
@@ -10,6 +10,8 @@ export interface PageElement {
   title: string;
   hidden: boolean;
   href?: string;
+  value?: string;
+  onsubmit?: ((event: { preventDefault(): void }) => void) | null;
   onclick?: (() => void) | null;
   readonly clientWidth: number;
   append(...nodes: (PageElement | string)[]): void;

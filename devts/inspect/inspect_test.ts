@@ -1,6 +1,7 @@
 import { createNode, type Node, type NodeOptions } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
+import { sessions } from "@devts/devts/sessions";
 import { coordination, memoryRegisters } from "@devts/node/coordination";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
@@ -88,7 +89,7 @@ Deno.test("without a credential, only this machine gets an answer", async () => 
   }
 });
 
-Deno.test("with a credential, the page can start failed jobs again", async () => {
+Deno.test("with a credential, the page can retry failed jobs", async () => {
   await using node = nodeOf();
   const registers = memoryRegisters();
   const storage = memoryStorage();
@@ -131,6 +132,96 @@ Deno.test("with a credential, the page can start failed jobs again", async () =>
   assertEquals(await statusOf("order/7", { authorization }, CREDENTIAL), 403);
   assertEquals(await statusOf("order/7", headers, CREDENTIAL), 200);
   assertEquals(await statusOf("order/8", headers, CREDENTIAL), 404);
+});
+
+Deno.test("a node without queues shows and retries those of others, and no cancelled job counts as failed", async () => {
+  const transport = memory();
+  await using server = nodeOf({ transport, storage: memoryStorage() });
+  await using node = nodeOf({ transport });
+  const queue = server.use("mails", jobs({ attempts: 1 }));
+  await queue.add(1, { id: "cancelled" });
+  await queue.cancel("cancelled");
+  queue.work((data) => {
+    if (data === "private") throw new Error("no paper");
+  });
+  await assertRejects(async () =>
+    queue.result(await queue.add("private", { id: "7" }))
+  );
+  await queue.pause();
+  await node.join(await server.listen("memory://server"));
+  await node.ready({ handles: "devts.jobs/summary" });
+  const queuesOf = async (one: Node) =>
+    JSON.parse(await get(inspect(one), "/cluster")).queues;
+  const [{ counts, failed, stats }] = await queuesOf(node);
+  const [own] = await queuesOf(server);
+  assertEquals([counts, failed], [own.counts, own.failed]);
+  assertEquals([counts.failed, failed.length, stats.paused], [1, 1, true]);
+
+  using page = await servePage(node, 0, { credential: CREDENTIAL });
+  const headers = { authorization: `Bearer ${CREDENTIAL}`, "x-devts": "retry" };
+  const response = await fetch(`${page.url}retry/mails/7`, {
+    method: "POST",
+    headers,
+  });
+  assertEquals(await response.text(), "Retried.\n");
+  assertEquals((await queue.get("7"))?.state, "waiting");
+});
+
+Deno.test("rows need a credential, come in pages, and are hidden for sessions", async () => {
+  class Room extends KeyedObject {
+    fill(): void {
+      for (let i = 10; i < 70; i++) this.store.set(`n${i}`, { n: BigInt(i) });
+      this.store.set("long", "x".repeat(5_000));
+    }
+  }
+  await using node = nodeOf({ storage: memoryStorage() });
+  await node.use("rooms", objects(Room)).get("a/b &c").fill();
+  const id = "0123456789abcdef0123456789abcdef";
+  await node.use("logins", sessions()).create(
+    id,
+    { user: "lovelace" },
+    600_000,
+  );
+  const handler = inspect(node, { credential: CREDENTIAL });
+  const ask = async (
+    query: Record<string, string>,
+    answer = handler,
+    authorization = `Bearer ${CREDENTIAL}`,
+  ): Promise<[status: number, body: string]> => {
+    const url = `http://localhost/rows?${new URLSearchParams(query)}`;
+    const response = await answer(
+      new Request(url, { headers: { authorization } }),
+      local,
+    );
+    return [response.status, await response.text()];
+  };
+  const room = { name: "rooms", key: "a/b &c" };
+  const first = JSON.parse((await ask(room))[1]);
+  const second = JSON.parse((await ask({ ...room, after: first.next }))[1]);
+  assertMatch(first.rows[0][1], /^"x{1999}… \(5002 characters\)$/);
+  assertEquals([first.rows.length, second.rows.length, second.next], [
+    50,
+    11,
+    null,
+  ]);
+  assertEquals(second.rows.at(-1), ["n69", '{"n":"69"}']);
+
+  assertEquals((await ask(room, handler, ""))[0], 401);
+  assertEquals((await ask(room, inspect(node)))[0], 403);
+  assertEquals((await ask({ name: "room", key: "a" }))[0], 404);
+  assertEquals((await ask({ name: "rooms", key: "" }))[0], 400);
+  const refusal = await ask({ name: "logins", key: id });
+  assertEquals(refusal, [
+    403,
+    'The keys and contents of "logins" are secret.\n',
+  ]);
+  for (const route of ["/cluster", "/metrics"]) {
+    const body = await get(inspect(node), route);
+    assertEquals([body.includes(id), body.includes("lovelace")], [
+      false,
+      false,
+    ]);
+  }
 });
 
 Deno.test("with a credential, every request needs it", async () => {

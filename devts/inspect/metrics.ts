@@ -3,6 +3,9 @@
  * label for each node, as ids change with each start of a container.
  */
 import { type LinkReport, type Node, nodeReport } from "@devts/node";
+import { queuesOf } from "../jobs/queues.ts";
+import { jobMetrics } from "./job_metrics.ts";
+import { counter, family, gauge, type Sample } from "./prometheus.ts";
 
 /** Maximum number of event names with a series of their own. */
 const MAX_NAMES = 100;
@@ -14,17 +17,21 @@ const LINK_STATES: readonly LinkReport["state"][] = [
   "closing",
 ];
 
-type Sample = readonly [
-  labels: Readonly<Record<string, string>>,
-  value: number,
-];
-
 /** Returns the metrics of a node. */
-export function metricsOf<E extends object>(node: Node<E>): string {
+export async function metricsOf<E extends object>(
+  node: Node<E>,
+): Promise<string> {
+  const jobs = await jobMetrics(queuesOf(node));
   const report = nodeReport(node);
   const { state, uptime, links, events, states, runningHandlers } = report;
   const { limits, ...counters } = node.counters;
   const queued = links.map((link) => link.queued);
+  /** Returns a sample for each behaviour that has a counter. */
+  const each = (counter: string, unit = 1): Sample[] =>
+    report.behaviours.flatMap(({ name, counters }): Sample[] => {
+      const value = counters[counter];
+      return value === undefined ? [] : [[{ behaviour: name }, value / unit]];
+    });
   return [
     gauge("info", "Always 1; names the node.", [[
       { cluster: node.cluster, node: node.id },
@@ -45,10 +52,10 @@ export function metricsOf<E extends object>(node: Node<E>): string {
         links.filter((link) => link.state === one).length,
       ]),
     ),
-    gauge("queued_bytes", "Bytes that wait to be sent.", only(sum(queued))),
+    gauge("queued_bytes", "Bytes in all send queues.", only(sum(queued))),
     gauge(
       "queued_bytes_max",
-      "Bytes that wait for the slowest node.",
+      "Bytes in the longest send queue.",
       only(Math.max(0, ...queued)),
     ),
     gauge("running_handlers", "Unfinished handlers.", only(runningHandlers)),
@@ -75,6 +82,47 @@ export function metricsOf<E extends object>(node: Node<E>): string {
         largest ? [[{ behaviour: name }, largest[0]?.size ?? 0]] : []
       ),
     ),
+    gauge(
+      "under_replicated_partitions",
+      "Partitions of this node with fewer replicas than configured.",
+      each("underReplicatedPartitions"),
+    ),
+    gauge(
+      "partitions_without_owner",
+      "Partitions of which this node reaches no owner.",
+      each("partitionsWithoutOwner"),
+    ),
+    gauge(
+      "partitions_without_quorum",
+      "Partitions of this node of which no majority of replicas answers.",
+      each("partitionsWithoutCopies"),
+    ),
+    gauge(
+      "missing_voters",
+      "Voters that this node does not reach.",
+      each("missingVoters"),
+    ),
+    gauge(
+      "frozen",
+      "1 while a move or a restore refuses calls.",
+      each("frozen"),
+    ),
+    gauge(
+      "database_up",
+      "1 if the database answers this node.",
+      each("databaseUp"),
+    ),
+    gauge(
+      "database_outage_seconds",
+      "Duration of the current outage of the database.",
+      each("outageTime", 1_000),
+    ),
+    counter(
+      "database_failed_heartbeats",
+      "Heartbeats that the database has not recorded.",
+      each("failedHeartbeats"),
+    ),
+    jobs,
     family(
       "untyped",
       "devts_behaviour_counters",
@@ -103,40 +151,6 @@ function eventSamples(
 
 function only(value: number): Sample[] {
   return [[{}, value]];
-}
-
-function gauge(name: string, help: string, samples: readonly Sample[]): string {
-  return family("gauge", `devts_${name}`, help, samples);
-}
-
-function counter(
-  name: string,
-  help: string,
-  samples: readonly Sample[],
-): string {
-  return family("counter", `devts_${name}_total`, help, samples);
-}
-
-function family(
-  type: string,
-  name: string,
-  help: string,
-  samples: readonly Sample[],
-): string {
-  if (samples.length === 0) return "";
-  const lines = samples.map(([labels, value]) => {
-    const texts = Object.entries(labels).map(([label, text]) =>
-      `${label}="${escaped(text)}"`
-    );
-    const all = texts.length === 0 ? "" : `{${texts.join(",")}}`;
-    return `${name}${all} ${value}\n`;
-  });
-  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join("")}`;
-}
-
-function escaped(text: string): string {
-  return text.replaceAll("\\", "\\\\").replaceAll('"', '\\"')
-    .replaceAll("\n", "\\n");
 }
 
 function snakeCase(name: string): string {

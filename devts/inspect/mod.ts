@@ -1,7 +1,7 @@
 /**
  * Shows a running cluster to people and to monitoring, over HTTP.
  *
- * @example A live page of the cluster at http://127.0.0.1:9090
+ * @example A dashboard at http://127.0.0.1:9090
  * ```ts
  * import { createNode } from "@devts/devts";
  * import { inspect } from "@devts/devts/inspect";
@@ -26,6 +26,7 @@ import {
 import {
   loggerOf,
   type OptionNames,
+  reasonOf,
   warnOfUnknown,
 } from "@devts/node/internal";
 import { isLeaving } from "../compose/shutdown.ts";
@@ -33,14 +34,15 @@ import { type ConnectionInfo, guardOf } from "./access.ts";
 import { inspectorOf } from "./cluster.ts";
 import { metricsOf } from "./metrics.ts";
 import { pageResponse } from "./page.ts";
-import { retryJob } from "./queues.ts";
+import type { ClusterQueues } from "./queues.ts";
+import { jsonValue, rowsOf } from "./rows.ts";
 
 export type { ConnectionInfo } from "./access.ts";
 
 /** Options of {@linkcode inspect}. */
 export interface InspectOptions {
   /**
-   * Text that requests must send, 16 characters or more: as a bearer token, or as a password
+   * The string that requests must send, 16 characters or more: as a bearer token, or as a password
    * with any user name. Browsers ask for it. Without it, only requests from this machine are
    * answered, and `/health` and `/ready`.
    *
@@ -61,20 +63,20 @@ export type InspectHandler = (
 ) => Promise<Response>;
 
 /**
- * Returns a handler that shows a node and its cluster. With a credential, the page can also start
- * failed jobs again. Otherwise it changes nothing. Routes may have a prefix, such as
+ * Returns a handler that shows a node and its cluster. With a credential, the dashboard can also retry
+ * failed jobs, and shows the rows of objects. Otherwise it changes nothing. Routes may have a prefix, such as
  * `/devts/health`:
  *
  * | route | response |
  * | --- | --- |
- * | `/` | a live page of the cluster |
+ * | `/` | the dashboard |
  * | `/health` | 200 until the node closes, then 503 |
- * | `/ready` | 200 while the node listens or has joined, until it drains or `exitOnSignal` has got a signal; otherwise 503 |
+ * | `/ready` | 503 until `node.start()` has finished, or without it until the node listens or has joined; then 200 until it drains or `exitOnSignal` has got a signal |
  * | `/metrics` | metrics of this node for Prometheus |
  * | `/members`, `/topology` | the other nodes, and the known links, as JSON |
  * | `/explain/ID` | the route to a node and its problems, as text |
  *
- * The page shows details of the nodes that call this function, whether or not they serve the
+ * The dashboard shows details of the nodes that call this function, whether or not they serve the
  * handler.
  *
  * @throws {TypeError} If the credential has fewer than 16 characters, or if the node has a
@@ -86,15 +88,15 @@ export function inspect<E extends object>(
 ): InspectHandler {
   warnOfUnknown(loggerOf(node), options, OPTIONS);
   const refusal = guardOf(options.credential);
-  const { read } = inspectorOf(node);
+  const { read, queues } = inspectorOf(node);
   return async (request, info = {}) => {
-    const { pathname } = new URL(request.url);
+    const { pathname, searchParams } = new URL(request.url);
     const [, target] = /\/explain\/([^/]+)$/.exec(pathname) ?? [];
     const route = pathname.slice(pathname.lastIndexOf("/") + 1);
     const [, queue, job] = /\/retry\/([^/]+)\/([^/]+)$/.exec(pathname) ?? [];
     if (request.method === "POST" && queue !== undefined && job !== undefined) {
       return await refusal(request, info) ??
-        await retry(node, request, options, queue, job);
+        await retry(queues, request, options, queue, job);
     }
     if (request.method !== "GET" && request.method !== "HEAD") {
       const headers = { allow: "GET, HEAD" };
@@ -115,7 +117,9 @@ export function inspect<E extends object>(
       case "":
         return pageResponse();
       case "metrics":
-        return text(metricsOf(node), "text/plain; version=0.0.4");
+        return text(await metricsOf(node), "text/plain; version=0.0.4");
+      case "rows":
+        return await rows(node, searchParams, options);
       case "members":
         return json([...node.members.values()]);
       case "topology":
@@ -131,28 +135,54 @@ export function inspect<E extends object>(
   };
 }
 
-/** Starts a failed job again. Without a credential, any page in a browser here could do it. */
-async function retry<E extends object>(
-  node: Node<E>,
+/** Retries a failed job. Without a credential, any site in a browser on this machine could do it. */
+async function retry(
+  queues: ClusterQueues,
   { headers }: Request,
   { credential }: InspectOptions,
   queue: string,
   job: string,
 ): Promise<Response> {
   if (credential === undefined || headers.get("x-devts") !== "retry") {
-    const why = "To start jobs again, pass a credential to inspect().\n";
+    const why = "To retry jobs, pass a credential to inspect().\n";
     return text(why, "text/plain", 403);
   }
-  let isStarted = false;
   try {
-    const names = [queue, job].map(decodeURIComponent);
-    isStarted = await retryJob(node, names[0] ?? "", names[1] ?? "");
+    return await queues.retry(
+        decodeURIComponent(queue),
+        decodeURIComponent(job),
+      )
+      ? text("Retried.\n")
+      : text("There is no such failed job.\n", "text/plain", 404);
   } catch (error) {
-    return text(`${error}\n`, "text/plain", 503);
+    return failure("retry the job", error);
   }
-  return isStarted
-    ? text("Started again.\n")
-    : text("There is no such failed job.\n", "text/plain", 404);
+}
+
+async function rows<E extends object>(
+  node: Node<E>,
+  query: URLSearchParams,
+  { credential }: InspectOptions,
+): Promise<Response> {
+  if (credential === undefined) {
+    const why = "To read rows, pass a credential to inspect().\n";
+    return text(why, "text/plain", 403);
+  }
+  try {
+    const [name, key] = [query.get("name") ?? "", query.get("key") ?? ""];
+    const found = await rowsOf(node, name, key, query.get("after") || null);
+    return "error" in found
+      ? text(`${found.error}\n`, "text/plain", found.status)
+      : json(found);
+  } catch (error) {
+    return failure("read the rows", error);
+  }
+}
+
+function failure(attempted: string, error: unknown): Response {
+  const isMalformed = error instanceof TypeError || error instanceof URIError;
+  const message = `Cannot ${attempted}: ${reasonOf(error)}\n`;
+  return text(message, "text/plain", isMalformed ? 400 : 503);
 }
 
 function probe(
@@ -175,13 +205,6 @@ function explain<E extends object>(node: Node<E>, target: string): Response {
 
 function json(value: unknown): Response {
   return text(JSON.stringify(value, jsonValue), "application/json");
-}
-
-/** Metadata can have values that JSON lacks. */
-function jsonValue(_key: string, value: unknown): unknown {
-  if (typeof value === "bigint") return String(value);
-  if (value instanceof Uint8Array) return `${value.length} bytes`;
-  return value;
 }
 
 function text(body: string, type = "text/plain", status = 200): Response {

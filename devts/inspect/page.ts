@@ -1,4 +1,4 @@
-/** The live page: one document with its style and its program. */
+/** The dashboard: one document with its style and its script. */
 import { PAGE_SCRIPT } from "./page_script.ts";
 
 const STYLE = `
@@ -74,12 +74,31 @@ th, td { padding: 4px 12px 4px 0; border-bottom: 1px solid var(--line); vertical
 .lost { background: var(--bad); }
 .other { background: var(--soft); }
 td:first-child { white-space: nowrap; }
-#failed, #largest { margin-top: 12px; }
+#failed, #largest, #rows-form, #rows-hint, #rows-more { margin-top: 12px; }
+#rows-form, .owners { display: flex; flex-wrap: wrap; gap: 4px 12px; }
+.owners span { white-space: nowrap; }
+#rows-note { margin: 4px 0; }
+#rows td:first-child { white-space: normal; width: 30%; }
+#failed td { min-width: 9ch; }
+#failed td:last-child { text-align: right; }
+#failed button { overflow-wrap: normal; }
+input, select {
+  font: inherit; color: inherit; background: var(--page); min-width: 0; max-width: 100%;
+  border: 1px solid var(--line); border-radius: 4px; padding: 2px 8px;
+}
+button.key { border: 0; padding: 0; text-align: left; }
+[hidden] { display: none !important; }
 #warnings td:last-child { white-space: pre-wrap; }
-#failed:empty { display: none; }
+#failed:empty, #largest:empty { display: none; }
 button {
   font: inherit; color: var(--accent); background: none;
   border: 1px solid var(--line); border-radius: 4px; padding: 2px 8px; cursor: pointer;
+}
+@media (max-width: 600px) {
+  body, section { padding: 12px; }
+  #facts { gap: 8px 24px; }
+  th { white-space: normal; vertical-align: bottom; }
+  th, td { padding-right: 8px; }
 }
 figure, p { margin: 0; }
 canvas { display: block; width: 100%; }
@@ -87,11 +106,16 @@ figcaption { min-height: 42px; margin-top: 8px; overflow-wrap: anywhere; }
 `;
 
 const BODY = `<header>
-<h1>Cluster <span id="cluster"></span></h1><span id="status">waits for the node</span>
+<h1>Cluster <span id="cluster"></span></h1><span id="status">connecting…</span>
 </header>
 <div id="facts"></div>
 <main>
 <section class="wide"><h2>Problems</h2><ul id="problems"></ul></section>
+<section class="wide" id="queues-section" hidden><h2>Queues</h2><div id="queues" class="scroll"></div><div id="failed" class="scroll"></div></section>
+<section class="wide" id="objects-section" hidden><h2>Objects</h2><div id="objects" class="scroll"></div><div id="largest" class="scroll"></div>
+<form id="rows-form" hidden><select id="rows-name" aria-label="Objects"></select><input id="rows-key" aria-label="Key" placeholder="key" required autocomplete="off" autocapitalize="off"><button>Show rows</button></form>
+<p id="rows-hint" class="empty" hidden>To read rows here, give the dashboard a credential.</p>
+<p id="rows-note" role="status"></p><div id="rows" class="scroll"></div><button id="rows-more" hidden>More rows</button></section>
 <div>
 <section><h2>Nodes</h2><div id="nodes" class="scroll"></div></section>
 <section><h2>Events</h2><div id="events" class="scroll"></div></section>
@@ -103,12 +127,10 @@ const BODY = `<header>
 </section>
 <section><h2>Replicated state</h2><div id="states" class="scroll"></div></section>
 </div>
-<section class="wide" id="queues-section" hidden><h2>Jobs</h2><div id="queues" class="scroll"></div><div id="failed" class="scroll"></div></section>
-<section class="wide" id="objects-section" hidden><h2>Objects</h2><div id="objects" class="scroll"></div><div id="largest" class="scroll"></div></section>
 <section class="wide"><h2>Last warnings</h2><div id="warnings" class="scroll"></div></section>
 </main>`;
 
-/** Returns the live page. The browser runs only the program of this response. */
+/** Returns the dashboard. The browser runs only the script of this response. */
 export function pageResponse(): Response {
   const nonce = crypto.randomUUID();
   const policy = [

@@ -18,6 +18,8 @@ export interface PageElements {
     empty: string,
   ): void;
   rounded(value: number): string;
+  /** Returns a number with a noun, in the plural unless it is 1. */
+  counted(count: number, noun: string): string;
   /** Returns a number of bytes with its unit. */
   size(bytes: number): string;
   /** Returns a time in ms with its unit. */
@@ -60,6 +62,10 @@ export function pageElements(
     return value.toLocaleString("en", { maximumFractionDigits: digits });
   }
 
+  function counted(count: number, noun: string): string {
+    return `${rounded(count)} ${noun}${count === 1 ? "" : "s"}`;
+  }
+
   function size(bytes: number): string {
     if (bytes < 1_024) return `${bytes} B`;
     if (bytes < 1_048_576) return `${rounded(bytes / 1_024)} KB`;
@@ -81,7 +87,7 @@ export function pageElements(
     empty: string,
   ): void {
     if (rows.length === 0) {
-      find(id).replaceChildren(make("p", "empty", empty));
+      find(id).replaceChildren(...empty ? [make("p", "empty", empty)] : []);
       return;
     }
     const isNumber = (text: PageNode): boolean =>
@@ -105,5 +111,5 @@ export function pageElements(
     );
   }
 
-  return { find, make, nodeName, rounded, size, time, table };
+  return { find, make, nodeName, rounded, counted, size, time, table };
 }

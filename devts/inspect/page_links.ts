@@ -98,7 +98,7 @@ export function pageLinks(
   ): string {
     const state = link === undefined
       ? from.view?.lost.find(({ id }) => id === to.id)?.why ?? "no connection"
-      : `${link[2]}, ${size(link[3])} wait` +
+      : `${link[2]}, ${size(link[3])} queued` +
         (link[4] < 0 ? "" : `, round trip ${link[4]} ms`);
     return `${from.id} → ${to.id}: ${state}`;
   }

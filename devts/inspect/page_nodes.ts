@@ -19,7 +19,7 @@ export function pageNodes(
   const CONDITIONS: { readonly [state: string]: string } = {
     alive: "alive",
     suspect: "does not answer",
-    stranger: "no member",
+    stranger: "not a member",
     failed: "failed",
     left: "left",
   };
@@ -53,7 +53,7 @@ export function pageNodes(
         ? "dot troubled"
         : "dot";
       const name = make("span", "", make("i", className), nodeName(id));
-      if (id === self) name.append(make("small", "", " this page"));
+      if (id === self) name.append(make("small", "", " this node"));
       const queued = waiting.get(at) ?? 0;
       const cells = view === null
         ? [
@@ -81,8 +81,14 @@ export function pageNodes(
     table(
       "nodes",
       [
-        ...["node", "state", "up", "sent/s", "received/s", "running"],
-        ...["waits for it", "since its start"],
+        "node",
+        "state",
+        "up",
+        "sent/s",
+        "received/s",
+        "handlers",
+        "send queue",
+        "since start",
       ],
       rows.sort((a, b) => a.order - b.order).map(({ cells }) => cells),
       "",
@@ -97,7 +103,9 @@ export function pageNodes(
     isLost: boolean,
   ): PageElement {
     if (isSilent) return make("span", "bad", "does not answer in time");
-    const why = isLost ? "out of reach of this page" : "does not use inspect()";
+    const why = isLost
+      ? "unreachable from this node"
+      : "does not use inspect()";
     return make("span", "troubles", member === "alive" ? why : "");
   }
 

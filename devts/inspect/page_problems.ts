@@ -89,7 +89,7 @@ export function pageProblems(
         isSevere: isDropping,
         parts: [
           nodeName(nodes[to]?.id ?? ""),
-          ` receives too slowly: ${size(queued)} wait on ${waiting}${result}`,
+          ` receives too slowly: ${size(queued)} queued on ${waiting}${result}`,
         ],
       };
     });

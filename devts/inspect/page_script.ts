@@ -1,12 +1,14 @@
-/** The program of the live page. Names and messages of users only become text nodes. */
+/** The script of the dashboard. Names and messages of users only become text nodes. */
 import type { ClusterView } from "./cluster.ts";
 import type { PageDocument } from "./dom.ts";
 import { pageElements } from "./page_elements.ts";
 import { pageHistory } from "./page_history.ts";
 import { type LinksWindow, pageLinks } from "./page_links.ts";
 import { pageNodes } from "./page_nodes.ts";
+import { pageObjects } from "./page_objects.ts";
 import { pageProblems } from "./page_problems.ts";
-import { pageServices } from "./page_services.ts";
+import { pageQueues } from "./page_queues.ts";
+import { pageRows } from "./page_rows.ts";
 import { pageTables } from "./page_tables.ts";
 
 /** The parts of `window` that the page uses. */
@@ -19,13 +21,13 @@ export interface PageWindow extends LinksWindow {
   ): Promise<{
     readonly ok: boolean;
     readonly status: number;
-    json(): Promise<ClusterView>;
+    text(): Promise<string>;
   }>;
   setTimeout(callback: () => void, delay: number): unknown;
 }
 
 /**
- * The parts of the program. Each is a function that uses only its arguments, because the server
+ * The parts of the script. Each is a function that uses only its arguments, because the server
  * sends its text.
  */
 const PARTS = {
@@ -33,8 +35,10 @@ const PARTS = {
   pageHistory,
   pageLinks,
   pageNodes,
+  pageObjects,
   pageProblems,
-  pageServices,
+  pageQueues,
+  pageRows,
   pageTables,
 };
 
@@ -55,18 +59,38 @@ function runPage(
     () => window.performance.now(),
   );
   const tables = parts.pageTables(elements, history);
-  const services = parts.pageServices(
+  const showQueues = parts.pageQueues(
     elements,
     () => window.performance.now(),
     (queue, job) => {
       const names = [queue, job].map(encodeURIComponent).join("/");
       // Forms of other sites cannot send this header.
       const headers = { "x-devts": "retry" };
-      window.fetch(`${base}retry/${names}`, { method: "POST", headers });
+      return ask(`retry/${names}`, { method: "POST", headers });
     },
+  );
+  const showObjects = parts.pageObjects(
+    elements,
+    parts.pageRows(
+      elements,
+      async (query) => JSON.parse(await ask(`rows?${query}`)),
+    ),
   );
   const showNodes = parts.pageNodes(elements, history, problems);
   const showLinks = parts.pageLinks(elements, document, window);
+
+  /** Returns the body of the response to a request. Rejects with the reason if that fails. */
+  async function ask(
+    route: string,
+    init?: Parameters<PageWindow["fetch"]>[1],
+  ): Promise<string> {
+    const response = await window.fetch(base + route, init);
+    const text = await response.text();
+    if (response.ok) return text;
+    // A proxy answers with a document.
+    const isPlain = text !== "" && !text.includes("</");
+    throw new Error(isPlain ? text.trim() : `status ${response.status}`);
+  }
 
   function show(cluster: ClusterView): void {
     const { nodes, links } = cluster;
@@ -75,12 +99,12 @@ function runPage(
     const recent = problems.recent(cluster);
     const perSecond = showNodes(cluster, recent);
     const found = [
+      ...showObjects(cluster),
+      ...showQueues(cluster),
       ...problems.lost(cluster),
       ...problems.slow(cluster),
       ...tables.showEvents(cluster),
       ...tables.showStates(cluster),
-      ...services.showQueues(cluster),
-      ...services.showObjects(cluster),
       ...problems.counted(recent),
     ].sort((a, b) => Number(b.isSevere) - Number(a.isSevere));
     tables.showWarnings(cluster);
@@ -95,8 +119,8 @@ function runPage(
     const facts = [
       [rounded(alive), alive === 1 ? "node" : "nodes"],
       [rounded(pairs.size), pairs.size === 1 ? "connection" : "connections"],
-      [!history.hasRates ? "…" : rounded(perSecond), "sent per second"],
-      [size(queued), "wait to be sent"],
+      [!history.hasRates ? "…" : rounded(perSecond), "events/s"],
+      [size(queued), "in send queues"],
     ] as const;
     find("facts").replaceChildren(
       ...facts.map(([value, text]) =>
@@ -110,6 +134,9 @@ function runPage(
           make("li", isSevere ? "severe" : "", make("span", "", ...parts))
         ),
     );
+    if (found.length > 20) {
+      find("problems").append(make("li", "", `and ${found.length - 20} more`));
+    }
     history.remember(cluster);
   }
 
@@ -117,9 +144,7 @@ function runPage(
     let pause = 1_000;
     if (!document.hidden) {
       try {
-        const response = await window.fetch(`${base}cluster`);
-        if (!response.ok) throw new Error(`status ${response.status}`);
-        const cluster = await response.json();
+        const cluster: ClusterView = JSON.parse(await ask("cluster"));
         // Large clusters are asked less often, once there are rates.
         if (history.hasRates) {
           pause = Math.max(pause, cluster.nodes.length * 20);
@@ -133,7 +158,7 @@ function runPage(
         );
         find("status").className = "";
       } catch (error) {
-        find("status").textContent = `no answer: ${error}; trying again`;
+        find("status").textContent = `no answer: ${error}; retrying`;
         find("status").className = "bad";
       }
     }
@@ -144,7 +169,7 @@ function runPage(
 }
 
 /**
- * The text of the program, which uses the variables `document` and `window`. Tools that compile
+ * The text of the script, which uses the variables `document` and `window`. Tools that compile
  * TypeScript may put calls of a function `__name` into it.
  */
 export const PAGE_SCRIPT: string = `const __name = (f) => f;

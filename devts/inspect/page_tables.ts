@@ -62,7 +62,7 @@ export function pageTables(
     );
     table(
       "events",
-      ["name", "per second", "in total", "handled by"],
+      ["name", "events/s", "total", "handled by"],
       sorted.slice(0, 100).map(([name, { sent, rate, handlers }]) => [
         make("b", "name", name),
         rounded(rate),
@@ -114,10 +114,10 @@ export function pageTables(
         problems.push({ isSevere: false, parts });
       }
       const condition = versions === 1
-        ? make("span", "good", "equal on all")
+        ? make("span", "good", "in sync")
         : isProblem
         ? make("span", "bad", `${versions} versions`)
-        : make("span", "", "being synchronized");
+        : make("span", "", "syncing");
       const fetching = stale === 0 ? "" : `${stale} fetching`;
       return [
         make("b", "name", name),

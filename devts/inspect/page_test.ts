@@ -1,4 +1,4 @@
-/** Tests of the program of the live page, without a browser. */
+/** Tests of the script of the dashboard, without a browser. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { ClusterView } from "./cluster.ts";
 import type {
@@ -22,9 +22,11 @@ const QUIET: View = {
   states: [],
   warnings: [],
   objects: [],
+  missingVoters: 0,
+  isDatabaseDown: false,
 };
 
-Deno.test("the page shows the nodes of a cluster without problems", async () => {
+Deno.test("the dashboard shows the nodes of a cluster without problems", async () => {
   const page = new Page();
   const events = [{ name: "order", sent: 10, handlers: 2, similar: "" }];
   const states = [{ name: "cart", hash: "1", isStale: false }];
@@ -42,15 +44,15 @@ Deno.test("the page shows the nodes of a cluster without problems", async () => 
   assertEquals(page.text("problems"), "No problems.");
   assertEquals(
     page.text("facts"),
-    "3 nodes 2 connections … sent per second 0 B wait to be sent",
+    "3 nodes 2 connections … events/s 0 B in send queues",
   );
-  assertStringIncludes(page.text("nodes"), "ada this page ready 1 min 0 0 0");
+  assertStringIncludes(page.text("nodes"), "ada this node ready 1 min 0 0 0");
   assertStringIncludes(page.text("nodes"), "01234567 ready 2 h");
   assertStringIncludes(
     page.text("nodes"),
     "eve alive – – – – 0 B does not use",
   );
-  assertStringIncludes(page.text("states"), "cart 2 equal on all");
+  assertStringIncludes(page.text("states"), "cart 2 in sync");
 
   // The rates are those since the last view.
   const later = node("ada", {
@@ -60,10 +62,10 @@ Deno.test("the page shows the nodes of a cluster without problems", async () => 
   });
   await page.show({ nodes: [later], links: [] });
   assertStringIncludes(page.text("events"), "order 2.5 15 2 nodes");
-  assertStringIncludes(page.text("facts"), "25 sent per second");
+  assertStringIncludes(page.text("facts"), "25 events/s");
 });
 
-Deno.test("the page lists problems, the severe ones first", async () => {
+Deno.test("the dashboard lists problems, the severe ones first", async () => {
   const page = new Page();
   const why = "cannot be dialled: Cannot connect to tcp://10.0.0.7:1: refused";
   const handler = (handlerErrors: number) => ({ counters: { handlerErrors } });
@@ -86,7 +88,7 @@ Deno.test("the page lists problems, the severe ones first", async () => {
   for (let errors = 0; errors < 4; errors++) await page.show(cluster(errors));
   assertEquals(page.list("problems"), [
     "ada and cyd have no connection : tcp://10.0.0.7:1: refused",
-    "bob receives too slowly: 2 MB wait on 2 nodes, and further events are dropped",
+    "bob receives too slowly: 2 MB queued on 2 nodes, and further events are dropped",
     "No node handles the event ordr , which was sent 4 times by ada . Is it a misspelling of order ?",
     "The replicated state cart has 2 different versions",
     "ada in the last minute: 3 handler errors",
@@ -95,7 +97,7 @@ Deno.test("the page lists problems, the severe ones first", async () => {
   assertStringIncludes(page.text("nodes"), "does not answer in time");
 });
 
-Deno.test("the page shows queues, failed jobs and the owners of objects", async () => {
+Deno.test("the dashboard shows queues, failed jobs and the owners of objects", async () => {
   const page = new Page();
   // Old jobs are deleted as fast as new ones end.
   const counts = (ended: number) => ({
@@ -105,6 +107,7 @@ Deno.test("the page shows queues, failed jobs and the owners of objects", async 
     failed: 1,
     ended,
   });
+  const stats = { delayed: 3, paused: true, oldestWait: 120_000 };
   const failed = [{ id: "order 7", error: "Error: no paper" }];
   const objects = [
     {
@@ -113,37 +116,44 @@ Deno.test("the page shows queues, failed jobs and the owners of objects", async 
       owned: 90,
       ownerless: 3,
       blocked: 2,
+      underReplicated: 5,
+      isFrozen: true,
       objects: 12,
       waiting: 4,
       largest: [["lobby", 2_048], ["cellar", 9]] as const,
     },
   ];
   const view = (ended: number): PageView => ({
-    nodes: [node("ada", { objects })],
+    nodes: [node("ada", { objects, missingVoters: 1, isDatabaseDown: true })],
     links: [],
     queues: [
-      { name: "mails", counts: counts(ended), failed },
-      { name: "films", counts: null, failed: [] },
+      { name: "mails", counts: counts(ended), stats, failed },
+      { name: "films", counts: null, stats: null, failed: [] },
     ],
     canRetry: true,
   });
   await page.show(view(10));
   await page.show(view(60));
-  assertStringIncludes(page.text("queues"), "mails 7 2 1 25");
+  assertStringIncludes(page.text("queues"), "mails paused 4 2 min 3 2 1 25");
   assertStringIncludes(
     page.text("failed"),
-    "mails order 7 Error: no paper Start again",
+    "mails order 7 Error: no paper Retry",
   );
-  assertStringIncludes(page.text("objects"), "rooms ada 90 of 128 12 4");
+  assertStringIncludes(page.text("objects"), "rooms ada 90 12 4");
   assertStringIncludes(page.text("largest"), "rooms lobby ada 2");
   assertEquals(page.list("problems"), [
+    "ada cannot use the database; the last warnings have the cause",
+    "rooms , 3 of 128 partitions: no owner answers ada , so calls wait",
+    "rooms , 2 of 128 partitions: ada does not reach a majority of the replicas, so calls wait",
+    "rooms , 128 of 128 partitions: frozen by a move or an unfinished restore, so calls are refused",
     "The queue films does not answer",
-    "3 of 128 parts of the objects rooms have no owner that answers to ada : too few nodes with their copies are up",
-    "2 of 128 parts of the objects rooms take no calls on ada : it does not reach most of their copies",
+    "ada cannot reach 1 voter, so the cluster tolerates fewer failures",
+    "rooms , 5 of 128 partitions: fewer replicas than configured",
+    "The queue mails has 1 failed job",
   ]);
 });
 
-Deno.test("the page sums up equal warnings of several nodes", async () => {
+Deno.test("the dashboard sums up equal warnings of several nodes", async () => {
   const page = new Page();
   const warnings = [{ level: "warn", message: "disk is full", age: 90_000 }];
   const newer = [
@@ -158,7 +168,7 @@ Deno.test("the page sums up equal warnings of several nodes", async () => {
   );
 });
 
-Deno.test("the page colours links by their state, and describes the one under the pointer", async () => {
+Deno.test("the dashboard colours links by their state, and describes the one under the pointer", async () => {
   const page = new Page();
   const lost = [{ id: "cyd", why: "refused" }];
   const nodes = [node("ada", { lost }), node("bob", {}), node("cyd", {})];
@@ -180,12 +190,12 @@ Deno.test("the page colours links by their state, and describes the one under th
     page.canvas.onmousemove?.({ offsetX, offsetY });
     return page.text("link");
   };
-  assertEquals(at(0, 1), "ada → bob: open, 0 B wait, round trip 2 ms");
+  assertEquals(at(0, 1), "ada → bob: open, 0 B queued, round trip 2 ms");
   assertEquals(at(0, 2), "ada → cyd: refused");
   assertEquals(at(2, 0), "cyd → ada: no connection");
 });
 
-Deno.test("the page shows a node that others have lost, also among 200", async () => {
+Deno.test("the dashboard shows a node that others have lost, also among 200", async () => {
   const page = new Page();
   const states = [{ name: "cart", hash: "1", isStale: true }];
   const lost = [{ id: "node-9", why: "refused" }];
@@ -202,10 +212,10 @@ Deno.test("the page shows a node that others have lost, also among 200", async (
   assertEquals(page.canvas.fills.slice(-3), ["--bad", "--bad", "--bad"]);
 });
 
-Deno.test("the page asks again after a failure, and less often in large clusters", async () => {
+Deno.test("the dashboard asks again after a failure, and less often in large clusters", async () => {
   const page = new Page();
   await page.fail(503);
-  assertStringIncludes(page.text("status"), "status 503; trying again");
+  assertStringIncludes(page.text("status"), "status 503; retrying");
   assertEquals(page.pause, 1_000);
   const nodes = Array.from({ length: 100 }, (_, at) => node(`node-${at}`, {}));
   await page.show({ nodes, links: [] });
@@ -330,14 +340,14 @@ class Page {
     await this.#answer({
       ok: true,
       status: 200,
-      json: () => Promise.resolve(cluster),
+      text: () => Promise.resolve(JSON.stringify(cluster)),
     });
     assertEquals(this.#find("status").className, "", this.text("status"));
   }
 
   async fail(status: number): Promise<void> {
-    const json = () => Promise.reject(new Error("no JSON"));
-    await this.#answer({ ok: false, status, json });
+    const text = () => Promise.resolve("<h1>Bad gateway</h1>");
+    await this.#answer({ ok: false, status, text });
   }
 
   text(id: string): string {

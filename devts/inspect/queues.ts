@@ -1,58 +1,107 @@
-/** What the live page shows of the queues of `jobs()`. */
-import { type AnyQueue, queuesOf } from "../jobs/queues.ts";
+/** The queues on the dashboard: those of this node, and through other nodes all the rest. */
+import type { Scope } from "@devts/node";
+import { type CommandEvents, commandScope } from "../jobs/commands.ts";
+import { queuesOf } from "../jobs/queues.ts";
+import {
+  MAX_ERROR,
+  MAX_FAILED,
+  type QueueSummary,
+  summarize,
+} from "../jobs/summary.ts";
+import { fieldsOf, listIn, numberIn, textIn } from "./fields.ts";
+import { within } from "./within.ts";
 
-/** Maximum number of failed jobs of a queue on the page. */
-const MAX_FAILED = 10;
-/** Time for an answer of the owner of a queue, in ms. */
-const TIMEOUT = 1_000;
+/** Time for an answer about a queue, in ms. */
+const TIMEOUT = 2_000;
+/** Maximum number of queues of other nodes. */
+const MAX_QUEUES = 500;
+/** Maximum length of the id of a job, in characters. */
+const MAX_ID = 1_024;
+const COUNTS = ["waiting", "running", "done", "failed", "ended"];
 
-/** A queue on the page. */
-export interface QueueView {
+/** A queue on the dashboard. */
+export interface QueueView extends Omit<QueueSummary, "counts"> {
   readonly name: string;
-  /**
-   * Number of jobs in each state, and of all that have ended since the queue was loaded; `null` if its
-   * owner does not answer.
-   */
-  readonly counts: { readonly [state: string]: number } | null;
-  /** Some failed jobs. */
-  readonly failed: readonly { readonly id: string; readonly error: string }[];
+  /** `null` if the queue does not answer. */
+  readonly counts: QueueSummary["counts"] | null;
 }
 
-/** Returns the queues that a node uses. */
-export function readQueues(
-  node: { readonly cluster: string; readonly id: string },
-): Promise<QueueView[]> {
-  const queues = [...queuesOf(node)];
-  return Promise.all(queues.map(async ([name, queue]) => {
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const silence = new Promise<null>((resolve) => {
-      timer = setTimeout(resolve, TIMEOUT, null);
-    });
-    const answer = read(name, queue).catch(() => null);
-    const view = await Promise.race([answer, silence]);
-    clearTimeout(timer);
-    return view ?? { name, counts: null, failed: [] };
-  }));
-}
+/** Reads the queues of a cluster, and retries their jobs. */
+export class ClusterQueues {
+  readonly #scope: Scope<CommandEvents>;
 
-async function read(name: string, queue: AnyQueue): Promise<QueueView> {
-  const [states, ended] = await Promise.all([queue.counts(), queue.ended()]);
-  const counts = { ...states, ended };
-  const failed: QueueView["failed"][number][] = [];
-  if (states["failed"]) {
-    for await (const { id, error } of queue.list("failed")) {
-      failed.push({ id, error });
-      if (failed.length === MAX_FAILED) break;
-    }
+  constructor(scope: object) {
+    this.#scope = commandScope(scope);
   }
-  return { name, counts, failed };
+
+  /** Returns all queues in the order of their names. */
+  async read(): Promise<QueueView[]> {
+    const own = Array.from(
+      queuesOf(this.#scope),
+      ([name, queue]) => viewOf(name, summarize(queue)),
+    );
+    const others = Array.from(await this.#findOthers(), ([queue, server]) => {
+      const reply = this.#scope.request(server, "summary", { queue }, {
+        timeout: TIMEOUT,
+      });
+      return viewOf(queue, reply.then(readSummary));
+    });
+    const all = await Promise.all([...own, ...others]);
+    return all.sort((a, b) => a.name < b.name ? -1 : 1);
+  }
+
+  /** Retries a failed job. Resolves to false if there is none. */
+  async retry(queue: string, id: string): Promise<boolean> {
+    const own = queuesOf(this.#scope).get(queue);
+    if (own) return await own.retry(id);
+    const server = (await this.#findOthers()).get(queue);
+    if (server === undefined) return false;
+    const request = { queue, id, changes: {} };
+    return await this.#scope.request(server, "retry", request) === true;
+  }
+
+  /** Returns the queues that only other nodes have, each with the node that has answered first. */
+  async #findOthers(): Promise<ReadonlyMap<string, string>> {
+    const own = queuesOf(this.#scope);
+    const servers = new Map<string, string>();
+    const replies = this.#scope.requestMany("queues", undefined, {
+      timeout: TIMEOUT,
+    });
+    for await (const { from, data } of replies) {
+      for (const name of listIn(data, MAX_QUEUES).map((one) => textIn(one))) {
+        const isNew = !own.has(name) && !servers.has(name);
+        if (isNew && servers.size < MAX_QUEUES) servers.set(name, from);
+      }
+    }
+    return servers;
+  }
 }
 
-/** Starts a failed job again. Resolves to false if there is none. */
-export async function retryJob(
-  node: { readonly cluster: string; readonly id: string },
+async function viewOf(
   name: string,
-  id: string,
-): Promise<boolean> {
-  return await queuesOf(node).get(name)?.retry(id) ?? false;
+  summary: Promise<QueueSummary>,
+): Promise<QueueView> {
+  const found = await within(TIMEOUT, summary);
+  return { name, counts: null, stats: null, failed: [], ...found };
+}
+
+function readSummary(reply: unknown): QueueSummary {
+  const { counts, stats, failed } = fieldsOf(reply);
+  const { delayed, paused, oldestWait } = fieldsOf(stats);
+  return {
+    counts: Object.fromEntries(
+      COUNTS.map((state) => [state, numberIn(fieldsOf(counts)[state])]),
+    ),
+    stats: stats
+      ? {
+        delayed: numberIn(delayed),
+        paused: paused === true,
+        oldestWait: numberIn(oldestWait),
+      }
+      : null,
+    failed: listIn(failed, MAX_FAILED).map(fieldsOf).map(({ id, error }) => ({
+      id: textIn(id, MAX_ID),
+      error: textIn(error, MAX_ERROR),
+    })),
+  };
 }

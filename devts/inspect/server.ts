@@ -1,7 +1,7 @@
-/** Serves the live page from the command line. `node:http` works in all runtimes. */
+/** Serves the dashboard from the command line. `node:http` works in all runtimes. */
 import type { Node } from "@devts/node";
 import { createServer, type IncomingMessage } from "node:http";
-import { inspect } from "./mod.ts";
+import { inspect, type InspectOptions } from "./mod.ts";
 
 /** A web server on this machine. Disposing it closes all connections. */
 export interface PageServer extends Disposable {
@@ -9,12 +9,13 @@ export interface PageServer extends Disposable {
   readonly url: string;
 }
 
-/** Serves the handler of a node to programs and browsers on this machine. */
+/** Serves the handler of a node to clients on this machine. */
 export async function servePage<E extends object>(
   node: Node<E>,
   port: number,
+  options: InspectOptions = {},
 ): Promise<PageServer> {
-  const handler = inspect(node);
+  const handler = inspect(node, options);
   const server = createServer(async (message, reply) => {
     // A rejection would end the process.
     const { status, headers, body } = await answer(handler, message)
@@ -45,9 +46,16 @@ async function answer(
   { status: number; headers: Iterable<[string, string]>; body: string }
 > {
   const host = `http://${headers.host ?? "localhost"}`;
+  const passed = {
+    authorization: headers.authorization ?? "",
+    "x-devts": String(headers["x-devts"] ?? ""),
+  };
   let request: Request;
   try {
-    request = new Request(url.startsWith("/") ? host + url : url, { method });
+    request = new Request(url.startsWith("/") ? host + url : url, {
+      method,
+      headers: passed,
+    });
   } catch {
     return { status: 400, headers: [], body: "The request is malformed.\n" };
   }

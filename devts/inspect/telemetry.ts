@@ -1,6 +1,6 @@
 /**
  * Traces and metrics of a node by OpenTelemetry, as middleware. The API is an argument, so that
- * programs without OpenTelemetry do not depend on it.
+ * applications without OpenTelemetry do not depend on it.
  *
  * Names follow the semantic conventions for messaging. The context travels in the headers of an
  * event (`traceparent`), which nodes without this middleware ignore.

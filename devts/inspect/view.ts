@@ -1,20 +1,26 @@
 /**
- * The view of a node: its data on the live page.
+ * The view of a node: its data on the dashboard.
  *
- * Each inspected node sends its view to the others on request, as a JSON text. Views of other
- * nodes are read field by field: strings and lists are cut, and everything else is dropped.
+ * Each inspected node sends its view to the others on request, as JSON. Views of other
+ * nodes are read field by field: strings and arrays are cut, and everything else is dropped.
  */
 import { type Node, type NodeCounters, nodeReport } from "@devts/node";
+import {
+  type Fields,
+  fieldsOf,
+  listIn,
+  MAX_LISTED,
+  numberIn,
+  textIn,
+} from "./fields.ts";
 
-/** Maximum number of entries of each list, and of characters of a string. */
+/** Maximum number of links, and of largest keys. */
 const MAX_LINKS = 1_024;
-const MAX_LISTED = 100;
 const MAX_LARGEST = 10;
-const MAX_TEXT = 500;
 /** Time after which a failure is no longer shown, in ms. */
 const MAX_AGE = 3_600_000;
 
-/** The counters on the page. */
+/** The counters on the dashboard. */
 const SHOWN = [
   "sent",
   "received",
@@ -54,6 +60,10 @@ export interface NodeView {
     readonly hash: string;
     readonly isStale: boolean;
   }[];
+  /** The highest number of voters that one of its features does not reach. */
+  readonly missingVoters: number;
+  /** `true` while it cannot use its database. */
+  readonly isDatabaseDown: boolean;
   /** What the node does for each class of objects. */
   readonly objects: readonly {
     readonly name: string;
@@ -61,8 +71,12 @@ export interface NodeView {
     readonly partitions: number;
     readonly owned: number;
     readonly ownerless: number;
-    /** Number of its partitions whose calls wait for copies on other nodes. */
+    /** Number of its partitions whose calls wait for a majority of the replicas. */
     readonly blocked: number;
+    /** Number of its partitions with fewer replicas than configured. */
+    readonly underReplicated: number;
+    /** `true` while a move or a restore refuses calls. */
+    readonly isFrozen: boolean;
     /** Number of objects in memory. */
     readonly objects: number;
     /** Number of its calls without an answer. */
@@ -98,6 +112,15 @@ export function viewOf<E extends object>(node: Node<E>): NodeView {
       similar,
     })),
     states: report.states.slice(0, MAX_LISTED),
+    missingVoters: Math.max(
+      0,
+      ...report.behaviours.map(({ counters }) =>
+        numberIn(counters["missingVoters"])
+      ),
+    ),
+    isDatabaseDown: report.behaviours.some(({ counters }) =>
+      counters["databaseUp"] === 0
+    ),
     objects: report.behaviours
       .filter(({ counters }) => "ownedPartitions" in counters)
       .slice(0, MAX_LISTED)
@@ -107,6 +130,8 @@ export function viewOf<E extends object>(node: Node<E>): NodeView {
         owned: numberIn(counters["ownedPartitions"]),
         ownerless: numberIn(counters["partitionsWithoutOwner"]),
         blocked: numberIn(counters["partitionsWithoutCopies"]),
+        underReplicated: numberIn(counters["underReplicatedPartitions"]),
+        isFrozen: counters["frozen"] === 1,
         objects: numberIn(counters["objects"]),
         waiting: numberIn(counters["waitingCalls"]),
         largest: largest.map(({ key, size }) => [key, size] as const),
@@ -131,10 +156,7 @@ export function readView(text: unknown): NodeView | null {
     counters: countersIn(fieldsOf(view["counters"])),
     links: listIn(view["links"], MAX_LINKS).map((link) => {
       const [to, state, queued, roundTrip] = Array.isArray(link) ? link : [];
-      return [
-        ...[textIn(to), textIn(state)] as const,
-        ...[numberIn(queued), numberIn(roundTrip)] as const,
-      ];
+      return [textIn(to), textIn(state), numberIn(queued), numberIn(roundTrip)];
     }),
     lost: listIn(view["lost"]).map(fieldsOf).map(({ id, why }) => ({
       id: textIn(id),
@@ -155,6 +177,8 @@ export function readView(text: unknown): NodeView | null {
       hash: textIn(hash),
       isStale: isStale === true,
     })),
+    missingVoters: numberIn(view["missingVoters"]),
+    isDatabaseDown: view["isDatabaseDown"] === true,
     objects: listIn(view["objects"]).map(fieldsOf).map((
       {
         name,
@@ -162,6 +186,8 @@ export function readView(text: unknown): NodeView | null {
         owned,
         ownerless,
         blocked,
+        underReplicated,
+        isFrozen,
         objects,
         waiting,
         largest,
@@ -172,6 +198,8 @@ export function readView(text: unknown): NodeView | null {
       owned: numberIn(owned),
       ownerless: numberIn(ownerless),
       blocked: numberIn(blocked),
+      underReplicated: numberIn(underReplicated),
+      isFrozen: isFrozen === true,
       objects: numberIn(objects),
       waiting: numberIn(waiting),
       largest: listIn(largest, MAX_LARGEST).map((one) => {
@@ -209,31 +237,13 @@ function lostNodes<E extends object>(
   return lost;
 }
 
-/** Returns true if the way to a node has failed within the last hour. */
+/** Returns true if the route to a node has failed within the last hour. */
 export function hasFailedRecently<E extends object>(
   node: Node<E>,
   id: string,
 ): boolean {
   const { lastError } = node.explain(id);
   return lastError !== null && lastError.age < MAX_AGE;
-}
-
-type Fields = { readonly [name: string]: unknown };
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === "object" && value !== null ? { ...value } : {};
-}
-
-function textIn(value: unknown): string {
-  return typeof value === "string" ? value.slice(0, MAX_TEXT) : "";
-}
-
-function numberIn(value: unknown): number {
-  return typeof value === "number" && Number.isFinite(value) ? value : 0;
-}
-
-function listIn(value: unknown, max = MAX_LISTED): readonly unknown[] {
-  return Array.isArray(value) ? value.slice(0, max) : [];
 }
 
 function countersIn(counters: Fields): NodeView["counters"] {

@@ -1,9 +1,11 @@
 /**
- * Lets the command line control the queues of a cluster. Its node has neither the storage nor the options of a
+ * Lets the command line and the dashboard control the queues of a cluster. Their node may have neither the storage nor the options of a
  * queue, so it asks a node that has.
  */
 import type { Scope } from "@devts/node";
 import { internalsOf, quoted } from "@devts/node/internal";
+import type { AnyQueue } from "./queues.ts";
+import { type QueueSummary, summarize } from "./summary.ts";
 import type {
   AddOptions,
   Job,
@@ -20,15 +22,18 @@ const SERVICE = "devts.jobs";
 const ROOM = 8_192;
 
 type AnyJob = Job<unknown, unknown>;
-type Commanded = Pick<
-  Jobs<unknown, unknown>,
-  "stats" | "list" | "get" | "add" | "retry" | "remove" | "pause" | "resume"
->;
+type Commanded =
+  & Pick<
+    Jobs<unknown, unknown>,
+    "stats" | "list" | "get" | "add" | "retry" | "remove" | "pause" | "resume"
+  >
+  & AnyQueue;
 
 /** The requests of the command line. The methods of the queue check the arguments. */
 export interface CommandEvents {
   queues(): string[];
   stats(request: { queue: string }): QueueStats;
+  summary(request: { queue: string }): QueueSummary;
   /** Returns as many jobs as fit into a reply. */
   list(
     request: { queue: string; state: JobFilter; options: ListOptions },
@@ -86,6 +91,7 @@ function serve({ scope, queues }: CommandService): void {
   };
   scope.on("queues", () => [...queues.keys()]);
   scope.on("stats", ({ queue }, { from }) => find(queue, from).stats());
+  scope.on("summary", ({ queue }, { from }) => summarize(find(queue, from)));
   scope.on("get", ({ queue, id }, { from }) => find(queue, from).get(id));
   scope.on(
     "add",

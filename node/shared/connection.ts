@@ -51,6 +51,16 @@ export function connectionOf(
   return internalsOf(scope).node.shared(storage[CONNECT]);
 }
 
+/** Counters of the connection of a node to a shared storage. They are in `/metrics`. */
+export interface ConnectionCounters {
+  /** 0 during an outage, and otherwise 1. */
+  readonly databaseUp: number;
+  /** Duration of the current outage, in ms. */
+  readonly outageTime: number;
+  /** Number of heartbeats that the storage has not recorded. */
+  readonly failedHeartbeats: number;
+}
+
 /** A node's connection to a shared storage. It does no I/O before its first use. */
 export class SharedConnection implements Discoverer {
   readonly backend: SharedBackend;
@@ -110,6 +120,15 @@ export class SharedConnection implements Discoverer {
   /** Why the storage cannot be used now; `null` if it can. */
   get outage(): Outage | null {
     return this.#failure ?? this.backend.outage;
+  }
+
+  get counters(): ConnectionCounters {
+    const { outage } = this;
+    return {
+      databaseUp: Number(outage === null),
+      outageTime: outage ? this.#scope.clock.now() - outage.since : 0,
+      failedHeartbeats: this.roster.failures,
+    };
   }
 
   /** Returns why calls to a node get no answer, if the storage is the cause or shows it. */

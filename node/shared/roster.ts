@@ -30,6 +30,8 @@ export interface RunningNode extends Omit<Heartbeat, "age"> {
 export class Roster {
   /** Names this run of the node. */
   readonly run: string;
+  /** Number of heartbeats that the storage has not recorded. */
+  failures = 0;
   readonly #scope: Scope;
   readonly #node: NodeInternals;
   readonly #backend: SharedBackend;
@@ -89,6 +91,7 @@ export class Roster {
     const asked = clock.now();
     const addresses = this.#node.addressesAt(() => this.#backend.ips());
     const answer = await this.#backend.heartbeat(this.run, addresses);
+    if (answer === null) this.failures++;
     if (answer === null || signal.aborted) return false;
     if (asked - this.#last > 2.5 * INTERVAL) this.#since = asked;
     this.#last = asked;

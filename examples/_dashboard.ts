@@ -1,8 +1,8 @@
 // deno-lint-ignore-file no-console -- prints its result
 
 /**
- * `deno run -A examples/_live_page.ts` takes the picture `docs/live-page.png` of a small, busy cluster.
- * It needs Chromium.
+ * `deno run -A examples/_dashboard.ts` takes the picture `docs/dashboard.png` of a small, busy cluster.
+ * It needs Chromium. The arguments `FILE WIDTH` take another one, as of a phone.
  *
  * @module
  */
@@ -16,17 +16,16 @@ import { memoryStorage } from "@devts/devts/storage";
 import { setTimeout as pause } from "node:timers/promises";
 import { findChromium, openPage } from "./_chromium.ts";
 
-const PICTURE = "docs/live-page.png";
+const [PICTURE = "docs/dashboard.png", WIDTH = "920"] = Deno.args;
 const VOTERS = ["app-0", "app-1", "app-2"];
 const CREDENTIAL = crypto.randomUUID();
-/** Width of the picture, in pixels. */
-const WIDTH = 920;
 /** Time for which the page measures rates before the picture is taken, in ms. */
 const MEASURING = 12_000;
 
 class Room extends KeyedObject {
   say(line: string): void {
-    this.store.append("line/", line);
+    this.store.set("last", { line, at: new Date() });
+    this.store.set("lines", (this.store.get<number>("lines") ?? 0) + 1);
   }
 }
 
@@ -60,7 +59,11 @@ async function pictureOf(url: string): Promise<Uint8Array> {
   const flags = ["--hide-scrollbars", `--window-size=${WIDTH},800`];
   await using browser = await openPage(chromium, url, flags);
   await pause(MEASURING);
-  return await browser.picture();
+  await browser.until(
+    `((key) => key && (key.click(), true))([...document.querySelectorAll(".key")].find((one) => one.textContent === "lobby"))`,
+  );
+  await browser.until(`document.querySelector("#rows td")`);
+  return await browser.picture(Number(WIDTH));
 }
 
 const first = await serve("app-0");
@@ -77,7 +80,7 @@ const work = all.map(async ({ node, rooms, mails }) => {
   for (let i = 0; isBusy; i++) {
     await node.emit("order.new", i);
     await node.call("price", "tea");
-    await rooms.get(`room ${i % 4}`).say("hello");
+    await rooms.get(i % 2 ? "lobby" : "support").say("hello");
     if (i % 12 === 0) await mails.add("bob@example.com");
     await pause(70);
   }
@@ -89,7 +92,10 @@ const server = Deno.serve(options, (request) => {
   return first.page(new Request(request.url, { headers }));
 });
 const picture = await pictureOf(`http://127.0.0.1:${server.addr.port}/`);
-await Deno.writeFile(new URL(`../${PICTURE}`, import.meta.url), picture);
+await Deno.writeFile(
+  new URL(PICTURE, new URL("../", import.meta.url)),
+  picture,
+);
 console.log(PICTURE);
 isBusy = false;
 await Promise.all([...work, server.shutdown()]);

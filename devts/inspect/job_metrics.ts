@@ -1,0 +1,82 @@
+/**
+ * Metrics of the queues of a node. Only the owner of a queue reports its jobs, and each worker its own
+ * attempts, so that a sum over all nodes counts everything once.
+ */
+import { type AttemptMetrics, DURATION_BOUNDS } from "../jobs/metrics.ts";
+import type { AnyQueue } from "../jobs/queues.ts";
+import type { JobStatus, QueueStats } from "../jobs/types.ts";
+import { counter, family, gauge, type Sample } from "./prometheus.ts";
+import { within } from "./within.ts";
+
+/** Time for the figures of a queue, in ms. Prometheus gives a scrape 10 s. */
+const TIMEOUT = 3_000;
+const STATES: readonly JobStatus[] = [
+  "ready",
+  "delayed",
+  "running",
+  "done",
+  "failed",
+  "cancelled",
+];
+
+/** Returns the metrics of queues. One that does not answer in time has no gauges. */
+export async function jobMetrics(
+  queues: ReadonlyMap<string, AnyQueue>,
+): Promise<string> {
+  const all = [...queues];
+  const answers = await Promise.all(all.map(async ([name, queue]) => {
+    const isOwner = queue.counters.ownedPartitions > 0;
+    const stats = isOwner ? await within(TIMEOUT, queue.stats()) : null;
+    return stats ? [[name, stats] as const] : [];
+  }));
+  const owned = answers.flat();
+  const each = (value: (stats: QueueStats) => number): Sample[] =>
+    owned.map(([queue, stats]) => [{ queue }, value(stats)]);
+  return [
+    gauge(
+      "jobs",
+      "Jobs by state, in the queues that this node owns.",
+      owned.flatMap(([queue, stats]) =>
+        STATES.map((state): Sample => [{ queue, state }, stats[state]])
+      ),
+    ),
+    gauge(
+      "jobs_oldest_wait_seconds",
+      "Time for which the oldest ready job has waited for a worker.",
+      each(({ oldestWait }) => oldestWait / 1_000),
+    ),
+    gauge(
+      "jobs_paused",
+      "1 while the queue is paused.",
+      each(({ paused }) => Number(paused)),
+    ),
+    counter(
+      "job_attempts",
+      "Attempts of the workers of this node, by outcome.",
+      all.flatMap(([queue, { metrics }]) =>
+        Object.entries(metrics.ends).map((
+          [outcome, count],
+        ): Sample => [{ queue, outcome }, count])
+      ),
+    ),
+    family(
+      "histogram",
+      "devts_job_duration_seconds",
+      "Duration of the attempts of the workers of this node.",
+      all.flatMap(([queue, { metrics }]) => durationSamples(queue, metrics)),
+    ),
+  ].join("");
+}
+
+function durationSamples(queue: string, metrics: AttemptMetrics): Sample[] {
+  let count = 0;
+  const buckets = DURATION_BOUNDS.map((bound, at): Sample => {
+    const le = bound === Infinity ? "+Inf" : String(bound / 1_000);
+    return [{ queue, le }, count += metrics.durations[at] ?? 0, "_bucket"];
+  });
+  return [
+    ...buckets,
+    [{ queue }, metrics.totalDuration / 1_000, "_sum"],
+    [{ queue }, count, "_count"],
+  ];
+}

@@ -1,0 +1,173 @@
+/** The metrics of jobs and storage, and the alert rules on them. */
+import { createNode } from "@devts/devts";
+import { inspect } from "@devts/devts/inspect";
+import { jobs } from "@devts/devts/jobs";
+import { KeyedObject, objects } from "@devts/node/objects";
+import { memoryStorage, type Storage } from "@devts/node/storage";
+import { systemClock } from "@devts/routing/clock";
+import { assert, assertEquals } from "@std/assert";
+import { fileURLToPath } from "node:url";
+import { MemoryDatabase } from "../../node/shared/_memory.ts";
+import { sharedStorage } from "../../node/shared/connection.ts";
+import { pass, passFor } from "../../node/tests/_support.ts";
+import { virtualWorld } from "../../node/tests/_world.ts";
+import { metricsOf } from "./metrics.ts";
+import { viewOf } from "./view.ts";
+
+const RULES = new URL("../../docs/runbooks/alerts.yml", import.meta.url);
+
+class Room extends KeyedObject {}
+
+function storageOf(database: MemoryDatabase): Storage {
+  return sharedStorage("database", (context) => database.connect(context));
+}
+
+/** Returns the values of the samples that start with a string. */
+function valuesOf(metrics: string, start: string): number[] {
+  return metrics.split("\n").filter((line) => line.startsWith(start))
+    .map((line) => Number(line.split(" ").at(-1)));
+}
+
+/** Runs promtool. Returns its complaints, or `null` if it is not installed. */
+async function promtool(args: string[], input = ""): Promise<string | null> {
+  try {
+    const child = new Deno.Command("promtool", {
+      args,
+      stdin: "piped",
+      stdout: "piped",
+      stderr: "piped",
+    }).spawn();
+    await new Blob([input]).stream().pipeTo(child.stdin);
+    const { success, stdout, stderr } = await child.output();
+    return success ? "" : await new Blob([stdout, stderr]).text();
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return null;
+    throw error;
+  }
+}
+
+Deno.test("the metrics of three servers count each job once, and show a missing server", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const voters = ["a", "b", "c"];
+  const nodes = voters.map((id) => world.add(id).node);
+  for (const node of nodes) {
+    await passFor(clock, node.listen(`memory://${node.id}`));
+    if (node.id !== "a") await passFor(clock, node.join("memory://a"));
+  }
+  const queues = nodes.map((node) =>
+    node.use(
+      "mails",
+      jobs<string>({
+        voters,
+        storage: memoryStorage(),
+        attempts: 2,
+        backoff: 1,
+      }),
+    )
+  );
+  const [mails] = queues;
+  assert(mails);
+  const scrape = async (): Promise<string> =>
+    (await passFor(clock, Promise.all(nodes.map(metricsOf)))).join("");
+  const work = mails.work((to) => {
+    if (to === "bad") throw new Error("no such address");
+  });
+  const ids = await passFor(
+    clock,
+    mails.addMany([{ data: "bad" }, { data: "good" }]),
+  );
+  await passFor(clock, Promise.allSettled(ids.map((id) => mails.result(id))));
+  await passFor(clock, Promise.resolve(work[Symbol.asyncDispose]()));
+  await passFor(
+    clock,
+    mails.addMany([{ data: "" }, { data: "", id: "never" }]),
+  );
+  await passFor(clock, mails.cancel("never"));
+  await pass(clock, 5_000);
+
+  const metrics = await scrape();
+  // ready, delayed, running, done, failed, cancelled
+  assertEquals(valuesOf(metrics, "devts_jobs{"), [1, 0, 0, 1, 1, 1]);
+  const waits = valuesOf(metrics, "devts_jobs_oldest_wait_seconds{");
+  assertEquals(waits.map(Math.round), [5]);
+  const retries = 'devts_job_attempts_total{queue="mails",outcome="retried"}';
+  assertEquals(valuesOf(metrics, retries), [1, 0, 0]);
+  const all = 'devts_job_duration_seconds_bucket{queue="mails",le="+Inf"}';
+  assertEquals(valuesOf(metrics, all), [3, 0, 0]);
+  assertEquals(valuesOf(metrics, "devts_under_replicated"), [0, 0, 0]);
+  assertEquals(valuesOf(metrics, "devts_missing_voters"), [0, 0, 0]);
+
+  const other = queues.findLastIndex(({ counters }) =>
+    counters.ownedPartitions === 0
+  );
+  for (const node of nodes.splice(other, 1)) await passFor(clock, node.close());
+  await pass(clock, 5_000);
+  const later = await scrape();
+  assertEquals(valuesOf(later, "devts_under_replicated").sort(), [0, 1]);
+  assertEquals(valuesOf(later, "devts_missing_voters"), [1, 1]);
+  const views = nodes.map(viewOf);
+  assertEquals(views.map(({ missingVoters }) => missingVoters), [1, 1]);
+  assertEquals(views.map(({ objects }) => objects[0]?.underReplicated).sort(), [
+    0,
+    1,
+  ]);
+});
+
+Deno.test("the metrics say whether the database answers", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const database = new MemoryDatabase(clock);
+  const { node } = world.add("a");
+  const rooms = node.use(
+    "rooms",
+    objects(Room, { storage: storageOf(database) }),
+  );
+  await passFor(clock, rooms.ready);
+  const read = async (name: string): Promise<number | undefined> =>
+    valuesOf(await metricsOf(node), `devts_database_${name}`)[0];
+  assertEquals([await read("up"), await read("failed")], [1, 0]);
+  database.cutOff.add("a");
+  await pass(clock, 10_000);
+  assertEquals([await read("up"), viewOf(node).isDatabaseDown], [0, true]);
+  assert(Number(await read("outage_seconds")) > 5);
+  assert(Number(await read("failed")) > 0);
+  database.cutOff.clear();
+  await pass(clock, 5_000);
+  assertEquals([await read("up"), await read("outage")], [1, 0]);
+});
+
+/** Returns the response of `/metrics` of a node with a database, objects and a queue. */
+async function allMetrics(): Promise<string> {
+  const database = new MemoryDatabase(systemClock());
+  await using node = createNode({
+    cluster: "test",
+    logLevel: "none",
+    storage: storageOf(database),
+  });
+  await node.use("rooms", objects(Room)).ready;
+  await node.use("mails", jobs()).add(1);
+  await node.emit("order");
+  const request = new Request("http://localhost/metrics");
+  const info = { remoteAddr: { hostname: "127.0.0.1" } };
+  return await (await inspect(node)(request, info)).text();
+}
+
+Deno.test("the alert rules name only metrics that exist", async () => {
+  const metrics = await allMetrics();
+  const names = (await Deno.readTextFile(RULES)).match(/devts_\w+/g) ?? [];
+  assert(names.length > 0);
+  assertEquals(
+    names.filter((name) => !metrics.includes(`# TYPE ${name} `)),
+    [],
+  );
+});
+
+Deno.test({
+  name: "promtool accepts the metrics and the alert rules",
+  ignore: await promtool(["--version"]) === null,
+  async fn() {
+    assertEquals(await promtool(["check", "metrics"], await allMetrics()), "");
+    assertEquals(await promtool(["check", "rules", fileURLToPath(RULES)]), "");
+  },
+});

@@ -1,0 +1,66 @@
+# Alert rules for Prometheus. Add this file to `rule_files`, and adjust the times to your service.
+groups:
+  - name: devts
+    rules:
+      - alert: DevtsDatabaseDown
+        expr: devts_database_up == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the database"
+          description: Calls and jobs wait. The log of the server has the cause.
+      - alert: DevtsPartitionsUnavailable
+        expr: devts_partitions_without_owner > 0 or devts_partitions_without_quorum > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Keys of {{ $labels.behaviour }} are unavailable on {{ $labels.instance }}"
+          description: Start the missing servers, or repair the network between them.
+      - alert: DevtsFrozen
+        expr: devts_frozen == 1
+        for: 30m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.behaviour }} refuses calls"
+          description: Finish the move or the restore, or run `devts unfreeze`.
+      - alert: DevtsUnderReplicated
+        expr: devts_under_replicated_partitions > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.behaviour }} on {{ $labels.instance }} lack replicas"
+          description: Start the missing server, or retire it with `devts remove`.
+      - alert: DevtsVotersMissing
+        expr: max without (behaviour) (devts_missing_voters) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach {{ $value }} voters"
+          description: Another failure may stop the cluster. Start them, or check the network.
+      # The owner of a queue changes with each deploy, which must not reset `for`.
+      - alert: DevtsJobsWaiting
+        expr: max by (job, namespace, queue) (devts_jobs_oldest_wait_seconds unless devts_jobs_paused == 1) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A job of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"
+          description: Check that workers run, and add some if they are all busy.
+      - alert: DevtsJobsFailed
+        expr: max by (job, namespace, queue) (devts_jobs{state="failed"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.queue }} has {{ $value }} failed jobs"
+          description: "`devts jobs list {{ $labels.queue }} failed` shows them. Retry or remove each."
+      - alert: DevtsEventsLost
+        expr: increase(devts_dropped_total[10m]) > 0 or increase(devts_missed_total[10m]) > 0 or increase(devts_deliveries_failed_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has lost events"
+          description: Look for a slow node or a broken link on the dashboard.
+      - alert: DevtsHandlerErrors
+        expr: increase(devts_handler_errors_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Handlers throw on {{ $labels.instance }}"
+          description: The log of the server has the errors.
