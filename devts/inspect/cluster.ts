@@ -1,5 +1,6 @@
 /** Collects the views of all inspected nodes. */
 import type { Behaviour, Node } from "@devts/node";
+import type { Clock } from "@devts/routing";
 import { type Bench, type BenchEvents, benchOf } from "./speed.ts";
 import { ClusterQueues, type QueueView } from "./queues.ts";
 import { hasFailedRecently, type NodeView, readView, viewOf } from "./view.ts";
@@ -51,6 +52,7 @@ interface Inspector {
   readonly read: ClusterReader;
   readonly queues: ClusterQueues;
   readonly bench: Bench;
+  readonly clock: Clock;
 }
 
 // A node has one behaviour, however many handlers serve it.
@@ -96,7 +98,7 @@ function inspectorBehaviour<E extends object>(
       readAt = now;
       return last = readNow();
     };
-    return { read, queues, bench: benchOf(scope) };
+    return { read, queues, bench: benchOf(scope), clock: scope.clock };
   };
 }
 

@@ -15,7 +15,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { passFor, passUntil } from "../../node/tests/_support.ts";
+import { pass, passFor, passUntil } from "../../node/tests/_support.ts";
 import { virtualWorld } from "../../node/tests/_world.ts";
 import { servePage } from "./server.ts";
 import { viewOf } from "./view.ts";
@@ -27,6 +27,11 @@ const local = { remoteAddr: { hostname: "127.0.0.1" } };
 function nodeOf(options: Partial<NodeOptions> = {}): Node {
   const transport = memory();
   return createNode({ cluster: "test", transport, logger: silent, ...options });
+}
+
+/** Returns a function that lets virtual time pass until a promise settles, which may also await real I/O. */
+function waiterOf({ clock }: ReturnType<typeof virtualWorld>) {
+  return <T>(promise: Promise<T>): Promise<T> => passFor(clock, promise, 1e9);
 }
 
 /** Requests a route from this machine. */
@@ -89,17 +94,19 @@ Deno.test("without a credential, only this machine gets an answer", async () => 
   }
 });
 
-Deno.test("with a credential, the page can retry failed jobs", async () => {
-  await using node = nodeOf();
+Deno.test("with a credential, the dashboard can retry failed jobs", async () => {
+  await using world = virtualWorld();
+  const wait = waiterOf(world);
+  const { node } = world.add("a");
   const registers = memoryRegisters();
   const storage = memoryStorage();
   const queue = node.use("mails", jobs({ registers, storage, attempts: 1 }));
   queue.work(() => {
     throw new Error("no paper");
   });
-  await queue.add(1, { id: "order/7" });
-  await assertRejects(() => queue.result("order/7"));
-  const cluster = JSON.parse(await get(inspect(node), "/cluster"));
+  await wait(queue.add(1, { id: "order/7" }));
+  await assertRejects(() => wait(queue.result("order/7")));
+  const cluster = JSON.parse(await wait(get(inspect(node), "/cluster")));
   assertEquals(cluster.canRetry, false);
   const [{ name, counts, failed: [job] }] = cluster.queues;
   assertEquals([name, job.id], ["mails", "order/7"]);
@@ -120,7 +127,7 @@ Deno.test("with a credential, the page can retry failed jobs", async () => {
     const handler = inspect(node, credential ? { credential } : {});
     const url = `http://localhost/retry/mails/${encodeURIComponent(job)}`;
     const request = new Request(url, { method: "POST", headers });
-    return (await handler(request, local)).status;
+    return (await wait(handler(request, local))).status;
   };
   const authorization = `Basic ${btoa(`:${CREDENTIAL}`)}`;
   const headers = { authorization, "x-devts": "retry" };
@@ -135,23 +142,24 @@ Deno.test("with a credential, the page can retry failed jobs", async () => {
 });
 
 Deno.test("a node without queues shows and retries those of others, and no cancelled job counts as failed", async () => {
-  const transport = memory();
-  await using server = nodeOf({ transport, storage: memoryStorage() });
-  await using node = nodeOf({ transport });
-  const queue = server.use("mails", jobs({ attempts: 1 }));
-  await queue.add(1, { id: "cancelled" });
-  await queue.cancel("cancelled");
-  queue.work((data) => {
-    if (data === "private") throw new Error("no paper");
+  await using world = virtualWorld();
+  const wait = waiterOf(world);
+  const { node: server } = world.add("server");
+  const { node } = world.add("laptop");
+  const stored = { registers: memoryRegisters(), storage: memoryStorage() };
+  const queue = server.use("mails", jobs({ ...stored, attempts: 1 }));
+  await wait(queue.add(1, { id: "cancelled" }));
+  await wait(queue.cancel("cancelled"));
+  queue.work(() => {
+    throw new Error("no paper");
   });
-  await assertRejects(async () =>
-    queue.result(await queue.add("private", { id: "7" }))
-  );
-  await queue.pause();
-  await node.join(await server.listen("memory://server"));
-  await node.ready({ handles: "devts.jobs/summary" });
+  await wait(queue.add(2, { id: "7" }));
+  await assertRejects(() => wait(queue.result("7")));
+  await wait(queue.pause());
+  await wait(node.join(await wait(server.listen("memory://server"))));
+  await wait(node.ready({ handles: "devts.jobs/summary" }));
   const queuesOf = async (one: Node) =>
-    JSON.parse(await get(inspect(one), "/cluster")).queues;
+    JSON.parse(await wait(get(inspect(one), "/cluster"))).queues;
   const [{ counts, failed, stats }] = await queuesOf(node);
   const [own] = await queuesOf(server);
   assertEquals([counts, failed], [own.counts, own.failed]);
@@ -159,12 +167,12 @@ Deno.test("a node without queues shows and retries those of others, and no cance
 
   using page = await servePage(node, 0, { credential: CREDENTIAL });
   const headers = { authorization: `Bearer ${CREDENTIAL}`, "x-devts": "retry" };
-  const response = await fetch(`${page.url}retry/mails/7`, {
+  const response = await wait(fetch(`${page.url}retry/mails/7`, {
     method: "POST",
     headers,
-  });
+  }));
   assertEquals(await response.text(), "Retried.\n");
-  assertEquals((await queue.get("7"))?.state, "waiting");
+  assertEquals((await wait(queue.get("7")))?.state, "waiting");
 });
 
 Deno.test("rows need a credential, come in pages, and are hidden for sessions", async () => {
@@ -327,22 +335,23 @@ Deno.test("members with any metadata are listed", async () => {
 });
 
 Deno.test("each node shows what other nodes report, and ignores malformed reports", async () => {
-  const transport = memory();
-  await using one = nodeOf({ transport, id: "one" });
-  await using two = nodeOf({ transport, id: "two" });
-  await using liar = nodeOf({ transport, id: "liar" });
+  await using world = virtualWorld();
+  const wait = waiterOf(world);
+  const { node: one } = world.add("one");
+  const { node: two } = world.add("two");
+  const { node: liar } = world.add("liar");
   const handler = inspect(one);
   inspect(two);
   liar.use("inspect", (scope) => {
     scope.on("view", () => '{"links":[1,null,["one"]],"events":{},"lost":7}');
   });
   one.on("order.new", () => {});
-  const address = await one.listen("memory://one");
-  await Promise.all([two.join(address), liar.join(address)]);
-  await one.ready({ members: 2, handles: "inspect/view" });
-  await two.ready({ handles: "order.new" });
-  await two.emit("ordr.new");
-  const { nodes, links } = JSON.parse(await get(handler, "/cluster"));
+  const address = await wait(one.listen("memory://one"));
+  await wait(Promise.all([two.join(address), liar.join(address)]));
+  await wait(one.ready({ members: 2, handles: "inspect/view" }));
+  await wait(two.ready({ handles: "order.new" }));
+  await wait(two.emit("ordr.new"));
+  const { nodes, links } = JSON.parse(await wait(get(handler, "/cluster")));
   assert(links.length >= 4);
   const events = nodes.map((
     { id, view }: { id: string; view: { events: unknown } },
@@ -370,6 +379,17 @@ Deno.test("links that a router has closed are no problem if there is a route", a
     nodes.some(({ id }) => node.explain(id).lastError !== null);
   await passUntil(clock, () => nodes.some(hasClosed));
   for (const node of nodes) assertEquals(viewOf(node).lost, []);
+});
+
+Deno.test("a dashboard of a cluster without queues causes no warnings", async () => {
+  await using world = virtualWorld();
+  const wait = waiterOf(world);
+  const { node } = world.add("a");
+  await wait(node.listen("memory://a"));
+  await wait(world.add("b").node.join("memory://a"));
+  const { queues } = JSON.parse(await wait(get(inspect(node), "/cluster")));
+  await pass(world.clock, 30_000);
+  assertEquals([queues, viewOf(node).warnings], [[], []]);
 });
 
 Deno.test("a closed node is reported as such", async () => {
@@ -401,7 +421,7 @@ Deno.test("the metrics of a node with 100 peers take less than 100 KB", async ()
   await Promise.all(peers.map((peer) => peer.close()));
 });
 
-Deno.test("the server of the page survives malformed requests", async () => {
+Deno.test("the server of the dashboard survives malformed requests", async () => {
   await using node = nodeOf();
   using server = await servePage(node, 0);
   const port = Number(new URL(server.url).port);

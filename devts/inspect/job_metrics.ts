@@ -2,6 +2,7 @@
  * Metrics of the queues of a node. Only the owner of a queue reports its jobs, and each worker its own
  * attempts, so that a sum over all nodes counts everything once.
  */
+import type { Clock } from "@devts/routing";
 import { type AttemptMetrics, DURATION_BOUNDS } from "../jobs/metrics.ts";
 import type { AnyQueue } from "../jobs/queues.ts";
 import type { JobStatus, QueueStats } from "../jobs/types.ts";
@@ -22,11 +23,12 @@ const STATES: readonly JobStatus[] = [
 /** Returns the metrics of queues. One that does not answer in time has no gauges. */
 export async function jobMetrics(
   queues: ReadonlyMap<string, AnyQueue>,
+  clock: Clock,
 ): Promise<string> {
   const all = [...queues];
   const answers = await Promise.all(all.map(async ([name, queue]) => {
     const isOwner = queue.counters.ownedPartitions > 0;
-    const stats = isOwner ? await within(TIMEOUT, queue.stats()) : null;
+    const stats = isOwner ? await within(clock, TIMEOUT, queue.stats()) : null;
     return stats ? [[name, stats] as const] : [];
   }));
   const owned = answers.flat();

@@ -4,6 +4,7 @@
  */
 import { type LinkReport, type Node, nodeReport } from "@devts/node";
 import { queuesOf } from "../jobs/queues.ts";
+import { inspectorOf } from "./cluster.ts";
 import { jobMetrics } from "./job_metrics.ts";
 import { counter, family, gauge, type Sample } from "./prometheus.ts";
 
@@ -21,7 +22,7 @@ const LINK_STATES: readonly LinkReport["state"][] = [
 export async function metricsOf<E extends object>(
   node: Node<E>,
 ): Promise<string> {
-  const jobs = await jobMetrics(queuesOf(node));
+  const jobs = await jobMetrics(queuesOf(node), inspectorOf(node).clock);
   const report = nodeReport(node);
   const { state, uptime, links, events, states, runningHandlers } = report;
   const { limits, ...counters } = node.counters;

@@ -38,13 +38,15 @@ export class ClusterQueues {
   async read(): Promise<QueueView[]> {
     const own = Array.from(
       queuesOf(this.#scope),
-      ([name, queue]) => viewOf(name, summarize(queue)),
+      ([name, queue]) => this.#viewOf(name, summarize(queue)),
     );
-    const others = Array.from(await this.#findOthers(), ([queue, server]) => {
+    // A guest may have no right to ask.
+    const found = await this.#findOthers().catch(() => []);
+    const others = Array.from(found, ([queue, server]) => {
       const reply = this.#scope.request(server, "summary", { queue }, {
         timeout: TIMEOUT,
       });
-      return viewOf(queue, reply.then(readSummary));
+      return this.#viewOf(queue, reply.then(readSummary));
     });
     const all = await Promise.all([...own, ...others]);
     return all.sort((a, b) => a.name < b.name ? -1 : 1);
@@ -58,6 +60,14 @@ export class ClusterQueues {
     if (server === undefined) return false;
     const request = { queue, id, changes: {} };
     return await this.#scope.request(server, "retry", request) === true;
+  }
+
+  async #viewOf(
+    name: string,
+    summary: Promise<QueueSummary>,
+  ): Promise<QueueView> {
+    const found = await within(this.#scope.clock, TIMEOUT, summary);
+    return { name, counts: null, stats: null, failed: [], ...found };
   }
 
   /** Returns the queues that only other nodes have, each with the node that has answered first. */
@@ -75,14 +85,6 @@ export class ClusterQueues {
     }
     return servers;
   }
-}
-
-async function viewOf(
-  name: string,
-  summary: Promise<QueueSummary>,
-): Promise<QueueView> {
-  const found = await within(TIMEOUT, summary);
-  return { name, counts: null, stats: null, failed: [], ...found };
 }
 
 function readSummary(reply: unknown): QueueSummary {

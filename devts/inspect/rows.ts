@@ -8,6 +8,8 @@ const MAX_VALUE = 2_000;
 /** Time for which a request waits for a failover, in ms. */
 const TIMEOUT = 10_000;
 
+const clients = new WeakMap<object, AdminClient>();
+
 /** Some rows of an object. */
 export interface RowsView {
   /** Time of the alarm, in ms since 1970. */
@@ -35,7 +37,9 @@ export async function rowsOf<E extends object>(
   key: string,
   after: string | null,
 ): Promise<RowsView | RowsRefusal> {
-  const client = await AdminClient.of(node, { timeout: TIMEOUT });
+  const client = clients.get(node) ??
+    await AdminClient.of(node, { timeout: TIMEOUT });
+  clients.set(node, client);
   const all = await client.features();
   const feature = all.find((one) => one.name === name) ??
     all.find((one) => one.name.startsWith(`${name}/`));

@@ -1,13 +1,13 @@
+import type { Clock } from "@devts/routing";
+
 /** Resolves to the result of a promise, or to `null` if it rejects or takes longer than `timeout` ms. */
-export async function within<T>(
+export function within<T>(
+  clock: Clock,
   timeout: number,
   promise: Promise<T>,
 ): Promise<T | null> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const silence = new Promise<null>((resolve) => {
-    timer = setTimeout(resolve, timeout, null);
+  return new Promise((resolve) => {
+    const cancel = clock.after(timeout, () => resolve(null));
+    promise.finally(cancel).then(resolve, () => resolve(null));
   });
-  const result = await Promise.race([promise.catch(() => null), silence]);
-  clearTimeout(timer);
-  return result;
 }
