@@ -97,8 +97,12 @@ button {
 @media (max-width: 600px) {
   body, section { padding: 12px; }
   #facts { gap: 8px 24px; }
-  th { white-space: normal; vertical-align: bottom; }
+  th, th.number { white-space: normal; vertical-align: bottom; }
   th, td { padding-right: 8px; }
+  .troubles { white-space: nowrap; }
+  #failed thead { display: none; }
+  #failed tr { display: block; padding: 8px 0; border-bottom: 1px solid var(--line); }
+  #failed td { display: block; padding: 0; border: 0; }
 }
 figure, p { margin: 0; }
 canvas { display: block; width: 100%; }

@@ -105,6 +105,8 @@ export function pageProblems(
     return new Map([...counters].flatMap(([id, current]) => {
       const old = minute[0]?.counters.get(id) ?? current;
       const rising = TROUBLES.flatMap(([name]) => {
+        // It also rises in a healthy cluster: voters greet each node that lacks their feature.
+        if (name === "unhandled") return [];
         const rise = (current[name] ?? 0) - (old[name] ?? 0);
         return rise > 0 ? [[name, rise] as const] : [];
       });

@@ -68,7 +68,9 @@ Deno.test("the dashboard shows the nodes of a cluster without problems", async (
 Deno.test("the dashboard lists problems, the severe ones first", async () => {
   const page = new Page();
   const why = "cannot be dialled: Cannot connect to tcp://10.0.0.7:1: refused";
-  const handler = (handlerErrors: number) => ({ counters: { handlerErrors } });
+  const handler = (handlerErrors: number) => ({
+    counters: { handlerErrors, unhandled: handlerErrors },
+  });
   const states = (hash: string) => [{ name: "cart", hash, isStale: false }];
   const cluster = (errors: number): PageView => ({
     nodes: [
