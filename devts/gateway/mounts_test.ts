@@ -72,6 +72,18 @@ for (const [name, mount] of Object.entries(MOUNTS)) {
     assertEquals((await large.json()).error.code, "too_large");
     await events.body?.cancel();
     await until(() => app.handler.counters.watches === 0);
+
+    // A reader that never reads
+    using stalled = await Deno.connect({ port: server.port });
+    await stalled.write(new TextEncoder().encode(
+      "GET /api/objects/rooms/b/events HTTP/1.1\r\nhost: a\r\nauthorization: ada\r\n\r\n",
+    ));
+    await until(() => app.handler.counters.watches === 1);
+    await until(async () => {
+      await app.rooms.get("b").shout(500_000);
+      return app.handler.counters.errors.too_slow === 1;
+    });
+    assertEquals(app.handler.counters.watches, 0);
     assertEquals(app.errors, []);
   });
 }
