@@ -44,7 +44,7 @@ const KNOWN: readonly Known[] = [
     "permanent",
     "The schema of devts is missing or incomplete: restore it, or restart the servers to create an empty one",
   ],
-  [/^0A000/, "permanent", "Use another database"],
+  [/^(?:0A000|42[0-9A-Z]{3}) /, "permanent", "Use PostgreSQL 13 or later"],
   [
     /certificate|^\S*CERT|UnknownIssuer/,
     "permanent",

@@ -83,7 +83,7 @@ end $$;
 -- Sets and deletes rows: for each key, an array of [name, base64 or null].
 create function put_rows(_ids uuid[], _rows jsonb[]) returns void language plpgsql as $$ begin
   with changed as (
-    select id, slot_of(one->>0) slot, one->>0 name, decode(one->>1, 'base64') value
+    select id, slot_of(one->>0) as slot, one->>0 as name, decode(one->>1, 'base64') as value
     from unnest(_ids, _rows) given (id, list), jsonb_array_elements(list) one),
   deleted as (
     delete from rows where ctid = any (array(
@@ -117,8 +117,8 @@ declare _after text = slot_of(a->>'after');
 begin
   return json_build_array(fences_of(a), json_build_array((
     select (select coalesce(json_agg(json_build_array(name, encode(value, 'base64')) order by slot), '[]') from (
-        select *, sum(octet_length(value)) over (order by slot) - octet_length(value) before from (
-          select slot, coalesce(long_name, slot) name, value from rows
+        select *, sum(octet_length(value)) over (order by slot) - octet_length(value) as before from (
+          select slot, coalesce(long_name, slot) as name, value from rows
           where id = keys.id and slot > _after order by slot limit 10000) next) sized
       where before < 4194304)
     from keys where id = key_id(a->>'feature', a->>'key') and (epoch, n) = ((a->>'epoch')::bigint, (a->>'n')::bigint))));
@@ -242,8 +242,8 @@ begin
     where cluster = _cluster and queue = _queue and outbox.n = refused.n;
   return (select coalesce(json_agg(json_build_array(n, id, data, encode(bytes, 'base64'), options,
       1000 * extract(epoch from clock_timestamp() - added)) order by n), '[]')
-    from (select *, sum(size) over (order by n) - size before from (
-      select *, coalesce(octet_length(bytes), pg_column_size(data)) size from outbox
+    from (select *, sum(size) over (order by n) - size as before from (
+      select *, coalesce(octet_length(bytes), pg_column_size(data)) as size from outbox
       where cluster = _cluster and queue = _queue and error is null order by n limit 500) next) sized
     where before < 500000);
 end $$;
