@@ -18,17 +18,17 @@ const HANGING = `
     await started(spawn("sh", args).stdout);
     await never;
   });
-  Deno.test("slow", { timeout: 600_000 }, () => new Promise((resolve) => setTimeout(resolve, 3_500)));
+  Deno.test("slow", { timeout: 600_000 }, () => new Promise((resolve) => setTimeout(resolve, 6_500)));
 `;
 
-/** Runs a test file with a limit of 3 s, and returns the report. */
+/** Runs a test file with a limit of 6 s, and returns the report. */
 async function reportOf(source: string): Promise<string> {
   const path = await Deno.makeTempFile({ suffix: "_test.js" });
   await Deno.writeTextFile(path, source);
   const preload = import.meta.resolve("./_time_limits.ts");
   const { stdout } = await new Deno.Command(Deno.execPath(), {
     args: ["test", "-A", "--no-check", "--preload", preload, path],
-    env: { NO_COLOR: "1", TEST_TIMEOUT: "3000" },
+    env: { NO_COLOR: "1", TEST_TIMEOUT: "6000" },
   }).output();
   await Deno.remove(path);
   return new TextDecoder().decode(stdout);

@@ -4,7 +4,7 @@ import type { Problem } from "./page_problems.ts";
 import type { PageRows } from "./page_rows.ts";
 import type { NodeView } from "./view.ts";
 
-/** What one node reports of a class of objects. */
+/** The report of one node on a class of objects. */
 type Report = NodeView["objects"][number] & { readonly id: string };
 
 /** Returns the function that shows objects, and returns the problems with them and with their storage. */

@@ -64,7 +64,7 @@ export interface NodeView {
   readonly missingVoters: number;
   /** `true` while it cannot use its database. */
   readonly isDatabaseDown: boolean;
-  /** What the node does for each class of objects. */
+  /** The state of each class of objects on the node. */
   readonly objects: readonly {
     readonly name: string;
     /** Number of all partitions, of those that it owns, and of those without an owner that it can reach. */
