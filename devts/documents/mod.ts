@@ -37,6 +37,13 @@ import { OpenDocument } from "./open_document.ts";
 import { Reports } from "./reports.ts";
 import { buildDoc } from "./updates.ts";
 
+/**
+ * The class `Doc` of `yjs`, which that package exports and documents.
+ *
+ * @internal
+ */
+type YDoc = Doc;
+
 export type {
   ClientSocket,
   DocumentConnection,
@@ -100,12 +107,12 @@ export interface Documents {
     options?: ConnectOptions,
   ): DocumentConnection;
   /** Returns a copy of a document, such as for search or export. It is empty if the name is unknown. */
-  read(name: string): Promise<import("yjs").Doc>;
+  read(name: string): Promise<YDoc>;
   /**
    * Calls `change` with a copy of a document, and stores its edits as those of one more client. Resolves
    * to the result of `change` once they are committed. If `change` throws, nothing is stored.
    */
-  edit<T>(name: string, change: (doc: Doc) => T | Promise<T>): Promise<T>;
+  edit<T>(name: string, change: (doc: YDoc) => T | Promise<T>): Promise<T>;
   /**
    * Deletes a document, and disconnects its clients on all servers. A client that connects later with
    * its own copy creates the document again, so revoke access first.

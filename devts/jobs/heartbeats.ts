@@ -5,6 +5,7 @@
  * of these may own it next.
  */
 import type { Scope } from "@devts/node";
+import { setBounded } from "@devts/node/internal";
 
 /** The event of {@linkcode Heartbeats}. */
 export interface HeartbeatEvents {
@@ -25,7 +26,7 @@ const MAX_EXITED = 1_000;
 export class Heartbeats {
   readonly #scope: Scope<HeartbeatEvents>;
   readonly #self: string;
-  readonly #exited = new Set<string>();
+  readonly #exited = new Map<string, true>();
   readonly #listeners = new Set<(process: string) => void>();
   /** The last heartbeats by node, with their times in ms. */
   readonly #beats = new Map<
@@ -56,9 +57,7 @@ export class Heartbeats {
       if (!beat) return;
       const silence = clock.now() - beat.at;
       if (reason === "failed" && silence > LEAVES_WITHIN) return;
-      this.#exited.add(beat.process);
-      const [first = ""] = this.#exited;
-      if (this.#exited.size > MAX_EXITED) this.#exited.delete(first);
+      setBounded(this.#exited, beat.process, true, MAX_EXITED);
       for (const listener of this.#listeners) listener(beat.process);
     });
     // After a pause of this node, old heartbeats look new.

@@ -8,6 +8,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
+import { setBounded } from "../../common/bounded.ts";
 import { nextTurn } from "../../common/turns.ts";
 import { JournaledTable } from "../../storage/journal.ts";
 import { MemoryTable } from "../../storage/memory.ts";
@@ -702,12 +703,9 @@ export class DiskReplica implements ComparableReplica {
   }
 
   #remember(id: string, head: Head): void {
-    this.#heads.set(id, head);
-    if (this.#heads.size <= MAX_HEADS) return;
-    for (const oldest of this.#heads.keys()) {
-      this.#heads.delete(oldest);
-      return;
-    }
+    // `setBounded` would delete and add a hot key with each write, which is slow in a large map.
+    if (this.#heads.has(id)) this.#heads.set(id, head);
+    else setBounded(this.#heads, id, head, MAX_HEADS);
   }
 
   /** Applies a change in memory, and adds the rows to store. */

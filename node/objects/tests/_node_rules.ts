@@ -97,12 +97,13 @@ export const NODE_RULES: Readonly<Record<string, Rule>> = {
       await first.node.close();
       const owner = await pair.start("a");
       await eventually(() => node.members.has("a"));
-      // Nobody knows the result of the call any more.
-      await pause(2 * SHORT);
       assertEquals(await owner.call("add"), 3);
+      // The result expires SHORT after the partition has opened, and the next write deletes it.
+      await pause(2 * SHORT);
+      assertEquals(await owner.call("add"), 4);
       for (const late of calls) await node.send("a", "counts/c", late);
       // It comes after them.
-      assertEquals(await call("add"), 4);
+      assertEquals(await call("add"), 5);
     },
     fault: {
       file: "calls.ts",
