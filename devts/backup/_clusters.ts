@@ -41,7 +41,7 @@ export interface Server {
   readonly log: Log;
 }
 
-/** Servers that keep their disks when they start again, and a node without features for the operator. */
+/** Servers that keep their disks when they restart, and a node without features for the operator. */
 export class Cluster {
   readonly network: VirtualNetwork;
   /** Further parts of the nodes that start next. */

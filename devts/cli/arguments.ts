@@ -119,7 +119,7 @@ export function readArguments(given: readonly string[]): Arguments {
   };
 }
 
-/** Parses JSON. Integers that a number may round become texts. */
+/** Parses JSON. Integers that a number may round become strings. */
 export function parseJson(text: string): unknown {
   const exact = (
     _key: string,

@@ -27,7 +27,7 @@ export async function runBench(
     `Sends up to ${count(rate)} messages of ${
       count(size)
     } B per second to ${to}, for ${seconds} s.
-Their name is "inspect/bench": in programs, only handlers of ">" and "*" get them.`,
+Their name is "inspect/bench": in applications, only handlers of ">" and "*" get them.`,
   );
   const nodes = await inspectorOf(node).bench({
     ids,
@@ -39,7 +39,7 @@ Their name is "inspect/bench": in programs, only handlers of ">" and "*" get the
   showProgress("measures", 1);
   if (nodes.length === 0) {
     throw new Error(
-      "No node answers: call `inspect(node)` of @devts/devts/inspect in their programs",
+      "No node answers: call `inspect(node)` of @devts/devts/inspect in their applications",
     );
   }
   const perSecond = nodes.reduce((sum, node) => sum + node.perSecond, 0);

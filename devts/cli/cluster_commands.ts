@@ -194,7 +194,7 @@ async function topology({ node, isJson }: Session): Promise<void> {
 
 function printUninspected(what: string): void {
   console.error(
-    `No node reports its ${what}: call \`inspect(node)\` of @devts/devts/inspect in their programs`,
+    `No node reports its ${what}: call \`inspect(node)\` of @devts/devts/inspect in their applications`,
   );
 }
 
@@ -328,7 +328,7 @@ async function tail(session: Session): Promise<void> {
 }
 
 /**
- * Prints what `start` reports, as JSON or as a text, until Ctrl-C, --count times, or until nobody
+ * Prints what `start` reports, as JSON or as text, until Ctrl-C, --count times, or until nobody
  * reads the output, as after `| head`.
  */
 async function printEach(
@@ -434,7 +434,7 @@ async function relay({ node }: Session): Promise<void> {
 
 // -- Arguments and output --
 
-/** Returns the member whose id is a text, or the only one whose id begins with it. */
+/** Returns the member with this id, or the only one whose id begins with it. */
 function findNode(node: Node, text: string): string | null {
   if (node.members.has(text)) return text;
   const ids = [...node.members.keys()].filter((id) => id.startsWith(text));
@@ -451,7 +451,7 @@ function nodeOf(node: Node, text = ""): string {
   );
 }
 
-/** Reads an argument as JSON, or else as a text. */
+/** Reads an argument as JSON, or else as a string. */
 function dataOf(text: string | undefined): unknown {
   if (text === undefined) return undefined;
   try {

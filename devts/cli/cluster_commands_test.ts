@@ -93,7 +93,7 @@ function devts(node: Node, ...args: readonly string[]): Promise<Result> {
 }
 
 /**
- * Repeats a command until its output has a text, at most five times. On a busy machine, the
+ * Repeats a command until its output contains a string, at most five times. On a busy machine, the
  * command may end before it has reached all nodes.
  */
 async function outputWith(

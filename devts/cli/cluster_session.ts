@@ -41,7 +41,7 @@ const LOCAL = /^tcp:\/\/(?:127\.|localhost:|\[::1\])/;
 /** Time without a new member after which all are known, in ms. */
 const SETTLED = 300;
 
-/** Replaces errors that advise programs by advice for people at the command line. */
+/** Replaces errors that advise applications by advice for people at the command line. */
 const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
   [
     /; create this node .*/,

@@ -9,7 +9,7 @@ const codec = json();
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Reads the stand-ins, which are objects with a single key and a text. */
+/** Reads the stand-ins, which are objects with a single key and a string. */
 const READERS: ReadonlyMap<string, (text: string) => unknown> = new Map<
   string,
   (text: string) => unknown
@@ -52,7 +52,7 @@ export function readValue(data: unknown): unknown {
 
 function replaced(value: unknown): unknown {
   if (typeof value === "bigint") return { __BigInt__: String(value) };
-  // NaN, infinities, and integers of which `parseJson` makes texts
+  // NaN, infinities, and integers of which `parseJson` makes strings
   if (typeof value === "number" && !(Math.abs(value) < 2 ** 53)) {
     return { __Number__: String(value) };
   }

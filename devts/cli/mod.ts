@@ -81,7 +81,7 @@ const OPTIONS_USAGE = `Options of the commands that join a cluster:
   --timeout MS            time limit for joining and for replies (10000)
   --json                  prints JSON
 
-DATA is JSON, or else a text. Integers beyond 2^53 become texts.
+DATA is JSON, or else a string. Integers beyond 2^53 become strings.
 The first letters of an ID are enough.`;
 
 /**

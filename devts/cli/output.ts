@@ -1,5 +1,5 @@
 // deno-lint-ignore-file no-console -- writes for a person
-/** Prints results of commands: tables for people, JSON for programs, progress for both. */
+/** Prints results of commands: tables for people, JSON for scripts, progress for both. */
 import process from "node:process";
 import { printable } from "@devts/node/internal";
 
@@ -8,7 +8,7 @@ export function printJson(value: unknown): void {
   console.log(jsonOf(value));
 }
 
-/** Returns a value as JSON. Large integers become texts. */
+/** Returns a value as JSON. Large integers become strings. */
 export function jsonOf(value: unknown): string {
   const json: string | undefined = JSON.stringify(
     value,

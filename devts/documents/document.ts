@@ -18,7 +18,7 @@ const PACK_AFTER = 500;
 const SHORT_LOG = 32 * 1_024;
 /** Growth of a log beyond twice its snapshot at which it is compacted, in bytes. */
 const SLACK = 4 * PART;
-/** Maximum number of long updates that arrive at the same time. The oldest one then starts again. */
+/** Maximum number of long updates that arrive at the same time. The oldest one is then retried. */
 const MAX_INCOMPLETE = 32;
 /** Maximum length of a page, in bytes. It fits into one message. */
 const PAGE_LENGTH = 3 * PART;
@@ -67,7 +67,7 @@ export class Document extends KeyedObject<DocumentEvent> {
    *
    * @param expected The generation that the update is based on.
    * @returns The generation, or `true` until the last part. `false` if earlier parts are missing, as after
-   * a failover: the caller starts again. `null` if the document was deleted.
+   * a failover: the caller retries. `null` if the document was deleted.
    */
   update(
     caller: string,

@@ -264,7 +264,7 @@ Deno.test("documents().connect() loads no document for a client that has left", 
 Deno.test("documents().connect() says what to pass", async () => {
   await using node = createNode({ cluster: "test", id: "a", logLevel: "none" });
   const texts = node.use("texts", documents(inMemory()));
-  // A socket of an HTTP server, in a program without types.
+  // A socket of an HTTP server, in an application without types.
   const socket = JSON.parse("{}");
   assertThrows(
     () => texts.connect("notes", socket),

@@ -222,7 +222,7 @@ Deno.test("jobs() shows the progress of a job, and runs as many as it may", () =
     assertEquals(most, 3);
   }, { concurrency: 3 }));
 
-Deno.test("a call of jobs() that fails ends no program that does not await it", async () => {
+Deno.test("a call of jobs() that fails does not crash a process that does not await it", async () => {
   const node = createNode({ cluster: "test", logLevel: "none" });
   const options = { registers: memoryRegisters(), storage: memoryStorage() };
   const mails = node.use("mails", jobs<number>(options));

@@ -5,7 +5,7 @@ import { memoryStorage, type Storage } from "@devts/node/storage";
 import { VirtualNetwork } from "@devts/routing/testing";
 import { KeptResults } from "./kept_results.ts";
 
-Deno.test("the results of a worker that is lost leave memory and disk after an hour", async () => {
+Deno.test("the results of a worker that is lost are deleted from memory and disk after an hour", async () => {
   const network = new VirtualNetwork();
   const { clock } = network;
   const names = new Set<string>();

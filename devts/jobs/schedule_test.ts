@@ -4,7 +4,7 @@ import { checkCron, nextRun } from "./cron.ts";
 import type { Schedule } from "./rows.ts";
 import { Schedules } from "./schedule.ts";
 
-/** Returns the next times of a schedule, as texts without seconds. */
+/** Returns the next times of a schedule, as strings without seconds. */
 function times(
   cron: string,
   timeZone: string,

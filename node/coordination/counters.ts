@@ -1,6 +1,6 @@
 /** Counters of a coordination on one node, since its start. */
 export interface CoordinationCounters {
-  /** Number of times that this voter took over the changes of all nodes from another one. */
+  /** Number of times that this voter became the proposer in place of another one. */
   readonly elections: number;
   /** Number of times that this voter asked the others to agree. */
   readonly rounds: number;

@@ -69,7 +69,7 @@ Deno.test("a node learns that a lock is free while it still reads who holds it",
   assert(clock.now() - begin < 490, `${clock.now() - begin} ms`);
 });
 
-Deno.test("checkedSignal() checks whenever the program reads whether it has aborted", () => {
+Deno.test("checkedSignal() checks whenever the application reads whether it has aborted", () => {
   const late = new Error("late");
   const make = (): AbortSignal => {
     const abort = new AbortController();

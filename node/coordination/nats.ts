@@ -54,8 +54,8 @@ export interface NatsRegistersOptions {
    */
   readonly stream: string;
   /**
-   * Number of servers that keep a copy of a new stream: 1, 3 or 5. More than half must be up. More
-   * than one copy needs `nats-server` 2.11.
+   * Number of servers that keep a replica of a new stream: 1, 3 or 5. A majority must be up. More
+   * than one replica needs `nats-server` 2.11.
    *
    * @default {3 in a cluster of servers; 1 if the server is alone}
    */

@@ -26,7 +26,7 @@ export interface CoordinationOptions {
   /** Another system that decides, instead of voters, such as `natsRegisters()`. */
   readonly registers?: Registers | RegistersFactory;
   /**
-   * Time without a sign of this node after which others take over its locks, in ms: from 1 s to
+   * Time without a heartbeat of this node after which others take over its locks, in ms: from 1 s to
    * 10 min.
    *
    * @default {10_000}
@@ -83,7 +83,7 @@ export interface Coordination extends AsyncDisposable {
   /**
    * Resolves once this node can use it. On a voter, this also means that the node has its vote:
    * wait for it before you restart the next one. If voters run without it, as a new version of the
-   * program adds it, this resolves after 10 s.
+   * application adds it, this resolves after 10 s.
    */
   readonly ready: Promise<void>;
   /** `true` if this node decides alone: as the only voter, or with `memoryRegisters()`. */

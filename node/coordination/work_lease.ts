@@ -2,7 +2,7 @@ import { checkedSignal, type Lease } from "./locks.ts";
 
 /**
  * The lease of a job or a leader. It also ends when its node drains, or when a signal of the
- * program aborts.
+ * application aborts.
  */
 export class WorkLease implements Lease {
   readonly signal: AbortSignal;

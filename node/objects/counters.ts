@@ -22,7 +22,7 @@ export interface ObjectCounters {
   readonly frozen: number;
   /** Number of objects in memory now. */
   readonly objects: number;
-  /** Number of keys of this node that programs on any node watch now. */
+  /** Number of keys of this node that are watched now, from any node. */
   readonly watchedKeys: number;
   /** Number of times that an object was loaded. */
   readonly loaded: number;
@@ -32,7 +32,7 @@ export interface ObjectCounters {
   readonly handedOver: number;
   /** Number of times that another node took over a partition of this one. */
   readonly lost: number;
-  /** Number of keys whose copies were compared and completed. */
+  /** Number of keys that anti-entropy has repaired. */
   readonly repaired: number;
   /** Number of times that the disk has failed. */
   readonly storageErrors: number;

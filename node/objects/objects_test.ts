@@ -81,7 +81,7 @@ class Value extends KeyedObject {
   }
 }
 
-Deno.test("objects() keeps the data of a key when its node starts again", async () => {
+Deno.test("objects() keeps the data of a key when its node restarts", async () => {
   const registers = memoryRegisters();
   const storage = memoryStorage();
   for (const expected of [1, 2]) {
@@ -108,7 +108,7 @@ Deno.test("objects() on a single voter work with its coordination", async () => 
   assertEquals(await rooms.get("lobby").say("hello"), 1);
 });
 
-Deno.test("an error that a program has frozen reaches the caller of an asynchronous method", () => {
+Deno.test("an error that an application has frozen reaches the caller of an asynchronous method", () => {
   class Failing extends KeyedObject {
     async fail(): Promise<void> {
       await null;
@@ -479,7 +479,7 @@ class Session extends KeyedObject {
   }
 }
 
-Deno.test("objects() lets unused objects leave memory", async () => {
+Deno.test("objects() evicts unused objects", async () => {
   await withObjects(Session, async (sessions) => {
     await sessions.get("one").touch();
     await eventually(() => Session.ended === 1);
@@ -501,7 +501,7 @@ class Visits extends KeyedObject {
   }
 }
 
-Deno.test("an object can store its fields before it leaves memory", async () => {
+Deno.test("an object can store its fields before it is evicted", async () => {
   await withObjects(Visits, async (visits) => {
     assertEquals(await visits.get("page").add(), 1);
     await eventually(() => Visits.ended === 1);

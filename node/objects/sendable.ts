@@ -32,7 +32,7 @@ export type FunctionIn<T, Path extends string = "", Levels = [1, 1, 1, 1]> =
     : never;
 
 /**
- * The type of data, or a text for the compiler to report if the data cannot be sent.
+ * The type of data, or a string for the compiler to report if the data cannot be sent.
  *
  * @typeParam What What the text calls the data.
  */

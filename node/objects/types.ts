@@ -20,7 +20,7 @@ export interface ObjectsOptions {
   /** A coordination that this node has already, also for several classes. */
   readonly coordination?: Coordination;
   /**
-   * Where this node stores its copies, and its votes. Without a storage, the node calls objects, but
+   * Where this node stores its replicas, and its votes. Without a storage, the node calls objects, but
    * owns none.
    */
   readonly storage?: Storage;
@@ -35,7 +35,7 @@ export interface ObjectsOptions {
   /**
    * Lets keys go on without the data of lost disks. Otherwise, the calls of a key fail if a majority of
    * its disks is lost. Use it for data that may be lost, such as that of `memoryStorage()`, and to start
-   * with copies of the files after all disks were lost.
+   * with backups of the files after all disks were lost.
    *
    * @default {that of the node}
    */
@@ -47,7 +47,7 @@ export interface ObjectsOptions {
    */
   readonly timeout?: number;
   /**
-   * Time after which an unused object leaves memory, in ms.
+   * Time after which an unused object is evicted, in ms.
    *
    * @default {60_000}
    */
@@ -91,9 +91,9 @@ export interface KeysOptions {
  */
 export interface Objects<T extends KeyedObject<never>> extends AsyncDisposable {
   /**
-   * Resolves once objects have owners, this node has its vote if it is a voter, and the copies of lost
+   * Resolves once objects have owners, this node has its vote if it is a voter, and the replicas of lost
    * disks were made again. Wait for it before you restart the next node. If voters run without these
-   * objects, as a new version of the program adds them, it resolves after 10 s. With `registers`, any
+   * objects, as a new version of the application adds them, it resolves after 10 s. With `registers`, any
    * other node counts as a voter here.
    */
   readonly ready: Promise<void>;

@@ -83,7 +83,7 @@ Deno.test({
     );
     assertEquals(
       error.message,
-      `Cannot write ${path}: it was deleted; restart this program`,
+      `Cannot write ${path}: it was deleted; restart this process`,
     );
     await table.close();
   },
@@ -101,7 +101,7 @@ Deno.test("sqlite() rejects a file of a newer version, and does not change it", 
   assertEquals(error.reason, "version");
   assertEquals(
     messageOf(error),
-    `Cannot open ${path}: it has version 7, and this program reads up to 1`,
+    `Cannot open ${path}: it has version 7, and this version of devts reads up to 1`,
   );
   assertEquals(await Deno.readFile(path), before);
 });
@@ -433,7 +433,7 @@ Deno.test("sqlite() shares a file with the same path, and opens it again while i
   await Promise.all(again.map((table) => table.close()));
 });
 
-Deno.test("sqlite() works in a bundled program", async () => {
+Deno.test("sqlite() works in a bundled application", async () => {
   await using dir = await folder();
   const program = new URL("./_bundled.ts", import.meta.url).pathname;
   const bundle = `${dir.path}/bundle.js`;

@@ -203,7 +203,7 @@ export class SqliteDatabase {
     shrink(database, Number(statements.freePages.get()?.freelist_count ?? 0));
     // The system lets an application write to a deleted file, and drops it at the end.
     if (this.#file !== null && isMissing(this.#file)) {
-      throw new Refusal("io", "it was deleted; restart this program");
+      throw new Refusal("io", "it was deleted; restart this process");
     }
     return null;
   }
@@ -316,7 +316,7 @@ function isNew(opened: DatabaseSync): boolean {
   if (version <= VERSION) return false;
   throw new Refusal(
     "version",
-    `it has version ${version}, and this program reads up to ${VERSION}`,
+    `it has version ${version}, and this version of devts reads up to ${VERSION}`,
   );
 }
 

@@ -15,7 +15,7 @@ export class Ring {
     this.servers = [...servers].sort();
   }
 
-  /** Returns the servers in the order in which they take over a key. */
+  /** Returns the servers of a key in their order of failover. */
   rank(key: string): readonly string[] {
     return this.#ranking(hashText(key) % PARTITIONS);
   }

@@ -184,7 +184,7 @@ Deno.test("rateLimit() fails over from a server that hangs, and takes it back", 
   assert(await cluster.surplus() >= 0);
 });
 
-Deno.test("a reset holds when a server with an older count takes over", async () => {
+Deno.test("a reset holds after a failover to a server with an older count", async () => {
   const cluster = new Cluster(1);
   const { clock } = cluster.network;
   await cluster.start(1);

@@ -221,7 +221,7 @@ export class Proposer {
   }
 
   /**
-   * Returns the place of the voter that took over last, or `null` if it is this one. Two proposers at
+   * Returns the place of the voter that became the proposer last, or `null` if it is this one. Two proposers at
    * once would replace each other again and again.
    */
   #otherProposer(avoid: number): number | null {
@@ -249,7 +249,7 @@ export class Proposer {
     return at < 0 ? this.#waiting.splice(0) : this.#waiting.splice(at, 1);
   }
 
-  /** Asks for promises, and takes over the newest accepted state. */
+  /** Asks for promises, and adopts the newest accepted state. */
   async #prepare(voters: Configuration): Promise<Turn | null> {
     const { acceptsLoss = false, counters, wallClock } = this.#context;
     if (this.#voter.isRestored) this.#ballots.skipTo(versionAt(wallClock()));

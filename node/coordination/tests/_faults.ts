@@ -45,7 +45,7 @@ export const LEASE_FAULTS: Readonly<Record<string, PlantedFault>> = {
     code: "this.#released === null && this.#session.isAlive",
     fault: "this.#released === null",
   },
-  "a signal has aborted when the program reads it after a pause": {
+  "a signal has aborted when the application reads it after a pause": {
     from: 139,
     file: "locks.ts",
     code: "check();\n",

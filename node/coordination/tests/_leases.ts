@@ -107,7 +107,7 @@ export async function runLeases(
   }
 
   const machines: MachineRun[] = [];
-  /** Starts the program of a machine, which uses the lock again and again. */
+  /** Starts the process of a machine, which uses the lock again and again. */
   async function start(id: number): Promise<void> {
     const run = new MachineRun(time, 0.97 + 0.06 * random());
     machines[id] = run;

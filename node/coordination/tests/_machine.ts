@@ -1,12 +1,12 @@
-/** Machines whose programs are stopped, sleep and crash, and whose clocks differ. */
+/** Machines whose processes are stopped, sleep and crash, and whose clocks differ. */
 import type { Clock } from "@devts/routing";
 import type { VirtualClock } from "@devts/routing/testing";
 
-/** One run of a program on a machine, with its clocks and timers. */
+/** A process on a machine, with its clocks and timers. */
 export class MachineRun implements Clock {
   readonly #time: VirtualClock;
   readonly #rate: number;
-  /** Callbacks that became due while the program did not run. */
+  /** Callbacks that became due while the process did not run. */
   readonly #waiting: (() => void)[] = [];
   #state: "runs" | "stopped" | "asleep" | "dead" = "runs";
   /** Reading of the monotonic clock when the machine last fell asleep or woke. */
@@ -57,13 +57,13 @@ export class MachineRun implements Clock {
     this.after(0, callback);
   }
 
-  /** Calls back now, or once the program continues. */
+  /** Calls back now, or once the process continues. */
   run(callback: () => void): void {
     if (this.#state === "runs") callback();
     else if (this.#state !== "dead") this.#waiting.push(callback);
   }
 
-  /** Stops the program. If the machine sleeps, its monotonic clock stands still, too. */
+  /** Stops the process. If the machine sleeps, its monotonic clock stands still, too. */
   stop(sleeps: boolean): void {
     if (this.#state !== "runs") return;
     this.#base = this.now();
@@ -71,7 +71,7 @@ export class MachineRun implements Clock {
     this.#state = sleeps ? "asleep" : "stopped";
   }
 
-  /** Continues the program. */
+  /** Continues the process. */
   resume(): void {
     if (this.#state === "dead") return;
     if (this.#state === "asleep") this.#since = this.#time.now();
@@ -79,7 +79,7 @@ export class MachineRun implements Clock {
     for (const callback of this.#waiting.splice(0)) this.run(callback);
   }
 
-  /** Ends the program. Nothing of it runs again. */
+  /** Kills the process. Nothing of it runs again. */
   kill(): void {
     this.#state = "dead";
     this.#waiting.length = 0;

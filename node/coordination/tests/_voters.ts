@@ -35,11 +35,11 @@ interface Machine {
   registers: VoterRegisters | null;
   /** `true` from the loss of its disk until it has its vote again. */
   isRestoring: boolean;
-  /** `true` once this run of its program has its vote, or can use those of others. */
+  /** `true` once its current process has its vote, or can use those of others. */
   isReady: boolean;
   /** `true` if its disk holds a vote, so that a voter beside it may lose its own. */
   isVoter: boolean;
-  /** Time at which its program is started with all voters. Before, it knows only the first one. */
+  /** Time at which its process is started with all voters. Before, it knows only the first one. */
   updatedAt: number;
 }
 
@@ -251,7 +251,7 @@ export async function runVoters(
   const broken = wrong !== null
     ? `No order explains ${JSON.stringify(wrong)}`
     : isAlone
-    ? "A voter went on alone although most had their disks"
+    ? "A voter went on alone although a majority had their disks"
     : last[0].includes(null)
     ? "A node got no answer although all were up"
     : machines.some(({ isReady }) => !isReady)

@@ -1,4 +1,4 @@
-/** Voters that lose most of their disks, in virtual time. Afterwards, all must decide together again. */
+/** Voters that lose a majority of their disks, in virtual time. Afterwards, all must decide together again. */
 import { assert, assertEquals, assertRejects, fail } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
 import { Disk } from "../../sim/disk.ts";

@@ -48,7 +48,7 @@ Deno.test("a single voter gets others beside it, whatever happens meanwhile", as
   }
 });
 
-Deno.test("voters that accept a loss lose nothing while most have their disks", async () => {
+Deno.test("voters that accept a loss lose nothing while a majority have their disks", async () => {
   for (let seed = FROM; seed < FROM + seedsOr(10); seed++) {
     const options = { acceptsLoss: true, grows: seed % 2 === 1 };
     const { broken } = await runVoters({ VoterRegisters }, seed, options);

@@ -54,7 +54,7 @@ export class CallsOfKey {
 /** The calls that wait. */
 export class CallNumbers {
   /**
-   * Also has keys without a call: a `Map` whose entries come and go takes much processor time, see
+   * Also has keys without a call: a `Map` whose entries come and go takes much CPU time, see
    * `IdMap`.
    */
   readonly #keys = new Map<string, CallsOfKey>();

@@ -189,7 +189,7 @@ for (const id of ["owner", "visitor"]) {
 }
 
 Deno.test("a watcher begins again if its key gets another owner while the state is on its way", async () => {
-  const cluster = await Cluster.start("heir", "other");
+  const cluster = await Cluster.start("successor", "other");
   const { clock } = cluster.network;
   const visitor = cluster.rooms("visitor");
   const visits = new Map<string, readonly string[]>();

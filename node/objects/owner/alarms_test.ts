@@ -12,11 +12,11 @@ class Bell extends KeyedObject {
   set(at: number): void {
     this.setAlarm(at);
   }
-  rung(): number {
-    return this.store.get("rung") ?? 0;
+  firings(): number {
+    return this.store.get("firings") ?? 0;
   }
   override onAlarm(): void {
-    this.store.set("rung", this.rung() + 1);
+    this.store.set("firings", this.firings() + 1);
   }
 }
 
@@ -31,10 +31,10 @@ Deno.test("an alarm that is far ahead fires once, also if its object stays in us
   const bell = bells.get("one");
   await passFor(clock, bell.set(clock.now() + 24.5 * MINUTE));
   for (let minute = 0; minute < 40; minute++) {
-    const rung = await passFor(clock, bell.rung());
-    assertEquals(rung, Number(minute >= 25), `after ${minute} minutes`);
+    const firings = await passFor(clock, bell.firings());
+    assertEquals(firings, Number(minute >= 25), `after ${minute} minutes`);
     await pass(clock, MINUTE / 2);
-    await passFor(clock, bell.rung());
+    await passFor(clock, bell.firings());
     await pass(clock, MINUTE / 2);
   }
 });

@@ -228,8 +228,8 @@ export class LiveObject
   }
 
   /**
-   * Calls a method, unless the call was made before. Since the call has arrived, its partition has made
-   * sure that no other node owns the key.
+   * Calls a method, unless the call was made before. Since the call has arrived, its partition has held
+   * a valid lease.
    */
   call(
     id: CallId,

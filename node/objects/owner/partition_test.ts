@@ -70,7 +70,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
         self: "old#1",
         tableNumber: () => 1,
         isAlive: () => true,
-        copiesOf: hostOf,
+        replicaOf: hostOf,
         renewAll: () => {},
         changes: new ChangeQueue(clock, hostOf),
       },

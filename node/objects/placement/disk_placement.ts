@@ -49,7 +49,7 @@ const OTHER_TABLE =
 export interface DiskPlacementContext extends PlacementContext {
   readonly storage: Storage;
   /** Number of replicas of each partition. */
-  readonly copyCount: number;
+  readonly replicaCount: number;
   /** Number of hosts that the first start waits for. Further replicas are added as hosts join. */
   readonly firstCount: number;
   /** `true` if no other node can use the table. */
@@ -188,13 +188,13 @@ export class DiskPlacement implements Placement {
 
   /** Returns the table with this host in it, which is the same one if nothing changes. */
   #withSelf(table: ObjectTable): ObjectTable {
-    const { copyCount, firstCount, times, scope } = this.#context;
+    const { replicaCount, firstCount, times, scope } = this.#context;
     const { self } = this;
     const atLeast = (one: ObjectTable, copies: number): ObjectTable =>
       copies > one.copies ? { ...one, copies } : one;
     let joined = this.#withEpochs(atLeast(table, firstCount));
     joined = withHost(joined, self, times.partitions) ?? joined;
-    if (joined.partitions.length > 0) joined = atLeast(joined, copyCount);
+    if (joined.partitions.length > 0) joined = atLeast(joined, replicaCount);
     const { leaving = [] } = joined;
     if (!leaving.includes(self) || scope.draining.aborted) return joined;
     return { ...joined, leaving: leaving.filter((host) => host !== self) };
@@ -241,11 +241,11 @@ export class DiskPlacement implements Placement {
   }
 
   candidates(partition: number, entry: PartitionEntry): readonly string[] {
-    return this.copiesAfterClaim(partition, entry);
+    return this.replicasAfterClaim(partition, entry);
   }
 
   /** If a majority of the disks is lost and the application accepts that, these are the rest, or new ones. */
-  copiesAfterClaim(n: number, { copies }: PartitionEntry): readonly string[] {
+  replicasAfterClaim(n: number, { copies }: PartitionEntry): readonly string[] {
     const { table: { current }, acceptsLoss } = this.#context;
     if (!current || !acceptsLoss) return copies;
     const isKnown = (host: string): boolean => current.hosts.includes(host);

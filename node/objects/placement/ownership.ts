@@ -234,7 +234,7 @@ export class Ownership implements HostFollower {
     const released = this.#changed.until(() =>
       !this.#has("leaving", "kept", "releasing")
     );
-    await settledWithin(scope.clock, released, times.handOver + RELEASE_TIME);
+    await settledWithin(scope.clock, released, times.handoff + RELEASE_TIME);
   }
 
   // The states
@@ -321,7 +321,7 @@ export class Ownership implements HostFollower {
   #checkHeld(n: number, own: OwnedPartition, entry: PartitionEntry): void {
     // Without a majority of its old replicas, a partition continues in a new epoch.
     const hasReplicas =
-      this.#placement.copiesAfterClaim(n, entry) === entry.copies;
+      this.#placement.replicasAfterClaim(n, entry) === entry.copies;
     if (own.quorum.isLost || !hasReplicas) this.lose(n);
     else own.quorum.seal();
   }
@@ -376,7 +376,7 @@ export class Ownership implements HostFollower {
         if (!this.#mayClaim(n, entry, Infinity)) continue;
         const { owner, epoch, last } = entry;
         if (epoch === 0 || owner === "" && last !== "") free.add(n);
-        const copies = placement.copiesAfterClaim(n, entry);
+        const copies = placement.replicasAfterClaim(n, entry);
         // A table that has lost commits must not make this run use an epoch twice.
         const used = Math.max(
           epoch,
@@ -444,7 +444,7 @@ export class Ownership implements HostFollower {
 
   /** Hands a partition off once its methods have returned and another host can own it. */
   async #leave(n: number, held: Held): Promise<void> {
-    const { times: { handOver }, scope, hosts } = this.#context;
+    const { times: { handoff }, scope, hosts } = this.#context;
     const { own } = held;
     const isOver = (): boolean => own.quorum.isLost || scope.signal.aborted;
     const isUrgent = (): boolean => this.#phase === "closing" || isOver();
@@ -463,7 +463,7 @@ export class Ownership implements HostFollower {
         successor = await this.#successorOf(n);
       }
       enter("leaving");
-      const isDone = await own.close(handOver);
+      const isDone = await own.close(handoff);
       // Meanwhile, long methods may have begun, or the successor may drain, too.
       const stays = hosts.stays(successor);
       if (isUrgent() || stays && (isDone || !own.isRunning)) {
@@ -581,7 +581,7 @@ export class Ownership implements HostFollower {
       const isReady = await hosts.liveness.isReady(nodeOf(successor)) &&
         await table.read() !== null;
       if (isReady && !own.isRunning) {
-        const isDone = await own.close(times.handOver);
+        const isDone = await own.close(times.handoff);
         if (isDone) await this.#handOff(n, held, successor);
         else own.reopen();
       }

@@ -29,7 +29,7 @@ export interface HostTimes {
   /** Time after which a host that is down loses its replicas, in ms. */
   readonly away: number;
   /** Time for which a closing node waits for running calls, in ms. */
-  readonly handOver: number;
+  readonly handoff: number;
 }
 
 /** What every placement needs. */
@@ -70,7 +70,10 @@ export interface Placement {
   /** Returns the hosts that can own a partition, the preferred one first. Some may be down. */
   candidates(partition: number, entry: PartitionEntry): readonly string[];
   /** Returns the `copies` that a claim writes to the table: those of `entry`, unless they are lost. */
-  copiesAfterClaim(partition: number, entry: PartitionEntry): readonly string[];
+  replicasAfterClaim(
+    partition: number,
+    entry: PartitionEntry,
+  ): readonly string[];
   /** Returns the replicas to which the owner of a partition commits. */
   hostsOf(entry: PartitionEntry): Hosts;
   /** Returns the replica on a host. */

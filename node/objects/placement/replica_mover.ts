@@ -12,7 +12,7 @@ import {
   type PartitionEntry,
   placement,
   targetsOf,
-  withMadeCopies,
+  withFilledReplicas,
   withPartitions,
 } from "./table.ts";
 
@@ -132,7 +132,7 @@ export class ReplicaMover {
       if (!isDone || next === null) return;
       const owner = { host: this.#self, epoch };
       await table.change((current) =>
-        current && withMadeCopies(current, partition, owner, next)
+        current && withFilledReplicas(current, partition, owner, next)
       );
     } catch (error) {
       if (own.quorum.isLost || error instanceof OutageError) return;

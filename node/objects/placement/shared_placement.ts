@@ -164,7 +164,7 @@ export class SharedPlacement implements Placement {
     return this.#ranked.hosts[partition] ?? [];
   }
 
-  copiesAfterClaim(_: number, { copies }: PartitionEntry): readonly string[] {
+  replicasAfterClaim(_: number, { copies }: PartitionEntry): readonly string[] {
     return copies;
   }
 

@@ -1,4 +1,4 @@
-/** The table of objects in a coordination that the program also uses for other things. */
+/** The table of objects in a coordination that the application also uses for other things. */
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { memory } from "@devts/transport/memory";
 import { passFor, passUntil } from "../../tests/_support.ts";
@@ -24,7 +24,7 @@ class Note extends KeyedObject {
   }
 }
 
-Deno.test("a server with an empty disk gets its copies while the values of the program fill the coordination", async () => {
+Deno.test("a server with an empty disk gets its replicas while the values of the application fill the coordination", async () => {
   await using world = virtualWorld();
   const { clock } = world;
   const start = async (id: string) => {

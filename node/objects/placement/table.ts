@@ -34,7 +34,7 @@ export interface ObjectTable {
   readonly partitions: readonly PartitionEntry[];
   /** New owners get higher epochs than this one: see `restore.ts`. */
   readonly minEpoch?: number;
-  /** Hosts that get no replicas until they start again: see `evacuation.ts`. */
+  /** Hosts that get no replicas until they restart: see `evacuation.ts`. */
   readonly leaving?: readonly string[];
   /** Hosts that never get replicas again: see `removal.ts`. */
   readonly removed?: readonly string[];
@@ -141,7 +141,7 @@ export interface Owner {
  * Replaces the replicas of a partition by those that were made. Returns `null` if the owner or these
  * replicas have changed since they were checked.
  */
-export function withMadeCopies(
+export function withFilledReplicas(
   table: ObjectTable,
   partition: number,
   { host, epoch }: Owner,

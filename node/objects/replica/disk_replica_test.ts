@@ -23,7 +23,7 @@ Deno.test("a host with many keys reads one of each partition when it starts", as
     [0, 1, 2, 3, 4].map((n) => ({ key: `p${partOf(n)}`, value: epoch })),
   );
   let rows = 0;
-  const copies = await DiskReplica.open({
+  const replica = await DiskReplica.open({
     clock: new VirtualClock(),
     random: () => 0.5,
     lease: 1_000,
@@ -39,9 +39,9 @@ Deno.test("a host with many keys reads one of each partition when it starts", as
       },
     },
   });
-  assertEquals(copies.partitions, [0, 1, 2, 3]);
+  assertEquals(replica.partitions, [0, 1, 2, 3]);
   assert(rows <= 13, `it has read ${rows} rows`);
-  await copies.close();
+  await replica.close();
   await Deno.remove(folder, { recursive: true });
 });
 
@@ -49,7 +49,7 @@ Deno.test("a host reads all data of many keys in pages", async () => {
   const table = await withRandomReads(
     await memoryStorage().open({ cluster: "test", name: "copies" }),
   );
-  const copies = await DiskReplica.open({
+  const replica = await DiskReplica.open({
     clock: systemClock(),
     random: () => 0.5,
     lease: 1_000,
@@ -59,7 +59,7 @@ Deno.test("a host reads all data of many keys in pages", async () => {
     onPromise: () => {},
   });
   const term = { partition: 3, epoch: 1, table: 1 };
-  await copies.seal(term, true);
+  await replica.seal(term, true);
   const keys = Array.from({ length: 2_000 }, (_, i) => `note:/${i}`);
   const change = (key: string, n: number) => ({
     key,
@@ -73,11 +73,11 @@ Deno.test("a host reads all data of many keys in pages", async () => {
       [name, new Uint8Array(200).fill(n)] as const
     ),
   });
-  await copies.write(keys.map(change));
+  await replica.write(keys.map(change));
   const read: string[] = [];
   let pages = 0;
   for (let after: string | null = ""; after !== null; pages++) {
-    const page = await copies.read(3, after);
+    const page = await replica.read(3, after);
     for (const { key, head, rows } of page.keys) {
       const { head: expected, rows: all } = change(key, keys.indexOf(key));
       assertEquals([head, rows], [expected, all]);
@@ -89,7 +89,7 @@ Deno.test("a host reads all data of many keys in pages", async () => {
   const whole = keys.filter((key) => key !== "note:/999");
   assertEquals(read.toSorted(), whole.toSorted());
   assert(pages > 2 && pages < 20, `${pages} pages`);
-  await copies.close();
+  await replica.close();
 });
 
 Deno.test("a host reads no key in part while others grow", async () => {
@@ -97,7 +97,7 @@ Deno.test("a host reads no key in part while others grow", async () => {
     await memoryStorage().open({ cluster: "test", name: "copies" }),
   );
   let lists = 0;
-  const copies = await DiskReplica.open({
+  const replica = await DiskReplica.open({
     clock: systemClock(),
     random: () => 0.5,
     lease: 1_000,
@@ -117,9 +117,9 @@ Deno.test("a host reads no key in part while others grow", async () => {
     },
   });
   const term = { partition: 3, epoch: 1, table: 1 };
-  await copies.seal(term, true);
+  await replica.seal(term, true);
   const names = Array.from({ length: 10 }, (_, i) => `d${i}`);
-  await copies.write(Array.from({ length: 500 }, (_, i) => ({
+  await replica.write(Array.from({ length: 500 }, (_, i) => ({
     key: `b${i}`,
     term,
     size: 0,
@@ -131,7 +131,7 @@ Deno.test("a host reads no key in part while others grow", async () => {
   })));
   let read = 0;
   for (let after: string | null = ""; after !== null;) {
-    const page = await copies.read(3, after);
+    const page = await replica.read(3, after);
     for (const { key, rows } of page.keys) {
       if (key === "a") continue;
       assertEquals(rows.map(([name]) => name), names, key);
@@ -140,7 +140,7 @@ Deno.test("a host reads no key in part while others grow", async () => {
     after = page.end;
   }
   assert(read > 400, `${read} keys`);
-  await copies.close();
+  await replica.close();
 });
 
 Deno.test("many writes in memory after each other let other work run", async () => {
@@ -148,7 +148,7 @@ Deno.test("many writes in memory after each other let other work run", async () 
   const table = await withRandomReads(
     await memoryStorage().open({ cluster: "test", name: "copies" }),
   );
-  const copies = await DiskReplica.open({
+  const replica = await DiskReplica.open({
     clock,
     random: () => 0.5,
     lease: 1_000,
@@ -159,11 +159,11 @@ Deno.test("many writes in memory after each other let other work run", async () 
   });
   let hasRun = false;
   clock.soon(() => hasRun = true);
-  for (let i = 0; i < 1_000 && !hasRun; i++) await copies.join(`${i}`);
+  for (let i = 0; i < 1_000 && !hasRun; i++) await replica.join(`${i}`);
   assert(hasRun);
 });
 
-Deno.test("a host that gets a partition again while it deletes the old copy shows no old rows", async () => {
+Deno.test("a host that gets a partition again while it deletes the old replica shows no old rows", async () => {
   const table = await withRandomReads(
     await memoryStorage().open({ cluster: "test", name: "copies" }),
   );
@@ -183,7 +183,7 @@ Deno.test("a host that gets a partition again while it deletes the old copy show
   let isOver = false;
   for (let step = 1; !isOver; step++) {
     let left = Infinity;
-    const copies: DiskReplica = await DiskReplica.open({
+    const replica: DiskReplica = await DiskReplica.open({
       clock: systemClock(),
       random: () => 0.5,
       lease: 1_000,
@@ -195,23 +195,23 @@ Deno.test("a host that gets a partition again while it deletes the old copy show
         commit: (rows) => table.commit(rows),
         close: () => Promise.resolve(),
         async list(...range) {
-          if (--left === 0) await copies.confirm(later);
+          if (--left === 0) await replica.confirm(later);
           return await table.list(...range);
         },
       },
     });
-    await copies.seal(term, true);
-    await copies.write([change(1, ["da", "db"])]);
+    await replica.seal(term, true);
+    await replica.write([change(1, ["da", "db"])]);
     left = step;
-    await copies.drop(3, 2);
+    await replica.drop(3, 2);
     isOver = left > 0;
-    await copies.write([change(2, ["da"])]);
-    const rows = await copies.rows(later, "lobby", [1, 2], "");
+    await replica.write([change(2, ["da"])]);
+    const rows = await replica.rows(later, "lobby", [1, 2], "");
     assertEquals(rows, { ok: [["da", new Uint8Array(1)]] }, `step ${step}`);
-    const alarms = await copies.alarms(later, null, Infinity);
+    const alarms = await replica.alarms(later, null, Infinity);
     assertEquals(alarms, { ok: [] }, `step ${step}`);
-    await copies.drop(3, 9);
-    await copies.close();
+    await replica.drop(3, 9);
+    await replica.close();
   }
 });
 
@@ -261,15 +261,15 @@ Deno.test("a key whose head is read while a host deletes its partition does not 
     }]);
     await first.close();
 
-    const copies = await open();
-    const read = copies.head(term, "lobby");
-    await copies.drop(3, 1);
+    const replica = await open();
+    const read = replica.head(term, "lobby");
+    await replica.drop(3, 1);
     await read;
     const head = { version: [0, 0] as const, size: 0, alarm: 0 };
     const later = { ...term, table: 3 };
-    const answer = await copies.head(later, "lobby");
+    const answer = await replica.head(later, "lobby");
     assertEquals(answer, { ok: head }, `${steps} steps`);
-    await copies.close();
+    await replica.close();
   }
 });
 

@@ -25,7 +25,7 @@ Deno.test("a host writes and reads the rows of the first version", async () => {
   const open = async () => {
     const stored = await storage.open({ cluster: "test", name: "copies" });
     const table = await withRandomReads(stored);
-    const copies = await DiskReplica.open({
+    const replica = await DiskReplica.open({
       clock: new VirtualClock(),
       random: () => 0.5,
       lease: 1_000,
@@ -34,7 +34,7 @@ Deno.test("a host writes and reads the rows of the first version", async () => {
       piece: 1_024,
       onPromise: () => {},
     });
-    return { copies, table };
+    return { replica, table };
   };
   const term = { partition: 0x102, epoch: 3, table: 1 };
   const results = new Results();
@@ -45,11 +45,11 @@ Deno.test("a host writes and reads the rows of the first version", async () => {
   results.takeChanges(rows);
   const head = { version: [3, 2], size: 11, alarm: 1_700_000_000_123 } as const;
 
-  const { copies, table } = await open();
-  await copies.join("2/tom");
-  await copies.seal(term, true);
-  await copies.setCompared(term, [3, 1]);
-  await copies.write([{
+  const { replica, table } = await open();
+  await replica.join("2/tom");
+  await replica.seal(term, true);
+  await replica.setCompared(term, [3, 1]);
+  await replica.write([{
     key: "ü",
     term,
     size: 0,
@@ -63,10 +63,10 @@ Deno.test("a host writes and reads the rows of the first version", async () => {
     [key, value?.toHex()] as const
   );
   assertEquals(Object.fromEntries(stored), ROWS);
-  await copies.close();
+  await replica.close();
 
-  const again = (await open()).copies;
-  assertEquals([again.uid, again.tableId], [copies.uid, "2/tom"]);
+  const again = (await open()).replica;
+  assertEquals([again.uid, again.tableId], [replica.uid, "2/tom"]);
   assertEquals(again.promisedEpoch(term.partition), 3);
   assertEquals(await again.compared(term), { ok: [3, 1] });
   assertEquals(await again.head(term, "ü"), { ok: head });

@@ -34,7 +34,7 @@ interface Round {
 /** Gathers the changes of all partitions. */
 export class ChangeQueue {
   readonly #clock: Clock;
-  readonly #copiesOf: (host: string) => Replica;
+  readonly #replicaOf: (host: string) => Replica;
   /** The changes that wait, by their hosts. */
   #batches = new Map<string, Batch>();
   /** The same for changes that replace all data. To store them takes longer, so no others wait for it. */
@@ -45,9 +45,9 @@ export class ChangeQueue {
   #isSoon = false;
   #cancelWait: (() => void) | null = null;
 
-  constructor(clock: Clock, copiesOf: (host: string) => Replica) {
+  constructor(clock: Clock, replicaOf: (host: string) => Replica) {
     this.#clock = clock;
-    this.#copiesOf = copiesOf;
+    this.#replicaOf = replicaOf;
   }
 
   /** Sends a change to a host, with others. */
@@ -102,7 +102,9 @@ export class ChangeQueue {
   async #send(host: string, { changes, handlers }: Batch): Promise<void> {
     const asked = this.#clock.now();
     // If the disk cannot be read, the owner asks again.
-    const answers = await this.#copiesOf(host).write(changes).catch(() => null);
+    const answers = await this.#replicaOf(host).write(changes).catch(() =>
+      null
+    );
     for (const [i, handler] of handlers.entries()) {
       handler(answers?.[i] ?? null, asked);
     }

@@ -1,4 +1,4 @@
-/** Copies that catch up while their key is written, in virtual time. */
+/** Replicas that catch up while their key is written, in virtual time. */
 import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
@@ -35,7 +35,7 @@ class Hosts {
   /** `true` while the disks of the other hosts are full, and the number of changes that these got then. */
   isFull = false;
   refused = 0;
-  readonly #copies = new Map<string, ComparableReplica>();
+  readonly #replicas = new Map<string, ComparableReplica>();
   #calls = 0;
 
   async open(next: readonly string[] | null = null): Promise<OwnedPartition> {
@@ -43,7 +43,7 @@ class Hosts {
     const { signal } = new AbortController();
     for (const host of alive) {
       const opened = await memoryStorage().open({ cluster: "c", name: host });
-      const copies = await DiskReplica.open({
+      const replica = await DiskReplica.open({
         clock,
         signal,
         random: () => 0.5,
@@ -52,13 +52,16 @@ class Hosts {
         table: await withRandomReads(opened),
         onPromise: () => {},
       });
-      this.#copies.set(host, host === "a#1" ? copies : this.#remote(copies));
+      this.#replicas.set(
+        host,
+        host === "a#1" ? replica : this.#remote(replica),
+      );
     }
     const codec = msgpackr();
-    const copiesOf = (host: string): ComparableReplica => {
-      const copies = this.#copies.get(host);
-      assert(copies);
-      return copies;
+    const replicaOf = (host: string): ComparableReplica => {
+      const replica = this.#replicas.get(host);
+      assert(replica);
+      return replica;
     };
     const own = new OwnedPartition(
       {
@@ -89,8 +92,8 @@ class Hosts {
           tableNumber: () => 1,
           isAlive: (host) => alive.has(host),
           renewAll: () => {},
-          copiesOf,
-          changes: new ChangeQueue(clock, copiesOf),
+          replicaOf,
+          changes: new ChangeQueue(clock, replicaOf),
         },
       },
       ...[0, 1] as const,
@@ -122,12 +125,12 @@ class Hosts {
   /** Returns the number of the last write that a host has. */
   async lastOf(host: string): Promise<number> {
     const term = { partition: 0, epoch: 1, table: 1 };
-    const head = this.#copies.get(host)?.head(term, "jobs");
+    const head = this.#replicas.get(host)?.head(term, "jobs");
     const answer = head ? await passFor(this.clock, head) : null;
     return isOk(answer) ? answer.ok.version[1] : 0;
   }
 
-  #remote(copies: DiskReplica): ComparableReplica {
+  #remote(replica: DiskReplica): ComparableReplica {
     const { clock } = this;
     const later = (): Promise<void> =>
       new Promise((resolve) => void clock.after(LATENCY, resolve));
@@ -138,21 +141,21 @@ class Hosts {
       return answer;
     };
     return {
-      seal: (...asked) => sent(() => copies.seal(...asked)),
-      confirm: (...asked) => sent(() => copies.confirm(...asked)),
-      head: (...asked) => sent(() => copies.head(...asked)),
-      rows: (...asked) => sent(() => copies.rows(...asked)),
-      list: (...asked) => sent(() => copies.list(...asked)),
-      alarms: (...asked) => sent(() => copies.alarms(...asked)),
-      compared: (...asked) => sent(() => copies.compared(...asked)),
-      setCompared: (...asked) => sent(() => copies.setCompared(...asked)),
-      forget: (...asked) => sent(() => copies.forget(...asked)),
+      seal: (...asked) => sent(() => replica.seal(...asked)),
+      confirm: (...asked) => sent(() => replica.confirm(...asked)),
+      head: (...asked) => sent(() => replica.head(...asked)),
+      rows: (...asked) => sent(() => replica.rows(...asked)),
+      list: (...asked) => sent(() => replica.list(...asked)),
+      alarms: (...asked) => sent(() => replica.alarms(...asked)),
+      compared: (...asked) => sent(() => replica.compared(...asked)),
+      setCompared: (...asked) => sent(() => replica.setCompared(...asked)),
+      forget: (...asked) => sent(() => replica.forget(...asked)),
       write: async (changes) => {
         if (this.isFull) {
           this.refused += changes.length;
           return await sent(() => Promise.resolve(null));
         }
-        const answers = await sent(() => copies.write(changes));
+        const answers = await sent(() => replica.write(changes));
         if (changes.every(({ isLast }) => isLast)) return answers;
         return ++this.pieces % this.lostAfter === 0 ? null : answers;
       },

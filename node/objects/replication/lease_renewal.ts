@@ -7,7 +7,7 @@ import type { Quorum, QuorumContext } from "./quorum.ts";
 
 /** Renews the leases of partitions that end soon. `now` is the time of the lease clock. */
 export function renewLeases(
-  { copiesOf }: Pick<QuorumContext, "copiesOf">,
+  { replicaOf }: Pick<QuorumContext, "replicaOf">,
   quorums: Iterable<Quorum>,
   now: number,
 ): void {
@@ -15,7 +15,7 @@ export function renewLeases(
   for (const quorum of quorums) {
     const { hosts, isUsed } = quorum.startRenewal(now);
     for (const host of hosts) {
-      if (copiesOf(host).confirmAll) {
+      if (replicaOf(host).confirmAll) {
         const due = byHost.get(host) ?? [];
         due.push(quorum);
         byHost.set(host, due);
@@ -25,10 +25,12 @@ export function renewLeases(
     }
   }
   for (const [host, due] of byHost) {
-    copiesOf(host).confirmAll?.(due.map(({ term }) => term)).then((answers) => {
-      for (const [i, quorum] of due.entries()) {
-        quorum.confirmed(host, answers?.[i] ?? null, now);
-      }
-    });
+    replicaOf(host).confirmAll?.(due.map(({ term }) => term)).then(
+      (answers) => {
+        for (const [i, quorum] of due.entries()) {
+          quorum.confirmed(host, answers?.[i] ?? null, now);
+        }
+      },
+    );
   }
 }

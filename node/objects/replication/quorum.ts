@@ -53,7 +53,7 @@ export interface QuorumContext {
   /** Number of the newest table that this node knows. */
   tableNumber(): number;
   isAlive(host: string): boolean;
-  copiesOf(host: string): Replica;
+  replicaOf(host: string): Replica;
   /** The changes that leave for the hosts. */
   readonly changes: ChangeQueue;
   /** Calls `renewLeases` for all partitions that this host owns. */
@@ -218,7 +218,7 @@ export class Quorum {
     const { clock } = this.#context;
     if (this.isLost) return null;
     const asked = clock.now();
-    const answer = await question(this.#context.copiesOf(host), this.term);
+    const answer = await question(this.#context.replicaOf(host), this.term);
     if (!isOk(answer)) this.#refused(host, answer);
     else if (grants) this.#grant(host, asked);
     return answer;

@@ -1,4 +1,4 @@
-/** An owner of a partition, and the hosts with its copies, in virtual time. Contains no tests. */
+/** An owner of a partition, and the hosts with its replicas, in virtual time. Contains no tests. */
 import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
@@ -24,7 +24,7 @@ export const TIMEOUT = 500;
 const codec = msgpackr();
 const encoder = new Encoder(codec);
 
-/** A partition with copies on some of four hosts. One owner follows the other. */
+/** A partition with replicas on some of four hosts. One owner follows the other. */
 export class Cluster {
   readonly clock = new VirtualClock();
   /** Hosts that do not answer. */
@@ -34,7 +34,7 @@ export class Cluster {
   /** Lets `wait` return. */
   readonly released = Promise.withResolvers<void>();
   readonly #parts: Parts;
-  readonly #copies = new Map<string, DiskReplica>();
+  readonly #replicas = new Map<string, DiskReplica>();
   readonly #context: PartitionContext;
   #owner: OwnedPartition | null = null;
   #epoch = 0;
@@ -61,7 +61,7 @@ export class Cluster {
         return this.read() === "waits" ? released.promise : null;
       }
     }
-    const copiesOf = (host: string): DiskReplica => this.copiesOf(host);
+    const replicaOf = (host: string): DiskReplica => this.replicaOf(host);
     this.#context = {
       clock,
       codec,
@@ -94,8 +94,8 @@ export class Cluster {
         tableNumber: () => 1,
         isAlive: (host) => !this.away.has(host),
         renewAll: () => {},
-        copiesOf,
-        changes: new ChangeQueue(clock, copiesOf),
+        replicaOf,
+        changes: new ChangeQueue(clock, replicaOf),
       },
     };
   }
@@ -110,7 +110,7 @@ export class Cluster {
       const check = (): void => {
         if (cluster.unreadable.has(host)) throw new Error("a bad sector");
       };
-      const copies = await passFor(
+      const replica = await passFor(
         clock,
         parts.DiskReplica.open({
           clock,
@@ -133,26 +133,26 @@ export class Cluster {
           },
         }),
       );
-      cluster.#copies.set(host, copies);
+      cluster.#replicas.set(host, replica);
     }
     return cluster;
   }
 
   /** Lets a host answer late when the owner asks for a lease. */
   delay(host: string, time: number): void {
-    const copies = this.copiesOf(host);
-    const confirm = copies.confirm.bind(copies);
-    copies.confirm = async (term) => {
+    const replica = this.replicaOf(host);
+    const confirm = replica.confirm.bind(replica);
+    replica.confirm = async (term) => {
       const answer = await confirm(term);
       await new Promise<void>((done) => void this.clock.after(time, done));
       return answer;
     };
   }
 
-  copiesOf(host: string): DiskReplica {
-    const copies = this.#copies.get(host);
-    assert(copies);
-    return copies;
+  replicaOf(host: string): DiskReplica {
+    const replica = this.#replicas.get(host);
+    assert(replica);
+    return replica;
   }
 
   get owner(): OwnedPartition {
@@ -161,7 +161,7 @@ export class Cluster {
   }
 
   /** Lets another owner begin. */
-  takeOver(...copies: readonly string[]): this {
+  failOver(...copies: readonly string[]): this {
     this.#owner?.lose();
     this.#owner = new this.#parts.OwnedPartition(
       this.#context,
@@ -172,7 +172,7 @@ export class Cluster {
     return this;
   }
 
-  /** Lets all objects leave memory. */
+  /** Evicts all objects. */
   async forget(): Promise<void> {
     // The last replica acknowledges the last write.
     await pass(this.clock, 0);
@@ -180,7 +180,7 @@ export class Cluster {
     assertEquals(this.owner.size, 0);
   }
 
-  /** Makes copies on other hosts, as the owner does before these replace the old ones. */
+  /** Fills replicas on other hosts, as the owner does before these replace the old ones. */
   async move(...next: readonly string[]): Promise<void> {
     const { copies } = this.owner.quorum;
     this.owner.configure({ copies, next });

@@ -125,11 +125,11 @@ export const NODE_RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "ownership.ts",
-      code: "await own.close(handOver);",
+      code: "await own.close(handoff);",
       fault: "true;",
     },
   },
-  "a host with the copies of another table takes no part, and says why": {
+  "a host with the replicas of another table takes no part, and says why": {
     async check(parts) {
       await using pair = new Pair(parts);
       const first = await pair.start("a");

@@ -1,5 +1,5 @@
 /**
- * The rules of owners, one by one, with real copies on several hosts in virtual time. Each fails if its rule
+ * The rules of owners, one by one, with real replicas on several hosts in virtual time. Each fails if its rule
  * is broken.
  */
 import { assert, assertEquals, assertRejects } from "@std/assert";
@@ -8,12 +8,12 @@ import { Cluster, HOSTS, TIMEOUT } from "./_cluster.ts";
 import type { Rule, RuleParts } from "./_rules.ts";
 
 /**
- * Lets a write reach only the fourth host, which is getting copies. Then its owner fails, and the next one
+ * Lets a write reach only the fourth host, which is getting replicas. Then its owner fails, and the next one
  * knows nothing of the write.
  */
 async function withLeftover(parts: RuleParts): Promise<Cluster> {
   const cluster = await Cluster.start(parts);
-  const { owner, away } = cluster.takeOver("a#1", "b#1", "c#1");
+  const { owner, away } = cluster.failOver("a#1", "b#1", "c#1");
   await cluster.call("write", "old");
   owner.configure({ ...owner.quorum, next: ["a#1", "b#1", "d#1"] });
   await cluster.call("read");
@@ -21,7 +21,7 @@ async function withLeftover(parts: RuleParts): Promise<Cluster> {
   const lost = assertRejects(() => cluster.send("write", "lost"));
   await pass(cluster.clock, 100);
   away.clear();
-  cluster.takeOver("a#1", "b#1", "c#1");
+  cluster.failOver("a#1", "b#1", "c#1");
   await lost;
   assertEquals(await cluster.call("read"), "old");
   return cluster;
@@ -29,17 +29,17 @@ async function withLeftover(parts: RuleParts): Promise<Cluster> {
 
 /** Rules of owners. */
 export const OWNER_RULES: Readonly<Record<string, Rule>> = {
-  "a deleted key stays deleted if a host with an old copy gets new ones": {
+  "a deleted key stays deleted if a host with an old replica gets new ones": {
     async check(parts) {
       const cluster = await Cluster.start(parts);
-      cluster.takeOver("a#1", "b#1", "d#1");
+      cluster.failOver("a#1", "b#1", "d#1");
       await cluster.call("write", "hello");
       await cluster.move("a#1", "b#1", "c#1");
       await cluster.call("clear");
       await pass(cluster.clock, 2 * TIMEOUT);
       await cluster.forget();
       await cluster.move("a#1", "b#1", "d#1");
-      cluster.takeOver("a#1", "b#1", "d#1");
+      cluster.failOver("a#1", "b#1", "d#1");
       assertEquals(await cluster.call("read"), "");
     },
     fault: {
@@ -52,7 +52,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
     {
       async check(parts) {
         const cluster = await Cluster.start(parts);
-        const { owner, away, unreadable } = cluster.takeOver(
+        const { owner, away, unreadable } = cluster.failOver(
           "a#1",
           "b#1",
           "c#1",
@@ -83,7 +83,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
   "an evicted key keeps a result while its caller may retry": {
     async check(parts) {
       const cluster = await Cluster.start(parts);
-      const { owner } = cluster.takeOver("a#1", "b#1", "c#1");
+      const { owner } = cluster.failOver("a#1", "b#1", "c#1");
       const id = { number: 1, lowest: 1, received: [], timeout: 60_000 };
       const write = (): Promise<unknown> =>
         cluster.wait(Promise.resolve(
@@ -101,7 +101,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
       fault: "",
     },
   },
-  "an owner takes nothing from hosts that are getting their copies": {
+  "an owner takes nothing from hosts that are getting their replicas": {
     async check(parts) {
       const cluster = await withLeftover(parts);
       await cluster.forget();
@@ -115,11 +115,11 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
       fault: "const copies = this.quorum.members;\n    // Nothing",
     },
   },
-  "new copies replace later writes that nobody else has": {
+  "new replicas replace later writes that nobody else has": {
     async check(parts) {
       const cluster = await withLeftover(parts);
       await cluster.move("a#1", "b#1", "d#1");
-      cluster.takeOver("a#1", "b#1", "d#1");
+      cluster.failOver("a#1", "b#1", "d#1");
       assertEquals(await cluster.call("read"), "old");
     },
     fault: {
@@ -128,10 +128,10 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
       fault: "",
     },
   },
-  "a write also needs most of the copies that are being made": {
+  "a write also needs a majority of the replicas that are being made": {
     async check(parts) {
       const cluster = await Cluster.start(parts);
-      const { owner, away } = cluster.takeOver("a#1");
+      const { owner, away } = cluster.failOver("a#1");
       await cluster.call("write", "old");
       for (const host of HOSTS.slice(1)) away.add(host);
       owner.configure({ copies: ["a#1"], next: ["a#1", "b#1", "c#1"] });
@@ -152,7 +152,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
   "a lease begins when the owner asks for it": {
     async check(parts) {
       const cluster = await Cluster.start(parts);
-      const { owner: { quorum } } = cluster.takeOver("a#1", "b#1", "c#1");
+      const { owner: { quorum } } = cluster.failOver("a#1", "b#1", "c#1");
       for (const host of ["b#1", "c#1"]) cluster.delay(host, 700);
       await cluster.wait(quorum.confirm());
       assert(quorum.hasLease());

@@ -1,5 +1,5 @@
 /**
- * The rules of the hosts with copies, and of changes of the table, one by one. Each fails if its rule is
+ * The rules of the hosts with replicas, and of changes of the table, one by one. Each fails if its rule is
  * broken, which the simulation shows only after many seeds.
  */
 import { assert, assertEquals } from "@std/assert";
@@ -28,7 +28,7 @@ import type * as table from "../placement/table.ts";
 /** The code under test. */
 export interface RuleParts {
   readonly DiskReplica: typeof DiskReplica;
-  readonly withMadeCopies: typeof table.withMadeCopies;
+  readonly withFilledReplicas: typeof table.withFilledReplicas;
   readonly stoppedEntry: typeof table.stoppedEntry;
   readonly OwnedPartition: typeof OwnedPartition;
   readonly KeyedObject: typeof KeyedObject;
@@ -44,13 +44,13 @@ export interface Rule {
 
 const LEASE = 1_000;
 
-/** The copies on a host, in virtual time. */
+/** The replicas on a host, in virtual time. */
 class Host {
   readonly clock = new VirtualClock();
-  readonly #copies: DiskReplica;
+  readonly #replica: DiskReplica;
 
-  private constructor(copies: DiskReplica, clock: VirtualClock) {
-    this.#copies = copies;
+  private constructor(replica: DiskReplica, clock: VirtualClock) {
+    this.#replica = replica;
     this.clock = clock;
   }
 
@@ -66,7 +66,7 @@ class Host {
       after: clock.after.bind(clock),
       soon: systemClock().soon,
     };
-    const copies = await DiskReplica.open({
+    const replica = await DiskReplica.open({
       clock: turning,
       random: () => 0.5,
       signal: new AbortController().signal,
@@ -75,18 +75,18 @@ class Host {
       onPromise: () => {},
       table: await withRandomReads(table),
     });
-    return new Host(copies, clock);
+    return new Host(replica, clock);
   }
 
-  get copies(): DiskReplica {
-    return this.#copies;
+  get replica(): DiskReplica {
+    return this.#replica;
   }
 
   /** Returns after how many ms a host agrees to a new owner. */
   async sealed(epoch: number, isFree = false): Promise<number> {
     const start = this.clock.now();
     let isDone = false;
-    this.#copies.seal(term(epoch), isFree).then(() => isDone = true);
+    this.#replica.seal(term(epoch), isFree).then(() => isDone = true);
     await turns(3);
     while (!isDone) {
       this.clock.tick(100);
@@ -102,7 +102,7 @@ class Host {
 
   /** Returns the keys that were written since the last comparison. */
   async newKeys(epoch: number): Promise<readonly string[]> {
-    const answer = await this.#copies.list(term(epoch), "", "", true);
+    const answer = await this.#replica.list(term(epoch), "", "", true);
     assert(isOk(answer));
     return answer.ok.map(([key]) => key);
   }
@@ -113,7 +113,7 @@ class Host {
     from: Change["from"],
   ): Promise<unknown> {
     const sent = { ...change(epoch, n, from), term: term(epoch), size: 0 };
-    const [answer] = await this.#copies.write([sent]);
+    const [answer] = await this.#replica.write([sent]);
     return answer;
   }
 }
@@ -197,7 +197,7 @@ async function versionsAfterLoad(
         self: "a#1",
         tableNumber: () => 1,
         isAlive: () => true,
-        copiesOf: hostOf,
+        replicaOf: hostOf,
         renewAll: () => {},
         changes: new ChangeQueue(clock, hostOf),
       },
@@ -243,12 +243,12 @@ export const RULES: Readonly<Record<string, Rule>> = {
       fault: "return null;",
     },
   },
-  "a host keeps its promise when it starts again": {
+  "a host keeps its promise when it restarts": {
     async check(parts) {
       const storage = memoryStorage();
       const host = await Host.start(parts, storage);
       await host.sealed(2, true);
-      await host.copies.close();
+      await host.replica.close();
       const again = await Host.start(parts, storage);
       assertEquals(await again.write(1, 1, null), { above: 2 });
     },
@@ -313,7 +313,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       host.pass(5_000);
       await host.write(1, 1, null);
       // The first question of the new owner was lost on its way back.
-      host.copies.seal(term(2), false);
+      host.replica.seal(term(2), false);
       await turns(3);
       assertEquals(await host.sealed(2), LEASE);
     },
@@ -340,13 +340,13 @@ export const RULES: Readonly<Record<string, Rule>> = {
       const host = await Host.start(parts);
       await host.sealed(1, true);
       await host.write(1, 1, null);
-      assertEquals(await host.copies.head(term(2), "lobby"), "unsealed");
-      const list = await host.copies.list(term(2), "", "", false);
+      assertEquals(await host.replica.head(term(2), "lobby"), "unsealed");
+      const list = await host.replica.list(term(2), "", "", false);
       assertEquals(list, "unsealed");
       await host.sealed(2);
       const head = { version: [1, 1] as const, size: 9, alarm: 0 };
-      assertEquals(await host.copies.head(term(2), "lobby"), { ok: head });
-      assertEquals(await host.copies.head(term(1), "lobby"), { above: 2 });
+      assertEquals(await host.replica.head(term(2), "lobby"), { ok: head });
+      assertEquals(await host.replica.head(term(1), "lobby"), { above: 2 });
     },
     fault: {
       file: "disk_replica.ts",
@@ -370,16 +370,16 @@ export const RULES: Readonly<Record<string, Rule>> = {
       fault: "return true;",
     },
   },
-  "a host keeps old copies if an owner has named a newer table": {
+  "a host keeps old replicas if an owner has named a newer table": {
     async check(parts) {
       const host = await Host.start(parts);
-      await host.copies.seal(term(1, 8), true);
+      await host.replica.seal(term(1, 8), true);
       await host.write(1, 1, null);
-      await host.copies.drop(3, 7);
-      assertEquals(host.copies.partitions, [3]);
-      await host.copies.drop(3, 8);
-      assertEquals(host.copies.partitions, []);
-      assertEquals(host.copies.promisedEpoch(3), 1);
+      await host.replica.drop(3, 7);
+      assertEquals(host.replica.partitions, [3]);
+      await host.replica.drop(3, 8);
+      assertEquals(host.replica.partitions, []);
+      assertEquals(host.replica.promisedEpoch(3), 1);
     },
     fault: {
       file: "disk_replica.ts",
@@ -387,7 +387,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       fault: "false;",
     },
   },
-  "an owner writes a key again that not all copies have": {
+  "an owner writes a key again that not all replicas have": {
     async check(parts) {
       const versions = await versionsAfterLoad(parts);
       assertEquals(versions, ["a#1 2,1", "b#1 2,1", "c#1 2,1"]);
@@ -405,15 +405,15 @@ export const RULES: Readonly<Record<string, Rule>> = {
       await host.sealed(1, true);
       await host.write(1, 1, null);
       assertEquals(await host.newKeys(1), ["lobby"]);
-      await host.copies.setCompared(term(1), [1, 1]);
+      await host.replica.setCompared(term(1), [1, 1]);
       assertEquals(await host.newKeys(1), []);
       await host.write(1, 2, [1, 1]);
       // The comparison began before the second write.
-      await host.copies.setCompared(term(1), [1, 1]);
-      await host.copies.close();
+      await host.replica.setCompared(term(1), [1, 1]);
+      await host.replica.close();
       const again = await Host.start(parts, storage);
       assertEquals(await again.newKeys(1), ["lobby"]);
-      assertEquals(await again.copies.compared(term(1)), { ok: [1, 1] });
+      assertEquals(await again.replica.compared(term(1)), { ok: [1, 1] });
     },
     fault: {
       file: "disk_replica.ts",
@@ -421,14 +421,14 @@ export const RULES: Readonly<Record<string, Rule>> = {
       fault: "if (old === NO_HEAD)",
     },
   },
-  "a host that has deleted copies has compared them with nobody": {
+  "a host that has deleted replicas has compared them with nobody": {
     async check(parts) {
       const host = await Host.start(parts);
       await host.sealed(1, true);
       await host.write(1, 1, null);
-      await host.copies.setCompared(term(1), [1, 1]);
-      await host.copies.drop(3, 1);
-      assertEquals(await host.copies.compared(term(1)), { ok: [0, 0] });
+      await host.replica.setCompared(term(1), [1, 1]);
+      await host.replica.drop(3, 1);
+      assertEquals(await host.replica.compared(term(1)), { ok: [0, 0] });
     },
     fault: {
       file: "disk_replica.ts",
@@ -436,14 +436,14 @@ export const RULES: Readonly<Record<string, Rule>> = {
       fault: "promised.compared = [1, 1];",
     },
   },
-  "copies that were made replace the old ones only if they were checked": {
-    check({ withMadeCopies }) {
+  "replicas that were made replace the old ones only if they were checked": {
+    check({ withFilledReplicas }) {
       const owner = { host: "a#1", epoch: 4 };
       const made = ENTRY.next ?? [];
-      const replaced = withMadeCopies(TABLE, 0, owner, made)?.partitions[0];
+      const replaced = withFilledReplicas(TABLE, 0, owner, made)?.partitions[0];
       assertEquals(replaced, { ...ENTRY, copies: made, next: null });
       const other = ["a#1", "b#1", "c#1"];
-      assertEquals(withMadeCopies(TABLE, 0, owner, other), null);
+      assertEquals(withFilledReplicas(TABLE, 0, owner, other), null);
       return Promise.resolve();
     },
     fault: {
@@ -452,10 +452,13 @@ export const RULES: Readonly<Record<string, Rule>> = {
       fault: "entry.next !== null",
     },
   },
-  "copies that were checked in a former epoch do not replace the old ones": {
-    check({ withMadeCopies }) {
+  "replicas that were checked in a former epoch do not replace the old ones": {
+    check({ withFilledReplicas }) {
       const former = { host: "a#1", epoch: ENTRY.epoch - 1 };
-      assertEquals(withMadeCopies(TABLE, 0, former, ENTRY.next ?? []), null);
+      assertEquals(
+        withFilledReplicas(TABLE, 0, former, ENTRY.next ?? []),
+        null,
+      );
       return Promise.resolve();
     },
     fault: {
@@ -464,7 +467,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       fault: "entry?.owner === host &&",
     },
   },
-  "a new owner has a higher epoch, and gives up the copies that are being made":
+  "a new owner has a higher epoch, and gives up the replicas that are being made":
     {
       check({ claimedEntry }) {
         const { copies } = ENTRY;

@@ -47,7 +47,7 @@ interface Server {
   readonly log: Log;
 }
 
-/** A cluster whose servers keep their disks when they start again. */
+/** A cluster whose servers keep their disks when they restart. */
 export class Servers {
   readonly network: VirtualNetwork;
   readonly disks = new Map<string, Disk>();

@@ -1,7 +1,7 @@
 /**
  * Objects on simulated nodes, with partitions, crashes, pauses, machines that sleep, packet loss, disks that
  * fail or are lost, and clocks that differ. Each write also returns the value before it. All results must be
- * linearizable, and all alarms must ring. Programs on all nodes watch the keys: they must learn of each write
+ * linearizable, and all alarms must fire. Applications on all nodes watch the keys: they must learn of each write
  * once, or begin again with a state that shows it.
  */
 import {
@@ -20,7 +20,6 @@ import { checkWriteOrder } from "./_write_order.ts";
 import {
   ALARM,
   CLOSE,
-  COPIES,
   DELETE,
   DELETED,
   FAIL_DISK,
@@ -28,9 +27,10 @@ import {
   LOSE_DISK,
   objectsScript,
   PARTITIONS,
+  REPLICAS,
 } from "./_simulation_script.ts";
 import { SleepingClock } from "./_sleeping_clock.ts";
-import { type Replaced, Visitors } from "./_simulation_visitors.ts";
+import { type Replaced, Watchers } from "./_simulation_watchers.ts";
 import type { KeyedObject } from "../keyed_object.ts";
 import type { internalObjects } from "../objects.ts";
 import type { Objects } from "../types.ts";
@@ -65,16 +65,16 @@ const ALARM_DELAY = 2_000;
 /** State that the nodes of a run share. */
 class Run {
   readonly registers = memoryRegisters();
-  /** The programs of the objects. */
+  /** The simulated processes of the objects. */
   readonly programs = new WeakMap<object, Program>();
-  readonly visitors = new WeakMap<object, Visitors>();
+  readonly watchers = new WeakMap<object, Watchers>();
   /** Events that have not followed the last one. */
   readonly misplaced: string[] = [];
   /** The value before each acknowledged write. */
   readonly before = new Map<string, string>();
-  /** Keys whose alarm was set, and those whose alarm has rung. */
+  /** Keys whose alarm was set, and those whose alarm has fired. */
   readonly alarms = new Set<string>();
-  readonly rung = new Set<string>();
+  readonly fired = new Set<string>();
   /** Number of times that an alarm was missing when the nodes were compared. */
   hashes = 0;
   /** Nodes whose disks fail now. */
@@ -83,7 +83,7 @@ class Run {
   isWritten = false;
   /** Number of the disk of each node that has lost one. */
   readonly #disks = new Map<string, number>();
-  /** The node whose lost copies are not replaced yet. */
+  /** The node whose lost replicas are not replaced yet. */
   #incomplete = "";
   #database: MemoryDatabase | null = null;
 
@@ -102,7 +102,7 @@ class Run {
     return sharedStorage("test", (context) => database.connect(context));
   }
 
-  /** Lets a node start with an empty disk, unless copies of another one are still lost. */
+  /** Lets a node start with an empty disk, unless replicas of another one are still lost. */
   loseDisk(values: object): void {
     const id = this.programs.get(values)?.id;
     if (id === undefined || this.#incomplete !== "") return;
@@ -110,7 +110,7 @@ class Run {
     this.#disks.set(id, (this.#disks.get(id) ?? 0) + 1);
   }
 
-  /** Lets the disk of a node fail for a time, or until it starts again. */
+  /** Lets the disk of a node fail for a time, or until it restarts. */
   failDisk(values: object): void {
     const program = this.programs.get(values);
     if (!program) return;
@@ -136,7 +136,7 @@ class Run {
         };
         const written = { commit, read: () => table.read() };
         const close = (): Promise<void> => table.close();
-        // Voters with a failed disk have to start again.
+        // Voters with a failed disk have to restart.
         if (name !== NAME) return { ...written, close };
         const rows = await withRandomReads({ ...written, close });
         const use = <T>(work: () => Promise<T>): Promise<T> =>
@@ -154,7 +154,7 @@ class Run {
     };
   }
 
-  /** Lets other nodes lose their disks once this one has its copies again. */
+  /** Lets other nodes lose their disks once this one has its replicas again. */
   repair(id: string, ready: Promise<void>): void {
     if (id !== this.#incomplete) return;
     ready.then(() => this.#incomplete = "", () => {});
@@ -168,7 +168,7 @@ export async function runObjects(
   shrinkRuns = 0,
   script = objectsScript(seed, NODES, KEYS),
 ): Promise<StoreReport> {
-  /** Keeps its last values in several rows, so that a copy which lacks some has another value. */
+  /** Keeps its last values in several rows, so that a replica which lacks some has another value. */
   class Value extends KeyedObject<Replaced> {
     write(value: string): string {
       const before = this.read() ?? "";
@@ -196,7 +196,7 @@ export async function runObjects(
       this.setAlarm(at);
     }
     override onAlarm(): void {
-      run.rung.add(this.key);
+      run.fired.add(this.key);
     }
   }
   let run = new Run();
@@ -223,7 +223,7 @@ export async function runObjects(
         NAME,
         internalObjects(Value, {
           ...!shared && decide,
-          copies: COPIES,
+          copies: REPLICAS,
           timeout: 9_000,
           idle: 2_000,
           storage: shared
@@ -238,14 +238,14 @@ export async function runObjects(
           partitions: PARTITIONS,
           away: 4_000,
           calm: 1_500,
-          handOver: 500,
+          handoff: 500,
         }),
       );
       run.programs.set(values, program);
       const { misplaced } = run;
-      run.visitors.set(
+      run.watchers.set(
         values,
-        new Visitors({
+        new Watchers({
           keys: KEYS,
           watch: (key, handler) => values.watch(key, handler),
           fail: (message) => misplaced.push(`${id}: ${message}`),
@@ -255,7 +255,7 @@ export async function runObjects(
       return values;
     },
     async write(values, key, value) {
-      run.visitors.get(values)?.come(key);
+      run.watchers.get(values)?.come(key);
       if (key === LOSE_DISK) run.loseDisk(values);
       else if (key === FAIL_DISK) run.failDisk(values);
       else if (key === ALARM) {
@@ -277,8 +277,8 @@ export async function runObjects(
       if (values.counters.waitingCalls > 0) {
         return `${run.programs.get(values)?.id} waits`;
       }
-      if (!run.alarms.isSubsetOf(run.rung)) return `alarms ${++run.hashes}`;
-      return run.visitors.get(values)?.seen ?? "";
+      if (!run.alarms.isSubsetOf(run.fired)) return `alarms ${++run.hashes}`;
+      return run.watchers.get(values)?.seen ?? "";
     },
     check(history) {
       const [first] = run.misplaced;

@@ -1,7 +1,7 @@
 /**
  * Scripts of simulated runs. A third of the faults hit any nodes. The others are situations that broken rules
- * need to show: a key has an owner, and a second node takes over while the first one still reaches a
- * copy, comes back with old messages, or while a copy starts again. Both answer calls meanwhile.
+ * need to show: a key has an owner, and fails over to a second node while the first one still reaches a
+ * replica, comes back with old messages, or while a replica restarts. Both answer calls meanwhile.
  */
 import { type Fault, seededRandom } from "@devts/routing/testing";
 import type { ClientRequest, ScriptStep } from "../../testing.ts";
@@ -15,9 +15,9 @@ const CALLS_PER_FAULT = 10;
 /** Maximum difference of the rate of a clock from the right one. */
 const MAX_DRIFT = 0.1;
 
-/** A write to this key closes the objects of a node, and its program starts again a moment later. */
+/** A write to this key closes the objects of a node, and its process restarts a moment later. */
 export const CLOSE = "close";
-/** A write to this key lets a node lose its disk, and its program starts again a moment later. */
+/** A write to this key lets a node lose its disk, and its process restarts a moment later. */
 export const LOSE_DISK = "lose disk";
 /** A write to this key lets the disk of a node fail for a moment. */
 export const FAIL_DISK = "fail disk";
@@ -27,14 +27,14 @@ export const ALARM = "alarm";
 export const DELETE = "delete";
 export const DELETED = "k3";
 
-/** Number of partitions, and of the copies of each. */
+/** Number of partitions, and of the replicas of each. */
 export const PARTITIONS = 2;
-export const COPIES = 3;
+export const REPLICAS = 3;
 
 const SHORT_LEASE = 1_000;
 /**
- * Returns the time for which a copy agrees to no other owner, in ms. Where it is long, more owners still
- * answer when another one takes over.
+ * Returns the time for which a replica agrees to no other owner, in ms. Where it is long, more owners still
+ * answer when a failover begins.
  */
 export function leaseOf(seed: number): number {
   return seed % 3 === 0 ? 3 * SHORT_LEASE : SHORT_LEASE;
@@ -49,11 +49,11 @@ export function objectsScript(
   return new Script(seed, nodes, keys).make();
 }
 
-/** The nodes that have the copies of a key while nothing fails. The first one owns it. */
+/** The nodes that have the replicas of a key while nothing fails. The first one owns it. */
 interface Placed {
   readonly key: string;
   readonly owner: string;
-  readonly heir: string;
+  readonly successor: string;
   readonly third: string;
 }
 
@@ -80,9 +80,9 @@ class Script {
     for (let i = 0; i < CALLS; i++) this.#call(this.#below(LENGTH));
     this.#delete();
     const situations = this.#lease > SHORT_LEASE
-      ? [this.#disturbHeir, this.#disturbHeir, this.#takeOver]
+      ? [this.#disturbSuccessor, this.#disturbSuccessor, this.#failOver]
       : [
-        ...[this.#takeOver, this.#takeOver, this.#restartCopy],
+        ...[this.#failOver, this.#failOver, this.#restartReplica],
         ...[this.#pauseWriter, this.#loseMemory, this.#loseMemory],
       ];
     // By then, the partitions are where they should be.
@@ -174,17 +174,17 @@ class Script {
     this.#steps.push(...this.#pick(faults)());
   }
 
-  /** The second copy of a key takes over, while the usual owner still answers. */
-  #takeOver(at: number, placed: Placed): void {
-    const { owner, heir, third, key } = placed;
+  /** The key fails over to its second replica, while the usual owner still answers. */
+  #failOver(at: number, placed: Placed): void {
+    const { owner, successor, third, key } = placed;
     const others = this.#nodes.filter((node) => node !== owner);
     const lasts = 2_500 + this.#below(3_000);
     const how = this.#random() < 0.7 ? "silence" : "links";
     const from = [owner];
     const causes: readonly ScriptStep[] = [
       { at, do: "cut", from, to: others, how, for: lasts },
-      // The owner still reaches the third copy.
-      { at, do: "cut", from, to: [heir], how, for: lasts },
+      // The owner still reaches the third replica.
+      { at, do: "cut", from, to: [successor], how, for: lasts },
       {
         at,
         do: "cut",
@@ -198,7 +198,7 @@ class Script {
     ];
     this.#steps.push(this.#pick(causes));
     if (this.#random() < 0.3) {
-      const node = this.#random() < 0.7 ? third : heir;
+      const node = this.#random() < 0.7 ? third : successor;
       const start = at + 1_500 + this.#below(1_500);
       const time = 20 + this.#below(200);
       this.#steps.push({ at: start, do: "crash", node, for: time });
@@ -216,10 +216,10 @@ class Script {
   }
 
   /**
-   * The usual owner is cut off with writes that nobody else has. After another one has taken over, the third
-   * copy starts again, and the first thing that it gets are these writes.
+   * The usual owner is cut off with writes that nobody else has. After the failover, the third
+   * replica restarts, and the first thing that it gets are these writes.
    */
-  #restartCopy(at: number, placed: Placed): void {
+  #restartReplica(at: number, placed: Placed): void {
     const { owner, third, key } = placed;
     const others = this.#nodes.filter((node) => node !== owner);
     const how = this.#random() < 0.5 ? "silence" : "links";
@@ -241,11 +241,11 @@ class Script {
   }
 
   /**
-   * The second copy takes over while the usual owner still reaches the third one, which starts again, or
+   * The key fails over to its second replica while the usual owner still reaches the third one, which restarts, or
    * does not hear the question of the new owner, when it has promised not to answer the former one.
    */
-  #disturbHeir(at: number, placed: Placed): void {
-    const { owner, heir, third } = placed;
+  #disturbSuccessor(at: number, placed: Placed): void {
+    const { owner, successor, third } = placed;
     const to = this.#nodes.filter((node) => node !== owner && node !== third);
     const end = at + 4_500;
     this.#steps.push(
@@ -260,7 +260,7 @@ class Script {
         : {
           at: start,
           do: "cut",
-          from: [heir],
+          from: [successor],
           to: [third],
           how: "links",
           for: time,
@@ -281,9 +281,9 @@ class Script {
     this.#callBoth(placed, at, at + time + 1_000);
   }
 
-  /** Most copies stop at the moment of a write, and start again. */
-  #loseMemory(at: number, { owner, heir, third, key }: Placed): void {
-    const nodes = [owner, heir, third].filter(() => this.#random() < 0.8);
+  /** A majority of the replicas crash at the moment of a write, and restart. */
+  #loseMemory(at: number, { owner, successor, third, key }: Placed): void {
+    const nodes = [owner, successor, third].filter(() => this.#random() < 0.8);
     const end = at + 300;
     for (const node of this.#nodes) {
       this.#calls("write", { node, key, from: at, to: end }, 30);
@@ -298,11 +298,11 @@ class Script {
   }
 
   /** The usual owner reads a key, and the next one writes it. */
-  #callBoth({ owner, heir, key }: Placed, from: number, to: number): void {
-    // The owner has the key in memory when it is cut off, and no write waits for the copies: reads
+  #callBoth({ owner, successor, key }: Placed, from: number, to: number): void {
+    // The owner has the key in memory when it is cut off, and no write waits for the replicas: reads
     // would wait for it.
     this.#calls("read", { node: owner, key, from: from - 500, to }, 80);
-    this.#calls("write", { node: heir, key, from: from + 100, to }, 200);
+    this.#calls("write", { node: successor, key, from: from + 100, to }, 200);
   }
 
   /** Adds calls of a node at regular intervals. */
@@ -329,10 +329,10 @@ class Script {
   #placed(): Placed {
     const key = this.#pick(this.#keys);
     const hosts = this.#nodes.map((node) => `${node}#1`);
-    const all = placement(hosts, PARTITIONS, COPIES, "");
-    const [owner = "", heir = "", third = ""] =
+    const all = placement(hosts, PARTITIONS, REPLICAS, "");
+    const [owner = "", successor = "", third = ""] =
       all[partitionOf(key, PARTITIONS)]?.map(nodeOf) ?? [];
-    return { key, owner, heir, third };
+    return { key, owner, successor, third };
   }
 
   #below(limit: number): number {

@@ -1,5 +1,5 @@
 /**
- * A program that writes keys into the file of a stopped node, as a host does: `_write_keys.ts FILE
+ * A script that writes keys into the file of a stopped node, as a host does: `_write_keys.ts FILE
  * COUNT`. That takes seconds, and a million calls would take minutes. The benchmark of idle keys uses it.
  */
 import { sqlite } from "../../storage/sqlite.ts";
@@ -15,10 +15,10 @@ import { partitionOf } from "../placement/table.ts";
 
 /** Number of partitions of a cluster. */
 const PARTITIONS = 256;
-/** Adds keys with 100 characters each, which all copies have. */
+/** Adds keys with 100 characters each, which all replicas have. */
 async function writeKeys(path: string, count: number): Promise<void> {
   const table = await sqlite(path).open({ cluster: "bench", name: "notes" });
-  // A text in MessagePack.
+  // A string in MessagePack.
   const value = new Uint8Array([0xd9, 100, ...new Array(100).fill(120)]);
   const partitions = Array.from({ length: PARTITIONS }, (): string[] => []);
   for (let i = 0; i < count; i++) {

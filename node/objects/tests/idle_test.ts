@@ -51,7 +51,7 @@ Deno.test("idle nodes with objects set a few timers a second", async () => {
   assert(rate < 6, `${rate.toFixed(1)} timers a second`);
 });
 
-Deno.test("idle keys leave memory, and cause no rounds of the voters", async () => {
+Deno.test("idle keys are evicted, and cause no rounds of the voters", async () => {
   await using world = virtualWorld();
   const { clock } = world;
   const voters = ["a", "b", "c"];

@@ -106,7 +106,7 @@ for (const codec of [msgpackr(), json()]) {
   });
 }
 
-Deno.test("the stack of a failed call has the line of the program that awaits it", async () => {
+Deno.test("the stack of a failed call has the line of the application that awaits it", async () => {
   await using stack = new AsyncDisposableStack();
   const { rooms } = await start(stack, msgpackr());
   for (const all of rooms) {
@@ -142,7 +142,7 @@ Deno.test("objects() carries keys and changes that are longer than a message", a
   assertEquals(await rooms[3]?.get("lobby").say("last"), "last");
 });
 
-Deno.test("objects() begins on one server, and later has copies on three", async () => {
+Deno.test("objects() begins on one server, and later has replicas on three", async () => {
   await using stack = new AsyncDisposableStack();
   const transport = memory();
   const start = async (
@@ -173,7 +173,7 @@ Deno.test("objects() begins on one server, and later has copies on three", async
 });
 
 for (const acceptLoss of [false, true]) {
-  Deno.test(`keys ${acceptLoss ? "go on" : "wait"} if most disks with them are lost`, async () => {
+  Deno.test(`keys ${acceptLoss ? "go on" : "wait"} if a majority of their disks are lost`, async () => {
     await using stack = new AsyncDisposableStack();
     const transport = memory();
     const registers = memoryRegisters();

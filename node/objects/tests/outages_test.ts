@@ -1,4 +1,4 @@
-/** What programs see while servers or voters are away for long, in virtual time. */
+/** What applications see while servers or voters are away for long, in virtual time. */
 import { assert, assertEquals, assertRejects, fail } from "@std/assert";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import { CoordinationError, memoryRegisters } from "../../coordination/mod.ts";
@@ -15,8 +15,8 @@ import { partitionOf, placement } from "../placement/table.ts";
 const MINUTE = 60_000;
 const KEYS = Array.from({ length: 40 }, (_, n) => `${n}`);
 
-/** The keys whose alarm has rung, and the number of times that `work` has begun. */
-const rung = new Set<string>();
+/** The keys whose alarm has fired, and the number of times that `work` has begun. */
+const fired = new Set<string>();
 let begun = 0;
 /** Lets `work` return. */
 let released = Promise.withResolvers<void>();
@@ -40,12 +40,12 @@ class Note extends KeyedObject {
     return this.key;
   }
   override onAlarm(): unknown {
-    rung.add(this.key);
+    fired.add(this.key);
     return isAlarmLong ? released.promise : null;
   }
 }
 
-/** Servers that store each key on three of them, and keep their disks when they start again. */
+/** Servers that store each key on three of them, and keep their disks when they restart. */
 class Servers {
   readonly network = new VirtualNetwork({ seed: 1, latency: 2 });
   readonly nodes = new Map<string, Node>();
@@ -67,7 +67,7 @@ class Servers {
   ): Promise<Servers> {
     const servers = new Servers();
     const { network: { clock } } = servers;
-    const start = servers.#program(ids, times, copies);
+    const start = servers.#starter(ids, times, copies);
     const all = [...ids, ...clients];
     for (const id of all) servers.network.machine(id, { start });
     await clock.passUntil(() => servers.#notes.size === all.length);
@@ -167,7 +167,7 @@ class Servers {
     };
   }
 
-  #program(
+  #starter(
     ids: readonly string[],
     times: Partial<HostTimes>,
     copies: number,
@@ -206,7 +206,7 @@ class Servers {
   }
 }
 
-Deno.test("keys() fails if most servers with some of them are away, and names these", async () => {
+Deno.test("keys() fails if a majority of the servers with some of them are away, and names these", async () => {
   const servers = await Servers.start(["a", "b", "c"]);
   const { network: { clock } } = servers;
   servers.crash("b", "c");
@@ -218,7 +218,7 @@ Deno.test("keys() fails if most servers with some of them are away, and names th
   assert(/start ("b", "c"|"c", "b")$/.test(message), message);
 });
 
-Deno.test("alarms ring although most copies of other keys are away", async () => {
+Deno.test("alarms fire although a majority of the replicas of other keys are away", async () => {
   const servers = await Servers.start(["a", "b", "c", "d"], {
     partitions: 32,
     away: Infinity,
@@ -232,10 +232,10 @@ Deno.test("alarms ring although most copies of other keys are away", async () =>
   const left = await servers.readable("a");
   assert(left.length > 10 && left.length < KEYS.length, `${left.length} keys`);
   await clock.pass(11 * MINUTE);
-  assertEquals(left.filter((key) => !rung.has(key)), []);
+  assertEquals(left.filter((key) => !fired.has(key)), []);
 });
 
-Deno.test("keys with one lost disk get their third copy, although most disks of others are lost", async () => {
+Deno.test("keys with one lost disk get their third replica, although a majority of the disks of others are lost", async () => {
   const servers = await Servers.start(["a", "b", "c", "d"], {});
   const { network: { clock } } = servers;
   const notes = servers.notes("a");
@@ -253,7 +253,7 @@ Deno.test("keys with one lost disk get their third copy, although most disks of 
   assertEquals(await servers.readable("b", left), left);
 });
 
-Deno.test("keys with one lost disk get their third copy, although the disk of another server cannot be read", async () => {
+Deno.test("keys with one lost disk get their third replica, although the disk of another server cannot be read", async () => {
   const ids = ["a", "b", "c", "d"];
   const servers = await Servers.start(ids, {});
   const { network: { clock }, unreadable } = servers;
@@ -397,7 +397,7 @@ Deno.test("a server that drains hands over a key whose methods overlap without e
   await clock.settle(Promise.all(calls));
 });
 
-Deno.test("keys can be used while their alarms ring for long, also if they should move", async () => {
+Deno.test("keys can be used while their alarms fire for long, also if they should move", async () => {
   const servers = await Servers.start(["a", "b", "c"]);
   const { network: { clock, machines: [a] } } = servers;
   servers.crash("c");

@@ -1,4 +1,4 @@
-/** What an owner does while hosts with its copies hang, are away, or cannot read their disks. */
+/** What an owner does while hosts with its replicas hang, are away, or cannot read their disks. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { pass, passFor } from "../../tests/_support.ts";
 import type { Reply } from "../wire/call_messages.ts";
@@ -8,7 +8,7 @@ import { KeyedObject } from "../keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
 import { OutageError } from "../replication/quorum.ts";
 
-const COPIES = ["a#1", "b#1", "c#1"] as const;
+const REPLICAS = ["a#1", "b#1", "c#1"] as const;
 /** Maximum number of calls of a key that wait. */
 const MAX_CALLS = 1_000;
 
@@ -18,7 +18,7 @@ async function start(): Promise<Cluster> {
     OwnedPartition,
     KeyedObject,
   });
-  cluster.takeOver(...COPIES);
+  cluster.failOver(...REPLICAS);
   await cluster.call("write", "old");
   return cluster;
 }
@@ -36,20 +36,20 @@ async function crowd(
   return { last, others: Promise.all(replies.slice(0, -1)) };
 }
 
-Deno.test("an owner whose own disk cannot be read uses the other copies", async () => {
+Deno.test("an owner whose own disk cannot be read uses the other replicas", async () => {
   const cluster = await start();
   const { owner, unreadable } = cluster;
   await cluster.forget();
   unreadable.add("a#1");
   assertEquals(await cluster.wait(owner.keys("", "")), ["lobby"]);
   assertEquals(await cluster.call("read"), "old");
-  assert(cluster.copiesOf("a#1").storageErrors > 0);
+  assert(cluster.replicaOf("a#1").storageErrors > 0);
 });
 
 Deno.test("a write that needs an unreadable row fails alone", async () => {
   const cluster = await start();
   const { clock, unreadable } = cluster;
-  const copies = cluster.copiesOf("b#1");
+  const replica = cluster.replicaOf("b#1");
   const term = { partition: 0, epoch: 1, table: 1 };
   const write = (key: string, n: number) => ({
     key,
@@ -62,7 +62,7 @@ Deno.test("a write that needs an unreadable row fails alone", async () => {
     rows: [],
   });
   unreadable.add("b#1");
-  const answers = copies.write([write("lobby", 2), write("other", 3)]);
+  const answers = replica.write([write("lobby", 2), write("other", 3)]);
   assertEquals(await passFor(clock, answers), [{ ok: true }, null]);
 });
 
@@ -71,10 +71,10 @@ Deno.test("a deleted key that is used while a host hangs has one object", async 
   const { owner, clock } = cluster;
   await cluster.call("clear");
   await pass(clock, 2 * TIMEOUT);
-  const copies = cluster.copiesOf("b#1");
-  const forget = copies.forget.bind(copies);
+  const replica = cluster.replicaOf("b#1");
+  const forget = replica.forget.bind(replica);
   const hanging: (() => void)[] = [];
-  copies.forget = async (...question) => {
+  replica.forget = async (...question) => {
     await new Promise<void>((resolve) => hanging.push(resolve));
     return await forget(...question);
   };
@@ -92,10 +92,10 @@ Deno.test("a deleted key that is used while a host hangs has one object", async 
   await cluster.wait(running);
 });
 
-Deno.test("calls without most of the copies are limited, and none runs after its time", async () => {
+Deno.test("calls without a majority of the replicas are limited, and none runs after its time", async () => {
   const cluster = await start();
   const { clock, away } = cluster;
-  for (const host of COPIES.slice(1)) away.add(host);
+  for (const host of REPLICAS.slice(1)) away.add(host);
   await pass(clock, 1_000);
   const { last, others } = await crowd(cluster, "write");
   assertEquals(last, "full");
@@ -115,20 +115,20 @@ Deno.test("calls whose methods run are limited", async () => {
   assertEquals(await cluster.call("wait"), "old");
 });
 
-Deno.test("new copies do not replace the old ones before a repair that an outage has ended is repeated", async () => {
+Deno.test("new replicas do not replace the old ones before a repair that an outage has ended is repeated", async () => {
   const cluster = await start();
   const { owner, away } = cluster;
   await cluster.forget();
   const next = ["a#1", "b#1", "d#1"];
-  owner.configure({ copies: COPIES, next });
-  for (const host of COPIES.slice(1)) away.add(host);
+  owner.configure({ copies: REPLICAS, next });
+  for (const host of REPLICAS.slice(1)) away.add(host);
   await assertRejects(() => cluster.wait(owner.repair(next)), OutageError);
   away.clear();
   assert(owner.needsRepair);
   await cluster.move(...next);
   const term = { partition: 0, epoch: 1, table: 1 };
-  const head = await cluster.copiesOf("d#1").head(term, "lobby");
-  assertEquals(head, await cluster.copiesOf("a#1").head(term, "lobby"));
+  const head = await cluster.replicaOf("d#1").head(term, "lobby");
+  assertEquals(head, await cluster.replicaOf("a#1").head(term, "lobby"));
 });
 
 Deno.test("an owner that stops lets in the calls of its methods that run, also of other keys", async () => {
@@ -150,7 +150,7 @@ Deno.test("an owner that stops lets in the calls of its methods that run, also o
   assertEquals(await cluster.reply("lobby", "read"), "moved");
 });
 
-Deno.test("an alarm that is due while its partition is closed for a moment rings later", async () => {
+Deno.test("an alarm that is due while its partition is closed for a moment fires later", async () => {
   const cluster = await start();
   const { owner, clock, released } = cluster;
   const running = cluster.send("wait");
@@ -166,11 +166,11 @@ Deno.test("an alarm that is due while its partition is closed for a moment rings
 Deno.test("an owner repairs and stops although the disk of a host is full", async () => {
   const cluster = await start();
   const { clock, owner } = cluster;
-  const copies = cluster.copiesOf("c#1");
-  copies.write = (changes) => Promise.resolve(changes.map(() => null));
+  const replica = cluster.replicaOf("c#1");
+  replica.write = (changes) => Promise.resolve(changes.map(() => null));
   await cluster.call("write", "new");
   const begun = clock.now();
-  assertEquals(await cluster.wait(owner.repair(COPIES)), false);
+  assertEquals(await cluster.wait(owner.repair(REPLICAS)), false);
   assert(clock.now() - begun < 3_000);
   assert(await cluster.wait(owner.close(1_000)));
 });
@@ -185,10 +185,10 @@ Deno.test("a host that is back with a full disk gets one key a second, and all o
   }
   await pass(clock, 1_000);
   await cluster.forget();
-  const copies = cluster.copiesOf("c#1");
-  const write = copies.write.bind(copies);
+  const replica = cluster.replicaOf("c#1");
+  const write = replica.write.bind(replica);
   let refused = 0;
-  copies.write = (changes) => {
+  replica.write = (changes) => {
     refused += changes.length;
     return Promise.resolve(changes.map(() => null));
   };
@@ -206,13 +206,13 @@ Deno.test("a host that is back with a full disk gets one key a second, and all o
   await repair(10_000);
   assert(refused > 5 && refused < 15, `${refused} changes`);
   await cluster.forget();
-  copies.write = write;
+  replica.write = write;
   await repair(5_000);
   assert(!owner.needsRepair);
   const term = { partition: 0, epoch: 1, table: 1 };
   for (const key of [...keys, "lobby"]) {
-    const head = await cluster.wait(copies.head(term, key));
-    assertEquals(head, await cluster.copiesOf("a#1").head(term, key));
+    const head = await cluster.wait(replica.head(term, key));
+    assertEquals(head, await cluster.replicaOf("a#1").head(term, key));
   }
 });
 

@@ -1,4 +1,4 @@
-/** Three servers whose disks are lost, and their copies. */
+/** Three servers whose disks are lost, and their backups. */
 import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memory } from "@devts/transport/memory";
@@ -42,7 +42,7 @@ async function setUp(stack: AsyncDisposableStack) {
   return { folder, start };
 }
 
-Deno.test("objects() goes on with copies of all files, made one after the other while owners changed", async () => {
+Deno.test("objects() goes on with backups of all files, made one after the other while owners changed", async () => {
   await using stack = new AsyncDisposableStack();
   const { folder, start } = await setUp(stack);
   const keys = Array.from({ length: 8 }, (_, i) => `book ${i}`);
@@ -60,7 +60,7 @@ Deno.test("objects() goes on with copies of all files, made one after the other 
     assert(server);
     await writeAll(server, line++);
     await server.storage.backup(`${folder}/copy of ${id}`);
-    // Its objects get other owners, which the copies before do not know.
+    // Its objects get other owners, which the earlier backups do not know.
     await server[Symbol.asyncDispose]();
     servers[i] = await start(id, id);
     await servers[i]?.books.ready;
@@ -84,7 +84,7 @@ Deno.test("objects() goes on with copies of all files, made one after the other 
   await eventually(() => second.books.counters.partitionsWithoutOwner === 0);
 });
 
-Deno.test("objects() goes on with the last disk of three if the program accepts the loss", async () => {
+Deno.test("objects() goes on with the last disk of three if the application accepts the loss", async () => {
   await using stack = new AsyncDisposableStack();
   const { start } = await setUp(stack);
   const before = await Promise.all(SERVERS.map((id) => start(id, id)));

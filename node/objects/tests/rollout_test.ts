@@ -1,4 +1,4 @@
-/** Objects that a new version of a program has, while servers with the former one still run. */
+/** Objects that a new version of an application has, while servers with the former one still run. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import {
   isSettled,
@@ -158,7 +158,7 @@ Deno.test("after a failure of all servers, the first one does not say that its d
   }
 });
 
-Deno.test("a call without most of the servers names the missing ones, and sooner if they are away for long", async () => {
+Deno.test("a call without a majority of the servers names the missing ones, and sooner if they are away for long", async () => {
   await using world = virtualWorld();
   const { clock } = world;
   const options = () => ({ voters: IDS, storage: memoryStorage() });

@@ -10,7 +10,7 @@ import { OwnedPartition } from "../owner/partition.ts";
 import {
   claimedEntry,
   stoppedEntry,
-  withMadeCopies,
+  withFilledReplicas,
 } from "../placement/table.ts";
 
 const PARTS: RuleParts = {
@@ -19,7 +19,7 @@ const PARTS: RuleParts = {
   KeyedObject,
   internalObjects,
   claimedEntry,
-  withMadeCopies,
+  withFilledReplicas,
   stoppedEntry,
 };
 const MODULES = [

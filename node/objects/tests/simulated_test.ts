@@ -21,7 +21,7 @@ const MISSES = 30;
  * `rules_test.ts`.
  */
 const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
-  "an owner that answers before most copies have the write": {
+  "an owner that answers before a majority of the replicas have the write": {
     seed: 1,
     file: "key_replication.ts",
     code: "else if (this.isCommitted) done",
@@ -39,7 +39,7 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
     code: "Clock(scope);",
     fault: "Clock({ clock: scope.clock, wallClock: () => scope.clock.now() });",
   },
-  "a host that forgets its promise when it starts again": {
+  "a host that forgets its promise when it restarts": {
     seed: 8,
     file: "disk_replica.ts",
     code: "promised.epoch = promised.stored = epoch;\n    }\n    for",

@@ -83,7 +83,7 @@ Deno.test("two nodes that only a third one reaches do not take keys from each ot
   assertEquals(await taken(network, notes, 10_000), 0);
 });
 
-Deno.test("a node that was killed and starts again is not slow, so others soon get the keys of one that hangs", async () => {
+Deno.test("a node that was killed and restarts is not slow, so others soon get the keys of one that hangs", async () => {
   const { network, notes } = await start();
   const [a, , c] = network.machines;
   for (let i = 0; i < 4; i++) {

@@ -22,7 +22,7 @@ import {
 } from "./encoded_values.ts";
 import { StringCache } from "../../wire/string_cache.ts";
 
-/** Maximum length of all that surrounds the texts and the arguments of a call, in bytes. */
+/** Maximum length of all that surrounds the strings and the arguments of a call, in bytes. */
 const CALL_SIZE = 64;
 /** Length of all that surrounds a result, in bytes. */
 const REPLY_SIZE = 16;
@@ -94,7 +94,7 @@ export interface ReceivedCall extends SentCall {
 }
 
 const texts = new StringCache(() =>
-  new SyntaxError("Cannot read a call: a text is not UTF-8")
+  new SyntaxError("Cannot read a call: a string is not UTF-8")
 );
 const NONE: readonly number[] = [];
 
@@ -149,7 +149,7 @@ export function readCall(reader: Reader, caller: string): ReceivedCall {
   return { ticket, partition, epoch, key, method, id, args };
 }
 
-/** Reads a text that arrives often. */
+/** Reads a string that arrives often. */
 function readCachedText(reader: Reader): string {
   const length = reader.u16();
   const end = reader.skip(length);

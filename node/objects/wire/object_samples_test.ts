@@ -127,7 +127,7 @@ message(
 );
 message("key or node", "0002c3bc", "ü", writeName, readName);
 
-// -- Copies --
+// -- Replicas --
 
 const DISK = 2 ** 47;
 const term = { partition: 258, epoch: 3, table: 2 ** 33 };
@@ -142,18 +142,18 @@ function question<Q extends readonly unknown[], R>(
   asked: readonly [hex: string, fields: Q],
   answered: readonly [hex: string, answer: Answer<R>],
 ): void {
-  Deno.test(`question for copies, ${name}: has its kind`, () => {
+  Deno.test(`question for replicas, ${name}: has its kind`, () => {
     assertEquals(question.kind, kind);
   });
   message(
-    `question for copies, ${name}`,
+    `question for replicas, ${name}`,
     `8000000000000102000000000003000200000000${asked[0]}`,
     { term, fields: asked[1] },
     (to, { term, fields }) => writeQuestion(to, DISK, term, question, fields),
     (from) => readQuestion(from, DISK, question),
   );
   message(
-    `answer about copies, ${name}`,
+    `answer of replicas, ${name}`,
     ...answered,
     (to, answer) => writeAnswer(to, answer, question.writeResult),
     (from) => readAnswer(from, question.readResult),

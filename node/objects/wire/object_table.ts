@@ -2,7 +2,7 @@
  * The table of the partitions of objects, as nodes send it to each other and to the voters.
  *
  * ```text
- * table      version u8 = 1 · id · number u48 · copies u8 · names u16 and texts · hosts u16 ·
+ * table      version u8 = 1 · id · number u48 · copies u8 · names u16 and strings · hosts u16 ·
  *            partitions u16 · partition … · [1 u8 · minEpoch u48 · leaving · removed · [freeze]]
  * partition  owner · epoch · last · copies · next
  * copies     length u8 · host …

@@ -8,7 +8,7 @@ import {
 
 /** A storage under test. */
 export interface StorageUnderTest {
-  /** Creates the storage as a restarted program does, with the same contents. */
+  /** Creates the storage as a restarted process does, with the same contents. */
   reopen(): Storage;
   /** Removes the contents. */
   remove(): Promise<void>;

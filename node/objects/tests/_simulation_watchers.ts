@@ -1,5 +1,5 @@
 /**
- * Programs that watch keys on a simulated node. Each event has the value before its write, so that a visitor
+ * Applications that watch keys on a simulated node. Each event has the value before its write, so that a watcher
  * notices an event that is missing, repeated, or out of order.
  */
 import type { WatchHandler } from "../client/watches.ts";
@@ -7,33 +7,33 @@ import type { WatchHandler } from "../client/watches.ts";
 /** An event: a value was replaced. */
 export type Replaced = readonly [before: string, value: string];
 
-/** What the visitors of a node need. */
-export interface VisitorsContext {
+/** What the watchers of a node need. */
+export interface WatchersContext {
   readonly keys: readonly string[];
   watch(key: string, handler: WatchHandler<string, Replaced>): Disposable;
   /** Reports an event that does not follow the last one. */
   fail(message: string): void;
 }
 
-interface Visitor extends Disposable {
+interface Watcher extends Disposable {
   /** The last value; `null` before the first state. */
   value: string | null;
 }
 
-/** The visitors on a node: one of each key that stays, and mostly one that has come during a write. */
-export class Visitors {
-  readonly #context: VisitorsContext;
-  readonly #lasting: ReadonlyMap<string, Visitor>;
-  readonly #latest = new Map<string, Visitor>();
+/** The watchers on a node: one of each key that stays, and mostly one that has come during a write. */
+export class Watchers {
+  readonly #context: WatchersContext;
+  readonly #lasting: ReadonlyMap<string, Watcher>;
+  readonly #latest = new Map<string, Watcher>();
 
-  constructor(context: VisitorsContext) {
+  constructor(context: WatchersContext) {
     this.#context = context;
     this.#lasting = new Map(
       context.keys.map((key) => [key, this.#visit(key)]),
     );
   }
 
-  /** The last values of all visitors: the same on all nodes if no event is missing. */
+  /** The last values of all watchers: the same on all nodes if no event is missing. */
   get seen(): string {
     const values = [...this.#lasting].map(([key, { value }]) => [
       ...new Set([value, this.#latest.get(key)?.value ?? value]),
@@ -41,7 +41,7 @@ export class Visitors {
     return JSON.stringify(values);
   }
 
-  /** Lets another visitor of a key come, and the one before it leave. */
+  /** Lets another watcher of a key come, and the one before it leave. */
   come(key: string): void {
     if (!this.#lasting.has(key)) return;
     const former = this.#latest.get(key);
@@ -49,22 +49,22 @@ export class Visitors {
     former?.[Symbol.dispose]();
   }
 
-  #visit(key: string): Visitor {
+  #visit(key: string): Watcher {
     const { watch, fail } = this.#context;
-    const visitor: Visitor = {
+    const watcher: Watcher = {
       value: null,
       ...watch(key, {
-        start: (value) => visitor.value = value,
+        start: (value) => watcher.value = value,
         event: ([before, value]) => {
-          if (before !== visitor.value) {
+          if (before !== watcher.value) {
             fail(
-              `${key} was "${visitor.value}" before "${before}", "${value}"`,
+              `${key} was "${watcher.value}" before "${before}", "${value}"`,
             );
           }
-          visitor.value = value;
+          watcher.value = value;
         },
       }),
     };
-    return visitor;
+    return watcher;
   }
 }
