@@ -4,6 +4,8 @@ export interface ObjectCounters {
   readonly calls: number;
   /** Number of times that calls of this node were sent again. */
   readonly retries: number;
+  /** Number of calls of this node that were refused with the reason `full`. */
+  readonly refusedCalls: number;
   /** Number of calls of this node that have no answer now. */
   readonly waitingCalls: number;
   /** Number of partitions among which all keys are divided. */
@@ -61,6 +63,7 @@ export function newCounts(): ObjectCounts {
   return {
     calls: 0,
     retries: 0,
+    refusedCalls: 0,
     waitingCalls: 0,
     partitions: 0,
     ownedPartitions: 0,

@@ -536,3 +536,20 @@ Deno.test("messages and lists have the names of secret keys in their place", asy
   assertStringIncludes(shown, 'Cannot call Broken "se…"');
   assertEquals(shown.includes("secret"), false, shown);
 });
+
+Deno.test("a call that a busy key refuses is counted", async () => {
+  const released = Promise.withResolvers<void>();
+  class Busy extends KeyedObject {
+    wait(): Promise<void> {
+      return released.promise;
+    }
+  }
+  await withObjects(Busy, async (all) => {
+    await all.ready;
+    const calls = Array.from({ length: 1_001 }, () => all.get("key").wait());
+    const error = await assertRejects(() => Promise.race(calls), ObjectError);
+    assertEquals([error.reason, all.counters.refusedCalls], ["full", 1]);
+    released.resolve();
+    await Promise.allSettled(calls);
+  });
+});

@@ -375,6 +375,7 @@ export class Calls implements CallTarget {
       throw refusedCall(title, "conflict", this.#refusal);
     }
     if (this.#open.size >= MAX_CALLS) {
+      this.#context.counters.refusedCalls++;
       const why = `${MAX_CALLS} calls of this node wait for an answer`;
       throw refusedCall(this.#titleOf({ key, method }), "full", why);
     }
@@ -511,6 +512,7 @@ export class Calls implements CallTarget {
       case "interrupted":
         return this.#reject(call, interrupted(title));
       case "full":
+        this.#context.counters.refusedCalls++;
         return this.#reject(
           call,
           refusedCall(
