@@ -95,7 +95,9 @@ export class SharedConnection implements Discoverer {
   get waitsFor(): string {
     const { title, outage } = this.backend;
     if (this.#isOpen) return `the other nodes that use ${title}`;
-    return outage ? `${title}: ${outage.reason}` : title;
+    return outage
+      ? `${title}: ${outage.reason}`
+      : `the first answer of ${title}`;
   }
 
   /** Resolves after the first heartbeat. Rejects if the storage cannot be used as it is configured. */
