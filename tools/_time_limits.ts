@@ -24,7 +24,8 @@ const { test } = Deno;
 const children = new Children();
 /** The children that were running when the current test started; `null` once it has passed. */
 let inherited: ReadonlySet<number> | null = null;
-let watchdog: ReturnType<typeof setTimeout> | undefined;
+/** Time by which the next test must start, in ms. */
+let deadline = performance.now() + LIMIT;
 
 /** Returns the definition of a test from any form of the arguments of `Deno.test`. */
 function definitionOf(parts: readonly TestPart[]): Deno.TestDefinition {
@@ -50,14 +51,15 @@ function definitionOf(parts: readonly TestPart[]): Deno.TestDefinition {
   };
 }
 
-/** Fails the file unless a test starts in time. */
+/** Fails the file unless a test starts in time. One timer serves all tests: the sanitizer would report a new one as a leak. */
 function watchBetweenTests(): void {
   if (LIMIT === 0) return;
-  watchdog = setTimeout(() => {
+
+  Deno.unrefTimer(setInterval(() => {
+    if (performance.now() < deadline) return;
     children.kill();
     throw new Error(`Code outside of a test did not finish in ${LIMIT} ms`);
-  }, LIMIT);
-  Deno.unrefTimer(watchdog);
+  }, LIMIT / 10));
 }
 
 // Deno reports the caller of `Deno.test` as the location of a test, but skips scripts named `node:…`.
@@ -67,11 +69,11 @@ const wrap = runInThisContext(
 );
 Object.assign(Deno, { test: Object.assign(wrap(test, definitionOf), test) });
 
-test.beforeEach(() => clearTimeout(watchdog));
+test.beforeEach(() => void (deadline = Infinity));
 test.afterEach(() => {
   if (inherited) children.kill(inherited);
   inherited = null;
-  watchBetweenTests();
+  deadline = performance.now() + LIMIT;
 });
 addEventListener("unload", () => children.kill());
 children.track();
