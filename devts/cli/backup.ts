@@ -123,4 +123,7 @@ function printFeatures({ features }: BackupSummary): void {
     ["feature", "keys"],
     features.map(({ name, keys }) => [name, String(keys)]),
   );
+  if (features.some(({ name }) => name.endsWith("/jobs"))) {
+    console.log("A queue is one key, with all its jobs.");
+  }
 }

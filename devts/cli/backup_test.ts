@@ -2,6 +2,8 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
+import { inspect } from "../inspect/mod.ts";
+import { jobs } from "../jobs/mod.ts";
 import { Log } from "../../node/tests/_support.ts";
 import { run } from "./_run.ts";
 
@@ -90,4 +92,32 @@ Deno.test("`backup`, `restore` and `unfreeze`", async (test) => {
     assertEquals((await run("restore", file, "--overwrite", ...join)).code, 0);
     assertEquals(await note.read(), "first");
   });
+});
+
+Deno.test("`jobs` and `objects` say that a cluster is frozen", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const node = stack.use(
+    createNode({ cluster: "shop", storage: memoryStorage(), logLevel: "none" }),
+  );
+  inspect(node);
+  const mails = node.use("mails", jobs<string>());
+  const join = [
+    "--join",
+    await node.listen("tcp://127.0.0.1:0"),
+    "--cluster",
+    "shop",
+  ];
+  await mails.add("ada");
+  const saved = await run(
+    "backup",
+    "--freeze",
+    `${folder}/shop.devts`,
+    ...join,
+  );
+  assertStringIncludes(saved.out, "A queue is one key");
+  const why = '"mails/jobs" takes no calls: it is frozen';
+  assertStringIncludes((await run("jobs", "list", ...join)).errors, why);
+  assertStringIncludes((await run("objects", ...join)).out, why);
 });

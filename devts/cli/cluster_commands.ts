@@ -17,6 +17,7 @@ import {
 import { BACKUP_COMMANDS } from "./backup.ts";
 import { runBench } from "./bench.ts";
 import { joinCluster, type Session } from "./cluster_session.ts";
+import { freezesOf } from "./freezes.ts";
 import { JOB_COMMANDS } from "./jobs.ts";
 import { readValue, writeMap } from "./map_file.ts";
 import { OBJECT_COMMANDS } from "./objects.ts";
@@ -233,6 +234,7 @@ async function objects({ node, isJson }: Session): Promise<void> {
       ...[name, node, String(owned), String(objects), String(waiting)],
     ]),
   );
+  for (const why of (await freezesOf(node)).values()) console.log(why);
   for (const { name, node, ownerless, blocked } of all) {
     if (ownerless > 0) {
       console.log(

@@ -8,6 +8,7 @@ import { FILTERS } from "../jobs/options.ts";
 import type { AddOptions, Job, JobFilter, JobStatus } from "../jobs/types.ts";
 import { hintFor, UsageError } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
+import { freezesOf } from "./freezes.ts";
 import { printJson, printTable, showProgress } from "./output.ts";
 import { dataOf, plainOf, textOf } from "./values.ts";
 
@@ -276,6 +277,9 @@ async function findQueues({ node, timeout }: Session): Promise<Target[]> {
     }
   }
   if (targets.size > 0) {
+    for (const [name, why] of await freezesOf(node)) {
+      if (name.endsWith("/jobs")) throw new Error(why);
+    }
     return [...targets.values()].sort((a, b) => a.queue < b.queue ? -1 : 1);
   }
   throw new Error(

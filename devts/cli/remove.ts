@@ -32,6 +32,6 @@ export async function remove(
   }
   if (isJson) printJson({ removed: id, partitions: moved });
   else {console.log(
-      `Removed ${id}: every key has its replicas on other servers.`,
+      `Removed ${id}: every key has its replicas on other servers. If it still runs, stop it.`,
     );}
 }

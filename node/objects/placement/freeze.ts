@@ -37,5 +37,5 @@ export function isRestoring(freeze: Freeze | null): boolean {
 export function describeFreeze(freeze: Freeze): string {
   return isRestoring(freeze)
     ? "a restore has not finished; if it was interrupted, repeat `devts restore`"
-    : "it is frozen for a move to another cluster; `devts unfreeze` lets it continue here";
+    : "it is frozen for a move or a restore; to abandon a move, run `devts unfreeze`";
 }

@@ -1,0 +1,35 @@
+/** Lets commands explain why a frozen cluster does not answer. */
+import type { Node } from "@devts/node";
+import {
+  AdminClient,
+  describeFreeze,
+  printable,
+  quoted,
+} from "@devts/node/internal";
+
+/** Time that the servers have to answer, in ms. One that hangs must not hold up a command. */
+const TIMEOUT = 2_000;
+
+/** Returns a sentence for each frozen feature, by its name. It is empty if a server cannot say. */
+export async function freezesOf(
+  node: Node,
+): Promise<ReadonlyMap<string, string>> {
+  const client = await AdminClient.of(node, {
+    signal: AbortSignal.timeout(TIMEOUT),
+  });
+  const features = await client.features().catch(() => []);
+  return new Map(
+    features.flatMap(({ name, freeze }) =>
+      freeze
+        ? [
+          [
+            name,
+            printable(
+              `${quoted(name)} takes no calls: ${describeFreeze(freeze)}`,
+            ),
+          ] as const,
+        ]
+        : []
+    ),
+  );
+}
