@@ -73,14 +73,22 @@ async function losesToZombie(
   await zombie.ask("say", "hall", "first");
   await prepare();
   const successor = await fleet.start({ secret: encodeSecret(createSecret()) });
-  const late = zombie.ask("sayAndStop", "hall", "late").then(
-    () => true,
-    () => false,
+  const owned = await zombie.ask("owned");
+  let isAcknowledged = false;
+  zombie.ask("sayAndStop", "hall", "late").then(
+    () => isAcknowledged = true,
+    () => {},
   );
   await successor.ask("say", "hall", "second");
+  // No heartbeat and no renewal of a lease may warn the zombie before its write does.
+  const onlyWrites = "if op <> 'write' then raise 'no answer'; end if; case op";
+  await plant(url, "call", "case op", onlyWrites);
   zombie.signal("SIGCONT");
-  const isAcknowledged = await late;
+  await fleet.until(async () =>
+    isAcknowledged || await zombie.ask("owned") !== owned
+  );
   await zombie.kill();
+  await plant(url, "call", onlyWrites, "case op");
   const lines = [await successor.ask("lines", "hall")].flat();
   assert(lines.includes("first") && lines.includes("second"), `${lines}`);
   return isAcknowledged && !lines.includes("late");

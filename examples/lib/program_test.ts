@@ -30,7 +30,9 @@ for (const script of PROGRAMS) {
     assertEquals((await process.status).code, 0);
     const [usage = ""] = process.lines;
     assertStringIncludes(usage, `examples/${script}`);
-    const text = await Deno.readTextFile(new URL(script, import.meta.url));
+    const text = await Deno.readTextFile(
+      new URL(`../${script}`, import.meta.url),
+    );
     const named = text.split("*/", 1)[0]?.match(/--allow-[a-z]+=\S+/g) ?? [];
     for (const permission of named) assertStringIncludes(usage, permission);
   });

@@ -43,7 +43,8 @@ await node.start({ listen: "tcp://127.0.0.1:0" });
 
 const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
   say: (key, line) => rooms.get(key).say(line, false),
-  sayAndStop: (key, line) => rooms.get(key, { timeout: 8_000 }).say(line, true),
+  sayAndStop: (key, line) =>
+    rooms.get(key, { timeout: 300_000 }).say(line, true),
   lines: (key) => rooms.get(key).lines(),
   add: (id) => mails.add(id, { id }),
   result: (id) => mails.result(id),
