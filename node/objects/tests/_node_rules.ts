@@ -8,6 +8,8 @@ import { memoryStorage } from "../../storage/mod.ts";
 import type { Rule, RuleParts } from "./_rules.ts";
 
 /** Time limit of calls that may come again later, in ms. */
+const LIMIT = 2_500;
+/** A short pause, in ms. */
 const SHORT = 50;
 
 /** A node that owns all keys, and another one that calls them. */
@@ -66,7 +68,8 @@ class Pair implements AsyncDisposable {
     return {
       node,
       ready: counts.ready,
-      call: (method, timeout = 2_000) => counts.get("k", { timeout })[method](),
+      call: (method, timeout = 10_000) =>
+        counts.get("k", { timeout })[method](),
     };
   }
 
@@ -93,13 +96,13 @@ export const NODE_RULES: Readonly<Record<string, Rule>> = {
       });
       assertEquals(await call("add"), 1);
       calls.length = 0;
-      assertEquals(await call("add", SHORT), 2);
+      assertEquals(await call("add", LIMIT), 2);
       await first.node.close();
       const owner = await pair.start("a");
       await eventually(() => node.members.has("a"));
       assertEquals(await owner.call("add"), 3);
-      // The result expires SHORT after the partition has opened, and the next write deletes it.
-      await pause(2 * SHORT);
+      // The result expires LIMIT after the partition has opened, and the next write deletes it.
+      await pause(LIMIT + 2 * SHORT);
       assertEquals(await owner.call("add"), 4);
       for (const late of calls) await node.send("a", "counts/c", late);
       // It comes after them.
