@@ -143,7 +143,7 @@ export const WORKS: readonly Work[] = [{
   },
 }, {
   name: "start",
-  title: "delay until an idle queue starts a job",
+  title: "delay of a job in an idle queue",
   groups: DURABLE,
   warmUp: 60,
   pace: 20,
