@@ -101,7 +101,7 @@ async function main(args: readonly string[]): Promise<number> {
   const files = isEverything ? [...FIRST, "."] : [];
   if (isEverything) {
     console.log(
-      "Runs some thousand tests. Two processors need about ten minutes.",
+      "Runs some thousand tests. Two processors need about twenty minutes.",
     );
   }
   const child = new Deno.Command(Deno.execPath(), {

@@ -31,7 +31,10 @@ const standIn = {
 };
 
 const runtimes = process.argv.slice(2);
-const paths = globSync(FILES, { cwd: fileAt("") }).sort();
+// The test of Bull Board drives Chromium through Deno.
+const paths = globSync(FILES, { cwd: fileAt("") }).filter((path) =>
+  !path.includes("bull_board")
+).sort();
 const folder = mkdtempSync(`${tmpdir()}/devts-tests-`);
 const bundle = await rolldown({
   cwd: fileAt(""),
