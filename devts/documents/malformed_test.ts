@@ -152,7 +152,7 @@ Deno.test("no client is refused for concurrent edits, offline edits or undo", as
       peer.say({ type: "update", content: Y.encodeStateAsUpdate(peer.doc) });
     }
     await clock.pass(2_000);
-    const stored = await clock.settle(servers.at(0).read(`${seed}`));
+    const stored = await clock.settle(servers.at(0).read<Y.Doc>(`${seed}`));
     for (const { peer } of peers) {
       assertEquals([peer.closeCode, peer.error], [undefined, null]);
       assertEquals(contentOf(peer.doc), contentOf(stored), `FROM=${seed}`);
@@ -196,7 +196,7 @@ Deno.test("mutated messages leave all clients and the storage with the same item
     await clock.pass(12_000);
     ada.doc.getText("end").insert(0, "reached");
     await clock.pass(100);
-    const stored = await clock.settle(texts.read(name));
+    const stored = await clock.settle(texts.read<Y.Doc>(name));
     const late = new Peer(texts, name);
     await clock.pass(100);
     const hint = `FROM=${seed}`;

@@ -36,14 +36,9 @@ import { DocumentLog } from "./log.ts";
 import { OpenDocument } from "./open_document.ts";
 import { Reports } from "./reports.ts";
 import { buildDoc } from "./updates.ts";
+import type { YjsDoc } from "./yjs_doc.ts";
 
-/**
- * The class `Doc` of `yjs`, which that package exports and documents.
- *
- * @internal
- */
-type YDoc = Doc;
-
+export type { YjsDoc };
 export type {
   ClientSocket,
   DocumentConnection,
@@ -107,12 +102,15 @@ export interface Documents {
     options?: ConnectOptions,
   ): DocumentConnection;
   /** Returns a copy of a document, such as for search or export. It is empty if the name is unknown. */
-  read(name: string): Promise<YDoc>;
+  read<D extends YjsDoc = YjsDoc>(name: string): Promise<D>;
   /**
    * Calls `change` with a copy of a document, and stores its edits as those of one more client. Resolves
    * to the result of `change` once they are committed. If `change` throws, nothing is stored.
    */
-  edit<T>(name: string, change: (doc: YDoc) => T | Promise<T>): Promise<T>;
+  edit<T, D extends YjsDoc = YjsDoc>(
+    name: string,
+    change: (doc: D) => T | Promise<T>,
+  ): Promise<T>;
   /**
    * Deletes a document, and disconnects its clients on all servers. A client that connects later with
    * its own copy creates the document again, so revoke access first.
@@ -218,12 +216,18 @@ class NodeDocuments implements Documents {
     return client;
   }
 
-  read(name: string): Promise<Doc> {
-    return this.#scope.forProgram(this.#read(name).then(({ doc }) => doc));
+  read<D extends YjsDoc>(name: string): Promise<D> {
+    return this.#scope.forProgram(
+      this.#read(name).then(({ doc }) => named<D>(doc)),
+    );
   }
 
-  edit<T>(name: string, change: (doc: Doc) => T | Promise<T>): Promise<T> {
-    return this.#scope.forProgram(this.#scope.hold(this.#edit(name, change)));
+  edit<T, D extends YjsDoc>(
+    name: string,
+    change: (doc: D) => T | Promise<T>,
+  ): Promise<T> {
+    const edited = this.#edit(name, (doc) => change(named<D>(doc)));
+    return this.#scope.forProgram(this.#scope.hold(edited));
   }
 
   delete(name: string): Promise<void> {
@@ -269,4 +273,9 @@ class NodeDocuments implements Documents {
     this.#open.set(name, open);
     return open;
   }
+}
+
+/** Returns a `Y.Doc` with the type by which the application knows it. */
+function named<D extends YjsDoc>(doc: YjsDoc): D {
+  return doc as D;
 }

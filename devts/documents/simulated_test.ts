@@ -84,14 +84,14 @@ Deno.test("edit() reaches the clients of all servers, and stores nothing if it t
   ada.text.insert(0, "hello");
   await clock.pass(100);
   const length = await clock.settle(
-    servers.at(0).edit("notes", async (doc) => {
+    servers.at(0).edit("notes", async (doc: Doc) => {
       insert(" wor", 5)(doc);
       await Promise.resolve();
       insert("ld", 9)(doc);
       return doc.getText("text").length;
     }),
   );
-  const failing = servers.at(0).edit("notes", (doc) => {
+  const failing = servers.at(0).edit("notes", (doc: Doc) => {
     insert("lost")(doc);
     throw new Error("mine");
   });
