@@ -97,7 +97,7 @@ export class Quorum {
    * Hosts that could not store what they lacked, as if their disk were full, until they can. Each is sent only
    * the key that is its value, or none.
    */
-  readonly failing = new Map<string, string | null>();
+  readonly failing: Map<string, string | null> = new Map();
   readonly #context: QuorumContext;
   /** `true` if the last owner has stopped, so that nobody has to wait. */
   readonly #isFree: boolean;
@@ -234,12 +234,12 @@ export class Quorum {
   }
 
   /** Returns true if this owner holds a valid lease, so that no other node can own the partition. */
-  hasLease(now = this.#context.clock.now()): boolean {
+  hasLease(now: number = this.#context.clock.now()): boolean {
     return now < this.#leaseEnd && !this.isLost;
   }
 
   /** Notes that a call relies on the lease, and renews all leases if it ends soon. Idle nodes let them expire. */
-  keepLease(now = this.#context.clock.now()): void {
+  keepLease(now: number = this.#context.clock.now()): void {
     const left = this.#leaseEnd - now;
     if (left <= 0) return;
     this.#isRead = true;
