@@ -17,6 +17,9 @@ const LIMIT = Number(
   Deno.env.get("TEST_TIMEOUT") || (IS_LONG_RUN ? 0 : 600_000),
 );
 
+/** Number of checks within the limit. */
+const CHECKS = 10;
+
 type TestBody = Deno.TestDefinition["fn"];
 type TestPart = string | TestBody | Partial<Deno.TestDefinition>;
 
@@ -24,8 +27,8 @@ const { test } = Deno;
 const children = new Children();
 /** The children that were running when the current test started; `null` once it has passed. */
 let inherited: ReadonlySet<number> | null = null;
-/** Time by which the next test must start, in ms. */
-let deadline = performance.now() + LIMIT;
+/** Number of checks before the next test must start. They are counted, since simulations forbid reading a clock. */
+let checksLeft = CHECKS;
 
 /** Returns the definition of a test from any form of the arguments of `Deno.test`. */
 function definitionOf(parts: readonly TestPart[]): Deno.TestDefinition {
@@ -56,10 +59,10 @@ function watchBetweenTests(): void {
   if (LIMIT === 0) return;
 
   Deno.unrefTimer(setInterval(() => {
-    if (performance.now() < deadline) return;
+    if (checksLeft-- > 0) return;
     children.kill();
     throw new Error(`Code outside of a test did not finish in ${LIMIT} ms`);
-  }, LIMIT / 10));
+  }, LIMIT / CHECKS));
 }
 
 // Deno reports the caller of `Deno.test` as the location of a test, but skips scripts named `node:…`.
@@ -69,11 +72,11 @@ const wrap = runInThisContext(
 );
 Object.assign(Deno, { test: Object.assign(wrap(test, definitionOf), test) });
 
-test.beforeEach(() => void (deadline = Infinity));
+test.beforeEach(() => void (checksLeft = Infinity));
 test.afterEach(() => {
   if (inherited) children.kill(inherited);
   inherited = null;
-  deadline = performance.now() + LIMIT;
+  checksLeft = CHECKS;
 });
 addEventListener("unload", () => children.kill());
 children.track();

@@ -142,7 +142,7 @@ Deno.test("a frozen backup has every acknowledged write, and the freeze outlasts
       );
     }
   }).map((writer) =>
-    assertRejects(() => writer, Error, "`devts unfreeze` lets it continue")
+    assertRejects(() => writer, Error, "run `devts unfreeze`")
   );
   await source.settle(
     books.get("later").remind(

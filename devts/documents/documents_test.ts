@@ -58,10 +58,19 @@ class Editor implements AsyncDisposable {
   }
 }
 
-function serve(texts: Documents): Deno.HttpServer<Deno.NetAddr> {
+/** `onClose` gets the code with which the server closes a socket. */
+function serve(
+  texts: Documents,
+  onClose: (code?: number) => void = () => {},
+): Deno.HttpServer<Deno.NetAddr> {
   const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
   return Deno.serve(options, (request) => {
     const { socket, response } = Deno.upgradeWebSocket(request);
+    const close = socket.close.bind(socket);
+    socket.close = (code, reason) => {
+      onClose(code);
+      close(code, reason);
+    };
     texts.connect(new URL(request.url).pathname.slice(1), socket);
     return response;
   });
@@ -348,14 +357,16 @@ Deno.test(
       const logger = { debug() {}, info() {}, warn, error() {} };
       await using node = createNode({ cluster: "test", id: "a", logger });
       const texts = node.use("texts", documents(inMemory()));
-      await using server = serve(texts);
-      const { promise, resolve } = Promise.withResolvers<number>();
+      // A client of Deno that is still sending may report the code 0.
+      let code: number | undefined;
+      await using server = serve(texts, (sent) => code ??= sent);
+      const { promise, resolve } = Promise.withResolvers<void>();
       const provider = new HocuspocusProvider({
         url: `ws://127.0.0.1:${server.addr.port}/notes`,
         name,
-        onClose: ({ event }) => resolve(event.code),
+        onClose: () => resolve(),
       });
-      const code = await promise;
+      await promise;
       provider.destroy();
       assertEquals(code, 4415);
       assert(lines.some((line) => line.includes("replace HocuspocusProvider")));
