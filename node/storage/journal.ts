@@ -215,6 +215,7 @@ export class JournaledTable implements RandomAccessTable {
   }
 
   #checkpointLater(): void {
+    if (this.#isClosed) return;
     this.#cancelTimer ??= this.#clock.after(MAX_AGE, () => {
       this.#isDue = true;
       this.#proceed();
