@@ -27,13 +27,13 @@ import { JobError, QUEUE_FULL } from "./errors.ts";
 import { type HeartbeatEvents, Heartbeats } from "./heartbeats.ts";
 import type { NewJob, QueueEvent, QueueState } from "./messages.ts";
 import { AttemptMetrics } from "./worker/metrics.ts";
-import { FailureLog } from "./worker/failure_log.ts";
+import { hasTransaction } from "../attempts/checks.ts";
+import { FailureLog } from "../attempts/failure_log.ts";
 import { OpenResults, type ResultEvents } from "./worker/open_results.ts";
 import {
   ADD_MANY_OPTIONS,
   ADD_OPTIONS,
   checkJob,
-  hasTransaction,
   INPUT_FIELDS,
   OPTIONS,
   type QueueRules,
@@ -44,7 +44,7 @@ import {
   WORK_OPTIONS,
 } from "./options.ts";
 import { QueueOutbox } from "./client/queue_outbox.ts";
-import { decode, Payloads } from "./payloads.ts";
+import { decode, Payloads } from "../attempts/payloads.ts";
 import { type Queue, queueClass } from "./owner/queue.ts";
 import { QueueClient } from "./client/queue_client.ts";
 import { addQueue, type AnyQueue } from "./admin/registry.ts";
@@ -194,7 +194,10 @@ function partsOf(
     payloads,
     heartbeats,
     openResults,
-    failureLog: new FailureLog(scope),
+    failureLog: new FailureLog(scope, {
+      items: "jobs",
+      command: "devts jobs list",
+    }),
     queues,
     client,
     outbox,

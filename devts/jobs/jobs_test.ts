@@ -540,9 +540,12 @@ Deno.test("the id and the error of a job stay text in the log, and the error has
 });
 
 Deno.test("instanceof accepts the errors of another copy of the module, but not those of a base class", async () => {
-  const other: typeof import("./errors.ts") = await import(
-    `${import.meta.resolve("./errors.ts")}?copy`
-  );
+  const other:
+    & typeof import("./errors.ts")
+    & typeof import("../attempts/errors.ts") = {
+      ...await import(`${import.meta.resolve("./errors.ts")}?copy`),
+      ...await import(`${import.meta.resolve("../attempts/errors.ts")}?copy`),
+    };
   class Bounced extends PermanentError {}
   assert(
     other.JobError !== JobError &&

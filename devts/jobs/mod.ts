@@ -4,5 +4,6 @@
  * @module
  */
 export * from "./jobs.ts";
-export { JobError, PermanentError, RetryLater } from "./errors.ts";
+export { PermanentError, RetryLater } from "../attempts/errors.ts";
+export { JobError } from "./errors.ts";
 export type * from "./types.ts";

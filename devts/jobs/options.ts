@@ -1,7 +1,20 @@
 /** Checks the options of `jobs()` and of its methods. */
-import { type OptionNames, propertiesOf, quoted } from "@devts/node/internal";
+import { type OptionNames, propertiesOf } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
 import { transactionOf } from "../postgres/transactions.ts";
+import {
+  checkChoice,
+  checkCount,
+  checkNumber,
+  checkText,
+  MAX_DELAY,
+  shown,
+} from "../attempts/checks.ts";
+import {
+  checkRetryOptions,
+  checkRunTimeout,
+  type RetryRules,
+} from "../attempts/retries.ts";
 import type {
   AddOptions,
   JobFilter,
@@ -14,23 +27,13 @@ import type {
   WorkOptions,
 } from "./types.ts";
 
-/** Maximum length of an id, a key and the name of a schedule, in characters. */
-const MAX_TEXT = 200;
 /** Maximum size of the open jobs, of those that are done, and of the failed ones, in bytes. */
 const MAX_BYTES = 256 * 2 ** 20;
-/** Maximum delay of a job, in ms: 100 years. */
-export const MAX_DELAY = 36_525 * 86_400_000;
-/** Maximum time of a timer, in ms: 24 days. */
-const MAX_TIMER = 2 ** 31 - 1;
-
 /** The rules of a queue, the same on all nodes. `JobsOptions` describes all but the last one. */
-export interface QueueRules {
+export interface QueueRules extends RetryRules {
   readonly concurrency: number;
   readonly perKey: number;
   readonly rate: Rate | null;
-  readonly attempts: number;
-  readonly backoff: number;
-  readonly runTimeout: number;
   readonly lease: number;
   readonly keep: number;
   readonly keepFailed: number;
@@ -174,8 +177,7 @@ export function rulesOf(options: JobsOptions): QueueRules {
  * @throws {TypeError | RangeError} If one is malformed.
  */
 export function checkJob(what: string, options: AddOptions): void {
-  const { id, key, replace, delay, priority, attempts, backoff, runTimeout } =
-    options;
+  const { id, key, replace, delay, priority } = options;
   if (id !== undefined) checkText(`${what}its id`, id, 1);
   if (key !== undefined) checkText(`${what}its key`, key, 0);
   if (replace !== undefined) {
@@ -192,25 +194,7 @@ export function checkJob(what: string, options: AddOptions): void {
       `${what}its priority must be a number, not ${shown(priority)}`,
     );
   }
-  if (attempts !== undefined) checkNumber(`${what}its attempts`, attempts, 1);
-  if (backoff !== undefined) {
-    checkNumber(`${what}its backoff`, backoff, 0, MAX_DELAY, " of ms");
-  }
-  if (runTimeout !== undefined) {
-    checkRunTimeout(`${what}its runTimeout`, runTimeout);
-  }
-}
-
-/**
- * Returns true if the options of `add` or `addMany` have a transaction.
- *
- * @throws {TypeError} If they are a transaction themselves.
- */
-export function hasTransaction(what: string, options: unknown): boolean {
-  if (transactionOf(options) === null) {
-    return "transaction" in propertiesOf(options);
-  }
-  throw new TypeError(`${what}pass the transaction as { transaction }`);
+  checkRetryOptions(`${what}its `, options);
 }
 
 /** @throws {TypeError} If an argument of a method that takes effect at once is a transaction, or has one. */
@@ -225,85 +209,4 @@ export function refuseTransaction(
   throw new TypeError(
     `${what}only add() and addMany() take a transaction; call this after the commit`,
   );
-}
-
-function checkRunTimeout(what: string, time: number): void {
-  if (time !== Infinity) checkNumber(what, time, 1, MAX_TIMER, " of ms");
-}
-
-/** @throws {TypeError} If a value is none of the choices. */
-export function checkChoice<T>(
-  what: string,
-  value: unknown,
-  choices: readonly T[],
-): asserts value is T {
-  if (choices.some((choice) => choice === value)) return;
-  throw new TypeError(
-    `${what} is one of ${choices.join(", ")}, not ${shown(value)}`,
-  );
-}
-
-/** @throws {TypeError} If a value is no string, or too long. */
-export function checkText(
-  what: string,
-  text: unknown,
-  min: number,
-): asserts text is string {
-  if (
-    typeof text === "string" && text.length >= min && text.length <= MAX_TEXT &&
-    text.isWellFormed()
-  ) return;
-  throw new TypeError(
-    `${what} must be a string of ${min} to ${MAX_TEXT} characters, not ${
-      shown(text)
-    }`,
-  );
-}
-
-/** @throws {RangeError} If a value is no number in a range. */
-export function checkNumber(
-  what: string,
-  value: unknown,
-  min: number,
-  max = Infinity,
-  unit = "",
-): void {
-  if (typeof value === "number" && value >= min && value <= max) return;
-  throw outOfRange(what, `a number${unit}`, value, min, max);
-}
-
-/** @throws {RangeError} If a value is no integer in a range. */
-export function checkCount(
-  what: string,
-  value: number,
-  min: number,
-  max = Infinity,
-): void {
-  if (Number.isInteger(value) && value >= min && value <= max) return;
-  throw outOfRange(what, "a whole number", value, min, max);
-}
-
-function outOfRange(
-  what: string,
-  kind: string,
-  value: unknown,
-  min: number,
-  max: number,
-): RangeError {
-  const end = max === MAX_DELAY
-    ? " to 100 years"
-    : max < Infinity
-    ? ` to ${max}`
-    : "";
-  return new RangeError(
-    `${what} must be ${kind} from ${min}${end}, not ${shown(value)}`,
-  );
-}
-
-/** Returns a wrong value for an error. Numbers from the environment are strings, which must show. */
-function shown(value: unknown): string {
-  if (typeof value === "string") return `${quoted(value)}, which is a string`;
-  return typeof value === "object" && value !== null
-    ? "an object"
-    : String(value);
 }

@@ -21,16 +21,19 @@ import {
 import {
   checkChoice,
   checkCount,
-  checkJob,
   checkNumber,
   checkText,
+} from "../../attempts/checks.ts";
+import {
+  checkJob,
   FILTERS,
   LIST_OPTIONS,
   refuseTransaction,
   SCHEDULE_OPTIONS,
   UPDATE_FIELDS,
 } from "../options.ts";
-import { decode, jobOf, type Payloads } from "../payloads.ts";
+import { decode, type Payloads } from "../../attempts/payloads.ts";
+import { jobOf } from "../job_of.ts";
 import type { QueueClient } from "./queue_client.ts";
 import type { QueueOutbox } from "./queue_outbox.ts";
 import type { Queue } from "../owner/queue.ts";

@@ -16,7 +16,7 @@ import { OutboxRelay } from "../../outbox/relay.ts";
 import { JobError, WAITS_FOR_ROOM } from "../errors.ts";
 import { countFitting, type NewJob, sizeOfJob } from "../messages.ts";
 import { checkJob } from "../options.ts";
-import type { Payloads } from "../payloads.ts";
+import type { Payloads } from "../../attempts/payloads.ts";
 import type { AddOptions } from "../types.ts";
 import type { QueueClient } from "./queue_client.ts";
 

@@ -19,7 +19,9 @@ import { KeyStore } from "@devts/node/objects/internal";
 import { KeyedObject, type ObjectClass } from "@devts/node/objects";
 import { type Batch, type Receipt, receive } from "../../outbox/receipt.ts";
 import { Dispatcher, type DispatcherContext } from "./dispatcher.ts";
-import { QUEUE_FULL, timedOut } from "../errors.ts";
+import { retryAfter } from "../../attempts/retries.ts";
+import { timedOut } from "../../attempts/timed_call.ts";
+import { QUEUE_FULL } from "../errors.ts";
 import type { Heartbeats } from "../heartbeats.ts";
 import type { Entry } from "./job_list.ts";
 import {
@@ -57,8 +59,6 @@ import { parseWorker } from "./worker_table.ts";
 
 /** Number of workers that may be lost with a job before it fails. */
 const MAX_LOSSES = 10;
-/** Time up to which the backoff doubles, in ms. */
-const MAX_BACKOFF = 3_600_000;
 /** Maximum time until the next alarm, in ms. The options allow later times than alarms do. */
 const MAX_SLEEP = 365 * 86_400_000;
 /** Maximum number of jobs that one step of a bulk change touches. */
@@ -281,17 +281,18 @@ export class Queue extends KeyedObject<QueueEvent> {
       maxAttempts = this.#rules.attempts,
       backoff = this.#rules.backoff,
     } = job;
-    const attempts = job.attempts + (retryIn === undefined ? 1 : 0);
+    const { attempts, delay } = retryAfter(
+      { attempts: maxAttempts, backoff },
+      job.attempts,
+      { isPermanent: hasReturned, retryIn },
+    );
     let error = failure.error === CANCELLED ? `${CANCELLED}.` : failure.error;
-    if (hasReturned || retryIn === undefined && attempts >= maxAttempts) {
+    if (delay === null) {
       return this.#finish(id, { ...job, attempts, error }, "failed", now);
     }
     if (!this.#jobs.hasRoom(0, 3 * error.length)) {
       error = error.slice(0, SHORT_ERROR).toWellFormed();
     }
-    // The exponent is limited, as 0 times infinity is no number.
-    const doubled = backoff * 2 ** Math.min(job.attempts, 32);
-    const delay = retryIn ?? Math.min(doubled, Math.max(backoff, MAX_BACKOFF));
     this.#progress.delete(id);
     this.#jobs.set(id, { ...job, attempts, error, due: dueAfter(delay, now) });
   }

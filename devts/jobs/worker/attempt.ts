@@ -1,19 +1,15 @@
 /** One attempt of a job: calls the handler, and returns the outcome. */
 import type { Scope } from "@devts/node";
-import {
-  describeThrown,
-  outsideRequest,
-  reasonOf,
-  type Tracer,
-} from "@devts/node/internal";
-import { PermanentError, RetryLater, timedOut } from "../errors.ts";
+import { describeThrown, reasonOf, type Tracer } from "@devts/node/internal";
+import { errorText, storable } from "../../attempts/error_text.ts";
+import type { FailureLog } from "../../attempts/failure_log.ts";
+import { verdictOf } from "../../attempts/retries.ts";
+import { TimedCall } from "../../attempts/timed_call.ts";
 import type { Failure, Outcome, Task } from "../messages.ts";
-import { errorText, storable } from "./error_text.ts";
-import type { FailureLog } from "./failure_log.ts";
 import type { AttemptEnd } from "./metrics.ts";
 import type { OpenResults } from "./open_results.ts";
 import type { QueueRules } from "../options.ts";
-import type { Payloads } from "../payloads.ts";
+import type { Payloads } from "../../attempts/payloads.ts";
 import type { QueueClient } from "../client/queue_client.ts";
 import type { AnyQueue } from "../admin/registry.ts";
 import type { JobContext } from "../types.ts";
@@ -58,21 +54,19 @@ export class Attempt {
   /** How the attempt has ended. */
   end: AttemptEnd = "aborted";
   readonly #context: AttemptContext;
-  /** Is created when the handler asks for the signal: it costs more than a short job. */
-  #controller: AbortController | null = null;
-  #abortReason: Error | null = null;
+  readonly #call: TimedCall;
   #isStopped = false;
-  #cancelLimit: (() => void) | null = null;
 
   constructor(task: Task, context: AttemptContext) {
     this.task = task;
     this.#context = context;
+    this.#call = new TimedCall(context.scope.clock);
   }
 
   /** Aborts the signal of the handler. From now on, only a result counts: see {@linkcode JobContext.signal}. */
   stop(reason: string): void {
     this.#isStopped = true;
-    this.#abort(new Error(reason));
+    this.#call.abort(new Error(reason));
   }
 
   /**
@@ -80,7 +74,8 @@ export class Attempt {
    * of an earlier attempt, which the queue does not know.
    */
   async run(): Promise<Outcome | null> {
-    const { openResults } = this.#context;
+    const { openResults, rules } = this.#context;
+    const { runTimeout = rules.runTimeout } = this.task;
     let result: unknown;
     try {
       const known = this.task.isRepeated && await openResults.find(this.task);
@@ -89,12 +84,12 @@ export class Attempt {
         return known;
       }
       if (this.#isStopped) return null;
-      result = await this.#limit(outsideRequest(() => this.#handle()));
+      result = await this.#call.run(() => this.#handle(), runTimeout);
     } catch (error) {
       return this.#isStopped ? null : this.#thrown(error);
     }
     // The handler may have stopped early.
-    if (this.#controller && this.#isStopped && result === undefined) {
+    if (this.#call.hasSignal && this.#isStopped && result === undefined) {
       return null;
     }
     return this.#returned(result);
@@ -103,13 +98,13 @@ export class Attempt {
   #handle(): unknown {
     const { payloads, handler, observed: { name, tracer } } = this.#context;
     const { id, key, attempt, data, trace } = this.task;
-    const signalOf = (): AbortSignal => this.#signal;
+    const call = this.#call;
     const context: JobContext = {
       id,
       key,
       attempt,
       get signal() {
-        return signalOf();
+        return call.signal;
       },
       progress: (value) => {
         const what = `The progress of the job "${id}"`;
@@ -127,38 +122,9 @@ export class Attempt {
       : callHandler(handler, value, context);
   }
 
-  get #signal(): AbortSignal {
-    this.#controller ??= new AbortController();
-    if (this.#abortReason) this.#controller.abort(this.#abortReason);
-    return this.#controller.signal;
-  }
-
-  #abort(reason: Error): void {
-    this.#abortReason ??= reason;
-    outsideRequest(() => this.#controller?.abort(reason));
-  }
-
-  /** Rejects after `runTimeout`, whatever the handler does. */
-  #limit(handled: unknown): unknown {
-    const { scope: { clock }, rules } = this.#context;
-    const { runTimeout = rules.runTimeout } = this.task;
-    if (runTimeout === Infinity) return handled;
-    return new Promise((resolve, reject) => {
-      const cancel = clock.after(runTimeout, () => {
-        const error = new Error(timedOut(runTimeout));
-        error.name = "TimeoutError";
-        delete error.stack;
-        reject(error);
-        this.#abort(error);
-      });
-      this.#cancelLimit = cancel;
-      Promise.resolve(handled).then(resolve, reject).finally(cancel);
-    });
-  }
-
   /** Ends the time limit, so that no timer outlives the node. */
   abandon(): void {
-    this.#cancelLimit?.();
+    this.#call.abandon();
   }
 
   #returned(result: unknown): Outcome {
@@ -187,17 +153,17 @@ export class Attempt {
     const { attempt, maxAttempts = rules.attempts } = this.task;
     const text = describeThrown(error);
     const stored = errorText(error, text);
-    if (error instanceof RetryLater) {
+    const { isPermanent, retryIn } = verdictOf(error);
+    if (retryIn !== undefined) {
       this.end = "postponed";
       if (client.isOutdated) {
         failureLog.warn(
           "retried",
           `${this.#title} threw RetryLater, which counts as an ordinary error while a node of devts 0.3.0 owns the queue`,
         );
-      } else logger.debug(`${this.#title} was postponed by ${error.delay} ms`);
-      return { ...this.#failure(stored, false), retryIn: error.delay };
+      } else logger.debug(`${this.#title} was postponed by ${retryIn} ms`);
+      return { ...this.#failure(stored, false), retryIn };
     }
-    const isPermanent = error instanceof PermanentError;
     this.end = isPermanent || attempt >= maxAttempts ? "failed" : "retried";
     const failed = this.end === "failed" ? "has failed: it " : "";
     failureLog.warn(

@@ -14,7 +14,7 @@ import {
   type Task,
 } from "../messages.ts";
 import type { ResultShare } from "./open_results.ts";
-import { checkCount } from "../options.ts";
+import { checkCount } from "../../attempts/checks.ts";
 import type { Queue } from "../owner/queue.ts";
 import type { Work, WorkOptions } from "../types.ts";
 import { MAX_INTERVAL } from "../owner/worker_table.ts";

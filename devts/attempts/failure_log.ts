@@ -1,24 +1,37 @@
-/** Logs the attempts that fail. A bug fails thousands of jobs alike, so only the first of a minute get lines of their own. */
+/** Logs the attempts that fail. A bug fails thousands alike, so only the first of a minute get lines of their own. */
 import type { Scope } from "@devts/node";
 
 /** Length of a window, in ms. */
 const WINDOW = 60_000;
-/** Number of messages in a window: for attempts that are retried, and as many for jobs that have failed. */
+/** Number of messages in a window: for attempts that are retried, and as many for last ones. */
 const MAX_MESSAGES = 5;
 /** Maximum length of the message that a summary quotes, in characters. */
 const MAX_QUOTE = 300;
 
 type Kind = "retried" | "failed";
 
-/** The log of the workers of one queue on one node. */
+/** The words of a summary. */
+export interface FailureWords {
+  /** What fails, such as "jobs". */
+  readonly items: string;
+  /** The command that shows the errors, such as "devts jobs list". */
+  readonly command: string;
+}
+
+/** The log of the handlers of one feature on one node. */
 export class FailureLog {
   readonly #scope: Pick<Scope, "clock" | "logger" | "signal">;
+  readonly #words: FailureWords;
   #counts: Record<Kind, number> = { retried: 0, failed: 0 };
   #lastOmitted = "";
   #cancelWindow: (() => void) | null = null;
 
-  constructor(scope: Pick<Scope, "clock" | "logger" | "signal">) {
+  constructor(
+    scope: Pick<Scope, "clock" | "logger" | "signal">,
+    words: FailureWords,
+  ) {
     this.#scope = scope;
+    this.#words = words;
     scope.signal.addEventListener("abort", () => this.#endWindow());
   }
 
@@ -40,8 +53,9 @@ export class FailureLog {
     this.#counts = { retried: 0, failed: 0 };
     if (failed + retried === 0) return;
     const [line = ""] = this.#lastOmitted.slice(0, MAX_QUOTE).split("\n");
+    const { items, command } = this.#words;
     this.#scope.logger.warn(
-      `in the last minute, ${failed} more jobs have failed, and ${retried} more attempts threw and are retried; "devts jobs list" has their errors. The last one: ${line.toWellFormed()}`,
+      `in the last minute, ${failed} more ${items} have failed, and ${retried} more attempts threw and are retried; "${command}" has their errors. The last one: ${line.toWellFormed()}`,
     );
   }
 }

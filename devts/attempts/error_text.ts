@@ -1,4 +1,4 @@
-/** The error of an attempt, as its job stores it. */
+/** The error of an attempt, as it is stored. */
 import { reasonOf } from "@devts/node/internal";
 
 /** Maximum size of the text, in bytes. */

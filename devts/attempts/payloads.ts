@@ -1,13 +1,10 @@
-/** Data, results and progress as bytes, so that the owner of a queue knows their lengths. */
+/** Data and results as bytes, so that an owner knows their lengths, and stores them unread. */
 import type { Scope } from "@devts/node";
-import type { FoundJob } from "./messages.ts";
-import { CANCELLED } from "./rows.ts";
-import type { Job } from "./types.ts";
 
 /** Room for all that surrounds a payload in a message or a row, in bytes. */
 const ROOM = 65_536;
 
-/** Encodes and decodes the payloads of jobs. */
+/** Encodes and decodes payloads. */
 export class Payloads {
   /** Maximum length of a payload, and of all in a message, in bytes. */
   readonly max: number;
@@ -49,29 +46,4 @@ export class Payloads {
 /** Decodes a payload. The application names its type, as for the events of a node without a contract. */
 export function decode<T>(payloads: Payloads, bytes: Uint8Array | null): T {
   return (bytes && payloads.decode(bytes)) as T;
-}
-
-/** Returns a job in the form for applications. */
-export function jobOf<T, R>(
-  payloads: Payloads,
-  { id, job, state, progress }: FoundJob,
-): Job<T, R> {
-  const { error, attempts, added, ended, data, result } = job;
-  return {
-    id,
-    state,
-    cancelled: state === "failed" && error === CANCELLED,
-    key: job.key,
-    priority: job.priority,
-    error,
-    added,
-    due: job.due,
-    started: job.started ?? 0,
-    node: job.node ?? "",
-    ended,
-    attempts: attempts + Number(state === "running"),
-    data: decode(payloads, data),
-    result: decode(payloads, result),
-    progress: decode(payloads, progress),
-  };
 }

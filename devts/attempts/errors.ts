@@ -1,0 +1,45 @@
+/** The errors that handlers throw to control their retries. */
+import { brand, quoted } from "@devts/node/internal";
+import { MAX_DELAY } from "./checks.ts";
+
+/** Fails a job, a message or a step without further attempts when its handler throws it, as for an address that does not exist. */
+export class PermanentError extends Error {
+  static {
+    brand(this, "PermanentError");
+  }
+
+  /** Creates the error. */
+  constructor(message?: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = "PermanentError";
+  }
+}
+
+/** Postpones a job, a message or a step when its handler throws it, as after HTTP 429. The attempt does not count. */
+export class RetryLater extends Error {
+  static {
+    brand(this, "RetryLater");
+  }
+
+  /** Time until the next attempt, in ms. */
+  readonly delay: number;
+
+  /**
+   * Creates the error for a delay in ms, or for a date. A time in the past means at once.
+   *
+   * @throws {RangeError} If it is neither, or more than 100 years ahead.
+   */
+  constructor(delay: number | Date, options?: ErrorOptions) {
+    const ms = delay instanceof Date ? delay.getTime() - Date.now() : delay;
+    if (typeof ms !== "number" || !(ms <= MAX_DELAY)) {
+      throw new RangeError(
+        `Cannot retry later: pass a number of ms or a Date, up to 100 years ahead, not ${
+          quoted(delay)
+        }`,
+      );
+    }
+    super(`the handler asked for a retry in ${Math.max(0, ms)} ms`, options);
+    this.name = "RetryLater";
+    this.delay = Math.max(0, ms);
+  }
+}
