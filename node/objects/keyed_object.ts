@@ -1,6 +1,7 @@
 /** The base of the classes that users write. */
 import { atCall } from "../errors.ts";
 import type { Store } from "./owner/key_store.ts";
+import type { Segments } from "./owner/segments.ts";
 
 /** What an object gets from the node that owns it. */
 export interface ObjectContext {
@@ -12,10 +13,19 @@ export interface ObjectContext {
   emit(event: unknown): void;
   setAlarm(at: number | null): void;
   exclusive<T>(work: () => T | Promise<T>): Promise<T>;
+  readonly segments: Segments;
+  /** Resolves once all changes so far are committed, or to false if the object has ended before. */
+  committed(): Promise<boolean>;
 }
 
 /** The context of the object that is being created. */
 let creating: ObjectContext | null = null;
+
+/** Returns the context of the object that is being created. A built-in class calls it before `super()`. */
+export function nextContext(): ObjectContext {
+  if (creating === null) throw new TypeError("No object is being created");
+  return creating;
+}
 
 /**
  * The base of classes whose objects have one owner in the cluster: a room, a document, a cart. Other

@@ -21,6 +21,11 @@ export interface PendingData {
 export interface Traits {
   /** `true` if the data is short-lived, and no part of a backup. */
   readonly isTransient?: boolean;
+  /**
+   * The methods whose results are never stored, so a retry runs them again. Any other method that awaits has its
+   * result stored if the object changes meanwhile.
+   */
+  readonly idempotent?: ReadonlySet<string>;
   readonly restore?: RestoreRules;
   readonly pending?: PendingData;
 }

@@ -30,7 +30,12 @@ import {
   type ObjectClass,
   type ObjectContext,
 } from "../keyed_object.ts";
-import { movedOr, OutageError, type Quorum } from "../replication/quorum.ts";
+import {
+  MovedError,
+  movedOr,
+  OutageError,
+  type Quorum,
+} from "../replication/quorum.ts";
 import {
   KeyReplication,
   type KeyReplicationContext,
@@ -46,6 +51,7 @@ import {
   RESULT,
   Results,
 } from "./results.ts";
+import { type Segments, type SegmentsContext, segmentsOf } from "./segments.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
 
 /** Maximum number of calls of an object that run or whose replies wait. */
@@ -74,6 +80,7 @@ export interface LiveObjectContext
   /** Maximum length of rows and results, in bytes. */
   readonly maxRow: number;
   readonly numbers: WriteNumbers;
+  readonly access: SegmentsContext["access"];
   /** Returns the number of an event, or `null` if nobody watches the key. */
   numberEvent(key: string): number | null;
   /** Sends events to those who watch. */
@@ -119,6 +126,7 @@ export class LiveObject
   /** Time of the last call before `onIdle`. */
   #idledAfter = NaN;
   readonly #context: LiveObjectContext;
+  readonly #idempotent: ReadonlySet<string> | undefined;
   readonly #results = new Results();
   /** `true` once there were results of calls that have changed something. */
   #hasResults = false;
@@ -130,6 +138,8 @@ export class LiveObject
   readonly #hooks = new Set<RunningMethod>();
   /** Number of calls that run or whose replies wait. */
   #waiting = 0;
+  /** Number of idempotent methods that run. */
+  #repeatable = 0;
   #alarm: number;
   #isAlarmChanged = false;
   /** `true` if there are changes without a version. */
@@ -161,6 +171,7 @@ export class LiveObject
     { head, rows, held, expiryOf }: LoadedKey,
   ) {
     this.#context = context;
+    this.#idempotent = traitsOf(context.Class)?.idempotent;
     this.key = key;
     this.#alarm = head.alarm;
     this.store = new KeyStore(this, context);
@@ -199,6 +210,10 @@ export class LiveObject
     return this.#isAlarmSpent ? null : this.#alarm || null;
   }
 
+  get segments(): Segments {
+    return segmentsOf(this.#context, this.signal);
+  }
+
   /** Time from which no caller asks for a stored result, in ms. */
   get resultsNeededUntil(): number {
     return this.#results.neededUntil;
@@ -218,7 +233,8 @@ export class LiveObject
 
   /** Returns true if the object may be evicted: no replica needs it to catch up. */
   get isIdle(): boolean {
-    return this.isSettled && !this.replicas.isBusy && !this.replicas.isInFlight;
+    return this.isSettled && this.#repeatable === 0 && !this.replicas.isBusy &&
+      !this.replicas.isInFlight;
   }
 
   /** `true` if the object has no data and no alarm. */
@@ -249,9 +265,12 @@ export class LiveObject
     if (known !== undefined) return this.#whenCurrent(encodedIn(known));
     const running = this.isRunning && this.#running.get(nameOf(id));
     if (running) return running.reply;
-    if (this.#waiting >= MAX_CALLS) return "full";
+    if (this.#waiting + this.#repeatable >= MAX_CALLS) return "full";
     if (!methods.has(method)) return "missing";
     const now = this.#use();
+    if (this.#idempotent?.has(method)) {
+      return this.#callIdempotent(method, args);
+    }
     const hasKey = isKeyed(id.caller);
     if (hasKey && !this.#results.hasKeyedRoom(id, now)) return "full";
     const emitted = hasKey ? this.#emitted : Infinity;
@@ -277,6 +296,27 @@ export class LiveObject
       return isRead ? result : this.#end(id, result);
     }
     return this.#await(id, method, value, emitted);
+  }
+
+  /** Calls a method without storing its result. A handoff waits for its changes, but not for the method. */
+  async #callIdempotent(
+    method: string,
+    args: readonly unknown[],
+  ): Promise<Reply> {
+    let result: Encoded;
+    this.#repeatable++;
+    try {
+      result = this.#encode(method, await this.#run(method, args));
+    } catch (error) {
+      if (this.#isGone || error instanceof MovedError) return "moved";
+      result = this.#thrown(method, error);
+    } finally {
+      this.#repeatable--;
+      this.#use();
+    }
+    if (this.#isGone) return "moved";
+    this.flush();
+    return await this.#whenCurrent(result);
   }
 
   /** Makes a call once the alarm that waits has fired. */

@@ -60,7 +60,7 @@ const OVERDUE = 10_000;
 
 /** What all partitions of a node have in common. */
 export interface PartitionContext
-  extends Omit<LiveObjectContext, "quorum" | "numbers" | "missing"> {
+  extends Omit<LiveObjectContext, "quorum" | "numbers" | "missing" | "access"> {
   readonly hosts: QuorumContext;
   readonly counters: { loaded: number; alarmErrors: number; repaired: number };
   readonly readOwn: AntiEntropyContext["readOwn"];
@@ -115,7 +115,14 @@ export class OwnedPartition {
     const numbers = new WriteNumbers(epoch, context.ticks);
     const missing = new MissingKeys(quorum);
     const { self } = context.hosts;
-    this.#live = { ...context, self, quorum, numbers, missing };
+    this.#live = {
+      ...context,
+      self,
+      quorum,
+      numbers,
+      missing,
+      access: (key, use) => this.access(key, ({ store }) => use(store)),
+    };
     this.#antiEntropy = new AntiEntropy(this.#live, {
       inMemory: this.#objects,
       load: (key) => this.#loadBriefly(key),
