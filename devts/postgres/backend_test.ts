@@ -158,13 +158,13 @@ Deno.test("the replica in PostgreSQL", async (test) => {
   await test.step("accepts a newer schema that only adds, and refuses any other", async () => {
     const schema = database.newSchema();
     const backend = await database.backend(schema);
-    await database.sql(`insert into ${schema}.migrations values (3, 1)`);
+    await database.sql(`insert into ${schema}.migrations values (4, 1)`);
     await backend.open();
-    await database.sql(`insert into ${schema}.migrations values (4)`);
+    await database.sql(`insert into ${schema}.migrations values (5)`);
     await assertRejects(
       () => backend.open(),
       Error,
-      "to version 4, and this one knows version 2. Upgrade devts",
+      "to version 5, and this one knows version 3. Upgrade devts",
     );
     await backend.close("");
   });

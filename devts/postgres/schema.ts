@@ -9,7 +9,7 @@ import { BACKUP } from "./migrations/002_backup.ts";
 import { INSTANCES } from "./migrations/002_instances.ts";
 import { ADDING_FUNCTIONS, OUTBOX } from "./migrations/002_outbox.ts";
 import { SHARING } from "./migrations/002_sharing.ts";
-import { migrationOf } from "./migrations/part.ts";
+import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
   readonly sql: string;
@@ -17,11 +17,15 @@ interface Migration {
   readonly usableSince: number;
 }
 
+// The check of the stamp comes first: it limits how long the statement waits for locks.
+const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
+const THIRD: readonly Part[] = [];
+
 /** Migration N is at index N - 1. A released one never changes. */
 const MIGRATIONS: readonly Migration[] = [
   { sql: TABLES + FUNCTIONS + VIEWS, usableSince: 1 },
-  // The check of the stamp comes first: it limits how long the statement waits for locks.
-  { sql: migrationOf(2, [INSTANCES, SHARING, OUTBOX, BACKUP]), usableSince: 1 },
+  { sql: migrationOf(2, SECOND), usableSince: 1 },
+  { sql: migrationOf(3, THIRD, SECOND), usableSince: 1 },
 ];
 
 /** The schema version that this release needs. */

@@ -50,16 +50,29 @@ const FIRST: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns the SQL of the parts, and of the new body of `call`. Replacing the function keeps its grants.
+ * Returns the SQL of the parts, and of the new body of `call`, which keeps the operations of `earlier` parts.
+ * Replacing the function keeps its grants.
  *
  * @throws {Error} If two parts define the same operation.
  */
-export function migrationOf(version: number, parts: readonly Part[]): string {
-  const added = parts.flatMap((part) => Object.entries(part.operations ?? {}));
+export function migrationOf(
+  version: number,
+  parts: readonly Part[],
+  earlier: readonly Part[] = [],
+): string {
+  const operationsOf = (part: Part): [string, string][] =>
+    Object.entries(part.operations ?? {});
+  const added = parts.flatMap(operationsOf);
   if (new Map(added).size < added.length) {
     throw new Error("Two parts of a migration define the same operation");
   }
-  const cases = [...new Map([...Object.entries(FIRST), ...added])]
+  const cases = [
+    ...new Map([
+      ...Object.entries(FIRST),
+      ...earlier.flatMap(operationsOf),
+      ...added,
+    ]),
+  ]
     .map(([name, value]) => `    when '${name}' then return ${value};`);
   return `${parts.map(({ sql }) => sql).join("")}
 create or replace function call(op text, args text) returns text language plpgsql security definer
@@ -67,7 +80,7 @@ set search_path from current set enable_seqscan = off set jit = off set plan_cac
 declare a jsonb = args; schema_version constant int = ${version};
 begin${REFUSE_IF_RENAMED}  if pg_is_in_recovery() then raise read_only_sql_transaction using message = 'the server is a replica'; end if;
   if current_setting('synchronous_commit') = 'off' then set local synchronous_commit = on; end if;
-${parts.map(({ before = "" }) => before).join("")}
+${[...earlier, ...parts].map(({ before = "" }) => before).join("")}
   case op
 ${cases.join("\n")}
   end case;
