@@ -51,3 +51,9 @@ export {
   isDatabase,
 } from "./database/connection.ts";
 export { inParallel } from "./common/in_parallel.ts";
+export {
+  followInTests,
+  isUnderTestClock,
+  skippedTime,
+  timeOfDay,
+} from "./common/timed_work.ts";

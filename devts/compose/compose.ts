@@ -11,6 +11,7 @@ import type {
 import {
   checkNodeBacking,
   type OptionNames,
+  timeOfDay,
   warnOfUnknown,
   warnWithLine,
 } from "@devts/node/internal";
@@ -366,7 +367,7 @@ export function compose(
       swim({ maxMembers: limits.members ?? 10_000 }),
     logger,
     clock: systemClock(),
-    wallClock: Date.now,
+    wallClock: timeOfDay(),
     random: Math.random,
     advertise: typeof advertise === "string" ? [advertise] : advertise,
     insecure: options.insecure ?? false,

@@ -5,6 +5,7 @@
 import type { Scope } from "@devts/node";
 import {
   type DatabaseConnection,
+  followInTests,
   type NewOutboxRow,
   reasonOf,
   setBounded,
@@ -26,7 +27,7 @@ const MAX_OPEN_TIME = 60_000;
 export interface OutboxRelayContext {
   readonly scope: Pick<
     Scope,
-    "clock" | "logger" | "name" | "signal" | "draining"
+    "clock" | "logger" | "name" | "signal" | "draining" | "wallClock"
   >;
   readonly connection: DatabaseConnection;
   readonly mover: Pick<Mover<unknown>, "move" | "moved">;
@@ -62,6 +63,7 @@ export class OutboxRelay {
       },
     }, scope.signal);
     scope.signal.addEventListener("abort", () => this.#cancelLook?.());
+    followInTests(scope, { catchUp: () => this.flush() });
   }
 
   /** `true` if this node knows of rows that may be committed. It takes no statement, and misses those of others for a second. */

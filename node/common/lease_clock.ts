@@ -4,6 +4,7 @@
  * set back. So each reading compares both, and follows the one that has advanced further.
  */
 import type { Clock } from "@devts/routing";
+import { isUnderTestClock } from "./timed_work.ts";
 
 /** Difference between the two clocks that is ignored, in ms. The time of day has whole ms only. */
 const TOLERANCE = 2;
@@ -36,11 +37,14 @@ export class LeaseClock implements Clock {
   now(): number {
     const monotonic = this.#clock.now() - this.#monotonicStart;
     const wall = this.#wallClock() - this.#wallStart;
-    if (wall > monotonic + TOLERANCE) {
+    // The jumps of a test clock are no sleep.
+    if (wall > monotonic + TOLERANCE && !isUnderTestClock()) {
       this.#monotonicStart -= wall - monotonic;
       return wall;
     }
-    if (monotonic > wall + TOLERANCE) this.#wallStart -= monotonic - wall;
+    if (Math.abs(monotonic - wall) > TOLERANCE) {
+      this.#wallStart -= monotonic - wall;
+    }
     return monotonic;
   }
 

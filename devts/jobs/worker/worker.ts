@@ -1,5 +1,5 @@
 /** Takes jobs from a queue, processes them, and reports their outcomes. */
-import { reasonOf } from "@devts/node/internal";
+import { followInTests, reasonOf } from "@devts/node/internal";
 import { type Remote, TimeoutError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { Attempt, type AttemptContext } from "./attempt.ts";
@@ -113,6 +113,8 @@ export class Worker implements Work {
       this.#close();
     });
     scope.defer(() => this.#leave(), { isFirst: true });
+    const followed = followInTests(scope, { busyWith: () => this.#busyWith() });
+    promise.then(() => followed[Symbol.dispose]());
     this.#tickLater();
     if (context.outbox) this.#awaitCommitted(context.outbox);
     if (scope.draining.aborted) this.#close();
@@ -168,6 +170,13 @@ export class Worker implements Work {
   [Symbol.asyncDispose](): Promise<void> {
     this.#close();
     return this.closed;
+  }
+
+  #busyWith(): string | null {
+    const [attempt] = this.#running;
+    if (attempt) return `the job ${JSON.stringify(attempt.task.id)}`;
+    const isBusy = this.#isCalling || this.#isPlanned || this.#held > 0;
+    return isBusy ? "a call of a worker" : null;
   }
 
   /** Number of jobs that the queue counts for this worker, without those that it is just being told of. */

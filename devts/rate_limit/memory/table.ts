@@ -1,5 +1,6 @@
 /** The counts in the memory of one server: those that it owns, backs up, or has held before. */
 import type { Scope } from "@devts/node";
+import { skippedTime } from "@devts/node/internal";
 import type { Evictions, Operation, Taken } from "../counts.ts";
 import { Lru } from "../lru.ts";
 import { Tally, type Writer } from "../tally.ts";
@@ -89,6 +90,6 @@ export class CountTable {
   }
 
   #now(): number {
-    return Math.floor(this.#scope.clock.now());
+    return Math.floor(this.#scope.clock.now() + skippedTime());
   }
 }

@@ -1,5 +1,6 @@
 /** Counts that are objects. They never exceed the limit, and need a majority of their replicas. */
 import type { Scope } from "@devts/node";
+import { skippedTime } from "@devts/node/internal";
 import { memoryRegisters } from "@devts/node/coordination";
 import {
   type Objects,
@@ -45,8 +46,9 @@ export class StoredCounts implements Counts {
     this.#scope = scope;
     this.#options = options;
     this.#evictions = evictions;
-    const start = scope.wallClock() - scope.clock.now();
-    this.#now = () => Math.floor(start + scope.clock.now());
+    const elapsed = (): number => scope.clock.now() + skippedTime();
+    const start = scope.wallClock() - elapsed();
+    this.#now = () => Math.floor(start + elapsed());
     const isVolatile = options.storage === undefined;
     const context = this.#contextOf(
       options.limit,

@@ -9,6 +9,7 @@ import { pause } from "@devts/routing/clock";
 import TinyQueue from "tinyqueue";
 import { backoff } from "@devts/routing/internal";
 import type { Scope } from "../../behaviours/scope.ts";
+import { followInTests, isUnderTestClock } from "../../common/timed_work.ts";
 import { OutageError } from "../replication/quorum.ts";
 import type { ExchangeEvents } from "../exchange.ts";
 import type { Alarm } from "../wire/replica.ts";
@@ -51,6 +52,10 @@ export class Alarms {
   readonly #reading = new Set<OwnedPartition>();
   /** The alarms that fire, each with the function that cancels its time limit. */
   readonly #firing = new Map<PendingAlarm, () => void>();
+  /** The same, including the slow ones. */
+  readonly #running = new Set<PendingAlarm>();
+  /** `true` if the alarms in memory were read under a test clock. */
+  #hasAll = isUnderTestClock();
   #cancelWait: (() => void) | null = null;
   #isClosed = false;
 
@@ -61,6 +66,12 @@ export class Alarms {
   ) {
     this.#scope = scope;
     this.#owned = owned;
+    followInTests(scope, {
+      busyWith: () => this.#busyWith(),
+      catchUp: () => this.#readAll(),
+      next: () => this.#next()?.due ?? Infinity,
+      wake: () => this.#fireDue(),
+    });
   }
 
   /** Reads the next alarms of all partitions whenever the time of day has moved far enough, until the feature closes. */
@@ -81,10 +92,11 @@ export class Alarms {
   async read(own: OwnedPartition): Promise<void> {
     if (this.#reading.has(own)) return;
     this.#reading.add(own);
-    let isOutage = true;
-    while (isOutage) {
-      isOutage = await this.#read(own).then(
-        () => false,
+    let isIncomplete = true;
+    while (isIncomplete) {
+      const wasTest = isUnderTestClock();
+      isIncomplete = await this.#read(own).then(
+        () => !wasTest && isUnderTestClock(),
         (error) => error instanceof OutageError,
       );
     }
@@ -100,7 +112,8 @@ export class Alarms {
     due = at,
   ): void {
     let alarms = this.#partitions.get(partition);
-    if (at === 0 || at >= this.#scope.wallClock() + AHEAD) {
+    if (at === 0 || at >= this.#horizon) {
+      if (at > 0) this.#hasAll = false;
       alarms?.delete(key);
       return;
     }
@@ -126,13 +139,39 @@ export class Alarms {
     this.#partitions.clear();
   }
 
+  /** Time before which alarms are in memory. A test clock must know them all, to jump to the next one. */
+  get #horizon(): number {
+    return isUnderTestClock() ? 2 ** 48 : this.#scope.wallClock() + AHEAD;
+  }
+
+  /** Reads the later alarms, if the test clock has started after this node. */
+  #readAll(): void {
+    if (this.#hasAll) return;
+    this.#hasAll = true;
+    for (const own of this.#owned.values()) this.read(own);
+  }
+
+  #busyWith(): string | null {
+    const [alarm] = this.#running;
+    if (alarm) return `the alarm of "${alarm.key}"`;
+    if (this.#reading.size > 0) return "reading the alarms";
+    const isCommitted = this.#owned.values().every((own) => own.isCommitted);
+    return isCommitted ? null : "a commit";
+  }
+
+  /** Returns the alarm that is due next, and drops those before it that were replaced. */
+  #next(): PendingAlarm | undefined {
+    for (let next; (next = this.#queue.peek()); this.#queue.pop()) {
+      const alarms = this.#partitions.get(next.partition);
+      if (alarms?.get(next.key) === next) return next;
+    }
+  }
+
   async #read(own: OwnedPartition): Promise<void> {
-    const { clock, wallClock, signal } = this.#scope;
+    const { clock, signal } = this.#scope;
+    this.#hasAll &&= isUnderTestClock();
     for (let last: Alarm | null = null; !signal.aborted;) {
-      const page: readonly Alarm[] = await own.alarms(
-        last,
-        wallClock() + AHEAD,
-      );
+      const page: readonly Alarm[] = await own.alarms(last, this.#horizon);
       for (const alarm of page) this.#add(own, alarm);
       last = page.at(-1) ?? null;
       if (last === null) return;
@@ -173,12 +212,10 @@ export class Alarms {
   #fireDue(): void {
     const now = this.#scope.wallClock();
     while (this.#firing.size < MAX_FIRING) {
-      const next = this.#queue.peek();
+      const next = this.#next();
       if (!next || next.due > now) break;
       this.#queue.pop();
-      const alarms = this.#partitions.get(next.partition);
-      if (alarms?.get(next.key) !== next) continue;
-      alarms.delete(next.key);
+      this.#partitions.get(next.partition)?.delete(next.key);
       this.#fire(next);
     }
     this.#wait();
@@ -193,6 +230,7 @@ export class Alarms {
       alarm,
       scope.clock.after(SLOW, () => this.#release(alarm)),
     );
+    this.#running.add(alarm);
     try {
       if (await own.fire(key, at) || this.#owned.get(partition) !== own) return;
       const wait = backoff(failures, 1_000, MAX_PAUSE);
@@ -200,6 +238,7 @@ export class Alarms {
     } catch (error) {
       if (!scope.signal.aborted) scope.fault(error, "an alarm failed");
     } finally {
+      this.#running.delete(alarm);
       this.#release(alarm);
     }
   }

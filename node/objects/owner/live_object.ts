@@ -226,8 +226,12 @@ export class LiveObject
 
   /** Returns true if nothing runs, and all is committed. */
   get isSettled(): boolean {
-    return !this.isRunning && this.#waiting === 0 &&
-      this.#events.length === 0 && !this.#hasChanges &&
+    return !this.isRunning && this.#waiting === 0 && this.isCommitted;
+  }
+
+  /** `true` if all changes are committed, and all events are sent. */
+  get isCommitted(): boolean {
+    return this.#events.length === 0 && !this.#hasChanges &&
       this.replicas.isCommitted;
   }
 

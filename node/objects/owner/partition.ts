@@ -337,6 +337,11 @@ export class OwnedPartition {
     this.#objects.delete(key);
   }
 
+  /** `true` if all changes are committed, and all events are sent. */
+  get isCommitted(): boolean {
+    return this.#objects.values().every((object) => object.isCommitted);
+  }
+
   /** Returns true if a method has not returned yet. */
   get isRunning(): boolean {
     return this.#objects.values().some((object) => object.isRunning);

@@ -1,0 +1,164 @@
+/**
+ * A clock for tests of applications. It sets only the time of day, and jumps from alarm to alarm. Timers, timeouts
+ * and leases stay real: to simulate those costs a second for each hour.
+ */
+import { systemClock } from "@devts/routing/clock";
+import { quoted } from "../common/options.ts";
+import { TEST_TIME } from "../common/timed_work.ts";
+
+/** Number of turns of the event loop without work after which no message is under way in `memory()`. */
+const QUIET_TURNS = 8;
+/** Real time for which `advance` polls without a pause, and for which it waits for the same work, in ms. */
+const EAGER = 20;
+const PATIENCE = 10_000;
+/** Latest time of an alarm, in ms since 1970. */
+const MAX_TIME = 2 ** 48;
+
+/** The result of {@linkcode testClock}. Disposing it restores the real time. */
+export interface TestClock extends Disposable {
+  /**
+   * Lets `time` ms pass. On the way, it stops at each alarm, delayed job, retry, schedule and sleep of a workflow,
+   * and waits for the handlers that these start. `advance(0)` only waits for the handlers that run.
+   *
+   * @throws {Error} If a handler does not return within 10 s of real time.
+   */
+  advance(time: number): Promise<void>;
+}
+
+/**
+ * Stops `Date` and the time of day of all nodes in this process, so that a test can pass days at once.
+ *
+ * @example
+ * ```ts
+ * import { createNode } from "@devts/devts";
+ * import { jobs } from "@devts/devts/jobs";
+ * import { memoryStorage } from "@devts/devts/storage";
+ * import { testClock } from "@devts/devts/testing";
+ * import { assertEquals } from "@std/assert";
+ *
+ * using clock = testClock();
+ * await using node = createNode({ cluster: "test", storage: memoryStorage() });
+ * const reminders = node.use("reminders", jobs<string>());
+ * const sent: string[] = [];
+ * reminders.work((user) => void sent.push(user));
+ * await reminders.add("ada", { delay: 86_400_000 });
+ * await clock.advance(86_400_000);
+ * assertEquals(sent, ["ada"]);
+ * ```
+ *
+ * @param start The time at which it stands first. Default: now.
+ * @throws {Error} If another test clock is in use.
+ */
+export function testClock(start: number | Date = Date.now()): TestClock {
+  if (TEST_TIME.now !== null) {
+    throw new Error(
+      "Cannot start a test clock: the last one was not disposed. Write `using clock = testClock()`, and run such tests one after the other",
+    );
+  }
+  const time = start instanceof Date ? start.getTime() : start;
+  checkTime("Cannot start a test clock: pass a Date or ms since 1970", time);
+  return new StoppedClock(Math.floor(time));
+}
+
+class StoppedClock implements TestClock {
+  readonly #realDate = Date;
+  readonly #real = systemClock();
+  #isDisposed = false;
+  /** Resolves once the calls of `advance` so far have ended. */
+  #advancing: Promise<unknown> = Promise.resolve();
+
+  constructor(start: number) {
+    const { now: realNow } = Date;
+    // Code may keep this function for longer than the clock.
+    const now = (): number => TEST_TIME.now ?? realNow();
+    TEST_TIME.now = start;
+    globalThis.Date = new Proxy(Date, {
+      apply: (Real) => new Real(now()).toString(),
+      construct: (Real, args, target) =>
+        Reflect.construct(Real, args.length > 0 ? args : [now()], target),
+      get: (Real, name): unknown =>
+        name === "now" ? now : Reflect.get(Real, name),
+    });
+  }
+
+  advance(time: number): Promise<void> {
+    const advanced = this.#advancing.then(() => this.#advance(time));
+    this.#advancing = advanced.catch(() => {});
+    // Another promise, so that a missing `await` does not hide the error.
+    return advanced.then();
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#isDisposed) return;
+    this.#isDisposed = true;
+    TEST_TIME.now = null;
+    globalThis.Date = this.#realDate;
+  }
+
+  async #advance(time: number): Promise<void> {
+    checkTime("Cannot advance the clock: pass a number of ms from 0", time);
+    const end = this.#now() + Math.ceil(time);
+    const all = TEST_TIME.work;
+    await Promise.all(Array.from(all.keys(), (work) => work.catchUp?.()));
+    for (;;) {
+      await this.#settled();
+      let next = Infinity;
+      for (const work of all.keys()) {
+        next = Math.min(next, work.next?.() ?? Infinity);
+      }
+      const now = this.#now();
+      const step = Math.max(0, Math.min(Math.ceil(next), end) - now);
+      TEST_TIME.now = now + step;
+      TEST_TIME.skipped += step;
+      if (next > end) return;
+      for (const work of all.keys()) work.wake?.();
+    }
+  }
+
+  /** @throws {Error} If the clock was disposed. */
+  #now(): number {
+    if (TEST_TIME.now !== null && !this.#isDisposed) return TEST_TIME.now;
+    throw new Error(
+      "Cannot advance the clock: it was disposed. Await advance() before the test ends",
+    );
+  }
+
+  /** Resolves once no handler runs, and all that they have changed is committed. */
+  async #settled(): Promise<void> {
+    const real = this.#real;
+    let last = "";
+    let since = real.now();
+    for (let quiet = 0; quiet < QUIET_TURNS;) {
+      const isSlow = quiet === 0 && real.now() - since > EAGER;
+      await new Promise<void>((resolve) =>
+        isSlow ? real.after(1, resolve) : real.soon(resolve)
+      );
+      this.#now();
+      const busy = busyWith();
+      quiet = busy === "" ? quiet + 1 : 0;
+      if (busy !== last) [last, since] = [busy, real.now()];
+      else if (busy !== "" && real.now() - since > PATIENCE) {
+        throw new Error(
+          `Cannot advance the clock: ${busy} has not finished in ${
+            PATIENCE / 1_000
+          } s. The clock stands still while a handler runs, so a handler must not wait for a later time, or for the test`,
+        );
+      }
+    }
+  }
+}
+
+/** Describes the first work that is under way; "" if there is none. */
+function busyWith(): string {
+  for (const [work, name] of TEST_TIME.work) {
+    const what = work.busyWith?.();
+    if (what) return `${what} of "${name}"`;
+  }
+  return "";
+}
+
+/** @throws {RangeError} If a value is no time in ms. */
+function checkTime(message: string, time: unknown): void {
+  if (typeof time === "number" && time >= 0 && time < MAX_TIME) return;
+  throw new RangeError(`${message}, not ${quoted(time)}`);
+}
