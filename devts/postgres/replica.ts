@@ -5,6 +5,7 @@ import {
   type Head,
   isOk,
   type Row,
+  type Selection,
   type Version,
 } from "@devts/node/objects/internal";
 import { itemOf, type Partitions } from "./partitions.ts";
@@ -23,6 +24,7 @@ import {
 import { Writer } from "./writer.ts";
 
 const ROWS = nullable(array(tuple(escaped, bytes)));
+const SELECTED = tuple(array(tuple(escaped, nullable(bytes))), boolean);
 const DUE = nullable(number);
 
 /** Returns the keys of a feature. */
@@ -72,6 +74,18 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
       const refusal = refusalOf(item);
       return refusal !== undefined ? refusal : rows ? { ok: rows } : "behind";
     },
+    async select(term, key, selection) {
+      const item = itemOf(term);
+      const { results: [result], refusalOf } = await partitions.send({
+        op: "select",
+        items: [item],
+        more: () => ({ key: escape(key), ...withEscapedNames(selection) }),
+        shape: SELECTED,
+      });
+      const refusal = refusalOf(item);
+      if (refusal !== undefined) return refusal;
+      return result ? { ok: { rows: result[0], isComplete: result[1] } } : null;
+    },
     list: async (term, prefix, after) =>
       mapOk(
         await list(term, { prefix: escape(prefix), after: escape(after) }),
@@ -97,6 +111,19 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
       const isThere = isOk(answer) && !answer.ok;
       return isThere ? "behind" : mapOk(answer, () => true);
     },
+  };
+}
+
+function withEscapedNames(selection: Selection): Selection {
+  if ("names" in selection) {
+    return { ...selection, names: selection.names.map(escape) };
+  }
+  const { from, to, after } = selection;
+  return {
+    ...selection,
+    from: escape(from),
+    to: escape(to),
+    after: after && escape(after),
   };
 }
 

@@ -12,6 +12,13 @@ import type {
   Row,
   SentChange,
 } from "../objects/wire/replica.ts";
+import {
+  isInRange,
+  NO_BYTES,
+  type Selected,
+  type Selection,
+  takeSelected,
+} from "../objects/wire/selection.ts";
 import { compareText } from "../storage/sorted_rows.ts";
 import type { Heartbeat } from "./backend.ts";
 import type { Attached, AttachRequest, Stamp } from "./instance.ts";
@@ -57,6 +64,22 @@ export class Partition {
     }
     this.keys.set(key, { head, rows: stored });
     return { ok: true };
+  }
+
+  select(key: string, selection: Selection): Selected {
+    const rows = this.keys.get(key)?.rows;
+    const range = "from" in selection ? selection : null;
+    const names = "names" in selection
+      ? selection.names
+      : [...rows?.keys() ?? []].filter((name) => isInRange(name, selection))
+        .sort((a, b) =>
+          selection.isReversed ? compareText(b, a) : compareText(a, b)
+        );
+    const taken = takeSelected(range?.limit ?? Infinity, selection.maxBytes);
+    const isComplete = names.every((name) =>
+      taken.add([name, range?.isNamesOnly ? NO_BYTES : rows?.get(name) ?? null])
+    );
+    return { rows: taken.rows, isComplete };
   }
 
   get heads(): KeyHead[] {

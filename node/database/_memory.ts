@@ -194,6 +194,8 @@ export class MemoryDatabase {
           ) return "behind";
           return { ok: after === "" ? [...stored.rows] : [] };
         }),
+      select: (term, key, selection) =>
+        ask(term, (partition) => ({ ok: partition.select(key, selection) })),
       list: (term, prefix, after) =>
         ask(term, ({ heads }) => ({
           ok: heads.filter(([key]) =>

@@ -47,3 +47,8 @@ export {
   watchSourceOf,
 } from "./client/watch_source.ts";
 export { SHARE, type SharedCallOptions } from "./client/shares.ts";
+export type { ColdFollower, ColdRows } from "./cold/cold_rows.ts";
+export type { ColdPage, ColdRange } from "./cold/current_rows.ts";
+export type { Needs } from "./cold/prepared_calls.ts";
+export type { ColdRules } from "./cold/rules.ts";
+export type { Selection } from "./wire/selection.ts";

@@ -1,6 +1,7 @@
 /** What backups and the command line must know about the classes of the built-in features. */
 import type { Codec } from "@devts/protocol";
 import type { Rows } from "./admin/entries.ts";
+import type { ColdRules } from "./cold/rules.ts";
 
 /** Rules for a class whose application writes rows at each start, so that its cluster is never quite empty. */
 export interface RestoreRules {
@@ -26,6 +27,8 @@ export interface Traits {
    * result stored if the object changes meanwhile.
    */
   readonly idempotent?: ReadonlySet<string>;
+  /** Lets its keys be partly loaded. */
+  readonly cold?: ColdRules;
   readonly restore?: RestoreRules;
   readonly pending?: PendingData;
 }

@@ -1,4 +1,6 @@
 import type { VirtualMachine } from "@devts/routing/testing";
+import { withBackwardList } from "../storage/backward_lists.ts";
+import { compareText } from "../storage/sorted_rows.ts";
 import {
   type Storage,
   StorageError,
@@ -27,10 +29,16 @@ interface PendingCommit {
 export class Disk {
   readonly #tables = new Map<string, Rows>();
   #pending: PendingCommit[] = [];
+  readonly #selects: boolean;
+
+  /** With `selects`, its rows can be read one by one and backwards, as those of `sqlite()`. */
+  constructor({ selects = false }: { readonly selects?: boolean } = {}) {
+    this.#selects = selects;
+  }
 
   /** Returns a backup: another disk with the committed rows. */
   copy(): Disk {
-    const copy = new Disk();
+    const copy = new Disk({ selects: this.#selects });
     for (const [id, rows] of this.#tables) copy.#tables.set(id, new Map(rows));
     return copy;
   }
@@ -77,10 +85,37 @@ export class Disk {
             return Promise.resolve();
           },
         };
-        return Promise.resolve(table);
+        return Promise.resolve(this.#selects ? withReads(table, rows) : table);
       },
     };
   }
+}
+
+function withReads(table: StoredTable, rows: Rows): StoredTable {
+  const page = (
+    prefix: string,
+    after: string | undefined,
+    direction: 1 | -1,
+  ): Promise<StoredRow[]> => {
+    const compare = (a: string, b: string): number =>
+      direction * compareText(a, b);
+    const keys = [...rows.keys()].filter((key) =>
+      key.startsWith(prefix) && (after === undefined || compare(key, after) > 0)
+    );
+    return Promise.resolve(
+      keys.sort(compare).slice(0, PAGE)
+        .map((key) => ({ key, value: rows.get(key) ?? null })),
+    );
+  };
+  const readable: StoredTable = {
+    ...table,
+    get: (keys) => Promise.resolve(keys.map((key) => rows.get(key) ?? null)),
+    list: (prefix, after) => page(prefix, after, 1),
+  };
+  return withBackwardList(
+    readable,
+    (prefix, before) => page(prefix, before, -1),
+  );
 }
 
 function apply({ rows, changes }: PendingCommit): void {

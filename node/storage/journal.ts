@@ -6,6 +6,11 @@
  * proceeds in slices that travel with the next commits, so no commit waits for all of it.
  */
 import type { Clock } from "@devts/routing";
+import {
+  type BackwardList,
+  backwardListOf,
+  withBackwardList,
+} from "./backward_lists.ts";
 import { CommitQueue } from "./commit_queue.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import { type Page, PendingRows } from "./pending_rows.ts";
@@ -59,6 +64,10 @@ export class JournaledTable implements RandomAccessTable {
   private constructor(table: RandomAccessTable, clock: Clock) {
     this.#table = table;
     this.#clock = clock;
+    const list = backwardListOf(table);
+    if (list) {
+      withBackwardList(this, (...range) => this.#listBackwards(list, ...range));
+    }
   }
 
   /** Opens a table, and replays its records. */
@@ -112,6 +121,22 @@ export class JournaledTable implements RandomAccessTable {
       await this.#storeAll([]).catch(() => {});
     }
     await this.#table.close();
+  }
+
+  async #listBackwards(
+    list: BackwardList,
+    prefix: string,
+    before: string,
+    limit: number,
+  ): Promise<readonly StoredRow[]> {
+    for (let start = before;;) {
+      const rows = await this.#read(() => list(prefix, start, limit));
+      let page: Page = { rows, end: rows.at(-1)?.key };
+      page = this.#checkpoint?.rows.applyBackwards(page, prefix, start) ?? page;
+      page = this.#changed.applyBackwards(page, prefix, start);
+      if (page.rows.length > 0 || page.end === undefined) return page.rows;
+      start = page.end;
+    }
   }
 
   async #replay(): Promise<void> {

@@ -1,3 +1,4 @@
+import { withBackwardList } from "./backward_lists.ts";
 import { SortedRows } from "./sorted_rows.ts";
 import {
   type Storage,
@@ -71,6 +72,11 @@ export class MemoryTable implements StoredTable {
   /** Opens the contents of a table. */
   constructor(contents: TableContents) {
     this.#contents = contents;
+    withBackwardList(
+      this,
+      (prefix, before) =>
+        Promise.resolve(contents.rows.listBackwards(prefix, before)),
+    );
   }
 
   async *read(): AsyncGenerator<readonly StoredRow[]> {

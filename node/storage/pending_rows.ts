@@ -1,6 +1,6 @@
 /** Changes in memory that a table does not have yet, and that reads must show. */
 import { SortedKeys } from "../common/sorted_keys.ts";
-import { beforePage, compareText } from "./sorted_rows.ts";
+import { beforeEnd, beforePage, compareText } from "./sorted_rows.ts";
 import type { StoredRow } from "./types.ts";
 
 /** Maximum number of changes that are applied to one page. */
@@ -43,12 +43,34 @@ export class PendingRows {
 
   /** Returns up to `count` changes after a key, in order. */
   next(after: string | undefined, count: number): StoredRow[] {
-    return this.#range("", after, undefined, count);
+    return this.#first(this.#keys.from(beforePage("", after)), count);
   }
 
   /** Applies the changes to a page of the rows that begin with `prefix` and come after `after`. */
   applyTo(page: Page, prefix: string, after: string | undefined): Page {
-    const changes = this.#range(prefix, after, page.end, MAX_APPLIED);
+    const keys = this.#keys.from(beforePage(prefix, after));
+    return this.#apply(page, prefix, keys, compareText);
+  }
+
+  /** The same for a page that was read backwards from `before`. */
+  applyBackwards(page: Page, prefix: string, before: string): Page {
+    const keys = this.#keys.before(beforeEnd(prefix, before));
+    return this.#apply(page, prefix, keys, (a, b) => compareText(b, a));
+  }
+
+  #apply(
+    page: Page,
+    prefix: string,
+    keys: Iterable<string>,
+    compare: (a: string, b: string) => number,
+  ): Page {
+    const isUpTo = (key: string, end: string | undefined): boolean =>
+      end === undefined || compare(key, end) <= 0;
+    const changes = this.#first(
+      keys,
+      MAX_APPLIED,
+      (key) => key.startsWith(prefix) && isUpTo(key, page.end),
+    );
     if (changes.length === 0) return page;
     const end = changes.length < MAX_APPLIED ? page.end : changes.at(-1)?.key;
     const rows = [
@@ -57,25 +79,19 @@ export class PendingRows {
       ),
       ...changes.filter(({ value }) => value !== null),
     ];
-    return { rows: rows.sort((a, b) => compareText(a.key, b.key)), end };
+    return { rows: rows.sort((a, b) => compare(a.key, b.key)), end };
   }
 
-  #range(
-    prefix: string,
-    after: string | undefined,
-    end: string | undefined,
+  #first(
+    keys: Iterable<string>,
     count: number,
+    isInRange: (key: string) => boolean = () => true,
   ): StoredRow[] {
     const rows: StoredRow[] = [];
-    for (const key of this.#keys.from(beforePage(prefix, after))) {
-      const isInRange = key.startsWith(prefix) && isUpTo(key, end);
-      if (!isInRange || rows.length >= count) break;
+    for (const key of keys) {
+      if (!isInRange(key) || rows.length >= count) break;
       rows.push({ key, value: this.#values.get(key) ?? null });
     }
     return rows;
   }
-}
-
-function isUpTo(key: string, end: string | undefined): boolean {
-  return end === undefined || compareText(key, end) <= 0;
 }

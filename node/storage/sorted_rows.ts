@@ -34,9 +34,18 @@ export class SortedRows {
 
   /** Returns a page of the rows whose keys begin with `prefix` and come after `after`. */
   list(prefix: string, after?: string): StoredRow[] {
+    return this.#page(prefix, this.#keys.from(beforePage(prefix, after)));
+  }
+
+  /** Returns a page of the rows whose keys begin with `prefix` and come before `before`, the last one first. */
+  listBackwards(prefix: string, before: string): StoredRow[] {
+    return this.#page(prefix, this.#keys.before(beforeEnd(prefix, before)));
+  }
+
+  #page(prefix: string, keys: Iterable<string>): StoredRow[] {
     const page: StoredRow[] = [];
     let size = 0;
-    for (const key of this.#keys.from(beforePage(prefix, after))) {
+    for (const key of keys) {
       if (!key.startsWith(prefix) || size >= PAGE_SIZE) break;
       const value = this.get(key);
       page.push({ key, value });
@@ -51,6 +60,13 @@ export function beforePage(prefix: string, after?: string): IsBefore {
   return after !== undefined && compareText(after, prefix) >= 0
     ? (key) => compareText(key, after) <= 0
     : (key) => compareText(key, prefix) < 0;
+}
+
+/** Returns the test for keys before the end of a page whose keys begin with `prefix` and come before `before`. */
+export function beforeEnd(prefix: string, before: string): IsBefore {
+  return (key) =>
+    compareText(key, before) < 0 &&
+    (key.startsWith(prefix) || compareText(key, prefix) < 0);
 }
 
 /**

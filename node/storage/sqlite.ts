@@ -6,6 +6,7 @@
 import { CallSite, see } from "../common/call_sites.ts";
 import { WatchedPromise } from "../common/watched_promise.ts";
 import { reasonOf } from "../errors.ts";
+import { withBackwardList } from "./backward_lists.ts";
 import { CommitQueue } from "./commit_queue.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import {
@@ -154,13 +155,17 @@ class SqliteFile {
       await this.#closeTable(name);
       throw error;
     }
-    return {
+    const table: StoredTable = {
       read: () => this.#read(name),
       commit: (rows) => this.#commit(name, rows),
       get: (keys) => this.#get(name, keys),
-      list: (...range) => this.#list(name, ...range),
+      list: (prefix, after, limit) => this.#list(name, prefix, after, limit),
       close: () => this.#closeTable(name),
     };
+    return withBackwardList(
+      table,
+      (...range) => this.#list(name, ...range, true),
+    );
   }
 
   /** @param calledAt The end of a warning, which is logged if nobody awaits a backup that fails. */
@@ -204,6 +209,7 @@ class SqliteFile {
     prefix: string,
     after?: string,
     limit = Infinity,
+    isReversed = false,
   ): Promise<readonly StoredRow[]> {
     const bytes = await this.#ask({
       op: "list",
@@ -211,6 +217,7 @@ class SqliteFile {
       prefix: encoder.encode(prefix),
       after: after === undefined ? null : encoder.encode(after),
       limit,
+      isReversed,
     }, "read");
     return unpackRows(bytes ?? new Uint8Array(0));
   }

@@ -52,6 +52,8 @@ export type Question =
     readonly prefix: Uint8Array;
     readonly after: Uint8Array | null;
     readonly limit: number;
+    /** `true` for the rows before `after`, the last one first. */
+    readonly isReversed: boolean;
   }
   | { readonly op: "commit"; readonly batches: readonly Batch[] }
   | { readonly op: "backup"; readonly path: string }
@@ -79,6 +81,7 @@ interface Statements {
   readonly get: StatementSync;
   /** The rows from one key on, and before another one. */
   readonly range: StatementSync;
+  readonly reversed: StatementSync;
 }
 
 /** The prepared statements that each commit runs. */
@@ -168,6 +171,9 @@ export class SqliteDatabase {
       `INSERT INTO ${table} (key, value) VALUES ${
         Array(rows).fill("(?, ?)").join(", ")
       } ON CONFLICT (key) DO UPDATE SET value = excluded.value`;
+    // Node.js 22 passes empty bytes as NULL.
+    const range =
+      `SELECT key, value FROM ${table} WHERE key >= coalesce(?, x'') AND key < ? ORDER BY key`;
     this.#tables.set(name, {
       put: database.prepare(put(1)),
       putAll: database.prepare(put(BATCH)),
@@ -177,10 +183,8 @@ export class SqliteDatabase {
         `SELECT key, value FROM ${table} WHERE key > ? ORDER BY key`,
       ),
       get: database.prepare(`SELECT value FROM ${table} WHERE key = ?`),
-      // Node.js 22 passes empty bytes as NULL.
-      range: database.prepare(
-        `SELECT key, value FROM ${table} WHERE key >= coalesce(?, x'') AND key < ? ORDER BY key`,
-      ),
+      range: database.prepare(range),
+      reversed: database.prepare(`${range} DESC`),
     });
     return null;
   }
@@ -446,16 +450,20 @@ function get(
 }
 
 function list(
-  { range }: Statements,
-  { prefix, after, limit }: Question & { readonly op: "list" },
+  { range, reversed }: Statements,
+  { prefix, after, limit, isReversed }: Question & { readonly op: "list" },
 ): Uint8Array<ArrayBuffer> {
   // No key is between a key and the same one with a zero at its end.
   const start = after && !isBefore(after, prefix)
     ? new Uint8Array([...after, 0])
     : prefix;
+  const end = endOf(prefix);
+  const found = isReversed
+    ? reversed.iterate(prefix, after && isBefore(after, end) ? after : end)
+    : range.iterate(start, end);
   const rows: RawRow[] = [];
   let size = 0;
-  for (const { key, value } of range.iterate(start, endOf(prefix))) {
+  for (const { key, value } of found) {
     if (!(key instanceof Uint8Array) || !(value instanceof Uint8Array)) {
       throw new Refusal("malformed", "a row is not bytes");
     }

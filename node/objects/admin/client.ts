@@ -106,7 +106,7 @@ export class AdminClient {
   async stored(): Promise<
     { readonly names: string[]; readonly isCurrent: boolean }
   > {
-    const outdated = internalsOf(this.scope).nodesWithout("stored");
+    const outdated = this.#service.outdated();
     const all = this.#servers();
     const servers = all.filter((id) =>
       id === this.scope.id || !outdated.has(id)

@@ -94,6 +94,11 @@ export class AdminService {
     scope.defer(() => this.#transfers.close());
   }
 
+  /** Returns the members that run devts 0.4.0 or earlier, or have no features. */
+  outdated(): ReadonlySet<string> {
+    return internalsOf(this.scope).nodesWithout("stored");
+  }
+
   add(feature: AdminFeature): void {
     const { scope } = feature;
     this.#features.set(scope.name, feature);

@@ -145,6 +145,7 @@ async function nextKeys(
 
 /** Returns the data of an object as of now. Stored values are never changed in place, so it shares them. */
 function entryOf({ key, store, replicas }: LiveObject): KeyEntry {
+  store.cold?.checkWhole("");
   const rows = new Map<string, Uint8Array>();
   for (const [name, value] of store.stored()) {
     if (value) rows.set(name.slice(1), value);

@@ -1,6 +1,7 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
 import { SortedKeys } from "../../common/sorted_keys.ts";
+import type { ColdRows } from "../cold/cold_rows.ts";
 import type { Row } from "../wire/replica.ts";
 import type { Sendable } from "../sendable.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
@@ -55,6 +56,9 @@ export const DATA = "d";
 /** Maximum length of all data of a key, in bytes. A replica gets all of it in one change. */
 export const MAX_DATA = 1_073_741_824;
 
+/** Changed rows by their names; `null` deletes one. */
+export type RowChanges = ReadonlyMap<string, Uint8Array | null>;
+
 /** The object of a key, as its store uses it. */
 export interface StoredObject {
   /** Describes the object for errors, such as `Room "lobby"`. */
@@ -84,6 +88,8 @@ interface StoredValue {
 export class KeyStore implements Store {
   /** Length of all rows, in bytes. */
   size = 0;
+  /** The rows that may be missing in memory, if the class has such. */
+  cold: ColdRows | null = null;
   readonly #object: StoredObject;
   readonly #context: KeyStoreContext;
   readonly #rows = new Map<string, StoredValue>();
@@ -99,6 +105,44 @@ export class KeyStore implements Store {
   /** Sets a row that was loaded. */
   restore(name: string, bytes: Uint8Array): void {
     this.#put(name, { bytes, value: undefined, state: "encoded" });
+  }
+
+  /** Brings a stored row into memory, or drops it there with `null`. The data stays the same. */
+  cache(name: string, bytes: Uint8Array | null): void {
+    if (bytes) {
+      this.#rows.set(name, { bytes, value: undefined, state: "encoded" });
+    } else this.#rows.delete(name);
+    this.#names?.changed(name);
+  }
+
+  /** Deletes a stored row that is not in memory. `length` is that of its value, in bytes. */
+  deleteUnread(name: string, length: number): void {
+    if (!this.#object.change()) return;
+    this.size -= sizeOf(name, undefined) + length;
+    this.#changes.set(name, null);
+  }
+
+  /** Sets `size` to the length of the rows in memory. */
+  measure(): void {
+    this.size = 0;
+    for (const [name, { bytes }] of this.#rows) {
+      this.size += sizeOf(name, bytes);
+    }
+  }
+
+  /** Returns true if a row is in memory. */
+  has(name: string): boolean {
+    return this.#rows.has(name);
+  }
+
+  /** Returns the names of the rows in memory, in no order. */
+  inMemory(): MapIterator<string> {
+    return this.#rows.keys();
+  }
+
+  /** The changes that have no version yet. Later ones go into another map. */
+  get changes(): RowChanges {
+    return this.#changes;
   }
 
   /** Sets a row to a value that is encoded already. */
@@ -119,18 +163,18 @@ export class KeyStore implements Store {
     this.#changes = new Map();
   }
 
-  /** Returns all rows as they are stored. */
+  /** Returns the rows in memory as they are stored. */
   *stored(): Generator<Row> {
     for (const [name, { bytes }] of this.#rows) yield [DATA + name, bytes];
   }
 
   /** Returns the bytes of a row; `null` if there is none. */
   bytesOf(name: string): Uint8Array | null {
-    return this.#rows.get(name)?.bytes ?? null;
+    return this.#row(name)?.bytes ?? null;
   }
 
   get<T>(name: string): T | undefined {
-    const row = this.#rows.get(name);
+    const row = this.#row(name);
     // The application names the type, as for the events of a node without a contract.
     return row === undefined ? undefined : this.#valueOf(row) as T;
   }
@@ -158,10 +202,10 @@ export class KeyStore implements Store {
   }
 
   delete(name: string): boolean {
-    if (!this.#rows.has(name) || !this.#object.change()) return false;
-    const row = this.#rows.get(name);
+    const row = this.#row(name);
+    if (!row || !this.#object.change()) return false;
     this.#rows.delete(name);
-    this.size -= sizeOf(name, row?.bytes);
+    this.size -= sizeOf(name, row.bytes);
     this.#names?.changed(name);
     this.#changes.set(name, null);
     return true;
@@ -185,8 +229,15 @@ export class KeyStore implements Store {
   }
 
   clear(): void {
+    this.cold?.checkWhole("");
     for (const name of [...this.#rows.keys()]) this.delete(name);
     this.#object.setAlarm(null);
+  }
+
+  #row(name: string): StoredValue | undefined {
+    const row = this.#rows.get(name);
+    if (row === undefined) this.cold?.checkKnown(name);
+    return row;
   }
 
   /** @throws {RangeError} If a new or longer row would take the data above its limit. */
@@ -195,6 +246,7 @@ export class KeyStore implements Store {
     const freed = before ? sizeOf(name, before.bytes) : 0;
     const growth = sizeOf(name, bytes) - freed;
     if (growth <= 0 || this.size + growth <= MAX_DATA) return;
+    if (this.cold?.isPartial) return;
     throw new RangeError(
       `Cannot store "${name}" of ${this.#object.title}: all its rows would take more than 1 GiB; delete rows, or divide the data among several keys`,
     );
@@ -224,6 +276,7 @@ export class KeyStore implements Store {
 
   /** Returns the names of the rows that `entries` returns. */
   names(prefix: string, { first, last, after, before }: RowRange): string[] {
+    this.cold?.checkWhole(prefix);
     const names = this.#names ??= new SortedKeys(this.#rows, compareNames);
     const isBeforeStart = (name: string): boolean =>
       name < prefix || after !== undefined && name <= after;

@@ -6,6 +6,8 @@ import type { Codec } from "@devts/protocol";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { describeThrown } from "../../errors.ts";
+import { ColdRows } from "../cold/cold_rows.ts";
+import type { ColdContext } from "../cold/load.ts";
 import { KEYED_METHOD, type Reply } from "../wire/call_messages.ts";
 import {
   type Encoded,
@@ -66,6 +68,7 @@ const withoutOnAlarm = new WeakSet<object>();
 /** What objects need from their node. */
 export interface LiveObjectContext
   extends KeyReplicationContext, ExclusiveContext {
+  readonly limits: ColdContext["limits"];
   readonly Class: ObjectClass<KeyedObject<never>>;
   readonly methods: ReadonlySet<string>;
   readonly nameOf: NameOf;
@@ -100,6 +103,8 @@ export interface LoadedKey {
   /** The versions that the replicas have. */
   readonly held: ReadonlyMap<string, Version>;
   readonly expiryOf: ExpiryOf;
+  /** `true` if `rows` lacks cold ones. */
+  readonly isPartial: boolean;
 }
 
 /** A method that has not returned yet. */
@@ -168,7 +173,7 @@ export class LiveObject
   constructor(
     context: LiveObjectContext,
     key: string,
-    { head, rows, held, expiryOf }: LoadedKey,
+    { head, rows, held, expiryOf, isPartial }: LoadedKey,
   ) {
     this.#context = context;
     this.#idempotent = traitsOf(context.Class)?.idempotent;
@@ -188,6 +193,11 @@ export class LiveObject
       }
     }
     this.replicas = new KeyReplication(this, context, head, held);
+    const rules = traitsOf(context.Class)?.cold;
+    if (rules) {
+      this.store.cold = new ColdRows(this, context, rules, { isPartial, rows });
+    }
+    if (isPartial) this.store.size = head.size;
     if (head.alarm > 0) context.onAlarmSet(key, head.alarm);
     if (this.replicas.needsRewrite) this.#write();
     this.replicas.repair();
@@ -196,6 +206,10 @@ export class LiveObject
   get title(): string {
     const { Class, nameOf } = this.#context;
     return `${Class.name} "${nameOf(this.key)}"`;
+  }
+
+  get isPartial(): boolean {
+    return this.store.cold?.isPartial === true;
   }
 
   get token(): number {
@@ -231,7 +245,8 @@ export class LiveObject
 
   /** `true` if all changes are committed, and all events are sent. */
   get isCommitted(): boolean {
-    return this.#events.length === 0 && !this.#hasChanges &&
+    return !this.store.cold?.waitingCalls && this.#events.length === 0 &&
+      !this.#hasChanges &&
       this.replicas.isCommitted;
   }
 
@@ -243,7 +258,12 @@ export class LiveObject
 
   /** `true` if the object has no data and no alarm. */
   get isEmpty(): boolean {
-    return this.store.size === 0 && this.#alarm === 0;
+    return this.store.size === 0 && this.#alarm === 0 && !this.isPartial;
+  }
+
+  /** Postpones the eviction. */
+  keep(): void {
+    this.used = this.#context.ticks.now;
   }
 
   /** Lets the next eviction remove an object that was loaded for maintenance, unless somebody calls it. */
@@ -260,9 +280,50 @@ export class LiveObject
     method: string,
     args: readonly unknown[],
   ): Reply | Promise<Reply> {
-    const { methods } = this.#context;
     if (this.#held) return this.#hold(this.#held, id, method, args);
     if (method.startsWith(KEYED_METHOD)) return this.#callKeyed(method, args);
+    const { cold } = this.store;
+    return cold && (cold.isPartial || cold.waitingCalls > 0)
+      ? this.#callWithRows(cold, id, method, args)
+      : this.#call(id, method, args);
+  }
+
+  /** Makes a call once its cold rows are in memory. */
+  #callWithRows(
+    cold: ColdRows,
+    id: CallId,
+    method: string,
+    args: readonly unknown[],
+  ): Reply | Promise<Reply> {
+    const { clock, methods } = this.#context;
+    if (!methods.has(method)) return "missing";
+    if (cold.waitingCalls >= MAX_CALLS) return "full";
+    this.#use();
+    const fail = (error: unknown): Reply | Promise<Reply> =>
+      error instanceof MovedError
+        ? "moved"
+        : this.#whenCurrent(this.#thrown(method, error));
+    let isReady: boolean;
+    try {
+      this.#instance();
+      isReady = cold.isReady(method, args);
+    } catch (error) {
+      return fail(error);
+    }
+    if (isReady) return this.#call(id, method, args);
+    const end = clock.now() + id.timeout;
+    // Its caller has got an error, and may have done something else instead.
+    const run = (): Reply | Promise<Reply> =>
+      clock.now() > end ? "late" : this.#call(id, method, args);
+    return cold.prepare(method, args, run).catch(fail);
+  }
+
+  #call(
+    id: CallId,
+    method: string,
+    args: readonly unknown[],
+  ): Reply | Promise<Reply> {
+    const { methods } = this.#context;
     const known = this.#hasResults ? this.#results.find(id) : undefined;
     if (known === "late") return known;
     if (known === null) return this.#whenCurrent("interrupted");
@@ -438,12 +499,12 @@ export class LiveObject
       // Its constructor may read the alarm.
       const object = this.#instance();
       this.#checkOnAlarm();
-      this.#isAlarmSpent = true;
-      const result = object.onAlarm();
-      if (isThenable(result)) await this.#returned(result);
-      // In one version with the changes of the method, if it has no `await`.
-      if (this.#isAlarmSpent) this.setAlarm(null);
-      this.flush();
+      const { cold } = this.store;
+      const at = this.#alarm;
+      // A call that ran meanwhile may have set another alarm.
+      const run = (): Promise<void> | undefined =>
+        this.#alarm === at ? this.#callOnAlarm(object) : undefined;
+      await (cold ? cold.prepare("onAlarm", [], run) : run());
       await this.replicas.committed();
       return true;
     } catch (error) {
@@ -454,6 +515,15 @@ export class LiveObject
       this.#isFiring = this.#isAlarmSpent = false;
       this.#waiting--;
     }
+  }
+
+  async #callOnAlarm(object: KeyedObject<never>): Promise<void> {
+    this.#isAlarmSpent = true;
+    const result = object.onAlarm();
+    if (isThenable(result)) await this.#returned(result);
+    // In one version with the changes of the method, if it has no `await`.
+    if (this.#isAlarmSpent) this.setAlarm(null);
+    this.flush();
   }
 
   /** Warns once for each class that has alarms, but no handler. */
@@ -630,7 +700,10 @@ export class LiveObject
   }
 
   #instance(): KeyedObject<never> {
-    return this.#object ??= createObject(this.#context.Class, this);
+    if (this.#object) return this.#object;
+    this.#object = createObject(this.#context.Class, this);
+    this.store.cold?.created();
+    return this.#object;
   }
 
   #run(method: string, args: readonly unknown[]): unknown {
@@ -644,12 +717,18 @@ export class LiveObject
     return encodeResult(encoder, value, maxRow, method, Class);
   }
 
-  rows(): readonly Row[] {
+  rows(): readonly Row[] | null {
+    if (this.isPartial) return null;
     return [...this.store.stored(), ...this.#results.stored()];
   }
 
   rowsOf(names: Iterable<string>): readonly Row[] {
+    const changes = this.isPartial ? this.store.cold?.uncommitted() : null;
     return Array.from(names, (name): Row => {
+      const changed = name[0] === DATA
+        ? changes?.get(name.slice(1))
+        : undefined;
+      if (changed !== undefined) return [name, changed];
       const rows = name[0] === DATA ? this.store : this.#results;
       return [name, rows.bytesOf(name.slice(1))];
     });
@@ -747,13 +826,15 @@ export class LiveObject
       this.#addResult(call.id, null, now);
     }
     this.#results.expire(now);
+    const version = [quorum.epoch, numbers.next()] as const;
+    this.store.cold?.beforeWrite(version);
     const rows: Row[] = [];
     this.store.takeChanges(rows);
     this.#results.takeChanges(rows);
     if (this.#isAlarmChanged) onAlarmSet(this.key, this.#alarm);
     this.#isAlarmChanged = this.#hasChanges = false;
-    const version = [quorum.epoch, numbers.next()] as const;
-    const { size } = this.store;
+    // The size of a partial key relies on its class. Replicas would delete one whose size is 0.
+    const size = Math.max(this.store.size, Number(this.isPartial));
     this.replicas.write(rows, { version, size, alarm: this.#alarm });
   }
 }

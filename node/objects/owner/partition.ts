@@ -5,6 +5,8 @@
 import { pause } from "@devts/routing/clock";
 import { inParallel } from "../../common/in_parallel.ts";
 import { SCANNED } from "../keyed_object.ts";
+import { loadPartly } from "../cold/load.ts";
+import { traitsOf } from "../traits.ts";
 import type { KeySize } from "../counters.ts";
 import {
   AntiEntropy,
@@ -269,11 +271,46 @@ export class OwnedPartition {
 
   /** Changes the hosts. */
   configure(hosts: Hosts): void {
+    // Its rows cannot be sent to another replica. The next epoch loads it whole.
+    if (this.#objects.values().some(({ isPartial }) => isPartial)) {
+      return this.quorum.lose();
+    }
     const before = this.quorum.members;
     this.quorum.configure(hosts);
     this.#live.missing.follow(before);
     this.#antiEntropy.diverged();
     for (const object of this.#objects.values()) object.repair();
+  }
+
+  /**
+   * Resolves to true if all keys are whole in memory when they are loaded, as further replicas need that. If a key
+   * is partly loaded, the epoch ends, or {@linkcode whyNotMoving} says that the key is too large.
+   */
+  async prepareMove(): Promise<boolean> {
+    const rules = traitsOf(this.#context.Class)?.cold;
+    if (!rules) return true;
+    // Such a class has a single key.
+    for (const key of this.#objects.size > 0 ? [] : await this.keys("", "")) {
+      await this.load(key);
+    }
+    const partial = this.#objects.values().find(({ isPartial }) => isPartial);
+    if (partial && this.whyNotMoving === null) this.quorum.lose();
+    return !partial;
+  }
+
+  /** Names a key in memory that is too large for further replicas; `null` if there is none. */
+  get whyNotMoving(): string | null {
+    const { maxWhole } = traitsOf(this.#context.Class)?.cold ?? {};
+    if (maxWhole === undefined) return null;
+    const large = this.#objects.values().find(({ isPartial, store }) =>
+      isPartial && store.size > maxWhole
+    );
+    const mib = (size: number): string => `${Math.ceil(size / 2 ** 20)} MiB`;
+    return large
+      ? `${large.title} takes ${mib(large.store.size)}, and only up to ${
+        mib(maxWhole)
+      } can be copied to another server`
+      : null;
   }
 
   /** Sends missing writes of objects in memory to replicas that have reconnected. */
@@ -476,16 +513,20 @@ export class OwnedPartition {
     // Nothing is taken from new replicas that are still being filled.
     const head = newestOf(copies.flatMap((host) => heads.get(host) ?? []));
     const sources = copies.filter((host) => isAt(head, heads.get(host)));
-    const rows = await readRows(this.#live, key, head.version, sources);
+    const rules = traitsOf(this.#context.Class)?.cold;
+    const hot = rules && await loadPartly(this.#live, rules, key, head);
+    const rows = hot ?? await readRows(this.#live, key, head.version, sources);
     if (rows === null) {
       await pause(clock, RETRY, signal);
       throw new OutageError();
     }
     if (this.quorum.isLost) throw new MovedError();
+    // Replicas were added meanwhile.
+    if (hot && !this.quorum.canSelect) throw new OutageError();
     const held = new Map<string, Version>();
     for (const [host, { version }] of heads) held.set(host, version);
     const expiryOf = this.#resultExpiry(key, head);
-    const loaded = { head, rows, held, expiryOf };
+    const loaded = { head, rows, held, expiryOf, isPartial: Boolean(hot) };
     const object = new LiveObject(this.#live, key, loaded);
     this.#objects.set(key, object);
     this.#evicted.delete(key);

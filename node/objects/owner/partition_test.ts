@@ -63,6 +63,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
         }),
       publish: () => {},
       onAlarmSet: () => {},
+      limits: { whyNotPartial: () => null, whyNotLong: () => null },
       warn: () => {},
       hosts: {
         clock,

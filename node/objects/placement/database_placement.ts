@@ -215,6 +215,10 @@ export class DatabasePlacement implements Placement {
     return this.#replica;
   }
 
+  whyNotPartial(): null {
+    return null;
+  }
+
   /** An owner that is only out of reach sees this heartbeat, and so does not claim back. It sends no tables. */
   async beforeClaim(): Promise<boolean> {
     const { backend, roster } = this.#connection;

@@ -269,6 +269,18 @@ export class DiskPlacement implements Placement {
     return remote;
   }
 
+  whyNotPartial(partition: number): string | null {
+    const { current } = this.#context.table;
+    const wanted = current && this.#mover.wanted(current)[partition];
+    const { length } = wanted ?? current?.partitions[partition]?.copies ?? [];
+    const advice = "use postgres(), or sqlite() on a single server";
+    if (length > 1) return `it has replicas on ${length} servers; ${advice}`;
+    if (wanted) return `its replica moves between servers; ${advice}`;
+    return this.#disk.select
+      ? null
+      : `its storage cannot read a part of it; ${advice}`;
+  }
+
   async beforeClaim(): Promise<boolean> {
     if (!this.#isRestored) return true;
     await this.#context.table.change((table) =>

@@ -81,6 +81,9 @@ export interface Placement {
   /** Returns the replica on a host. */
   replicaOf(host: string): Replica;
 
+  /** Says why the keys of a partition must be whole in memory, as a clause that names the way out; otherwise `null`. */
+  whyNotPartial(partition: number): string | null;
+
   /** Resolves to false if this host should claim nothing now. */
   beforeClaim(): Promise<boolean>;
   /** Returns true if an earlier run of this host may have owned a partition in this epoch. */

@@ -5,7 +5,7 @@
 import { pause } from "@devts/routing/clock";
 import { majorityHas } from "../../common/majority.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
-import { OutageError } from "../replication/quorum.ts";
+import { MovedError, OutageError } from "../replication/quorum.ts";
 import type { PlacementContext } from "./placement.ts";
 import {
   type ObjectTable,
@@ -79,6 +79,10 @@ export class ReplicaMover {
       else continue;
       left--;
     }
+    for (const [n, next] of changes) {
+      const own = owned.get(n);
+      if (next && own && !await mayMove(own)) changes.delete(n);
+    }
     if (changes.size > 0) await this.#setNext(changes);
   }
 
@@ -141,5 +145,16 @@ export class ReplicaMover {
     } finally {
       own.isBusy = false;
     }
+  }
+}
+
+async function mayMove(own: OwnedPartition): Promise<boolean> {
+  try {
+    return await own.prepareMove();
+  } catch (error) {
+    if (error instanceof MovedError || error instanceof OutageError) {
+      return false;
+    }
+    throw error;
   }
 }

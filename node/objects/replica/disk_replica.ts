@@ -10,6 +10,7 @@ import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
 import { setBounded } from "../../common/bounded.ts";
 import { nextTurn } from "../../common/turns.ts";
+import { backwardListOf } from "../../storage/backward_lists.ts";
 import { JournaledTable } from "../../storage/journal.ts";
 import { MemoryTable } from "../../storage/memory.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
@@ -28,6 +29,7 @@ import type {
   KeyData,
   KeyHead,
   KeyPage,
+  Replica,
   Row,
   SentChange,
   Term,
@@ -59,6 +61,7 @@ import {
   writtenPrefix,
 } from "./rows.ts";
 import { MAX_DATA } from "../owner/key_store.ts";
+import { selectFrom } from "./select.ts";
 import { StagedChanges } from "./staged_changes.ts";
 
 /** Number of rows in memory after which the next ones wait for a turn of the event loop. */
@@ -115,6 +118,7 @@ export interface DiskReplicaContext {
 export class DiskReplica implements ComparableReplica {
   /** Number of the disk. A node with a new disk is another host. */
   readonly uid: number;
+  readonly select: Replica["select"];
   /** The id of the table that the replicas belong to; empty if there is none yet. */
   #tableId = "";
   /** See `original`. */
@@ -149,6 +153,15 @@ export class DiskReplica implements ComparableReplica {
     this.uid = uid;
     this.#started = context.clock.now();
     this.#staged = new StagedChanges(context, MAX_STAGED);
+    const { table } = context;
+    const list = backwardListOf(table);
+    this.select = list &&
+      ((term, key, selection) =>
+        this.#answer(term, async () => {
+          const prefix = rowPrefix(term.partition, key);
+          const ok = await selectFrom(table, list, prefix, selection);
+          return this.#refusal(term, this.#promised(term.partition)) ?? { ok };
+        }));
   }
 
   /** Opens the replicas on a disk. */

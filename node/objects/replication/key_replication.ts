@@ -34,8 +34,10 @@ export interface ReplicatedObject {
   readonly key: string;
   /** Gives a version to all changes so far. */
   flush(): void;
-  /** Returns all rows. */
-  rows(): readonly Row[];
+  /** `true` if only some of its rows are in memory. */
+  readonly isPartial?: boolean;
+  /** Returns all rows; `null` if only some are in memory. */
+  rows(): readonly Row[] | null;
   /** Returns rows by their names. */
   rowsOf(names: Iterable<string>): readonly Row[];
 }
@@ -121,7 +123,7 @@ export class KeyReplication {
   /** Returns true if all that was written is committed. */
   get isCommitted(): boolean {
     if (this.#committedHead === this.head) return true;
-    if (!this.#isCommitted(this.head.version)) return false;
+    if (!this.hasCommitted(this.head.version)) return false;
     this.#committedHead = this.head;
     return true;
   }
@@ -228,7 +230,8 @@ export class KeyReplication {
     for (const { done } of this.#waiting.splice(0)) done(false);
   }
 
-  #isCommitted(version: Version): boolean {
+  /** Returns true if a version is committed. */
+  hasCommitted(version: Version): boolean {
     const { quorum } = this.#context;
     if (version[0] !== quorum.epoch) return this.#isLoadedCommitted;
     return quorum.majority((host) => this.has(host, version));
@@ -238,7 +241,7 @@ export class KeyReplication {
     const { epoch } = this.#context.quorum;
     let count = 0;
     for (const { n } of this.#waiting) {
-      if (!this.#isCommitted([epoch, n])) break;
+      if (!this.hasCommitted([epoch, n])) break;
       count++;
     }
     if (count === 0) return;
@@ -296,6 +299,11 @@ export class KeyReplication {
     const { held } = replica;
     const isKnown = held !== null && compareVersions(held, this.#before) >= 0;
     const rows = isKnown ? this.#rowsSince(held) : this.#object.rows();
+    if (rows === null) {
+      // The next epoch begins with what the replica has.
+      this.#context.quorum.lose();
+      return null;
+    }
     const from = isKnown ? held : null;
     const { key } = this.#object;
     const { piece } = this.#context;
@@ -322,9 +330,13 @@ export class KeyReplication {
       lowest = Math.min(lowest, held?.[0] === epoch ? held[1] : 0);
     }
     const { length } = this.#changes;
-    const end = this.isBusy ? 0 : Math.max(0, length - MAX_CHANGES);
+    // Its only replica cannot get all rows instead, and no call is answered while that lacks changes.
+    const { isPartial } = this.#object;
+    const end = this.isBusy || isPartial
+      ? 0
+      : Math.max(0, length - MAX_CHANGES);
     let first = length;
-    for (let left = MEMORY.max; first > end; first--) {
+    for (let left = isPartial ? Infinity : MEMORY.max; first > end; first--) {
       const change = this.#changes[first - 1];
       if (!change || change.n <= lowest) break;
       left -= MEMORY.change;

@@ -80,6 +80,7 @@ class Hosts {
         numberEvent: () => null,
         publish: () => {},
         onAlarmSet: () => {},
+        limits: { whyNotPartial: () => null, whyNotLong: () => null },
         warn: () => {},
         timeout: 30_000,
         scope: {},

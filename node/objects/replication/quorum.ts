@@ -179,6 +179,13 @@ export class Quorum {
     return this.isOpen && this.majority((host) => this.isAlive(host));
   }
 
+  /** `true` if there is a single replica, and it can return some rows of a key. */
+  get canSelect(): boolean {
+    const [host = "", ...others] = this.members;
+    return others.length === 0 &&
+      this.#context.replicaOf(host).select !== undefined;
+  }
+
   /** Returns true if a host answers. */
   isAlive(host: string): boolean {
     return this.#context.isAlive(host);

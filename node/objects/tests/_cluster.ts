@@ -3,6 +3,11 @@ import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
 import { pass, passFor } from "../../tests/_support.ts";
+import {
+  backwardListOf,
+  withBackwardList,
+} from "../../storage/backward_lists.ts";
+import type { KeyedObject, ObjectClass } from "../keyed_object.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import type { Reply } from "../wire/call_messages.ts";
@@ -31,6 +36,10 @@ export class Cluster {
   readonly away = new Set<string>();
   /** Hosts whose disk cannot be read. */
   readonly unreadable = new Set<string>();
+  /** Time after which the result of `select` arrives, in ms. */
+  readDelay = 0;
+  /** Why keys must be whole in memory. */
+  whyNotPartial: string | null = null;
   /** Lets `wait` return. */
   readonly released = Promise.withResolvers<void>();
   readonly #parts: Parts;
@@ -40,7 +49,7 @@ export class Cluster {
   #epoch = 0;
   #calls = 0;
 
-  private constructor(parts: Parts) {
+  private constructor(parts: Parts, Class?: ObjectClass<KeyedObject>) {
     this.#parts = parts;
     const { clock, released } = this;
     class Value extends parts.KeyedObject {
@@ -67,8 +76,10 @@ export class Cluster {
       codec,
       encoder,
       signal: new AbortController().signal,
-      Class: Value,
-      methods: new Set(["write", "read", "clear", "wait"]),
+      Class: Class ?? Value,
+      methods: Class
+        ? new Set(Object.getOwnPropertyNames(Class.prototype))
+        : new Set(["write", "read", "clear", "wait"]),
       nameOf: (key: string) => key,
       counters: { loaded: 0, alarmErrors: 0, repaired: 0 },
       numberEvent: () => null,
@@ -87,6 +98,10 @@ export class Cluster {
       },
       readOwn: () => Promise.resolve({ keys: [], end: null }),
       onAlarmSet: () => {},
+      limits: {
+        whyNotPartial: () => this.whyNotPartial,
+        whyNotLong: () => null,
+      },
       hosts: {
         clock,
         lease: 1_000,
@@ -100,16 +115,22 @@ export class Cluster {
     };
   }
 
-  static async start(parts: Parts): Promise<Cluster> {
-    const cluster = new Cluster(parts);
+  static async start(
+    parts: Parts,
+    Class?: ObjectClass<KeyedObject>,
+  ): Promise<Cluster> {
+    const cluster = new Cluster(parts, Class);
     const { clock } = cluster;
     for (const host of HOSTS) {
       const storage = memoryStorage();
       const stored = await storage.open({ cluster: "test", name: host });
       const table = await withRandomReads(stored);
-      const check = (): void => {
+      const read = async <T>(work: () => Promise<T>): Promise<T> => {
         if (cluster.unreadable.has(host)) throw new Error("a bad sector");
+        return await work();
       };
+      const backwards = backwardListOf(table);
+      assert(backwards);
       const replica = await passFor(
         clock,
         parts.DiskReplica.open({
@@ -119,21 +140,24 @@ export class Cluster {
           piece: 1_000,
           signal: new AbortController().signal,
           onPromise: () => {},
-          table: {
+          table: withBackwardList<typeof table>({
             commit: (rows) => table.commit(rows),
             close: () => table.close(),
-            async get(keys) {
-              check();
-              return await table.get(keys);
-            },
-            async list(...range) {
-              check();
-              return await table.list(...range);
-            },
-          },
+            get: (keys) => read(() => table.get(keys)),
+            list: (...range) => read(() => table.list(...range)),
+          }, (...range) => read(() => backwards(...range))),
         }),
       );
-      cluster.#replicas.set(host, replica);
+      const { select } = replica;
+      const late: typeof select = async (...question) => {
+        const answer = await select?.(...question) ?? null;
+        const { readDelay } = cluster;
+        if (readDelay > 0) {
+          await new Promise<void>((done) => void clock.after(readDelay, done));
+        }
+        return answer;
+      };
+      cluster.#replicas.set(host, Object.assign(replica, { select: late }));
     }
     return cluster;
   }

@@ -9,6 +9,7 @@ import {
   type SentChange,
   type Term,
 } from "../wire/replica.ts";
+import type { Selection } from "../wire/selection.ts";
 
 /** One replica, as two owners reach it. */
 export type Owners = readonly [first: Replica, second: Replica];
@@ -61,6 +62,21 @@ export async function load(
   );
 }
 
+/** Returns the first selected rows of the key `k`, as `NAME=VALUE`, and then `…` if there may be more. */
+async function select(
+  replica: Replica,
+  selection: Selection,
+): Promise<string[]> {
+  assert(replica.select);
+  const { rows, isComplete } = valueOf(
+    await replica.select(FIRST, "k", selection),
+  );
+  const texts = rows.map(([name, value]) =>
+    `${name}=${value && new TextDecoder().decode(value)}`
+  );
+  return isComplete ? texts : [...texts, "…"];
+}
+
 function valueOf<T>(answer: Answer<T>): T {
   assert(isOk(answer), JSON.stringify(answer));
   return answer.ok;
@@ -105,6 +121,10 @@ const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
     assertEquals(await one.confirm(FIRST), above);
     assertEquals(await one.head(FIRST, "k"), above);
     assertEquals(await one.list(FIRST, "", ""), above);
+    assertEquals(
+      await one.select?.(FIRST, "k", { names: ["da"], maxBytes: 1 }),
+      above,
+    );
     assertEquals(await one.seal(FIRST, true), above);
     assertEquals(valueOf(await two.head(SECOND, "k")).version, [0, 0]);
   },
@@ -172,6 +192,87 @@ const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
       one.list(FIRST, "", last?.[0] ?? "")
     );
     assertEquals(listed.map(([key]) => key), texts.toSorted());
+  },
+  async "selects rows by their names, up to a length"([one]) {
+    const long = `d${"😀".repeat(510)}`;
+    const rows = { da: "1", "db\0": "22", dc: "", [long]: "4" };
+    await write(one, changeOf(FIRST, "k", [0, 0], 1, rows));
+    await write(one, changeOf(FIRST, "kd", [0, 0], 2, { x: "other" }));
+    const names = ["dc", "dx", "db\0", long, "da"];
+    assertEquals(
+      await select(one, { names, maxBytes: 100 }),
+      ["dc=", "dx=null", "db\0=22", `${long}=4`, "da=1"],
+    );
+    assertEquals(
+      await select(one, { names, maxBytes: 1 }),
+      ["dc=", "dx=null", "db\0=22", "…"],
+    );
+  },
+  async "selects a range in both directions, up to a number and a length"(
+    [one],
+  ) {
+    const rows = {
+      da: "0",
+      db: "1",
+      "db\0": "22",
+      "d\uffff": "3",
+      "d😀": "4",
+      e: "5",
+    };
+    await write(one, changeOf(FIRST, "k", [0, 0], 1, { ...rows, dc: "gone" }));
+    await write(one, changeOf(FIRST, "k", [1, 1], 2, { dc: null }));
+    const range = { from: "db", to: "e", limit: 10, maxBytes: 100 };
+    const all = ["db=1", "db\0=22", "d\uffff=3", "d😀=4"];
+    for (const isReversed of [false, true]) {
+      const [a, b, ...rest] = isReversed ? all.toReversed() : all;
+      const read = (more: object): Promise<unknown[]> =>
+        select(one, { ...range, isReversed, ...more });
+      assertEquals(await read({}), [a, b, ...rest]);
+      assertEquals(await read({ limit: 1 }), [a, "…"]);
+      assertEquals(await read({ maxBytes: 2 }), [a, b, "…"]);
+      assertEquals(await read({ after: b?.split("=")[0] }), rest);
+      assertEquals(
+        await read({ isNamesOnly: true, maxBytes: 1 }),
+        [a, b, ...rest].map((row) => row?.replace(/\d+$/, "")),
+      );
+      assertEquals(await read({ from: "dc", to: "dd" }), []);
+    }
+  },
+  async "selects each row of a long range once, also with long names"([one]) {
+    const names = Array.from(
+      { length: 3_000 },
+      (_, i) => `dx/${i % 100 === 0 ? "y".repeat(600) : ""}${i}`,
+    );
+    const rowsOf = (
+      some: string[],
+      value: string | null,
+    ): Record<string, string | null> =>
+      Object.fromEntries(some.map((name) => [name, value]));
+    await write(
+      one,
+      changeOf(FIRST, "k", [0, 0], 1, rowsOf(names, "x".repeat(400))),
+    );
+    await write(
+      one,
+      changeOf(FIRST, "k", [1, 1], 2, rowsOf(names.splice(0, 1_500), null)),
+    );
+    for (const isReversed of [false, true]) {
+      const range = {
+        from: "dx/",
+        to: "dx0",
+        limit: 94,
+        maxBytes: 1e6,
+        isReversed,
+      };
+      const rows = await all(async (last?: Row) => {
+        const answer = await one.select?.(FIRST, "k", {
+          ...range,
+          after: last?.[0],
+        });
+        return { ok: valueOf(answer ?? null).rows };
+      });
+      assertEquals(rows.map(([name]) => name).sort(), names.toSorted());
+    }
   },
   async "lists the keys with a prefix, and alarms by their time"([one]) {
     const keys = Array.from({ length: 450 }, (_, i) => `a${1_000 + i}`);

@@ -191,6 +191,7 @@ async function versionsAfterLoad(
       warn: () => {},
       readOwn: () => Promise.resolve({ keys: [], end: null }),
       onAlarmSet: () => {},
+      limits: { whyNotPartial: () => null, whyNotLong: () => null },
       hosts: {
         clock,
         lease: LEASE,

@@ -1,6 +1,7 @@
 /** What an owner asks the hosts that store its keys, and what they answer. */
 import type { Encoded } from "./encoded_values.ts";
 import type { Version } from "./object_versions.ts";
+import type { Selected, Selection } from "./selection.ts";
 
 /** The owner of a partition, as it names itself in all that it asks. */
 export interface Term {
@@ -108,6 +109,17 @@ export interface Replica {
     version: Version,
     after: string,
   ): Promise<Answer<readonly Row[]>>;
+  /**
+   * Returns some rows of a key. They include all acknowledged changes, and each may include later ones. Without
+   * it, keys are always loaded whole.
+   */
+  readonly select?:
+    | ((
+      term: Term,
+      key: string,
+      selection: Selection,
+    ) => Promise<Answer<Selected>>)
+    | undefined;
   /** Returns the heads of the next keys that begin with `start`. There are no more if it is empty. */
   list(
     term: Term,

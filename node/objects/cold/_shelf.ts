@@ -1,0 +1,168 @@
+/** A small class whose keys can be partly loaded. Contains no tests. */
+import { assert } from "@std/assert";
+import type { KeyedObject, ObjectClass } from "../keyed_object.ts";
+import type { KeyStore } from "../owner/key_store.ts";
+import type { builtIn } from "../traits.ts";
+import type { ColdRows } from "./cold_rows.ts";
+
+const EMPTY = new Uint8Array(0);
+
+/** Keeps each item in a cold row `item/NAME`, with an index row `x/NAME`. It evicts them as soon as it may. */
+export interface Shelf extends KeyedObject {
+  /** Builds the index, and evicts all items. */
+  grow(): void;
+  shrink(): Promise<void>;
+  /** Sets an item, or deletes it with `null`. */
+  set(name: string, value: string | null): void;
+  /** Adds an item without reading anything. */
+  add(name: string, value: string): void;
+  get(name: string): string | null;
+  /** Returns the item that another one names. */
+  follow(name: string): string | null;
+  /** Reads an item that it has not asked for. */
+  peek(name: string): string | null;
+  /** Returns the names in the index, which it reads two at a time. */
+  names(isReversed?: boolean): string[];
+  /** Lets the alarm copy the item `from` to the item `to`. */
+  wake(at: number): void;
+  state(): {
+    isPartial: boolean;
+    inMemory: string[];
+    whyNotLong: string | null;
+    size: number;
+  };
+}
+
+/** The code under test. */
+export interface ShelfParts {
+  readonly KeyedObject: typeof KeyedObject;
+  readonly builtIn: typeof builtIn;
+}
+
+/** Returns the class of shelves. `maxWhole` is in bytes. */
+export function shelfOf(
+  parts: ShelfParts,
+  maxWhole = 10_000,
+): ObjectClass<Shelf> {
+  class Shelf extends parts.KeyedObject {
+    // A planted fault has a class `KeyStore` of its own.
+    readonly #store = this.store as KeyStore;
+    readonly #cold: ColdRows;
+    #names: string[] = [];
+
+    constructor() {
+      super();
+      assert(this.#store.cold);
+      this.#cold = this.#store.cold;
+      this.#cold.follow({
+        loaded: () => {},
+        needs: (method, [first]) => {
+          if (method === "onAlarm") return ["item/from", "item/to"];
+          if (method === "names") return () => this.#readNames(first === true);
+          if (method === "follow") {
+            const name = `item/${first}`;
+            return this.#cold.isKnown(name)
+              ? [name, `item/${this.store.get(name)}`]
+              : [name];
+          }
+          return method === "set" || method === "get" ? [`item/${first}`] : [];
+        },
+      });
+    }
+
+    grow(): void {
+      for (const [name] of this.store.entries("item/")) {
+        this.#cold.put(name.replace("item/", "x/"), EMPTY);
+      }
+      this.#cold.begin();
+      this.#evict();
+    }
+
+    shrink(): Promise<void> {
+      return this.#cold.end(() => {});
+    }
+
+    set(name: string, value: string | null): void {
+      if (this.store.delete(`item/${name}`) && this.#cold.isPartial) {
+        this.#cold.remove(`x/${name}`, 0);
+      }
+      if (value !== null) this.add(name, value);
+    }
+
+    add(name: string, value: string): void {
+      this.store.set(`item/${name}`, value);
+      if (this.#cold.isPartial) this.#cold.put(`x/${name}`, EMPTY);
+      this.#evict();
+    }
+
+    get(name: string): string | null {
+      const value = this.peek(name);
+      this.#evict();
+      return value;
+    }
+
+    follow(name: string): string | null {
+      return this.get(this.peek(name) ?? "");
+    }
+
+    peek(name: string): string | null {
+      return this.store.get(`item/${name}`) ?? null;
+    }
+
+    names(): string[] {
+      return this.#names;
+    }
+
+    wake(at: number): void {
+      this.setAlarm(at);
+    }
+
+    override onAlarm(): void {
+      this.set("to", this.peek("from"));
+    }
+
+    state(): {
+      isPartial: boolean;
+      inMemory: string[];
+      whyNotLong: string | null;
+      size: number;
+    } {
+      this.#evict();
+      const { isPartial, whyNotLong } = this.#cold;
+      const inMemory = [...this.#store.inMemory()].sort();
+      return { isPartial, inMemory, whyNotLong, size: this.#store.size };
+    }
+
+    #evict(): void {
+      for (const name of [...this.#store.inMemory()]) this.#cold.evict(name);
+    }
+
+    async #readNames(isReversed: boolean): Promise<string[]> {
+      this.#names = [];
+      let after: string | null = null;
+      do {
+        after = await this.#cold.select(
+          { prefix: "x/", limit: 2, isReversed, after },
+          ({ rows, next }): string | null => {
+            this.#names.push(...rows.map(([name]) => name.slice(2)));
+            return next;
+          },
+        );
+      } while (after !== null);
+      return [];
+    }
+  }
+  return parts.builtIn(Shelf, {
+    cold: {
+      prefixes: ["item/", "x/"],
+      derived: ["x/"],
+      maxWhole,
+      needs: () => ["item/first"],
+      derive({ cold }, rows) {
+        for (const name of rows.keys()) {
+          cold?.put(name.replace("item/", "x/"), EMPTY);
+        }
+      },
+    },
+  });
+}
