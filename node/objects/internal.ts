@@ -8,6 +8,7 @@
 export { nextContext, type ObjectContext, SCANNED } from "./keyed_object.ts";
 export type { Segments } from "./owner/segments.ts";
 export { MovedError } from "./replication/quorum.ts";
+export { alarmIn, AlarmLanes, LANE, NEVER } from "./owner/alarm_lanes.ts";
 export { isKey, KeyStore } from "./owner/key_store.ts";
 export { type NameOf, newCounts } from "./counters.ts";
 export { checkObjectsOptions, OBJECTS_OPTIONS } from "./options.ts";

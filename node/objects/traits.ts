@@ -1,6 +1,7 @@
 /** What backups and the command line must know about the classes of the built-in features. */
 import type { Codec } from "@devts/protocol";
 import type { Rows } from "./admin/entries.ts";
+import type { AlarmLanes } from "./owner/alarm_lanes.ts";
 import type { ColdRules } from "./cold/rules.ts";
 
 /** Rules for a class whose application writes rows at each start, so that its cluster is never quite empty. */
@@ -29,6 +30,7 @@ export interface Traits {
   readonly idempotent?: ReadonlySet<string>;
   /** Lets its keys be partly loaded. */
   readonly cold?: ColdRules;
+  readonly lanes?: AlarmLanes;
   readonly restore?: RestoreRules;
   readonly pending?: PendingData;
 }

@@ -13,6 +13,7 @@ import { followInTests, isUnderTestClock } from "../../common/timed_work.ts";
 import { OutageError } from "../replication/quorum.ts";
 import type { ExchangeEvents } from "../exchange.ts";
 import type { Alarm } from "../wire/replica.ts";
+import { type AlarmLanes, LANE, NEVER } from "./alarm_lanes.ts";
 import type { OwnedPartition } from "./partition.ts";
 
 /** Time within which alarms are in memory, in ms. The next ones are read after half of it. */
@@ -25,6 +26,8 @@ const MAX_PAUSE = 60_000;
 const MAX_FIRING = 256;
 /** Time after which an alarm no longer counts as firing, so that slow handlers do not block others, in ms. */
 const SLOW = 1_000;
+/** The same for a class with lanes, whose handlers are slow by design. */
+const SLOW_IN_LANES = 50;
 /** Interval at which a partition with more due alarms checks whether the backlog has cleared, in ms. */
 const BACKLOG_CHECK = 100;
 
@@ -32,7 +35,7 @@ const BACKLOG_CHECK = 100;
 interface PendingAlarm {
   readonly partition: number;
   readonly key: string;
-  /** Time of the alarm, in ms since 1970. */
+  /** The stored alarm: its time in ms since 1970, and its lane if the class has lanes. */
   readonly at: number;
   /** Number of times that it has failed. */
   readonly failures: number;
@@ -44,6 +47,7 @@ interface PendingAlarm {
 export class Alarms {
   readonly #scope: Scope<ExchangeEvents>;
   readonly #owned: ReadonlyMap<number, OwnedPartition>;
+  readonly #lanes: AlarmLanes | undefined;
   /** The alarms of each partition by key. */
   readonly #partitions = new Map<number, Map<string, PendingAlarm>>();
   /** All of them and some that were replaced, by their next attempt. */
@@ -57,19 +61,24 @@ export class Alarms {
   /** `true` if the alarms in memory were read under a test clock. */
   #hasAll = isUnderTestClock();
   #cancelWait: (() => void) | null = null;
+  /** `true` if due alarms fire at the end of this turn. */
+  #isSoon = false;
   #isClosed = false;
 
   /** `owned` has the partitions of this node. */
   constructor(
     scope: Scope<ExchangeEvents>,
     owned: ReadonlyMap<number, OwnedPartition>,
+    lanes?: AlarmLanes,
   ) {
     this.#scope = scope;
     this.#owned = owned;
+    this.#lanes = lanes;
+    if (lanes) lanes.owned = owned;
     followInTests(scope, {
       busyWith: () => this.#busyWith(),
       catchUp: () => this.#readAll(),
-      next: () => this.#next()?.due ?? Infinity,
+      next: () => this.#mayFire ? this.#next()?.due ?? Infinity : Infinity,
       wake: () => this.#fireDue(),
     });
   }
@@ -109,11 +118,11 @@ export class Alarms {
     key: string,
     at: number,
     failures = 0,
-    due = at,
+    due = this.#timeOf(at),
   ): void {
     let alarms = this.#partitions.get(partition);
-    if (at === 0 || at >= this.#horizon) {
-      if (at > 0) this.#hasAll = false;
+    if (at === 0 || this.#timeOf(at) >= this.#horizon) {
+      if (at > 0 && !isUnderTestClock()) this.#hasAll = false;
       alarms?.delete(key);
       return;
     }
@@ -141,7 +150,20 @@ export class Alarms {
 
   /** Time before which alarms are in memory. A test clock must know them all, to jump to the next one. */
   get #horizon(): number {
-    return isUnderTestClock() ? 2 ** 48 : this.#scope.wallClock() + AHEAD;
+    if (!isUnderTestClock()) return this.#scope.wallClock() + AHEAD;
+    return this.#lanes ? NEVER : 2 ** 48;
+  }
+
+  /** `true` if another alarm may fire now. */
+  get #mayFire(): boolean {
+    const lanes = this.#lanes;
+    if (this.#firing.size >= MAX_FIRING || this.#isClosed) return false;
+    return !lanes ||
+      this.#running.size < lanes.maxRunning && !this.#scope.draining.aborted;
+  }
+
+  #timeOf(at: number): number {
+    return this.#lanes ? at % LANE : at;
   }
 
   /** Reads the later alarms, if the test clock has started after this node. */
@@ -168,10 +190,19 @@ export class Alarms {
   }
 
   async #read(own: OwnedPartition): Promise<void> {
-    const { clock, signal } = this.#scope;
     this.#hasAll &&= isUnderTestClock();
-    for (let last: Alarm | null = null; !signal.aborted;) {
-      const page: readonly Alarm[] = await own.alarms(last, this.#horizon);
+    for (let lane = 0; lane < (this.#lanes?.count ?? 1); lane++) {
+      await this.#readFrom(own, lane * LANE);
+    }
+  }
+
+  /** Reads the next alarms of the lane that begins at `start`. */
+  async #readFrom(own: OwnedPartition, start: number): Promise<void> {
+    const { clock, signal } = this.#scope;
+    let last: Alarm | null = start === 0 ? null : ["", start];
+    while (!signal.aborted) {
+      const until = start + this.#horizon;
+      const page: readonly Alarm[] = await own.alarms(last, until);
       for (const alarm of page) this.#add(own, alarm);
       last = page.at(-1) ?? null;
       if (last === null) return;
@@ -184,7 +215,7 @@ export class Alarms {
   /** Returns true if the alarms after `last` may be due, too, and earlier ones still wait for their turn. */
   #isBacklogged([, last]: Alarm): boolean {
     const next = this.#queue.peek()?.due ?? Infinity;
-    return Math.max(last, next) <= this.#scope.wallClock();
+    return Math.max(this.#timeOf(last), next) <= this.#scope.wallClock();
   }
 
   /** Adds an alarm that a replica has returned. */
@@ -192,7 +223,7 @@ export class Alarms {
     const { partition } = own.quorum;
     // A stale replica may have another time. If the earlier one is wrong, its object sets the right one.
     const pending = this.#partitions.get(partition)?.get(key);
-    if (pending && pending.at <= stored) return;
+    if (pending && this.#timeOf(pending.at) <= this.#timeOf(stored)) return;
     const present = own.alarmOf(key);
     if (present === undefined) this.set(partition, key, stored);
     // An object in memory has set its alarm, unless that was too far ahead.
@@ -204,14 +235,22 @@ export class Alarms {
     this.#cancelWait?.();
     this.#cancelWait = null;
     const first = this.#queue.peek();
-    if (!first || this.#firing.size >= MAX_FIRING || this.#isClosed) return;
+    if (!first || !this.#mayFire) return;
     const delay = Math.min(Math.max(0, first.due - wallClock()), MAX_DELAY);
-    this.#cancelWait = clock.after(delay, () => this.#fireDue());
+    if (delay > 0 || !this.#lanes) {
+      this.#cancelWait = clock.after(delay, () => this.#fireDue());
+    } else if (!this.#isSoon) {
+      this.#isSoon = true;
+      clock.soon(() => {
+        this.#isSoon = false;
+        this.#fireDue();
+      });
+    }
   }
 
   #fireDue(): void {
     const now = this.#scope.wallClock();
-    while (this.#firing.size < MAX_FIRING) {
+    while (this.#mayFire) {
       const next = this.#next();
       if (!next || next.due > now) break;
       this.#queue.pop();
@@ -228,7 +267,10 @@ export class Alarms {
     if (!own) return;
     this.#firing.set(
       alarm,
-      scope.clock.after(SLOW, () => this.#release(alarm)),
+      scope.clock.after(
+        this.#lanes ? SLOW_IN_LANES : SLOW,
+        () => this.#release(alarm),
+      ),
     );
     this.#running.add(alarm);
     try {
@@ -238,15 +280,16 @@ export class Alarms {
     } catch (error) {
       if (!scope.signal.aborted) scope.fault(error, "an alarm failed");
     } finally {
-      this.#running.delete(alarm);
-      this.#release(alarm);
+      this.#release(alarm, true);
     }
   }
 
   /** Lets the next alarm take the place of one that has fired. */
-  #release(alarm: PendingAlarm): void {
-    const wasFull = this.#firing.size >= MAX_FIRING;
+  #release(alarm: PendingAlarm, hasEnded = false): void {
+    const wasFull = !this.#mayFire;
     this.#firing.get(alarm)?.();
-    if (this.#firing.delete(alarm) && wasFull) this.#wait();
+    this.#firing.delete(alarm);
+    if (hasEnded) this.#running.delete(alarm);
+    if (wasFull) this.#wait();
   }
 }
