@@ -55,5 +55,6 @@ export {
   followInTests,
   isUnderTestClock,
   skippedTime,
+  TEST_TIME,
   timeOfDay,
 } from "./common/timed_work.ts";

@@ -1,8 +1,5 @@
 /**
- * Tests applications and custom stores. {@linkcode testClock} lets days pass in a test of objects, jobs,
- * topics or workflows.
- *
- * The other exports test stores on simulated nodes, with partitions, crashes and wrong clocks.
+ * Tests custom stores on simulated nodes, with partitions, crashes and wrong clocks.
  *
  * {@linkcode simulateStore} runs a store with many seeds, and shrinks the first run that
  * fails. {@linkcode checkHistory} checks the results of its clients, and
@@ -48,4 +45,3 @@ export type {
   ScriptStep,
   Trouble,
 } from "./sim/script.ts";
-export { type TestClock, testClock } from "./sim/test_clock.ts";

@@ -11,7 +11,8 @@ Deno.test("@devts/devts has each entry of the other packages as a subpath", asyn
       // Entries of @devts/node have no prefix: "@devts/devts/state".
       const path = specifier.replace(/^@devts\/(?:node\/)?/, "");
       if (entry.endsWith("/internal")) continue;
-      if (path === "node") continue; // `mod.ts` exports it
+      // `mod.ts` and `devts/testing/mod.ts` export these, and more.
+      if (path === "node" || path === "testing") continue;
       const file = `./devts/exports/${path}.ts`;
       assertEquals(entries?.get(`./${path}`), file);
       assertEquals(

@@ -112,6 +112,11 @@ export async function metricsOf<E extends object>(
       "Calls of onAlarm that have thrown.",
       each("alarmErrors"),
     ),
+    counter(
+      "publish_errors",
+      "Times that an object could not pass on what it has published.",
+      each("publishErrors"),
+    ),
     gauge(
       "frozen",
       "1 while a move or a restore refuses calls.",

@@ -14,6 +14,7 @@ import { singleObject } from "@devts/node/objects/factories/internal";
 import {
   builtIn,
   checkObjectsOptions,
+  offerTarget,
   type PendingData,
 } from "@devts/node/objects/internal";
 import type { ObjectCounters, Objects } from "@devts/node/objects";
@@ -25,7 +26,12 @@ import { QueueControl } from "./client/control.ts";
 import { EndWaits } from "./client/end_waits.ts";
 import { JobError, QUEUE_FULL } from "./errors.ts";
 import { type HeartbeatEvents, Heartbeats } from "./heartbeats.ts";
-import type { NewJob, QueueEvent, QueueState } from "./messages.ts";
+import type {
+  NewJob,
+  PublishedJob,
+  QueueEvent,
+  QueueState,
+} from "./messages.ts";
 import { AttemptMetrics } from "./worker/metrics.ts";
 import { hasTransaction } from "../attempts/checks.ts";
 import { FailureLog } from "../attempts/failure_log.ts";
@@ -35,6 +41,7 @@ import {
   ADD_OPTIONS,
   checkJob,
   INPUT_FIELDS,
+  JOB_OPTIONS,
   OPTIONS,
   type QueueRules,
   RATE_FIELDS,
@@ -262,6 +269,37 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
     const shown = addQueue(scope.cluster, scope.id, scope.name, observed);
     scope.defer(() => shown[Symbol.dispose]());
     offerCommands(scope, this, observed);
+    this.#offerTarget();
+  }
+
+  /** Lets objects add jobs with `this.publish()`. */
+  #offerTarget(): void {
+    const { scope, client, payloads } = this.#parts;
+    offerTarget<PublishedJob>(scope, {
+      maxBytes: payloads.max,
+      whyFull: QUEUE_FULL,
+      encode: (what, data, options) => {
+        if (hasTransaction(what, options)) {
+          throw new TypeError(
+            `${what}the commit of the object is its transaction`,
+          );
+        }
+        warnOfUnknown(scope.logger, options, JOB_OPTIONS);
+        // `#newJob` checks the type of each option.
+        const job = this.#newJob(what, data, options as AddOptions);
+        return { ...job, at: scope.wallClock() };
+      },
+      deliver: (delivery) =>
+        client.callNewest(
+          (queue) => queue.deliver(delivery),
+          () =>
+            Promise.reject(
+              new Error(
+                "a node of devts 0.4.0 or older owns the queue; upgrade it",
+              ),
+            ),
+        ),
+    });
   }
 
   get counters(): ObjectCounters {
@@ -378,7 +416,7 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
   }
 
   /** Checks and encodes a job. `what` starts the message of an error. */
-  #newJob(what: string, data: T, options: AddOptions): NewJob {
+  #newJob(what: string, data: unknown, options: AddOptions): NewJob {
     checkJob(what, options);
     return {
       id: options.id ?? newId(this.#scope.wallClock()),

@@ -16,6 +16,12 @@ export interface NewJob extends JobSettings {
   readonly replace?: boolean | undefined;
 }
 
+/** A job in the outbox of an object. */
+export interface PublishedJob extends NewJob {
+  /** Time from which its delay counts, in ms since 1970. */
+  readonly at: number;
+}
+
 /** Changes of a job that is not running. */
 export interface JobChanges {
   readonly data?: Uint8Array | undefined;

@@ -57,7 +57,7 @@ export const OPTIONS: OptionNames<JobsOptions> = {
   ...OBJECTS_OPTIONS,
 };
 
-const JOB_OPTIONS: OptionNames<Omit<AddOptions, "transaction">> = {
+export const JOB_OPTIONS: OptionNames<Omit<AddOptions, "transaction">> = {
   id: true,
   replace: true,
   delay: true,

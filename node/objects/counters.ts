@@ -38,6 +38,8 @@ export interface ObjectCounters {
   readonly repaired: number;
   /** Number of times that `onAlarm` has thrown. Each is retried. */
   readonly alarmErrors: number;
+  /** Number of times that an object could not pass on what it has published. Each is retried. */
+  readonly publishErrors: number;
   /** Number of times that the disk has failed. */
   readonly storageErrors: number;
   /** Number of messages of other nodes that could not be read. */
@@ -82,6 +84,7 @@ export function newCounts(): ObjectCounts {
     lost: 0,
     repaired: 0,
     alarmErrors: 0,
+    publishErrors: 0,
     storageErrors: 0,
     malformed: 0,
   };

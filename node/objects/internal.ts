@@ -53,3 +53,10 @@ export type { ColdPage, ColdRange } from "./cold/current_rows.ts";
 export type { Needs } from "./cold/prepared_calls.ts";
 export type { ColdRules } from "./cold/rules.ts";
 export type { Selection } from "./wire/selection.ts";
+export {
+  type Delivery,
+  type DeliveryResult,
+  INBOX,
+  Inbox,
+} from "./outbox/inbox.ts";
+export { offerTarget } from "./outbox/sender.ts";

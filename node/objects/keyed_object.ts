@@ -1,5 +1,6 @@
 /** The base of the classes that users write. */
 import { atCall } from "../errors.ts";
+import type { AbstractPublisher, Publisher } from "./outbox/types.ts";
 import type { Store } from "./owner/key_store.ts";
 import type { Segments } from "./owner/segments.ts";
 
@@ -9,8 +10,10 @@ export interface ObjectContext {
   readonly store: Store;
   readonly token: number;
   readonly signal: AbortSignal;
+  readonly drainSignal: AbortSignal;
   readonly alarm: number | null;
   emit(event: unknown): void;
+  publish(to: unknown, data: unknown, options?: unknown): void;
   setAlarm(at: number | null): void;
   exclusive<T>(work: () => T | Promise<T>): Promise<T>;
   readonly segments: Segments;
@@ -27,6 +30,23 @@ export function nextContext(): ObjectContext {
   return creating;
 }
 
+/** Returns the context of an object. */
+let contextOf: (object: KeyedObject) => ObjectContext;
+
+/** Has the method `publish`, under a type that lets subclasses have their own: see {@linkcode Publisher}. */
+const Base: abstract new () => AbstractPublisher & Publisher = class {
+  publish(this: KeyedObject, ...[to, data, options]: unknown[]): void {
+    contextOf(this).publish(to, data, options);
+  }
+};
+
+/**
+ * Keeps `Base` out of the documentation.
+ *
+ * @internal
+ */
+abstract class Publishing extends Base {}
+
 /**
  * The base of classes whose objects have one owner in the cluster: a room, a document, a cart. Other
  * nodes call the methods of the class; those whose names begin with `on` and a capital letter are for
@@ -38,11 +58,16 @@ export function nextContext(): ObjectContext {
  *
  * @typeParam E The events that {@linkcode KeyedObject.emit} sends to those who watch the key.
  */
-export abstract class KeyedObject<E = unknown> {
+export abstract class KeyedObject<E = unknown> extends Publishing {
   readonly #context: ObjectContext;
+
+  static {
+    contextOf = (object) => object.#context;
+  }
 
   /** Is called by the node that owns the key. */
   constructor() {
+    super();
     if (creating === null) {
       const error = new TypeError(
         `Cannot create a ${new.target.name} with "new": get it from objects(${new.target.name}, …), by its key`,
@@ -75,6 +100,15 @@ export abstract class KeyedObject<E = unknown> {
   /** Aborts when this object is evicted. From then on, it cannot change its data. */
   get signal(): AbortSignal {
     return this.#context.signal;
+  }
+
+  /**
+   * Aborts when the server of this object begins to shut down, or with `signal`. The shutdown waits for methods that
+   * run, so pass it to long work. The object can still store its progress. If `onAlarm` throws after the abort, or
+   * sets the alarm again, the next server calls it.
+   */
+  get drainSignal(): AbortSignal {
+    return this.#context.drainSignal;
   }
 
   /** Time of the next alarm, in ms since 1970; `null` if there is none. An alarm that fires is not the next one. */
@@ -168,7 +202,8 @@ export function remoteMethods(
     const members = Object.getOwnPropertyDescriptors(prototype);
     for (const [name, { value }] of Object.entries(members)) {
       const isRemote = typeof value === "function" && name !== "constructor" &&
-        !/^on[A-Z]/.test(name) && !(name in KeyedObject.prototype);
+        !/^on[A-Z]/.test(name) &&
+        (name === "publish" || !(name in KeyedObject.prototype));
       if (isRemote) names.add(name);
     }
   }

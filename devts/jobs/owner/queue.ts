@@ -15,7 +15,12 @@
  * Nodes of 0.3.0 call `add`, `list` and `schedule`, and pass fewer arguments to the other methods that they
  * know. An option that they would ignore as owners needs a method that they lack: see `queue_client.ts`.
  */
-import { KeyStore } from "@devts/node/objects/internal";
+import {
+  type Delivery,
+  type DeliveryResult,
+  Inbox,
+  KeyStore,
+} from "@devts/node/objects/internal";
 import { KeyedObject, type ObjectClass } from "@devts/node/objects";
 import { type Batch, type Receipt, receive } from "../../outbox/receipt.ts";
 import { Dispatcher, type DispatcherContext } from "./dispatcher.ts";
@@ -38,6 +43,7 @@ import {
   type Outcome,
   type Page,
   type PageQuery,
+  type PublishedJob,
   type QueueEvent,
   type QueueState,
   rowOf,
@@ -94,6 +100,7 @@ export class Queue extends KeyedObject<QueueEvent> {
   readonly #schedules: Schedules;
   /** Jobs whose result somebody waits for. */
   readonly #awaited = new Set<string>();
+  #inbox: Inbox | null = null;
   /** Number of jobs that have finished since this object was loaded. */
   #ended = 0;
   /** The last progress reports of running jobs. */
@@ -174,6 +181,19 @@ export class Queue extends KeyedObject<QueueEvent> {
   /** Does the same for nodes of 0.4.0. */
   relay(before: number | null, batch: Batch<NewJob>): readonly number[] {
     return this.receive(before, batch).taken;
+  }
+
+  /** Adds jobs that objects have published, while there is room. */
+  deliver(delivery: Delivery<PublishedJob>): DeliveryResult {
+    const { wallClock } = this.#context;
+    const now = wallClock();
+    this.#inbox ??= new Inbox(this.store, wallClock);
+    const result = this.#inbox.receive(delivery, ({ at, ...job }) => {
+      const delay = Math.max(0, job.delay - Math.max(0, now - at));
+      return this.#addBatch([{ ...job, delay }], now);
+    });
+    this.#settle();
+    return result;
   }
 
   /** Adds jobs of the outbox as cancelled ones, which need no room. */

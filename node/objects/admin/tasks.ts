@@ -193,7 +193,7 @@ function replaceAll(
         // A task that was given up may still run when the next stage has begun.
         checkFreeze(context, freeze);
         const { rows, alarm } = merged(context, object, entry);
-        object.store.clear();
+        object.store.clearAll();
         for (const [name, value] of rows) object.store.setBytes(name, value);
         if (alarm > 0) object.restoreAlarm(alarm);
       }),

@@ -3,6 +3,7 @@ import type { Codec } from "@devts/protocol";
 import { SortedKeys } from "../../common/sorted_keys.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import type { Row } from "../wire/replica.ts";
+import { RESERVED } from "../reserved_rows.ts";
 import type { Sendable } from "../sendable.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
 
@@ -230,8 +231,16 @@ export class KeyStore implements Store {
 
   clear(): void {
     this.cold?.checkWhole("");
-    for (const name of [...this.#rows.keys()]) this.delete(name);
+    for (const name of [...this.#rows.keys()]) {
+      if (!name.startsWith(RESERVED)) this.delete(name);
+    }
     this.#object.setAlarm(null);
+  }
+
+  /** Does the same as `clear`, and also deletes the reserved rows. */
+  clearAll(): void {
+    this.clear();
+    for (const name of this.names(RESERVED, {})) this.delete(name);
   }
 
   #row(name: string): StoredValue | undefined {
@@ -284,16 +293,20 @@ export class KeyStore implements Store {
       (name < prefix || name.startsWith(prefix)) &&
       (before === undefined || name < before);
     const found: string[] = [];
+    const hides = !prefix.startsWith(RESERVED);
+    const add = (name: string): void => {
+      if (!hides || !name.startsWith(RESERVED)) found.push(name);
+    };
     if (first === undefined && last !== undefined) {
       for (const name of names.before(isBeforeEnd)) {
         if (found.length >= last || isBeforeStart(name)) break;
-        found.push(name);
+        add(name);
       }
       return found.reverse();
     }
     for (const name of names.from(isBeforeStart)) {
       if (found.length + 1 > (first ?? Infinity) || !isBeforeEnd(name)) break;
-      found.push(name);
+      add(name);
     }
     return last === undefined
       ? found

@@ -16,6 +16,7 @@ import {
 } from "../wire/encoded_values.ts";
 import type { Version } from "../wire/object_versions.ts";
 import type { Head, Row } from "../wire/replica.ts";
+import { ObjectOutbox, type OutboxContext } from "../outbox/object_outbox.ts";
 import { traitsOf } from "../traits.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
 import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
@@ -67,7 +68,7 @@ const withoutOnAlarm = new WeakSet<object>();
 
 /** What objects need from their node. */
 export interface LiveObjectContext
-  extends KeyReplicationContext, ExclusiveContext {
+  extends KeyReplicationContext, ExclusiveContext, OutboxContext {
   readonly limits: ColdContext["limits"];
   readonly Class: ObjectClass<KeyedObject<never>>;
   readonly methods: ReadonlySet<string>;
@@ -84,10 +85,12 @@ export interface LiveObjectContext
   readonly maxRow: number;
   readonly numbers: WriteNumbers;
   readonly access: SegmentsContext["access"];
+  /** Returns true once the node has begun to shut down. */
+  isDraining(): boolean;
   /** Returns the number of an event, or `null` if nobody watches the key. */
   numberEvent(key: string): number | null;
   /** Sends events to those who watch. */
-  publish(key: string, events: readonly ObjectEvent[]): void;
+  sendEvents(key: string, events: readonly ObjectEvent[]): void;
   onAlarmSet(key: string, at: number): void;
   /** Logs the error of a method. */
   failed(method: string, error: unknown): void;
@@ -145,7 +148,9 @@ export class LiveObject
   #waiting = 0;
   /** Number of idempotent methods that run. */
   #repeatable = 0;
+  /** The alarm of the application, once `#outbox` is open. Until then, the stored one. */
   #alarm: number;
+  #outbox: ObjectOutbox | null = null;
   #isAlarmChanged = false;
   /** `true` if there are changes without a version. */
   #hasChanges = false;
@@ -163,11 +168,13 @@ export class LiveObject
   #events: ObjectEvent[] = [];
   /** Number of events so far. A call with an idempotency key that emits one must not run again. */
   #emitted = 0;
-  #isPublishing = false;
+  #isSendingEvents = false;
   #isGone = false;
   /** `true` from a failure of `onWatch`, which is logged once, to its next success. */
   #isWatchFailing = false;
   readonly #abort = new AbortController();
+  /** Is created when the object asks for its signal. */
+  #drain: AbortController | null = null;
   #exclusive: ExclusiveQueue | null = null;
 
   constructor(
@@ -220,6 +227,22 @@ export class LiveObject
     return this.#abort.signal;
   }
 
+  get drainSignal(): AbortSignal {
+    const { signal } = this.#drain ??= new AbortController();
+    if (this.#isGone || this.#context.isDraining()) this.drain();
+    return signal;
+  }
+
+  /** Asks long work to stop. */
+  drain(): void {
+    this.#drain?.abort(new Error(`${this.title} leaves this server`));
+  }
+
+  /** The alarm that the key stores. */
+  get #storedAlarm(): number {
+    return this.#outbox?.storedAlarm(this.#alarm) ?? this.#alarm;
+  }
+
   get alarm(): number | null {
     return this.#isAlarmSpent ? null : this.#alarm || null;
   }
@@ -243,11 +266,11 @@ export class LiveObject
     return !this.isRunning && this.#waiting === 0 && this.isCommitted;
   }
 
-  /** `true` if all changes are committed, and all events are sent. */
+  /** `true` if all changes are committed, and no events or items are under way. */
   get isCommitted(): boolean {
     return !this.store.cold?.waitingCalls && this.#events.length === 0 &&
       !this.#hasChanges &&
-      this.replicas.isCommitted;
+      this.replicas.isCommitted && !this.#outbox?.isSending;
   }
 
   /** Returns true if the object may be evicted: no replica needs it to catch up. */
@@ -454,17 +477,21 @@ export class LiveObject
 
   /** Calls `onAlarm` if the alarm is still the same. Resolves to false if it failed, and has to be retried. */
   async fire(at: number): Promise<boolean> {
+    this.#openOutbox();
+    this.#outbox?.fire(this.#alarm);
     // The call that runs schedules the next alarm when it ends.
     if (this.#isFiring || this.#held) return true;
     const { ticks, onAlarmSet } = this.#context;
     if (this.#alarm === at) {
+      // It would stop at once, and set the alarm again. The next owner fires it.
+      if (this.#drain?.signal.aborted) return false;
       this.used = ticks.now;
       const hasSucceeded = await this.#onCommittedData(() =>
         this.#alarm !== at || outsideRequest(() => this.#runOnAlarm())
       );
       if (!hasSucceeded && this.#alarm === at) return false;
     }
-    if (!this.#isGone) onAlarmSet(this.key, this.#alarm);
+    if (!this.#isGone) onAlarmSet(this.key, this.#storedAlarm);
     return true;
   }
 
@@ -508,6 +535,7 @@ export class LiveObject
       await this.replicas.committed();
       return true;
     } catch (error) {
+      if (this.#drain?.signal.aborted) return false;
       if (!this.#context.quorum.isLost) this.#context.counters.alarmErrors++;
       this.#hookFailed("onAlarm", error);
       return false;
@@ -640,6 +668,7 @@ export class LiveObject
     if (this.#isGone) return;
     this.#isGone = true;
     this.#abort.abort(new Error(`${this.title} was evicted`));
+    this.drain();
     this.replicas.lose();
     this.#exclusive?.close();
   }
@@ -701,9 +730,24 @@ export class LiveObject
 
   #instance(): KeyedObject<never> {
     if (this.#object) return this.#object;
+    this.#openOutbox();
     this.#object = createObject(this.#context.Class, this);
     this.store.cold?.created();
     return this.#object;
+  }
+
+  /** Takes up the items of an earlier owner. That waits until code runs, so a restore can replace the rows. */
+  #openOutbox(): void {
+    if (this.#outbox || !ObjectOutbox.isIn(this.store)) return;
+    const stored = this.#alarm;
+    this.#outbox = new ObjectOutbox(this, this.#context);
+    this.#alarm = this.#outbox.ownAlarm(stored);
+    if (this.#storedAlarm !== stored) this.change();
+  }
+
+  publish(to: unknown, data: unknown, options?: unknown): void {
+    this.#outbox ??= new ObjectOutbox(this, this.#context);
+    this.#outbox.add(to, data, options);
   }
 
   #run(method: string, args: readonly unknown[]): unknown {
@@ -775,24 +819,24 @@ export class LiveObject
     if (n === null || this.#isGone) return;
     this.#emitted++;
     this.#events.push([n, data]);
-    if (!this.#isPublishing) this.#publish();
+    if (!this.#isSendingEvents) this.#sendEvents();
   }
 
-  async #publish(): Promise<void> {
-    this.#isPublishing = true;
+  async #sendEvents(): Promise<void> {
+    this.#isSendingEvents = true;
     try {
       while (this.#events.length > 0) {
         await afterMethod();
         const count = this.#events.length;
         this.flush();
         await this.replicas.committed();
-        this.#context.publish(this.key, this.#events.splice(0, count));
+        this.#context.sendEvents(this.key, this.#events.splice(0, count));
       }
     } catch {
       // The next owner gives the state to all who watch.
       this.#events = [];
     }
-    this.#isPublishing = false;
+    this.#isSendingEvents = false;
   }
 
   change(): boolean {
@@ -826,16 +870,20 @@ export class LiveObject
       this.#addResult(call.id, null, now);
     }
     this.#results.expire(now);
+    this.#outbox?.save(this.#alarm);
     const version = [quorum.epoch, numbers.next()] as const;
     this.store.cold?.beforeWrite(version);
     const rows: Row[] = [];
     this.store.takeChanges(rows);
     this.#results.takeChanges(rows);
-    if (this.#isAlarmChanged) onAlarmSet(this.key, this.#alarm);
+    const alarm = this.#storedAlarm;
+    if (this.#isAlarmChanged || alarm !== this.replicas.head.alarm) {
+      onAlarmSet(this.key, alarm);
+    }
     this.#isAlarmChanged = this.#hasChanges = false;
     // The size of a partial key relies on its class. Replicas would delete one whose size is 0.
     const size = Math.max(this.store.size, Number(this.isPartial));
-    this.replicas.write(rows, { version, size, alarm: this.#alarm });
+    this.replicas.write(rows, { version, size, alarm });
   }
 }
 

@@ -407,6 +407,11 @@ export class OwnedPartition {
     return isDone();
   }
 
+  /** Asks the long work of all objects to stop. */
+  drain(): void {
+    for (const object of this.#objects.values()) object.drain();
+  }
+
   /** Takes calls again after `close`. */
   reopen(): void {
     this.#closing = "no";

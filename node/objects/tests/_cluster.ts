@@ -89,7 +89,10 @@ export class Cluster {
       failed: () => {},
       piece: 1_000,
       maxRow: 1_000,
-      publish: () => {},
+      sendEvents: () => {},
+      isDraining: () => false,
+      senderOf: () => undefined,
+      outboxFailed: () => {},
       warn: () => {},
       ticks: {
         get now() {

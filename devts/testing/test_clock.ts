@@ -3,8 +3,7 @@
  * and leases stay real: to simulate those costs a second for each hour.
  */
 import { systemClock } from "@devts/routing/clock";
-import { quoted } from "../common/options.ts";
-import { TEST_TIME } from "../common/timed_work.ts";
+import { quoted, TEST_TIME } from "@devts/node/internal";
 
 /** Number of turns of the event loop without work after which no message is under way in `memory()`. */
 const QUIET_TURNS = 8;

@@ -1,1 +1,0 @@
-export * from "@devts/node/testing";

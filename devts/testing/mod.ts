@@ -1,0 +1,8 @@
+/**
+ * Tests applications and custom stores. {@linkcode testClock} lets days pass in a test of objects, jobs, topics or
+ * workflows. {@linkcode simulateStore} runs a store on simulated nodes, with partitions, crashes and wrong clocks.
+ *
+ * @module
+ */
+export * from "@devts/node/testing";
+export { type TestClock, testClock } from "./test_clock.ts";

@@ -1,0 +1,115 @@
+/**
+ * The receiving end of `this.publish()`, in the object of a queue or a topic: it takes each item once.
+ * `README.md` has the protocol.
+ */
+import type { Store } from "../owner/key_store.ts";
+
+/** Name of the row with the {@linkcode Generation}. It also begins the names of the receipts. */
+export const INBOX = "inbox";
+const RECEIPTS = `${INBOX}/`;
+
+/** A generation ends after this time in ms, or after this number of ids. */
+const GENERATION_TIME = 10_000;
+const GENERATION_IDS = 20_000;
+/** Maximum number of receipts that nobody has confirmed. Each crash of a sender can leave a few. */
+const MAX_UNCONFIRMED = 1_000;
+
+/** What a node sends to a target. */
+export interface Delivery<Item> {
+  /** The generation that the node knew before it checked that it owns the sources. */
+  readonly generation: number;
+  readonly entries: readonly (readonly [id: string, item: Item])[];
+  /** Receipts whose items the sources have deleted. */
+  readonly confirmed: readonly string[];
+}
+
+/** The answer to a {@linkcode Delivery}. */
+export interface DeliveryResult {
+  readonly generation: number;
+  /** Number of leading entries that the target has now; `null` if it has refused the generation. */
+  readonly count: number | null;
+  /** Names the new ids among them; "" if there are none. */
+  readonly receipt: string;
+}
+
+interface Generation {
+  readonly number: number;
+  /** Time at which it began, in ms since 1970. */
+  readonly since: number;
+}
+
+/** The ids of a delivery, and the generation in which its sender has confirmed it, or 0. */
+type Receipt = readonly [ids: readonly string[], confirmedIn: number];
+
+/** The ids that an object has taken from the outboxes of others. */
+export class Inbox {
+  readonly #store: Store;
+  readonly #wallClock: () => number;
+  /** The ids of all receipts. */
+  readonly #ids = new Set<string>();
+  /** Number of ids that this owner has taken in the present generation. */
+  #taken = 0;
+
+  constructor(store: Store, wallClock: () => number) {
+    this.#store = store;
+    this.#wallClock = wallClock;
+    for (const [ids] of store.list<Receipt>(RECEIPTS)) {
+      for (const id of ids) this.#ids.add(id);
+    }
+  }
+
+  /** Passes the new items to `accept` in order, until it returns false for lack of room. */
+  receive<Item>(
+    { generation: known, entries, confirmed }: Delivery<Item>,
+    accept: (item: Item) => boolean,
+  ): DeliveryResult {
+    const store = this.#store;
+    let generation = store.get<Generation>(INBOX)?.number ?? 1;
+    for (const name of confirmed) {
+      const [ids, confirmedIn] = store.get<Receipt>(RECEIPTS + name) ?? [];
+      if (ids && !confirmedIn) store.set(RECEIPTS + name, [ids, generation]);
+    }
+    // The ids of an older delivery may be forgotten, and a later generation is from before a restore.
+    if (known !== generation && known !== generation - 1) {
+      return { generation, count: null, receipt: "" };
+    }
+    const fresh: string[] = [];
+    let count = 0;
+    for (const [id, item] of entries) {
+      if (!this.#ids.has(id)) {
+        if (!accept(item)) break;
+        this.#ids.add(id);
+        fresh.push(id);
+      }
+      count++;
+    }
+    if (fresh.length === 0) return { generation, count, receipt: "" };
+    const name = store.append(RECEIPTS, [fresh, 0]);
+    this.#taken += fresh.length;
+    generation = this.#advance();
+    return { generation, count, receipt: name.slice(RECEIPTS.length) };
+  }
+
+  /** Begins the next generation if it is time, and returns the present one. */
+  #advance(): number {
+    const store = this.#store;
+    const now = this.#wallClock();
+    const last = store.get<Generation>(INBOX);
+    const isYoung = last && Math.abs(now - last.since) < GENERATION_TIME;
+    if (isYoung && this.#taken < GENERATION_IDS) return last.number;
+    const number = (last?.number ?? 0) + 1;
+    store.set(INBOX, { number, since: now });
+    this.#taken = 0;
+    let unconfirmed = 0;
+    const newestFirst = store.entries<Receipt>(RECEIPTS).reverse();
+    for (const [name, [ids, confirmedIn]] of newestFirst) {
+      const isOver = confirmedIn > 0
+        ? confirmedIn <= number - 2
+        : ++unconfirmed > MAX_UNCONFIRMED;
+      if (!isOver) continue;
+      store.delete(name);
+      for (const id of ids) this.#ids.delete(id);
+    }
+    return number;
+  }
+}

@@ -1,0 +1,185 @@
+/** Sends the outboxes of all objects of a node to one queue or topic, in batches. `README.md` has the protocol. */
+import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { outsideRequest } from "../../common/async_context.ts";
+import { Fifo } from "../../common/fifo.ts";
+import type { Delivery, DeliveryResult } from "./inbox.ts";
+
+/** Maximum number of entries in a delivery. */
+export const MAX_ENTRIES = 500;
+/** Time after which receipts are confirmed without a delivery to carry them, in ms. */
+const CONFIRM_AFTER = 1_000;
+/** Maximum number of confirmations that wait. The target drops the receipts of others in the end. */
+const MAX_CONFIRMED = 1_000;
+
+/** A feature to which objects can publish. */
+export interface OutboxTarget<Item> {
+  /** Maximum size of the items of a delivery, in bytes. */
+  readonly maxBytes: number;
+  /** Says why the target takes no further item, and what to do. */
+  readonly whyFull: string;
+  /**
+   * Checks the arguments of `this.publish()`, and returns what the outbox stores. Later releases must read it.
+   * `what` starts the message of an error.
+   */
+  encode(what: string, data: unknown, options: unknown): Item;
+  /** Calls the method of the target's object that runs `Inbox.receive`. */
+  deliver(delivery: Delivery<Item>): Promise<DeliveryResult>;
+}
+
+/** A row of an outbox. */
+export interface Entry {
+  readonly id: string;
+  readonly item: unknown;
+  /** Its length as it is stored, in bytes. */
+  readonly size: number;
+}
+
+/** The leading entries of an object's outbox. They are committed. */
+export interface Offer {
+  readonly entries: readonly Entry[];
+  /** Returns true if no other node can own the object by now. */
+  isCurrent(): boolean;
+  /** Deletes the first entries, which the target has. Resolves to true once that is committed. */
+  remove(count: number): Promise<boolean>;
+}
+
+interface Waiting extends Omit<PromiseWithResolvers<void>, "promise"> {
+  readonly offer: Offer;
+}
+
+/** The parts of the target's scope that a {@linkcode Sender} uses. */
+export type SenderScope = Pick<Scope, "clock" | "random" | "signal">;
+
+/** The senders of each node, by the name of their target. */
+const all = new WeakMap<object, Map<string, Sender>>();
+
+/** Lets the objects of a node publish to the feature of this scope. */
+export function offerTarget<Item>(
+  scope: Scope<never>,
+  target: OutboxTarget<Item>,
+): void {
+  const { node } = internalsOf(scope);
+  const senders = all.get(node) ?? new Map<string, Sender>();
+  all.set(node, senders.set(scope.name, new Sender(scope, target)));
+  scope.defer(() => void senders.delete(scope.name));
+}
+
+/** Returns the sender to a feature of the same node as a scope, if the node has it. */
+export function senderOf(scope: object, name: string): Sender | undefined {
+  return all.get(internalsOf(scope).node)?.get(name);
+}
+
+/** The connection of a node's objects to one target. It has one delivery under way. */
+export class Sender {
+  readonly target: OutboxTarget<unknown>;
+  readonly #scope: SenderScope;
+  /** At most one offer of each object in memory. */
+  readonly #waiting = new Fifo<Waiting>();
+  #confirmed: string[] = [];
+  /** The last generation that the target has named. A new target has the first. */
+  #generation = 1;
+  #isRunning = false;
+  #cancelConfirm: (() => void) | null = null;
+
+  constructor(scope: SenderScope, target: OutboxTarget<unknown>) {
+    this.#scope = scope;
+    this.target = target;
+    scope.signal.addEventListener("abort", () => this.#cancelConfirm?.());
+  }
+
+  /** Returns an id that no other entry has. */
+  newId(): string {
+    const part = (): string =>
+      Math.floor(this.#scope.random() * 2 ** 48).toString(36);
+    return `${part()}-${part()}`;
+  }
+
+  /**
+   * Sends some of the entries, and calls `remove`.
+   *
+   * @throws If the target is full, or does not answer.
+   */
+  send(offer: Offer): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ offer, resolve, reject });
+      outsideRequest(() => this.#run());
+    });
+  }
+
+  async #run(): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    // Objects whose changes shared a commit share a delivery.
+    await new Promise<void>((resolve) => this.#scope.clock.soon(resolve));
+    do {
+      const batch = this.#nextBatch();
+      try {
+        await this.#deliver(batch);
+      } catch (error) {
+        // All would fail alike, one batch after the other. Their alarms retry.
+        for (const [{ reject }] of batch) reject(error);
+        for (const { reject } of this.#waiting.takeAll()) reject(error);
+      }
+    } while (this.#waiting.size > 0);
+    this.#isRunning = false;
+  }
+
+  /** Takes the offers that fit into a delivery, each with its entries that do. */
+  #nextBatch(): [Waiting, Entry[]][] {
+    const batch: [Waiting, Entry[]][] = [];
+    let count = 0;
+    let bytes = 0;
+    for (let next; count < MAX_ENTRIES && (next = this.#waiting.shift());) {
+      const entries: Entry[] = [];
+      batch.push([next, entries]);
+      if (!next.offer.isCurrent()) continue;
+      for (const entry of next.offer.entries) {
+        bytes += entry.size;
+        const isOver = count >= MAX_ENTRIES || bytes > this.target.maxBytes;
+        if (isOver && count > 0) return batch;
+        entries.push(entry);
+        count++;
+      }
+    }
+    return batch;
+  }
+
+  async #deliver(batch: readonly [Waiting, Entry[]][]): Promise<void> {
+    const entries = batch.flatMap(([, some]) => some)
+      .map(({ id, item }) => [id, item] as const);
+    const confirmed = this.#confirmed.splice(0);
+    const { generation, count, receipt } = await this.target.deliver({
+      generation: this.#generation,
+      entries,
+      confirmed,
+    });
+    this.#generation = generation;
+    let left = count ?? 0;
+    const removed = batch.map(([{ offer, resolve }, { length }]) => {
+      const taken = Math.min(left, length);
+      left -= taken;
+      const isRemoved = taken === 0 || offer.remove(taken);
+      if (taken === length || count === null) resolve();
+      return isRemoved;
+    });
+    if (receipt !== "") this.#confirm(receipt, removed);
+    if (count !== null && count < entries.length) {
+      throw new Error(this.target.whyFull);
+    }
+  }
+
+  /** Lets the target forget the ids of a receipt, once no source can send them again. */
+  async #confirm(
+    receipt: string,
+    removed: readonly (boolean | Promise<boolean>)[],
+  ): Promise<void> {
+    const { clock, signal } = this.#scope;
+    if ((await Promise.all(removed)).includes(false) || signal.aborted) return;
+    if (this.#confirmed.length < MAX_CONFIRMED) this.#confirmed.push(receipt);
+    this.#cancelConfirm ??= clock.after(CONFIRM_AFTER, () => {
+      this.#cancelConfirm = null;
+      if (this.#confirmed.length > 0) this.#run();
+    });
+  }
+}

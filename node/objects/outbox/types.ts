@@ -1,0 +1,47 @@
+/** The type of `this.publish()`. */
+
+/** A queue or a topic, as `node.use()` returns it. */
+export type PublishTarget =
+  & { readonly name: string }
+  & (
+    | { add(data: never, options: never): unknown }
+    | { publish(data: never, options: never): unknown }
+  );
+
+/** The arguments of the `publish` or `add` of a target. */
+export type TargetArguments<To> = To extends
+  { publish(...args: infer A): unknown } ? A
+  : To extends { add(...args: infer A): unknown } ? A
+  : unknown[];
+
+/** The arguments of `this.publish()`. */
+export type PublishArguments<To> = [
+  to: PublishTarget,
+  data: TargetArguments<To>[0],
+  options?: Omit<NonNullable<TargetArguments<To>[1]>, "transaction" | "expect">,
+];
+
+/**
+ * Gives objects the method `publish`. Classes may have a method of that name for another purpose, with any
+ * signature and without `override`. The compiler allows that if the method is overloaded, and abstract in one of
+ * two base types.
+ */
+export interface Publisher {
+  /**
+   * Adds a job to a queue, or publishes a message to a topic, if the changes of this moment commit: exactly once,
+   * and in the order of the calls. The options are those of `add` or `publish` there.
+   *
+   * @throws {TypeError | RangeError} If the data or an option is refused, or 100,000 items already wait.
+   */
+  publish<A extends PublishArguments<A[0]>>(...args: A): void;
+  /** Cannot be called. */
+  publish(...args: never): void;
+}
+
+/** See {@linkcode Publisher}. */
+export declare abstract class AbstractPublisher {
+  /** See {@linkcode Publisher.publish}. */
+  abstract publish<A extends PublishArguments<A[0]>>(...args: A): void;
+  /** Cannot be called. */
+  abstract publish(...args: never): void;
+}
