@@ -1,15 +1,12 @@
 /** Writes the data of a running cluster into one file. */
 import type { Node } from "@devts/node";
 import { quoted, reasonOf, warnOfUnknown } from "@devts/node/internal";
-import {
-  AdminClient,
-  type Feature,
-  type KeyEntry,
-} from "@devts/node/objects/internal";
+import { AdminClient, type Feature } from "@devts/node/objects/internal";
 import { type Contents, contentsOf } from "./contents.ts";
 import { Coordinations } from "./coordinations.ts";
 import { DISK, type Files } from "./files.ts";
-import { BackupEncoder } from "./format.ts";
+import { exportPartition } from "./export.ts";
+import { BackupEncoder, type Block } from "./format.ts";
 import { whileFrozen } from "./freeze.ts";
 import { mapAll, partitionsOf } from "./parallel.ts";
 import type { Sink } from "./sink.ts";
@@ -101,19 +98,18 @@ async function write(
   let epoch = Math.max(0, ...features.map(({ epoch }) => epoch));
   let keys = 0;
   let finished = 0;
-  const append = async (
-    feature: string,
-    entries: readonly KeyEntry[],
-  ): Promise<void> => {
-    if (entries.length === 0) return;
-    await file.append(encoder.block({ feature, entries }));
-    counts.set(feature, (counts.get(feature) ?? 0) + entries.length);
-    keys += entries.length;
+  const append = async (block: Block): Promise<void> => {
+    const { feature, entries, piece } = block;
+    if (entries.length === 0 && !piece) return;
+    await file.append(encoder.block(block));
+    const count = piece ? Number(piece.isLast) : entries.length;
+    counts.set(feature, (counts.get(feature) ?? 0) + count);
+    keys += count;
   };
   const appendAll = async (kind: "marks" | "values"): Promise<void> => {
     for (const one of coordinations) {
       for await (const page of new Coordinations(client).read(one, kind)) {
-        await append(one.name, page);
+        await append({ feature: one.name, entries: page });
       }
     }
   };
@@ -123,15 +119,16 @@ async function write(
     const { name } = feature;
     const freeze = isFrozen && feature.freeze || undefined;
     for await (
-      const page of client.pages(feature, partition, { kind: "export", freeze })
+      const page of exportPartition(client, feature, partition, freeze)
     ) {
-      await append(name, page.entries);
+      await append({ ...page, feature: name });
       epoch = Math.max(epoch, page.epoch);
       if (page.after === null) finished++;
       onProgress?.({
         phase: "copying",
         part: finished / partitions.length,
         keys,
+        bytes: file.size,
       });
     }
   });

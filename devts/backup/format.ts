@@ -4,9 +4,12 @@ import { crc32 } from "node:zlib";
 import {
   encodeEntries,
   type KeyEntry,
+  type KeyPiece,
   MAX_ENTRIES,
   readEntries,
   readerOf,
+  readPiece,
+  writePiece,
 } from "@devts/node/objects/internal";
 
 const encoder = new TextEncoder();
@@ -14,11 +17,13 @@ const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** The first bytes of every backup. */
 export const MAGIC: Uint8Array = encoder.encode("devts backup\n");
-const VERSION = 1;
+/** The format that is written. Format 1 is the same without pieces. */
+const VERSION = 2;
 /** The types of frames. */
 const HEADER = 1;
 const KEYS = 2;
 const END = 3;
+const PIECE = 4;
 /** Length of the type and the length of a frame, and of a checksum, in bytes. */
 const HEAD = 5;
 const CHECKSUM = 4;
@@ -45,10 +50,12 @@ export interface Trailer {
   readonly epoch: number;
 }
 
-/** Keys of one feature. */
+/** Keys of one feature, or a piece of a large one. */
 export interface Block {
   readonly feature: string;
   readonly entries: readonly KeyEntry[];
+  /** With it, there are no entries. */
+  readonly piece?: KeyPiece | undefined;
 }
 
 /** The bytes of a backup. */
@@ -76,11 +83,14 @@ export class BackupEncoder {
     ];
   }
 
-  block({ feature, entries }: Block): Uint8Array[] {
+  block({ feature, entries, piece }: Block): Uint8Array[] {
     const position = this.#header.features.indexOf(feature);
     return this.#frame(
-      KEYS,
-      encodeEntries(entries, (writer) => writer.u32(position)),
+      piece ? PIECE : KEYS,
+      encodeEntries(entries, (writer) => {
+        writer.u32(position);
+        if (piece) writePiece(writer, piece);
+      }),
     );
   }
 
@@ -122,9 +132,9 @@ export class BackupParser {
     const version = viewOf(await this.#take(MAGIC.length + 2)).getUint16(
       MAGIC.length,
     );
-    if (version !== VERSION) {
+    if (version < 1 || version > VERSION) {
       throw new SyntaxError(
-        `the file has format ${version}, and this version of devts reads format ${VERSION}: upgrade it`,
+        `the file has format ${version}, and this version of devts reads up to format ${VERSION}: upgrade it`,
       );
     }
     this.#checksum = crc32(start);
@@ -141,9 +151,12 @@ export class BackupParser {
       const { type, payload } = await this.#frame();
       if (type === END) return this.#end(jsonOf(payload));
       const reader = readerOf(payload, "the keys");
-      const feature = type === KEYS ? this.#features[reader.u32()] : undefined;
+      const hasKeys = type === KEYS || type === PIECE;
+      const feature = hasKeys ? this.#features[reader.u32()] : undefined;
       if (feature === undefined) throw this.#damaged();
-      yield { feature, entries: readEntries(reader) };
+      yield type === KEYS
+        ? { feature, entries: readEntries(reader) }
+        : { feature, entries: [], piece: readPiece(reader) };
     }
   }
 

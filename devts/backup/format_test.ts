@@ -45,6 +45,9 @@ const SAMPLE: Backup = {
 /** The sample in format 1. Every later version reads it. */
 const FORMAT_1 =
   "6465767473206261636b75700a0001010000004e114d8fd37b226964223a2231222c22636c7573746572223a2273686f70222c2263726561746564223a322c22636f646563223a226d73677061636b222c226665617475726573223a5b22726f6f6d73225d7d141a10bd020000001d58b5a26d0000000000056c6f6262790000000000030000000100016e0000000104031b1cc4030000000b2b54ed2b7b2265706f6368223a357d5e15b755";
+/** The sample with a piece, in format 2. */
+const FORMAT_2 =
+  "6465767473206261636b75700a0002010000004e97d9fd7d7b226964223a2231222c22636c7573746572223a2273686f70222c2263726561746564223a322c22636f646563223a226d73677061636b222c226665617475726573223a5b22726f6f6d73225d7dfa1ef1ec020000001df4f114f50000000000056c6f6262790000000000030000000100016e00000001045580d8f704000000355a1c3a54000000000005717565756500000006030000000000070000000000080000000100016100000001090001620000016301000000010a43babe1f030000000b1ad00abf7b2265706f6368223a357d903b212b";
 
 const anyName = fc.string({ unit: "binary", maxLength: 8 });
 const anyEntry = fc.record({
@@ -54,15 +57,33 @@ const anyEntry = fc.record({
     maxLength: 4,
   }).map((rows) => new Map(rows)),
 }, { noNullPrototype: true });
+const anyPiece = fc.tuple(
+  anyEntry,
+  fc.record({
+    number: fc.nat(),
+    isLast: fc.boolean(),
+    isPartial: fc.boolean(),
+    backlog: fc.nat(),
+    changes: fc.array(
+      fc.tuple(anyName, fc.option(fc.uint8Array({ maxLength: 20 }))),
+      { maxLength: 3 },
+    )
+      .map((rows) => new Map(rows)),
+  }),
+).map(([entry, rest]) => ({ ...entry, ...rest }));
 const anyBackup: fc.Arbitrary<Backup> = fc.uniqueArray(anyName, {
   minLength: 1,
   maxLength: 3,
 }).chain((features) =>
   fc.array(
-    fc.record({
-      feature: fc.constantFrom(...features),
-      entries: fc.array(anyEntry, { maxLength: 3 }),
-    }, { noNullPrototype: true }),
+    fc.tuple(
+      fc.constantFrom(...features),
+      fc.oneof(fc.array(anyEntry, { maxLength: 3 }), anyPiece),
+    ).map(([feature, keys]): Block =>
+      Array.isArray(keys)
+        ? { feature, entries: keys }
+        : { feature, entries: [], piece: keys }
+    ),
     { maxLength: 4 },
   ).map((blocks) => ({
     ...SAMPLE,
@@ -111,9 +132,27 @@ function resealed(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-Deno.test("format 1 is read and written as it was released", async () => {
+Deno.test("format 1 is read as it was released", async () => {
   assertEquals(await parse(Uint8Array.fromHex(FORMAT_1)), SAMPLE);
-  assertEquals(joined(piecesOf(SAMPLE)).toHex(), FORMAT_1);
+});
+
+Deno.test("format 2 is read and written as it is specified", async () => {
+  const piece = {
+    key: "queue",
+    number: 6,
+    isLast: true,
+    isPartial: true,
+    alarm: 7,
+    backlog: 8,
+    rows: new Map([["a", Uint8Array.of(9)]]),
+    changes: new Map([["b", null], ["c", Uint8Array.of(10)]]),
+  };
+  const blocks = [...SAMPLE.blocks, { feature: "rooms", entries: [], piece }];
+  assertEquals(joined(piecesOf({ ...SAMPLE, blocks })).toHex(), FORMAT_2);
+  assertEquals(await parse(Uint8Array.fromHex(FORMAT_2)), {
+    ...SAMPLE,
+    blocks,
+  });
 });
 
 Deno.test("a backup is read as it was written", () =>
@@ -191,8 +230,8 @@ Deno.test("malformed contents with the right checksums cause a SyntaxError at wo
   ));
 
 Deno.test("other files are refused with their cause", async () => {
-  const later = Uint8Array.fromHex(FORMAT_1).with(START - 1, 2);
-  await assertRejects(() => parse(later), SyntaxError, "has format 2");
+  const later = Uint8Array.fromHex(FORMAT_1).with(START - 1, 3);
+  await assertRejects(() => parse(later), SyntaxError, "has format 3");
   await assertRejects(
     () => parse(Uint8Array.of(0x1f, 0x8b, 8)),
     SyntaxError,

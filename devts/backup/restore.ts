@@ -10,12 +10,13 @@ import {
   type Feature,
   type Freeze,
   isRestoring,
-  partitionOf,
 } from "@devts/node/objects/internal";
 import { CoordinationRestore, missingFeature } from "./coordination_restore.ts";
 import { DISK, type Files } from "./files.ts";
 import { BackupParser, type Header, type Source } from "./format.ts";
 import { checkReady, whileFrozen } from "./freeze.ts";
+import { FeatureImport } from "./import.ts";
+import { LargeKeys } from "./large_keys.ts";
 import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
 import { withWarnings } from "./warnings.ts";
@@ -25,6 +26,7 @@ interface Stored {
   keys: number;
   /** Length of its longest row, as the limit of a cluster counts it, in bytes. */
   longestRow: number;
+  readonly large: LargeKeys;
 }
 
 /** What the first pass finds in a file. */
@@ -48,8 +50,8 @@ interface Contents extends Header {
  *
  * @param node Any node of the cluster that is no guest. It needs no features of its own.
  * @param path A file or a pipe; `-` is the standard input.
- * @returns Rejects, before anything changes, if the file is truncated or damaged, or if the cluster has data or
- * lacks a feature of the file.
+ * @returns Rejects, before anything changes, if the file is truncated or damaged, or if the cluster has data,
+ * lacks a feature of the file, or cannot hold one of its queues.
  */
 export function restore<E extends object>(
   node: Node<E>,
@@ -104,7 +106,7 @@ export async function restoreWith<E extends object>(
         features,
         (one) => prepare(client, one, contents),
       );
-      await load(client, features, coordinations, source, options);
+      await load(client, features, coordinations, { source, stored }, options);
       await coordinations.finish();
       features = await mapAll(
         features,
@@ -139,7 +141,9 @@ async function verify(
   const parser = new BackupParser(source);
   const header = await parser.header();
   const stored = new Map(
-    header.features.map((name) => [name, { keys: 0, longestRow: 0 }]),
+    header.features.map((
+      name,
+    ) => [name, { keys: 0, longestRow: 0, large: new LargeKeys() }]),
   );
   for (const name of new Set(skip)) {
     if (!stored.delete(name)) {
@@ -151,24 +155,31 @@ async function verify(
     }
   }
   let keys = 0;
-  for await (const { feature, entries } of parser.blocks()) {
+  for await (const { feature, entries, piece } of parser.blocks()) {
     signal?.throwIfAborted();
     const one = stored.get(feature);
     if (!one) continue;
-    one.keys += entries.length;
-    for (const { rows } of entries) {
+    if (piece) one.large.add(piece, parser.position);
+    const count = piece ? Number(piece.isLast) : entries.length;
+    one.keys += count;
+    for (
+      const rows of piece
+        ? [piece.rows, piece.changes]
+        : entries.map(({ rows }) => rows)
+    ) {
       for (const [name, value] of rows) {
         one.longestRow = Math.max(
           one.longestRow,
-          value.length + 3 * name.length,
+          (value?.length ?? 0) + 3 * name.length,
         );
       }
     }
-    keys += entries.length;
+    keys += count;
     onProgress?.({
       phase: "checking",
       part: parser.position / source.size,
       keys,
+      bytes: parser.position,
     });
   }
   return { ...header, epoch: parser.trailer.epoch, stored };
@@ -188,7 +199,7 @@ function targetsOf(
     );
   }
   return [...stored].filter(([name]) => !coordinations.includes(name)).map(
-    ([name, { longestRow }]) => {
+    ([name, { longestRow, large }]) => {
       const feature = all.find((one) => one.name === name);
       if (!feature) throw missingFeature(name);
       checkReady(feature);
@@ -199,6 +210,7 @@ function targetsOf(
           } takes ${longestRow} bytes, and the limit is ${feature.maxRow}. Raise limits.maxMessage of all nodes`,
         );
       }
+      large.checkRoom(feature);
       return feature;
     },
   );
@@ -278,39 +290,52 @@ async function load(
   client: AdminClient,
   features: readonly Feature[],
   coordinations: CoordinationRestore,
-  source: Source,
+  { source, stored }: Pick<Contents, "stored"> & { readonly source: Source },
   { onProgress }: RestoreOptions,
 ): Promise<void> {
   const parser = new BackupParser(source);
   await parser.header();
-  const blocks = parser.blocks();
-  const byName = new Map(features.map((feature) => [feature.name, feature]));
+  const imports = new Map(features.map((feature) => {
+    const large = stored.get(feature.name)?.large.complete ?? new Map();
+    return [feature.name, new FeatureImport(client, feature, large)];
+  }));
+  // To build the indexes of a key takes about as long as to copy it.
+  const indexes = [...stored.values()].flatMap((
+    { large },
+  ) => [...large.complete.values()])
+    .reduce((sum, { isPartial, size }) => isPartial ? sum + size : sum, 0);
+  const indexed = new Map<FeatureImport, number>();
   let keys = 0;
+  const report = (): void => {
+    const bytes = parser.position;
+    const done = indexed.values().reduce((sum, size) => sum + size, bytes);
+    onProgress?.({
+      phase: "copying",
+      part: done / (source.size + indexes),
+      keys,
+      bytes,
+    });
+  };
+  const blocks = (async function* () {
+    for await (const block of parser.blocks()) {
+      yield { ...block, position: parser.position };
+    }
+  })();
   // The loops share the iterator, so a failure in one ends all.
   await mapAll(Array.from({ length: AT_ONCE }), async () => {
     for await (const block of blocks) {
-      await coordinations.load(block);
-      const feature = byName.get(block.feature);
-      if (!feature) continue;
-      const groups = Map.groupBy(
-        block.entries,
-        ({ key }) => partitionOf(key, feature.partitions),
-      );
-      for (const [partition, entries] of groups) {
-        await client.run(feature, partition, {
-          kind: "import",
-          freeze: feature.freeze ?? undefined,
-          entries,
-        });
-      }
-      keys += block.entries.length;
-      onProgress?.({
-        phase: "copying",
-        part: parser.position / source.size,
-        keys,
-      });
+      const count = await (imports.get(block.feature)?.add(block) ??
+        coordinations.load(block));
+      if (count === undefined) continue;
+      keys += count;
+      report();
     }
   });
+  await mapAll([...imports.values()], (one) =>
+    one.finish((size) => {
+      indexed.set(one, size);
+      report();
+    }));
 }
 
 function isAt({ freeze }: Feature, { stage, id }: Freeze): boolean {

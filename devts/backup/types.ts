@@ -8,6 +8,8 @@ export interface BackupProgress {
   readonly part: number;
   /** Number of keys so far in this phase. */
   readonly keys: number;
+  /** Number of bytes of the file that were written or read in this phase. It also rises within a large key. */
+  readonly bytes?: number;
 }
 
 /** What a backup file holds. */

@@ -109,9 +109,11 @@ async function transfer(
   const abort = new AbortController();
   const running = work({
     signal: abort.signal,
-    onProgress: ({ phase, part, keys }) =>
+    onProgress: ({ phase, part, keys, bytes = 0 }) =>
       showProgress(
-        `${phase === "checking" ? "Checking" : verb}, ${keys} keys`,
+        `${phase === "checking" ? "Checking" : verb}, ${keys} keys, ${
+          Math.floor(bytes / 1e6)
+        } MB`,
         Math.min(part, 0.99),
       ),
   }).finally(() => showProgress(verb, 1));

@@ -10,15 +10,15 @@ import type {
   Head,
   KeyHead,
   Row,
+  Selected,
+  Selection,
   SentChange,
 } from "../objects/wire/replica.ts";
 import {
   isInRange,
   NO_BYTES,
-  type Selected,
-  type Selection,
   takeSelected,
-} from "../objects/wire/selection.ts";
+} from "../objects/replica/selection.ts";
 import { compareText } from "../storage/sorted_rows.ts";
 import type { Heartbeat } from "./backend.ts";
 import type { Attached, AttachRequest, Stamp } from "./instance.ts";

@@ -9,7 +9,7 @@ export { nextContext, type ObjectContext, SCANNED } from "./keyed_object.ts";
 export type { Segments } from "./owner/segments.ts";
 export { MovedError } from "./replication/quorum.ts";
 export { alarmIn, AlarmLanes, LANE, NEVER } from "./owner/alarm_lanes.ts";
-export { isKey, KeyStore } from "./owner/key_store.ts";
+export { isKey, KeyStore, MAX_DATA } from "./owner/key_store.ts";
 export { type NameOf, newCounts } from "./counters.ts";
 export { checkObjectsOptions, OBJECTS_OPTIONS } from "./options.ts";
 export { compareVersions, type Version } from "./wire/object_versions.ts";
@@ -19,6 +19,7 @@ export {
   isOk,
   type Refusal,
   type Row,
+  type Selection,
   type SentChange,
   type Term,
 } from "./wire/replica.ts";
@@ -31,9 +32,31 @@ export {
   type SavedRegister,
 } from "../coordination/backup_service.ts";
 export { listKeys, type ObjectRows, readRows } from "./admin/browse.ts";
+export type { Task, TaskResult } from "./admin/messages.ts";
 export { AdminClient, type Feature } from "./admin/client.ts";
-export * from "./admin/entries.ts";
-export { builtIn, type PendingData, type RestoreRules } from "./traits.ts";
+export {
+  encodeEntries,
+  type KeyEntry,
+  MAX_ENTRIES,
+  readEntries,
+  readerOf,
+  type Rows,
+  sizeOfEntry,
+} from "./admin/entries.ts";
+export {
+  applyPiece,
+  type KeyPiece,
+  PIECE,
+  piecesOf,
+  readPiece,
+  writePiece,
+} from "./admin/pieces.ts";
+export {
+  builtIn,
+  type ColdRules,
+  type PendingData,
+  type RestoreRules,
+} from "./traits.ts";
 export {
   describeFreeze,
   type Freeze,
@@ -51,8 +74,6 @@ export { SHARE, type SharedCallOptions } from "./client/shares.ts";
 export type { ColdFollower, ColdRows } from "./cold/cold_rows.ts";
 export type { ColdPage, ColdRange } from "./cold/current_rows.ts";
 export type { Needs } from "./cold/prepared_calls.ts";
-export type { ColdRules } from "./cold/rules.ts";
-export type { Selection } from "./wire/selection.ts";
 export {
   type Delivery,
   type DeliveryResult,

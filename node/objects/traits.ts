@@ -2,21 +2,41 @@
 import type { Codec } from "@devts/protocol";
 import type { Rows } from "./admin/entries.ts";
 import type { AlarmLanes } from "./owner/alarm_lanes.ts";
-import type { ColdRules } from "./cold/rules.ts";
+import type { ColdLayout } from "./cold/rules.ts";
+import type { KeyStore } from "./owner/key_store.ts";
 
 /** Rules for a class whose application writes rows at each start, so that its cluster is never quite empty. */
 export interface RestoreRules {
+  /** The only key that `merge` applies to. Without it, all are. */
+  readonly key?: string;
+  /** For a class with cold rows: how large a key may be that must be whole in memory. */
+  readonly backlog?: {
+    readonly max: number;
+    /** Returns the number that `max` limits, for the rows of a partly loaded key that are not cold. */
+    of(hot: Rows, codec: Codec): number;
+  };
   /** Returns true if a key with these rows holds nothing that a restore could lose. */
   isEmpty(names: readonly string[]): boolean;
-  /** Returns the rows that a restore stores in place of the present ones. It is idempotent. */
+  /** Returns the rows that a restore stores in place of the present ones. It is idempotent. It may not get cold rows. */
   merge(present: Rows, restored: Rows, codec: Codec): Rows;
 }
 
-/** Data that belongs to the only key of a class, and still waits elsewhere, as in an outbox. A backup includes it. */
+/** The rules of a class whose keys can be partly loaded. */
+export interface ColdRules extends ColdLayout {
+  /** Returns the derived cold rows that `derive` reads. */
+  deriveNeeds?(rows: Rows): Iterable<string>;
+  /** Adds the derived rows of some cold rows that a restore has stored. It gets each of them once, in order. */
+  derive(store: KeyStore, rows: Rows): void;
+}
+
+/** Data that belongs to one key of a class, and still waits elsewhere, as in an outbox. A backup includes it. */
 export interface PendingData {
   readonly key: string;
-  /** Reads it. Resolves to a function that adds it to the rows of the key, which are read afterwards. */
-  read(): Promise<(rows: Rows) => Rows>;
+  /**
+   * Reads it. Resolves to a function that adds it to the rows of the key, which are read afterwards. Of the cold rows,
+   * that function may get only those for which `need` was called.
+   */
+  read(need: (name: string) => void): Promise<(rows: Rows) => Rows>;
 }
 
 /** The traits of a built-in class. The command line does not call its methods, as they check no arguments. */

@@ -347,6 +347,11 @@ function combine(reports: readonly Feature[]): Feature {
     ...newest,
     servers: reports.flatMap(({ servers }) => servers),
     maxRow: Math.min(...reports.map(({ maxRow }) => maxRow)),
+    takesPieces: reports.every(({ takesPieces }) => takesPieces),
+    limit:
+      reports.flatMap(({ limit }) => limit ?? []).sort((a, b) =>
+        a.backlog - b.backlog
+      )[0] ?? null,
     maxChunk: Math.min(...reports.map(({ maxChunk }) => maxChunk)),
   };
 }

@@ -42,14 +42,19 @@ export function encodeEntries(
   for (const { key, alarm, rows } of entries) {
     writer.text(key);
     writer.u48(alarm);
-    writer.u32(rows.size);
-    for (const [name, value] of rows) {
-      writer.text(name);
-      writer.u32(value.length);
-      writer.append(value);
-    }
+    writeRows(writer, rows);
   }
   return writer.view();
+}
+
+/** Appends rows, with their number. */
+export function writeRows(writer: Writer, rows: Rows): void {
+  writer.u32(rows.size);
+  for (const [name, value] of rows) {
+    writer.text(name);
+    writer.u32(value.length);
+    writer.append(value);
+  }
 }
 
 /**
@@ -60,24 +65,41 @@ export function encodeEntries(
 export function readEntries(reader: Reader): KeyEntry[] {
   const entries: KeyEntry[] = [];
   while (!reader.done) {
-    const key = reader.text();
-    if (!isKey(key)) throw reader.malformed("a key is empty or too long");
-    const alarm = reader.u48();
-    const rows = new Map<string, Uint8Array>();
-    let size = 0;
-    for (let left = reader.u32(); left > 0; left--) {
-      const name = reader.text();
-      if (name.length > MAX_NAME || rows.has(name)) {
-        throw reader.malformed("the name of a row is too long, or repeated");
-      }
-      const value = reader.view(reader.u32());
-      size += 1 + name.length + value.length;
-      rows.set(name, value);
-    }
-    if (size > MAX_DATA) throw reader.malformed("a key has more than 1 GiB");
-    entries.push({ key, alarm, rows });
+    const key = readKey(reader);
+    entries.push({ key, alarm: reader.u48(), rows: readRows(reader) });
   }
   return entries;
+}
+
+/** @throws {SyntaxError} If no object could have the next key. */
+export function readKey(reader: Reader): string {
+  const key = reader.text();
+  if (isKey(key)) return key;
+  throw reader.malformed("a key is empty or too long");
+}
+
+/** @throws {SyntaxError} If the next rows are malformed, or too long for a key. */
+export function readRows(reader: Reader): Rows {
+  const rows = new Map<string, Uint8Array>();
+  let size = 0;
+  for (let left = reader.u32(); left > 0; left--) {
+    const name = readName(reader, rows);
+    const value = reader.view(reader.u32());
+    size += 1 + name.length + value.length;
+    rows.set(name, value);
+  }
+  if (size > MAX_DATA) throw reader.malformed("a key has more than 1 GiB");
+  return rows;
+}
+
+/** @throws {SyntaxError} If the next name of a row is too long, or among earlier ones. */
+export function readName(
+  reader: Reader,
+  earlier: ReadonlyMap<string, unknown>,
+): string {
+  const name = reader.text();
+  if (name.length <= MAX_NAME && !earlier.has(name)) return name;
+  throw reader.malformed("the name of a row is too long, or repeated");
 }
 
 /** Returns a reader whose errors name `what`. */

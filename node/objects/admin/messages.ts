@@ -3,8 +3,8 @@
  * its result, can exceed the size of a message, so both travel in chunks.
  *
  * ```text
- * task    position of the kind u8 · freeze · name · after · count u32 · entry …
- * result  epoch u48 · after · entry …
+ * task    position of the kind u8 · freeze · name · after · count u32 · entry … or piece
+ * result  epoch u48 · after · entry …; or epoch u48 · 2 u8 · after · piece
  * after   0 u8, or 1 u8 · text
  * ```
  */
@@ -18,6 +18,10 @@ import {
   readEntries,
   readerOf,
 } from "./entries.ts";
+import { type KeyPiece, readPiece, writePiece } from "./pieces.ts";
+
+/** Marks a result with a piece. */
+const WITH_PIECE = 2;
 
 /** Maximum length of a chunk, and room in its message for the rest, in bytes. */
 export const CHUNK = { max: 262_144, overhead: 2_048 } as const;
@@ -53,6 +57,17 @@ export interface FeatureReport {
   readonly isSecret: boolean;
   /** The nodes that have the feature, and do not know these requests. */
   readonly outdated: readonly string[];
+  /** `true` if a restore may send its keys in pieces. Servers of 0.4.0 lack this field and the next. */
+  readonly takesPieces?: boolean | undefined;
+  /** Why its keys must fit into memory, and their maximum backlog; `null` if they need not. */
+  readonly limit?: KeyLimit | null | undefined;
+}
+
+/** The limit of keys that must be whole in memory. */
+export interface KeyLimit {
+  /** A clause that names the way out. */
+  readonly why: string;
+  readonly backlog: number;
 }
 
 /** Changes the freeze of a feature, and lifts its future epochs above `minEpoch`. */
@@ -98,14 +113,26 @@ export interface CallReply {
 }
 
 /**
- * - `export`: returns the next keys, whole.
+ * - `export`: returns the next keys, whole. With a `name` that identifies the reader, it returns the piece `count` of
+ *   a large key instead, or its first one. Servers of 0.4.0 ignore both fields.
  * - `keys`: returns the next keys that begin with `name`, without rows.
  * - `rows`: returns the key `name` with its next `count` rows.
  * - `probe`: returns the first of the next keys that a restore would lose, without rows.
  * - `clear`: deletes the next keys.
  * - `import`: replaces keys by `entries`.
+ * - `piece`: adds `piece` to its key. It needs `takesPieces`, and so does the next one.
+ * - `derive`: adds the next derived rows of the key `name`. `after` of the result counts the rows that have them.
  */
-const KINDS = ["export", "keys", "rows", "probe", "clear", "import"] as const;
+const KINDS = [
+  "export",
+  "keys",
+  "rows",
+  "probe",
+  "clear",
+  "import",
+  "piece",
+  "derive",
+] as const;
 
 /** Work for the owner of a partition. Each task is idempotent. */
 export interface Task {
@@ -117,12 +144,13 @@ export interface Task {
   readonly after?: string | null;
   readonly count?: number;
   readonly entries?: readonly KeyEntry[];
+  readonly piece?: KeyPiece | undefined;
 }
 
 /** A task with its defaults. */
 export type ReceivedTask =
-  & Required<Omit<Task, "freeze">>
-  & Pick<Task, "freeze">;
+  & Required<Omit<Task, "freeze" | "piece">>
+  & Pick<Task, "freeze" | "piece">;
 
 export interface TaskResult {
   /** The epoch of the owner. */
@@ -130,10 +158,13 @@ export interface TaskResult {
   /** Where the next task continues; `null` at the end. */
   readonly after: string | null;
   readonly entries: readonly KeyEntry[];
+  /** With it, there are no entries. Until the last one, the next task has the same `after` as this one. */
+  readonly piece?: KeyPiece | undefined;
 }
 
 export function encodeTask(
-  { kind, freeze, name = "", after = null, count = 0, entries = [] }: Task,
+  { kind, freeze, name = "", after = null, count = 0, entries = [], piece }:
+    Task,
 ): Uint8Array {
   return encodeEntries(entries, (writer) => {
     writer.u8(KINDS.indexOf(kind));
@@ -141,6 +172,7 @@ export function encodeTask(
     writer.text(name);
     writeAfter(writer, after);
     writer.u32(count);
+    if (piece) writePiece(writer, piece);
   });
 }
 
@@ -155,25 +187,38 @@ export function decodeTask(bytes: Uint8Array): ReceivedTask {
     name: reader.text(),
     after: readAfter(reader),
     count: reader.u32(),
+    piece: kind === "piece" ? readPiece(reader) : undefined,
     entries: readEntries(reader),
   };
 }
 
 export function encodeResult(
-  { epoch, after, entries }: TaskResult,
+  { epoch, after, entries, piece }: TaskResult,
 ): Uint8Array {
   return encodeEntries(entries, (writer) => {
     writer.u48(epoch);
+    if (piece) writer.u8(WITH_PIECE);
     writeAfter(writer, after);
+    if (piece) writePiece(writer, piece);
   });
 }
 
 /** @throws {SyntaxError} If the bytes are no result. */
 export function decodeResult(bytes: Uint8Array): TaskResult {
   const reader = readerOf(bytes, "the reply of an owner");
+  const epoch = reader.u48();
+  const first = reader.u8();
+  if (first === WITH_PIECE) {
+    return {
+      epoch,
+      after: readAfter(reader),
+      entries: [],
+      piece: readPiece(reader),
+    };
+  }
   return {
-    epoch: reader.u48(),
-    after: readAfter(reader),
+    epoch,
+    after: readAfter(reader, first),
     entries: readEntries(reader),
   };
 }
@@ -183,8 +228,8 @@ function writeAfter(writer: Writer, after: string | null): void {
   if (after !== null) writer.text(after);
 }
 
-function readAfter(reader: Reader): string | null {
-  return reader.u8() === 0 ? null : reader.text();
+function readAfter(reader: Reader, first = reader.u8()): string | null {
+  return first === 0 ? null : reader.text();
 }
 
 /** Joins the chunks of a task or a result. */
@@ -215,6 +260,8 @@ const isFreeze: Check = shape<Freeze>({
   id: (value) => typeof value === "string" && value.length <= 64,
 });
 
+const isLimit: Check = shape<KeyLimit>({ why: isString, backlog: isCount });
+
 function orNull(check: Check): Check {
   return (value) => value === null || check(value);
 }
@@ -242,6 +289,8 @@ export const isFeatureReport: (value: unknown) => value is FeatureReport =
     methods: orNull(isStrings),
     isSecret: isBoolean,
     outdated: isStrings,
+    takesPieces: (value) => value === undefined || isBoolean(value),
+    limit: (value) => value === undefined || orNull(isLimit)(value),
   });
 
 export const isFreezeRequest: (value: unknown) => value is FreezeRequest =

@@ -32,6 +32,7 @@ import {
   isChunkRequest,
   isFreezeRequest,
 } from "./messages.ts";
+import { Exports } from "./exports.ts";
 import { runTask } from "./tasks.ts";
 import { traitsOf } from "../traits.ts";
 import { Transfers } from "./transfers.ts";
@@ -53,6 +54,8 @@ export interface AdminFeature {
   readonly maxRow: number;
   /** Returns what is shown in place of a secret key; `null` if the feature has no secrets. */
   readonly nameOf: NameOf | null;
+  /** Says why a key must fit into the memory of this node; `null` if it need not. */
+  whyNotLong(): string | null;
   call(key: string, method: string, args: readonly unknown[]): Promise<unknown>;
 }
 
@@ -82,6 +85,7 @@ export class AdminService {
   isServing = false;
   readonly #features = new Map<string, AdminFeature>();
   readonly #transfers: Transfers;
+  readonly #exports: Exports;
 
   constructor(scope: Scope<AdminEvents>) {
     this.scope = scope;
@@ -91,7 +95,9 @@ export class AdminService {
       this.packer.capacityOf(scope.maxMessage - CHUNK.overhead),
     );
     this.#transfers = new Transfers(scope.clock);
+    this.#exports = new Exports(scope.clock);
     scope.defer(() => this.#transfers.close());
+    scope.defer(() => this.#exports.close());
   }
 
   /** Returns the members that run devts 0.4.0 or earlier, or have no features. */
@@ -143,6 +149,9 @@ export class AdminService {
     const { current } = table;
     const internals = internalsOf(scope);
     const without = internals.nodesWithout("m");
+    const { cold, restore } = traitsOf(feature.Class) ?? {};
+    const why = cold && feature.whyNotLong();
+    const backlog = Math.min(restore?.backlog?.max ?? Infinity, 2 ** 47);
     return {
       name: scope.name,
       table: current?.id ?? "",
@@ -154,6 +163,9 @@ export class AdminService {
       maxChunk: this.maxChunk,
       methods: isCallable(feature) ? [...feature.methods] : null,
       isSecret: nameOf !== null,
+      // Other rules merge whole keys.
+      takesPieces: restore === undefined || cold !== undefined,
+      limit: why ? { why, backlog } : null,
       outdated: [...internalsOf(this.scope).nodesWithout("features")]
         .filter((id) =>
           id !== scope.id && !without.has(id) && !internals.isGuest(id)
@@ -217,8 +229,8 @@ export class AdminService {
       table,
       nameOf,
       codec: this.scope.codec,
-      rules: traitsOf(Class)?.restore,
-      pending: traitsOf(Class)?.pending,
+      traits: traitsOf(Class) ?? {},
+      exports: this.#exports,
     };
     try {
       return this.#firstChunk(

@@ -1,33 +1,24 @@
 /** What the owner of a partition does for backups, restores and the command line. No code of the application runs. */
-import type { Codec } from "@devts/protocol";
 import { inParallel } from "../../common/in_parallel.ts";
+import type { ColdRows } from "../cold/cold_rows.ts";
+import type { ColdPage } from "../cold/current_rows.ts";
+import { isCold, isDerived, savedPrefixes } from "../cold/rules.ts";
 import type { LiveObject } from "../owner/live_object.ts";
-import type { OwnedPartition } from "../owner/partition.ts";
-import { type Freeze, isSameFreeze } from "../placement/freeze.ts";
+import type { Freeze } from "../placement/freeze.ts";
 import { partitionOf } from "../placement/table.ts";
-import type { SharedTable } from "../placement/shared_table.ts";
-import { MovedError } from "../replication/quorum.ts";
-import type { KeyEntry, Rows } from "./entries.ts";
+import type { RestoreRules } from "../traits.ts";
+import { MAX_SELECTED, NO_BYTES } from "../replica/selection.ts";
+import type { KeyEntry } from "./entries.ts";
+import { entryOf, exportKey, rowsInMemory } from "./key_export.ts";
+import { clearColdRows, deriveRows, importPiece } from "./key_import.ts";
 import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
-import type { PendingData, RestoreRules } from "../traits.ts";
+import { applyPiece, type KeyPiece, NO_ROWS, PIECE } from "./pieces.ts";
+import { checkFreeze, type TaskContext } from "./task_context.ts";
 
 /** Length of the data after which a result takes no further key or row, in bytes. */
 const PAGE = 262_144;
 /** Number of keys that a task loads at the same time. */
 const AT_ONCE = 64;
-const NO_BYTES = new Uint8Array(0);
-const NO_ROWS: Rows = new Map();
-
-/** What a task needs from its feature. */
-export interface TaskContext {
-  readonly own: OwnedPartition;
-  readonly table: SharedTable;
-  readonly codec: Codec;
-  readonly rules: RestoreRules | undefined;
-  readonly pending: PendingData | undefined;
-  /** Returns what is shown in place of a secret key; `null` if the feature has no secrets. */
-  readonly nameOf: ((key: string) => string) | null;
-}
 
 type Page = Omit<TaskResult, "epoch">;
 
@@ -47,23 +38,37 @@ const TASKS: Record<
   Task["kind"],
   (context: TaskContext, task: ReceivedTask) => Promise<Page>
 > = {
-  async export({ own, pending }, { after }) {
-    if (pending) {
-      const add = await pending.read();
-      const entry = await own.access(pending.key, entryOf);
-      const rows = add(entry.rows);
-      return {
-        entries: rows.size > 0 ? [{ ...entry, rows }] : [],
-        after: null,
-      };
+  async export(context, task) {
+    const { own, exports, traits: { pending, restore, cold } } = context;
+    const { after, name, count } = task;
+    const id = `${own.quorum.partition}/${own.quorum.epoch}/${name}`;
+    const next = exports.next(id, count);
+    if (next) return await pageOf(context, await next);
+    exports.end(id);
+    // It names the other keys, so they must not be older.
+    const main = pending?.key ?? restore?.key;
+    const heads = main !== undefined && after === null
+      ? [{ key: main, size: Infinity }]
+      : await nextKeys(context, after);
+    const [first] = heads;
+    if (first?.key === main && after !== null) {
+      return { entries: [], after: main ?? null };
     }
-    const keys = await nextKeys(own, after);
+    if (first && (cold || first.size > PIECE)) {
+      const pieces = exportKey(context, first.key);
+      if (name === "") {
+        return await pageOf(context, await joined(context, pieces));
+      }
+      const page = await pageOf(context, await exports.begin(id, pieces));
+      if (!page.piece) exports.end(id);
+      return page;
+    }
     const entries: KeyEntry[] = [];
-    await inParallel(keys, AT_ONCE, async (key) => {
-      const entry = await own.access(key, entryOf);
-      if (entry.rows.size > 0 || entry.alarm > 0) entries.push(entry);
+    await inParallel(heads, AT_ONCE, async ({ key }) => {
+      const entry = key === main ? null : await own.access(key, entryOf);
+      if (entry && hasData(entry)) entries.push(entry);
     });
-    return { entries, after: keys.at(-1) ?? null };
+    return { entries, after: heads.at(-1)?.key ?? null };
   },
 
   async keys(context, { name, after }) {
@@ -74,83 +79,161 @@ const TASKS: Record<
     };
   },
 
-  rows: (context, task) =>
-    context.own.access(task.name, (object) => rowsPage(context, object, task)),
+  async rows(context, { name: key, after, count }) {
+    const { own, nameOf } = context;
+    const object = await own.access(key, (object) => object);
+    const { cold } = object.store;
+    const range = { prefix: "", after, limit: count, maxBytes: PAGE };
+    const partial = cold?.isPartial
+      ? await cold.select(range, (page) => page)
+      : null;
+    const { rows, next, alarm } = await own.access(key, (now) => ({
+      ...partial ?? rowsPage(now, after, count, nameOf !== null),
+      alarm: now.replicas.head.alarm,
+    }));
+    return {
+      entries: [{ ...shown(context, key), alarm, rows: new Map(rows) }],
+      after: next,
+    };
+  },
 
   async probe(context, { after }) {
-    const { own, rules } = context;
+    const { own, traits: { restore } } = context;
     const keys = await own.keys("", after ?? "");
     for (const key of keys) {
-      const isEmpty = rules &&
-        await own.access(
-          key,
-          (object) => rules.isEmpty([...entryOf(object).rows.keys()]),
-        );
-      if (!isEmpty) return { entries: [shown(context, key)], after: null };
+      const isFree = restore &&
+        await isEmpty(await own.access(key, (object) => object), restore);
+      if (!isFree) return { entries: [shown(context, key)], after: null };
     }
     return { entries: [], after: keys.at(-1) ?? null };
   },
 
-  async clear(context, { after, freeze }) {
-    const keys = await nextKeys(context.own, after);
+  async clear(context, task) {
+    const freeze = freezeOf(task, "clearing");
+    const keys = (await nextKeys(context, task.after)).map(({ key }) => key);
+    for (const key of context.traits.cold ? keys : []) {
+      if (await clearColdRows(context, key, freeze)) continue;
+      return { entries: [], after: task.after ?? "" };
+    }
     const entries = keys.map((key) => ({ key, alarm: 0, rows: NO_ROWS }));
-    await replaceAll(context, entries, {
-      stage: "clearing",
-      id: freeze?.id ?? "",
-    });
+    await replaceAll(context, entries, freeze);
     return { entries: [], after: keys.at(-1) ?? null };
   },
 
-  async import(context, { entries, freeze }) {
-    const count = context.table.current?.partitions.length ?? 0;
-    if (
-      entries.some(({ key }) =>
-        partitionOf(key, count) !== context.own.quorum.partition
-      )
-    ) {
-      throw new SyntaxError("Cannot restore a key into another partition");
-    }
-    await replaceAll(context, entries, {
-      stage: "loading",
-      id: freeze?.id ?? "",
-    });
+  async import(context, task) {
+    for (const { key } of task.entries) checkPartition(context, key);
+    await replaceAll(context, task.entries, freezeOf(task, "loading"));
     return { entries: [], after: null };
+  },
+
+  async piece(context, task) {
+    const { piece } = task;
+    if (!piece) throw new SyntaxError("Cannot restore a piece: it is missing");
+    checkPartition(context, piece.key);
+    await importPiece(context, piece, freezeOf(task, "loading"));
+    return { entries: [], after: null };
+  },
+
+  async derive(context, task) {
+    checkPartition(context, task.name);
+    const count = await deriveRows(
+      context,
+      task.name,
+      freezeOf(task, "loading"),
+    );
+    return { entries: [], after: count === null ? null : String(count) };
   },
 };
 
-/** @throws {MovedError} If the task needs a freeze that this owner has not seen yet, or that has ended. */
-function checkFreeze(
-  { own, table }: TaskContext,
-  freeze: Freeze | undefined,
-): void {
-  if (freeze === undefined) return;
-  const isInForce = own.isFrozen && !own.quorum.isLost &&
-    isSameFreeze(table.current?.freeze, freeze);
-  if (!isInForce) throw new MovedError();
+function freezeOf({ freeze }: ReceivedTask, stage: Freeze["stage"]): Freeze {
+  return { stage, id: freeze?.id ?? "" };
+}
+
+/** @throws {SyntaxError} If a key belongs to another partition. */
+function checkPartition({ own, table }: TaskContext, key: string): void {
+  const count = table.current?.partitions.length ?? 0;
+  if (partitionOf(key, count) === own.quorum.partition) return;
+  throw new SyntaxError("Cannot restore a key into another partition");
 }
 
 /** Returns as many of the next keys as fit into memory together, and at least one. */
 async function nextKeys(
-  own: OwnedPartition,
+  { own }: TaskContext,
   after: string | null,
-): Promise<string[]> {
-  const keys: string[] = [];
+): Promise<{ readonly key: string; readonly size: number }[]> {
+  const keys: { key: string; size: number }[] = [];
   let room = PAGE;
   for (const [key, { size }] of await own.heads("", after ?? "")) {
     if ((room -= key.length + size) < 0 && keys.length > 0) break;
-    keys.push(key);
+    keys.push({ key, size });
   }
   return keys;
 }
 
-/** Returns the data of an object as of now. Stored values are never changed in place, so it shares them. */
-function entryOf({ key, store, replicas }: LiveObject): KeyEntry {
-  store.cold?.checkWhole("");
-  const rows = new Map<string, Uint8Array>();
-  for (const [name, value] of store.stored()) {
-    if (value) rows.set(name.slice(1), value);
+function hasData({ rows, alarm }: KeyEntry): boolean {
+  return rows.size > 0 || alarm > 0;
+}
+
+/** Returns the result with a piece, or with its key if that has no other. */
+async function pageOf(
+  { own, traits: { pending, restore } }: TaskContext,
+  piece: KeyPiece,
+): Promise<Page> {
+  const { key, alarm, rows, number, isLast, isPartial } = piece;
+  let after: string | null = key;
+  if (isLast && key === (pending?.key ?? restore?.key)) {
+    // An owner of 0.4.0 would answer a further task for a queue with that queue again.
+    const keys = [...await own.keys("", ""), ...await own.keys("", key)];
+    after = keys.some((other) => other !== key) ? "" : null;
   }
-  return { key, alarm: replicas.head.alarm, rows };
+  if (number > 0 || !isLast || isPartial) return { entries: [], after, piece };
+  return { entries: hasData(piece) ? [{ key, alarm, rows }] : [], after };
+}
+
+/** Returns all pieces of a key as one, for a tool of 0.4.0. */
+async function joined(
+  { traits: { cold } }: TaskContext,
+  pieces: AsyncIterable<KeyPiece>,
+): Promise<KeyPiece> {
+  const rows = new Map<string, Uint8Array>();
+  let size = 0;
+  for await (const piece of pieces) {
+    applyPiece(rows, piece);
+    if (piece.isLast) {
+      return { ...piece, rows, changes: NO_ROWS, number: 0, isPartial: false };
+    }
+    for (const { length } of piece.rows.values()) size += length;
+    if (piece.isPartial && size > (cold?.maxWhole ?? 0)) break;
+  }
+  throw new RangeError(
+    "it is too large for this version of the command: use devts 0.5.0 or later",
+  );
+}
+
+/** Resolves to true if a key holds nothing that a restore could lose. */
+async function isEmpty(
+  object: LiveObject,
+  rules: RestoreRules,
+): Promise<boolean> {
+  const { cold } = object.store;
+  if (!cold?.isPartial) return rules.isEmpty([...entryOf(object).rows.keys()]);
+  const hot = [...rowsInMemory(object, (name) => isHot(cold, name)).keys()];
+  for (const prefix of savedPrefixes(cold.rules)) {
+    let after: string | null = null;
+    do {
+      const range = { prefix, after, limit: MAX_SELECTED, isNamesOnly: true };
+      const names = await cold.select(range, ({ rows, next }) => {
+        after = next;
+        return rows.map(([name]) => name);
+      });
+      if (!rules.isEmpty([...hot, ...names])) return false;
+    } while (after !== null);
+  }
+  return true;
+}
+
+function isHot({ rules }: ColdRows, name: string): boolean {
+  return !isCold(rules, name) && !isDerived(rules, name);
 }
 
 function shown({ nameOf }: TaskContext, key: string): KeyEntry {
@@ -158,24 +241,25 @@ function shown({ nameOf }: TaskContext, key: string): KeyEntry {
 }
 
 function rowsPage(
-  context: TaskContext,
-  { key, store, replicas }: LiveObject,
-  { after, count }: ReceivedTask,
-): Page {
-  const rows = new Map<string, Uint8Array>();
+  { store }: LiveObject,
+  after: string | null,
+  count: number,
+  isSecret: boolean,
+): ColdPage {
+  const rows: [string, Uint8Array][] = [];
   const names = store.names("", {
     after: after ?? undefined,
     first: count + 1,
   });
   let room = PAGE;
   for (const name of names.slice(0, count)) {
-    const value = context.nameOf ? NO_BYTES : store.bytesOf(name) ?? NO_BYTES;
-    if ((room -= name.length + value.length) < 0 && rows.size > 0) break;
-    rows.set(name, value);
+    const value = isSecret ? NO_BYTES : store.bytesOf(name) ?? NO_BYTES;
+    if ((room -= name.length + value.length) < 0 && rows.length > 0) break;
+    rows.push([name, value]);
   }
   return {
-    entries: [{ ...shown(context, key), alarm: replicas.head.alarm, rows }],
-    after: rows.size < names.length ? names[rows.size - 1] ?? null : null,
+    rows,
+    next: rows.length < names.length ? rows.at(-1)?.[0] ?? null : null,
   };
 }
 
@@ -201,12 +285,18 @@ function replaceAll(
 }
 
 function merged(
-  { rules, codec }: TaskContext,
+  { traits: { restore: rules, cold }, codec }: TaskContext,
   object: LiveObject,
   entry: KeyEntry,
 ): KeyEntry {
-  if (!rules) return entry;
-  const rows = rules.merge(entryOf(object).rows, entry.rows, codec);
+  // A backup through an owner of 0.4.0 has the derived rows.
+  const restored = cold
+    ? new Map(entry.rows.entries().filter(([name]) => !isDerived(cold, name)))
+    : entry.rows;
+  if (!rules || (rules.key ?? entry.key) !== entry.key) {
+    return { ...entry, rows: restored };
+  }
+  const rows = rules.merge(entryOf(object).rows, restored, codec);
   // Such an object plans its own alarm when this one fires.
   return { key: entry.key, rows, alarm: rows.size > 0 ? 1 : 0 };
 }

@@ -2,6 +2,7 @@
 import { assert } from "@std/assert";
 import type { KeyedObject, ObjectClass } from "../keyed_object.ts";
 import type { KeyStore } from "../owner/key_store.ts";
+import type { Cluster } from "../tests/_cluster.ts";
 import type { builtIn } from "../traits.ts";
 import type { ColdRows } from "./cold_rows.ts";
 
@@ -25,12 +26,22 @@ export interface Shelf extends KeyedObject {
   names(isReversed?: boolean): string[];
   /** Lets the alarm copy the item `from` to the item `to`. */
   wake(at: number): void;
-  state(): {
-    isPartial: boolean;
-    inMemory: string[];
-    whyNotLong: string | null;
-    size: number;
-  };
+  state(): ShelfState;
+}
+
+/** What the owner has of a shelf. */
+export interface ShelfState {
+  readonly isPartial: boolean;
+  readonly inMemory: string[];
+  readonly whyNotLong: string | null;
+  readonly size: number;
+  /** Number of items that a restore has indexed. */
+  readonly derived: number;
+}
+
+/** Resolves to the state of the shelf of a cluster. */
+export function stateOf(cluster: Cluster): Promise<ShelfState> {
+  return cluster.call("state") as Promise<ShelfState>;
 }
 
 /** The code under test. */
@@ -121,16 +132,17 @@ export function shelfOf(
       this.set("to", this.peek("from"));
     }
 
-    state(): {
-      isPartial: boolean;
-      inMemory: string[];
-      whyNotLong: string | null;
-      size: number;
-    } {
+    state(): ShelfState {
       this.#evict();
       const { isPartial, whyNotLong } = this.#cold;
       const inMemory = [...this.#store.inMemory()].sort();
-      return { isPartial, inMemory, whyNotLong, size: this.#store.size };
+      return {
+        isPartial,
+        inMemory,
+        whyNotLong,
+        size: this.#store.size,
+        derived: this.store.get("count") ?? 0,
+      };
     }
 
     #evict(): void {
@@ -155,10 +167,12 @@ export function shelfOf(
   return parts.builtIn(Shelf, {
     cold: {
       prefixes: ["item/", "x/"],
-      derived: ["x/"],
+      derived: ["x/", "count"],
       maxWhole,
       needs: () => ["item/first"],
-      derive({ cold }, rows) {
+      derive(store, rows) {
+        const { cold } = store;
+        store.set("count", (store.get<number>("count") ?? 0) + rows.size);
         for (const name of rows.keys()) {
           cold?.put(name.replace("item/", "x/"), EMPTY);
         }

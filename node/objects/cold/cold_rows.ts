@@ -1,19 +1,19 @@
 /** The rows of a key that its owner may keep out of memory, as a built-in class uses them. */
-import type { KeyStore, RowChanges } from "../owner/key_store.ts";
+import type { ColdStore } from "./store.ts";
 import { MovedError } from "../replication/quorum.ts";
 import type { Version } from "../wire/object_versions.ts";
-import type { Row } from "../wire/replica.ts";
-import { MAX_SELECTED } from "../wire/selection.ts";
+import type { Row, RowChanges } from "../wire/replica.ts";
+import { MAX_SELECTED } from "../replica/selection.ts";
 import {
   type ColdObject,
   type ColdPage,
   type ColdRange,
   CurrentRows,
 } from "./current_rows.ts";
-import type { ColdContext } from "./load.ts";
+import { type ColdContext, PAGE_BYTES } from "./load.ts";
 import { type Needs, PreparedCalls } from "./prepared_calls.ts";
 import { RowCache } from "./row_cache.ts";
-import { type ColdRules, isCold, isDerived, MARKER } from "./rules.ts";
+import { type ColdLayout, isCold, isDerived, MARKER } from "./rules.ts";
 
 const NOTHING: readonly string[] = [];
 
@@ -35,15 +35,16 @@ export interface ColdFollower {
  * and do not call back.
  */
 export class ColdRows {
-  readonly rules: ColdRules;
+  readonly rules: ColdLayout;
   readonly #object: ColdObject;
   readonly #context: ColdContext;
-  readonly #store: KeyStore;
+  readonly #store: ColdStore;
   readonly #rows: CurrentRows;
   readonly #cache: RowCache;
   readonly #calls: PreparedCalls;
   /** The rows that the constructor of the class needs, and that do not exist. */
   readonly #missing: string[] = [];
+  readonly #watchers = new Set<(changes: RowChanges) => void>();
   #follower: ColdFollower | null = null;
   /** `ending`: all rows are being loaded, so none is evicted. */
   #state: "whole" | "partial" | "ending";
@@ -53,7 +54,7 @@ export class ColdRows {
   constructor(
     object: ColdObject,
     context: ColdContext,
-    rules: ColdRules,
+    rules: ColdLayout,
     { isPartial, rows }: {
       readonly isPartial: boolean;
       readonly rows: readonly Row[];
@@ -131,10 +132,7 @@ export class ColdRows {
       this.#state = "partial";
       throw error;
     }
-    this.#state = "whole";
-    this.#isMarked = false;
-    this.#store.measure();
-    this.#deleteDerived();
+    this.becomeWhole();
     done();
   }
 
@@ -187,6 +185,39 @@ export class ColdRows {
 
   // For the owner
 
+  /** Makes the key whole, as no cold row is missing in memory any more. */
+  becomeWhole(): void {
+    this.#state = "whole";
+    this.#isMarked = false;
+    this.#store.measure();
+    this.#deleteDerived();
+  }
+
+  /** Resolves to those of some rows that exist, each as of a moment during the call. They do not stay in memory. */
+  async read(names: readonly string[]): Promise<Map<string, Uint8Array>> {
+    const found = new Map<string, Uint8Array>();
+    for (let at = 0; at < names.length;) {
+      const some = names.slice(at, at + MAX_SELECTED);
+      for (
+        const [name, value] of await this.#rows.byNames(
+          some,
+          PAGE_BYTES,
+          (rows) => rows,
+        )
+      ) {
+        if (value) found.set(name, value);
+        at++;
+      }
+    }
+    return found;
+  }
+
+  /** Calls back with all changes as they get a version. Returns a function that ends this. */
+  watch(watcher: (changes: RowChanges) => void): () => void {
+    this.#watchers.add(watcher);
+    return () => void this.#watchers.delete(watcher);
+  }
+
   /** Number of calls that wait for rows. */
   get waitingCalls(): number {
     return this.#calls.length;
@@ -218,7 +249,9 @@ export class ColdRows {
   beforeWrite(version: Version): void {
     this.#follower?.beforeWrite?.();
     if (this.isPartial && !this.#isMarked) this.#mark();
-    this.#rows.written(version, this.#store.changes);
+    const { changes } = this.#store;
+    this.#rows.written(version, changes);
+    for (const watcher of this.#watchers) watcher(changes);
   }
 
   /** Returns all changes that may not be committed. Their rows may have left the store. */

@@ -3,19 +3,19 @@
  * made while it answers. So the owner keeps these, and applies them to each answer.
  */
 import { compareText } from "../../storage/sorted_rows.ts";
-import { DATA, type KeyStore, type RowChanges } from "../owner/key_store.ts";
+import type { ColdStore } from "./store.ts";
 import type { KeyReplication } from "../replication/key_replication.ts";
 import { MovedError } from "../replication/quorum.ts";
 import type { Version } from "../wire/object_versions.ts";
-import type { Row } from "../wire/replica.ts";
 import {
-  isInRange,
-  MAX_SELECTED,
+  DATA,
   type NameRange,
-  NO_BYTES,
+  type Row,
+  type RowChanges,
   type Selected,
   type Selection,
-} from "../wire/selection.ts";
+} from "../wire/replica.ts";
+import { isInRange, MAX_SELECTED, NO_BYTES } from "../replica/selection.ts";
 import { type ColdContext, PAGE_BYTES, select } from "./load.ts";
 import { endOf } from "./rules.ts";
 
@@ -23,7 +23,7 @@ import { endOf } from "./rules.ts";
 export interface ColdObject {
   readonly key: string;
   readonly title: string;
-  readonly store: KeyStore;
+  readonly store: ColdStore;
   readonly replicas: Pick<KeyReplication, "hasCommitted">;
   readonly signal: AbortSignal;
   /** Postpones its eviction. */

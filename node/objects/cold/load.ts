@@ -2,17 +2,19 @@
 import type { Codec } from "@devts/protocol";
 import { pause } from "@devts/routing/clock";
 import { compareText } from "../../storage/sorted_rows.ts";
-import { DATA } from "../owner/key_store.ts";
-import { RESULT } from "../owner/results.ts";
 import type { KeyReplicationContext } from "../replication/key_replication.ts";
 import { MovedError } from "../replication/quorum.ts";
-import { type Head, isOk, type Row } from "../wire/replica.ts";
 import {
-  MAX_SELECTED,
+  DATA,
+  type Head,
+  isOk,
+  RESULT,
+  type Row,
   type Selected,
   type Selection,
-} from "../wire/selection.ts";
-import { type ColdRules, endOf, MARKER } from "./rules.ts";
+} from "../wire/replica.ts";
+import { MAX_SELECTED } from "../replica/selection.ts";
+import { type ColdLayout, endOf, MARKER } from "./rules.ts";
 
 /** Length of the values from which a read ends, in bytes. */
 export const PAGE_BYTES = 1_048_576;
@@ -55,7 +57,7 @@ export async function select(
 /** Resolves to the rows of a key that are not cold, and those that its class needs; `null` if it must be loaded whole. */
 export async function loadPartly(
   context: ColdContext,
-  rules: ColdRules,
+  rules: ColdLayout,
   key: string,
   { version: [epoch], size }: Head,
 ): Promise<readonly Row[] | null> {

@@ -1,5 +1,5 @@
 /** Brings cold rows into memory, and keeps them there while a call needs them. */
-import type { KeyStore } from "../owner/key_store.ts";
+import type { ColdStore } from "./store.ts";
 import type { Row } from "../wire/replica.ts";
 import type { CurrentRows } from "./current_rows.ts";
 import { PAGE_BYTES } from "./load.ts";
@@ -16,7 +16,7 @@ export type LoadHandler = (name: string, bytes: Uint8Array) => void;
 
 /** The cold rows in the memory of an owner. */
 export class RowCache {
-  readonly #store: KeyStore;
+  readonly #store: ColdStore;
   readonly #rows: CurrentRows;
   readonly #onLoad: LoadHandler;
   readonly #pins = new Map<string, Pin>();
@@ -25,7 +25,7 @@ export class RowCache {
     null;
   #running: Promise<unknown> = Promise.resolve();
 
-  constructor(store: KeyStore, rows: CurrentRows, onLoad: LoadHandler) {
+  constructor(store: ColdStore, rows: CurrentRows, onLoad: LoadHandler) {
     this.#store = store;
     this.#rows = rows;
     this.#onLoad = onLoad;

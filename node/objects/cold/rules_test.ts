@@ -12,7 +12,7 @@ import { Cluster, TIMEOUT } from "../tests/_cluster.ts";
 import { changeOf } from "../tests/_replica_suite.ts";
 import { builtIn } from "../traits.ts";
 import { isOk } from "../wire/replica.ts";
-import { type Shelf, shelfOf } from "./_shelf.ts";
+import { shelfOf, stateOf } from "./_shelf.ts";
 
 const PARTS = { DiskReplica, OwnedPartition, KeyedObject, builtIn };
 const MODULES = [
@@ -33,10 +33,6 @@ async function longShelf(parts: Parts, maxWhole?: number): Promise<Cluster> {
   // Until its checkpoint, the journal answers in place of the disk.
   await pass(cluster.clock, 61_000);
   return cluster;
-}
-
-function stateOf(cluster: Cluster): Promise<ReturnType<Shelf["state"]>> {
-  return cluster.call("state") as Promise<ReturnType<Shelf["state"]>>;
 }
 
 async function assertIntact(cluster: Cluster): Promise<void> {
@@ -67,6 +63,7 @@ const RULES: Readonly<
         inMemory: ["cold"],
         whyNotLong: null,
         size,
+        derived: 0,
       });
       await assertIntact(cluster);
     },

@@ -2,7 +2,7 @@
 import type { Codec } from "@devts/protocol";
 import { SortedKeys } from "../../common/sorted_keys.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
-import type { Row } from "../wire/replica.ts";
+import { DATA, type Row, type RowChanges } from "../wire/replica.ts";
 import { RESERVED } from "../reserved_rows.ts";
 import type { Sendable } from "../sendable.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
@@ -51,14 +51,8 @@ export interface Store {
   clear(): void;
 }
 
-/** First character of the names of data among all rows of a key. */
-export const DATA = "d";
-
 /** Maximum length of all data of a key, in bytes. A replica gets all of it in one change. */
 export const MAX_DATA = 1_073_741_824;
-
-/** Changed rows by their names; `null` deletes one. */
-export type RowChanges = ReadonlyMap<string, Uint8Array | null>;
 
 /** The object of a key, as its store uses it. */
 export interface StoredObject {

@@ -15,13 +15,12 @@ import {
   type Encoder,
 } from "../wire/encoded_values.ts";
 import type { Version } from "../wire/object_versions.ts";
-import type { Head, Row } from "../wire/replica.ts";
+import { DATA, type Head, RESULT, type Row } from "../wire/replica.ts";
 import { ObjectOutbox, type OutboxContext } from "../outbox/object_outbox.ts";
 import { traitsOf } from "../traits.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
 import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
 import {
-  DATA,
   explainFrozen,
   isKey,
   KeyStore,
@@ -47,13 +46,7 @@ import {
 import { isKeyed } from "./keyed_results.ts";
 import { errorOf, withoutLines } from "./method_errors.ts";
 import { encodeError, encodeResult } from "./replies.ts";
-import {
-  type CallId,
-  type ExpiryOf,
-  keyedId,
-  RESULT,
-  Results,
-} from "./results.ts";
+import { type CallId, type ExpiryOf, keyedId, Results } from "./results.ts";
 import { type Segments, type SegmentsContext, segmentsOf } from "./segments.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
 
@@ -131,6 +124,8 @@ export class LiveObject
   readonly replicas: KeyReplication;
   /** Time of the last call, in ms. */
   used: number;
+  /** Number of backups and restores that keep the object in memory. */
+  retained = 0;
   /** Time of the last call before `onIdle`. */
   #idledAfter = NaN;
   readonly #context: LiveObjectContext;
@@ -275,7 +270,8 @@ export class LiveObject
 
   /** Returns true if the object may be evicted: no replica needs it to catch up. */
   get isIdle(): boolean {
-    return this.isSettled && this.#repeatable === 0 && !this.replicas.isBusy &&
+    return this.isSettled && this.#repeatable + this.retained === 0 &&
+      !this.replicas.isBusy &&
       !this.replicas.isInFlight;
   }
 

@@ -10,7 +10,7 @@ import {
   type Encoded,
   lengthOf,
 } from "../wire/encoded_values.ts";
-import type { Row } from "../wire/replica.ts";
+import { RESULT, type Row } from "../wire/replica.ts";
 import {
   isKeyed,
   KEEP,
@@ -19,8 +19,6 @@ import {
   type StoredResult,
 } from "./keyed_results.ts";
 
-/** First character of the names of results among all rows of a key. */
-export const RESULT = "r";
 /** Length of the numbers in front of a result, and of the length of the name after them, in bytes. */
 const HEADER = 14;
 /** Rows stay in memory for a short time, until the next call of their key, so they share buffers. */

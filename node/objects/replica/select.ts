@@ -3,13 +3,8 @@ import type { BackwardList } from "../../storage/backward_lists.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
 import { compareText } from "../../storage/sorted_rows.ts";
 import type { StoredRow } from "../../storage/types.ts";
-import {
-  type NameRange,
-  NO_BYTES,
-  type Selected,
-  type Selection,
-  takeSelected,
-} from "../wire/selection.ts";
+import { NO_BYTES, takeSelected } from "./selection.ts";
+import type { NameRange, Selected, Selection } from "../wire/replica.ts";
 
 /** Number of rows in the first read by names. Their length is unknown until then. */
 const FIRST_NAMES = 16;

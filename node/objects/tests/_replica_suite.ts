@@ -6,10 +6,10 @@ import {
   isOk,
   type Replica,
   type Row,
+  type Selection,
   type SentChange,
   type Term,
 } from "../wire/replica.ts";
-import type { Selection } from "../wire/selection.ts";
 
 /** One replica, as two owners reach it. */
 export type Owners = readonly [first: Replica, second: Replica];

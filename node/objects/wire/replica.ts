@@ -1,7 +1,6 @@
 /** What an owner asks the hosts that store its keys, and what they answer. */
 import type { Encoded } from "./encoded_values.ts";
 import type { Version } from "./object_versions.ts";
-import type { Selected, Selection } from "./selection.ts";
 
 /** The owner of a partition, as it names itself in all that it asks. */
 export interface Term {
@@ -13,6 +12,13 @@ export interface Term {
   readonly table: number;
 }
 
+/** First character of the names of data, and of results of calls, among all rows of a key. */
+export const DATA = "d";
+export const RESULT = "r";
+
+/** Changed rows of data by their names; `null` deletes one. */
+export type RowChanges = ReadonlyMap<string, Uint8Array | null>;
+
 /** A row of a key; `null` deletes it. */
 export type Row = readonly [name: string, value: Uint8Array | null];
 
@@ -21,6 +27,34 @@ export interface KeyData {
   readonly key: string;
   readonly head: Head;
   readonly rows: readonly Row[];
+}
+
+/**
+ * The names from one up to, but without, another, in the order of their UTF-8. Names that share their first 500
+ * characters may have another order among themselves.
+ */
+export interface NameRange {
+  readonly from: string;
+  readonly to: string;
+  /** A name in the range. Reading continues after it, in its direction. */
+  readonly after?: string | undefined;
+  /** Maximum number of rows. */
+  readonly limit: number;
+  readonly isReversed?: boolean | undefined;
+  readonly isNamesOnly?: boolean | undefined;
+}
+
+/** Rows by their names, or by a range. The result ends with the row whose value brings it to `maxBytes`. */
+export type Selection =
+  & ({ readonly names: readonly string[] } | NameRange)
+  & { readonly maxBytes: number };
+
+/** The first rows of a selection: at least one, unless there are none. */
+export interface Selected {
+  /** For names, each has a row, whose value is `null` if it is missing. */
+  readonly rows: readonly Row[];
+  /** `false` if more rows may follow. */
+  readonly isComplete: boolean;
 }
 
 /** What a host knows of a key without its rows. */
@@ -111,7 +145,7 @@ export interface Replica {
   ): Promise<Answer<readonly Row[]>>;
   /**
    * Returns some rows of a key. They include all acknowledged changes, and each may include later ones. Without
-   * it, keys are always loaded whole.
+   * it, keys are always loaded whole. Only the single replica of a partition is asked, so this never travels.
    */
   readonly select?:
     | ((

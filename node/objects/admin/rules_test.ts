@@ -1,0 +1,414 @@
+/** The rules of backups and restores of large keys, each with a planted fault that its test must find. */
+import { msgpackr } from "@devts/protocol/msgpackr";
+import { assert, assertEquals, assertLess, assertRejects } from "@std/assert";
+import {
+  importMutant,
+  type Mutation,
+} from "../../coordination/tests/_mutant.ts";
+import { shelfOf, stateOf } from "../cold/_shelf.ts";
+import { KeyedObject } from "../keyed_object.ts";
+import { OwnedPartition } from "../owner/partition.ts";
+import type { Freeze } from "../placement/freeze.ts";
+import { withHost } from "../placement/table.ts";
+import { DiskReplica } from "../replica/disk_replica.ts";
+import { Cluster } from "../tests/_cluster.ts";
+import { builtIn, type Traits, traitsOf } from "../traits.ts";
+import { Exports } from "./exports.ts";
+import {
+  decodeResult,
+  decodeTask,
+  encodeResult,
+  encodeTask,
+  type Task,
+  type TaskResult,
+} from "./messages.ts";
+import { applyPiece, type KeyPiece, PIECE } from "./pieces.ts";
+import { runTask } from "./tasks.ts";
+
+const PARTS = {
+  DiskReplica,
+  OwnedPartition,
+  KeyedObject,
+  builtIn,
+  traitsOf,
+  runTask,
+  Exports,
+};
+const MODULES = [
+  "disk_replica.ts",
+  "partition.ts",
+  "keyed_object.ts",
+  "traits.ts",
+  "tasks.ts",
+  "exports.ts",
+];
+type Parts = typeof PARTS;
+
+const HOST = "a#1";
+const codec = msgpackr();
+/** Forty of these items fill four pieces. */
+const LARGE = "x".repeat(100_000);
+const NAMES = Array.from({ length: 40 }, (_, i) => `${i + 10}`);
+
+/** The owner of a shelf, as a tool reaches it. */
+class Owner {
+  readonly cluster: Cluster;
+  traits: Traits;
+  #freeze: Freeze | undefined;
+  readonly #parts: Parts;
+  readonly #exports: Exports;
+
+  private constructor(parts: Parts, cluster: Cluster, traits: Traits) {
+    this.#parts = parts;
+    this.cluster = cluster;
+    this.traits = traits;
+    this.#exports = new parts.Exports(cluster.clock);
+    this.failOver();
+  }
+
+  /** Starts one whose shelf has these items, and is partly loaded if there are any. */
+  static async of(parts: Parts, names: readonly string[] = []): Promise<Owner> {
+    const Class = shelfOf(parts, 2 * PIECE);
+    const cluster = await Cluster.start(parts, Class);
+    const owner = new Owner(parts, cluster, parts.traitsOf(Class) ?? {});
+    if (names.length > 0) await cluster.call("grow");
+    for (const name of names) await cluster.call("add", name, LARGE);
+    return owner;
+  }
+
+  failOver(): void {
+    this.cluster.failOver(HOST).owner.isFrozen = this.#freeze !== undefined;
+  }
+
+  enter(stage?: Freeze["stage"]): void {
+    this.#freeze = stage && { stage, id: "1" };
+    this.failOver();
+  }
+
+  async run(task: Task): Promise<TaskResult> {
+    const freeze = this.#freeze;
+    const empty = {
+      id: "",
+      number: 1,
+      copies: 1,
+      hosts: [],
+      partitions: [],
+      freeze,
+    };
+    const context = {
+      own: this.cluster.owner,
+      table: { current: withHost(empty, HOST, 1) },
+      codec,
+      traits: this.traits,
+      exports: this.#exports,
+      nameOf: null,
+    };
+    const received = decodeTask(encodeTask({ ...task, freeze }));
+    return decodeResult(
+      encodeResult(
+        await this.cluster.wait(this.#parts.runTask(context, received)),
+      ),
+    );
+  }
+
+  async piece(count: number): Promise<KeyPiece> {
+    const { piece } = await this.run({ kind: "export", name: "tool", count });
+    assert(piece);
+    return piece;
+  }
+
+  /** Reads the shelf, and calls back after each piece but the last. */
+  async export(
+    between?: (piece: KeyPiece) => Promise<unknown>,
+  ): Promise<KeyPiece[]> {
+    const pieces: KeyPiece[] = [];
+    for (;;) {
+      const piece = await this.piece(pieces.length);
+      assertEquals(piece.number, pieces.length);
+      pieces.push(piece);
+      if (piece.isLast) return pieces;
+      await between?.(piece);
+    }
+  }
+
+  /** Restores the shelf, and calls back after each task. */
+  async restore(
+    pieces: readonly KeyPiece[],
+    after?: (task: Task) => unknown,
+  ): Promise<void> {
+    const run = async (task: Task): Promise<boolean> => {
+      const result = await this.run(task);
+      await after?.(task);
+      return result.after !== null;
+    };
+    this.enter("clearing");
+    while (await run({ kind: "clear" }));
+    this.enter("loading");
+    for (const piece of pieces) await run({ kind: "piece", piece });
+    while (await run({ kind: "derive", name: "lobby" }));
+    this.enter();
+  }
+}
+
+/** Returns the items of a backup, with the first character of each value. */
+function itemsOf(pieces: readonly KeyPiece[]): Record<string, unknown> {
+  const rows = new Map<string, Uint8Array>();
+  for (const piece of pieces) applyPiece(rows, piece);
+  return Object.fromEntries(
+    [...rows].map(([name, value]) => [name, String(codec.decode(value))[0]]),
+  );
+}
+
+function items(names: readonly string[]): Record<string, string> {
+  return Object.fromEntries(names.map((name) => [`item/${name}`, "x"]));
+}
+
+/** Returns a backup during which the first item was deleted, and the second one changed. */
+async function changedBackup(parts: Parts): Promise<KeyPiece[]> {
+  const source = await Owner.of(parts, NAMES);
+  return await source.export(async ({ number }) => {
+    if (number !== 1) return;
+    await source.cluster.call("set", "10", null);
+    await source.cluster.call("set", "11", "new");
+    await source.cluster.call("set", "49", "new");
+  });
+}
+
+const RULES: Readonly<
+  Record<
+    string,
+    { check(parts: Parts): Promise<void>; readonly fault: Mutation }
+  >
+> = {
+  "a backup of a partly loaded key is a snapshot, without derived rows": {
+    async check(parts) {
+      const pieces = await changedBackup(parts);
+      assertEquals(itemsOf(pieces), {
+        ...items(NAMES.slice(1)),
+        "item/11": "n",
+        "item/49": "n",
+      });
+      for (const { rows } of pieces) assertLess(rows.size, 13);
+    },
+    fault: {
+      file: "key_export.ts",
+      code: "log.scanned = next ?? endOf(prefix);",
+      fault: "",
+    },
+  },
+  "a backup begins a key again if its changes outrun it": {
+    async check(parts) {
+      const source = await Owner.of(parts, NAMES);
+      await source.piece(0);
+      for (let i = 0; i < 170; i++) {
+        await source.cluster.call("add", `0${i}`, LARGE);
+      }
+      await assertRejects(() => source.piece(1));
+      assertEquals((await source.piece(1)).number, 0);
+    },
+    fault: {
+      file: "key_export.ts",
+      code: "this.#hasOverflowed = true;",
+      fault: "",
+    },
+  },
+  "a repeated request gets the same piece, and the next owner begins again": {
+    async check(parts) {
+      const source = await Owner.of(parts, NAMES);
+      await source.piece(0);
+      assertEquals(await source.piece(1), await source.piece(1));
+      source.failOver();
+      assertEquals((await source.piece(2)).number, 0);
+    },
+    fault: {
+      file: "exports.ts",
+      code: "number === one.number + 1",
+      fault: "number >= one.number",
+    },
+  },
+  "a key stays in memory while a backup reads it": {
+    async check(parts) {
+      const source = await Owner.of(parts, NAMES);
+      const { cluster } = source;
+      const pieces = await source.export(() =>
+        cluster.wait(cluster.owner.clean(Infinity))
+      );
+      assertEquals(itemsOf(pieces), items(NAMES));
+      await source.run({ kind: "export", name: "tool", after: "lobby" });
+      await cluster.forget();
+    },
+    fault: { file: "live_object.ts", code: " + this.retained", fault: "" },
+  },
+  "pending data is added to the rows as they are at the end": {
+    async check(parts) {
+      const source = await Owner.of(parts, NAMES);
+      const read = async (need: (name: string) => void) => {
+        const names = ["item/10", "item/11", "item/new"];
+        names.forEach(need);
+        await source.cluster.send("set", "11", null);
+        const pending = names.map((name) =>
+          [name, codec.encode("pending")] as const
+        );
+        return (rows: KeyPiece["rows"]) => new Map([...pending, ...rows]);
+      };
+      source.traits = { ...source.traits, pending: { key: "lobby", read } };
+      assertEquals(itemsOf(await source.export()), {
+        ...items(NAMES),
+        "item/11": "p",
+        "item/new": "p",
+      });
+    },
+    fault: {
+      file: "key_export.ts",
+      code: "await cold.read([...needed])",
+      fault: "new Map()",
+    },
+  },
+  "a restore counts no row twice, although each task is repeated by the next owner":
+    {
+      async check(parts) {
+        const pieces = await changedBackup(parts);
+        const [calm, target] = [await Owner.of(parts), await Owner.of(parts)];
+        await calm.restore(pieces);
+        await target.restore(pieces, async (task) => {
+          target.failOver();
+          await target.run(task);
+        });
+        const state = await stateOf(target.cluster);
+        assertEquals(state, await stateOf(calm.cluster));
+        assertEquals([state.isPartial, state.derived], [true, 39]);
+        assertEquals(await target.cluster.call("names"), NAMES.slice(1));
+        assertEquals(await target.cluster.call("get", "11"), "new");
+      },
+      fault: {
+        file: "key_import.ts",
+        code: "if (piece.number < progress.pieces) return;",
+        fault: "",
+      },
+    },
+  "a restore keeps no cold row in memory": {
+    async check(parts) {
+      const target = await Owner.of(parts);
+      await target.restore(await changedBackup(parts), async () => {
+        const { store } = await target.cluster.wait(
+          target.cluster.owner.load("lobby"),
+        );
+        assertLess([...store.inMemory()].length, 4);
+      });
+    },
+    fault: {
+      file: "key_import.ts",
+      code: "evictAll(object, object.store.cold);",
+      fault: "",
+    },
+  },
+  "a restore deletes the rows that are not in memory": {
+    async check(parts) {
+      const target = await Owner.of(parts, ["old"]);
+      await target.restore(await changedBackup(parts));
+      assertEquals(await target.cluster.call("names"), NAMES.slice(1));
+      assertEquals(await target.cluster.call("get", "old"), null);
+    },
+    fault: { file: "key_import.ts", code: "cold.remove(name, 0);", fault: ";" },
+  },
+  "a restore into several replicas keeps the key whole": {
+    async check(parts) {
+      const target = await Owner.of(parts);
+      target.cluster.whyNotPartial = "it has three replicas";
+      await target.restore(await changedBackup(parts));
+      const { isPartial, inMemory } = await stateOf(target.cluster);
+      assertEquals([isPartial, inMemory], [
+        false,
+        Object.keys(items(NAMES.slice(1))),
+      ]);
+    },
+    fault: {
+      file: "key_import.ts",
+      code: "isFirst && cold?.whyNotLong === null",
+      fault: "isFirst",
+    },
+  },
+  "a tool of 0.4.0 gets a partly loaded key whole, unless that is too large": {
+    async check(parts) {
+      const source = await Owner.of(parts, NAMES.slice(0, 15));
+      const { entries } = await source.run({ kind: "export" });
+      assertEquals(entries.map(({ rows }) => rows.size), [15]);
+      for (const name of NAMES.slice(15)) {
+        await source.cluster.call("add", name, LARGE);
+      }
+      await assertRejects(
+        () => source.run({ kind: "export" }),
+        RangeError,
+        "use devts 0.5.0",
+      );
+    },
+    fault: {
+      file: "tasks.ts",
+      code: "size > (cold?.maxWhole ?? 0)",
+      fault: "false",
+    },
+  },
+  "the key that names the others is read first, with its pending data, and the others in rising order":
+    {
+      async check(parts) {
+        const source = await Owner.of(parts);
+        const { cluster } = source;
+        for (const key of ["a", "m", "z"]) {
+          await cluster.wait(
+            Promise.resolve(cluster.reply(key, "add", "one", key)),
+          );
+        }
+        const add = (rows: KeyPiece["rows"]): KeyPiece["rows"] =>
+          new Map([...rows, ["more", codec.encode(1)]]);
+        source.traits = {
+          pending: { key: "m", read: () => Promise.resolve(add) },
+        };
+        const first = await source.run({ kind: "export", name: "tool" });
+        const rest = await source.run({
+          kind: "export",
+          name: "tool",
+          after: first.after,
+        });
+        assertEquals(
+          [first, rest].map(({ entries }) =>
+            entries.map(({ key, rows }) => key + rows.size).sort()
+          ),
+          [["m2"], ["a1", "z1"]],
+        );
+      },
+      fault: { file: "tasks.ts", code: "key === main ? null : ", fault: "" },
+    },
+};
+
+for (const [name, { check, fault }] of Object.entries(RULES)) {
+  Deno.test(`${name}, and the test finds it if not`, async () => {
+    await check(PARTS);
+    const parts = await importMutant(
+      { ...fault, folder: "../../objects/" },
+      ...MODULES,
+    );
+    // The same modules, with one change.
+    await assertRejects(() => check(parts as Parts));
+  });
+}
+
+Deno.test("tools page through the rows of a partly loaded key, and find that it has data", async () => {
+  const source = await Owner.of(PARTS, ["a", "b"]);
+  const page = await source.run({
+    kind: "rows",
+    name: "lobby",
+    after: "cold",
+    count: 2,
+  });
+  assertEquals([...page.entries[0]?.rows.keys() ?? []], ["item/a", "item/b"]);
+  assertEquals(page.after, "item/b");
+  const isEmpty = (names: readonly string[]): boolean =>
+    !names.includes("item/b");
+  source.traits = {
+    ...source.traits,
+    restore: { isEmpty, merge: (_, rows) => rows },
+  };
+  assertEquals((await source.run({ kind: "probe" })).entries.length, 1);
+  await source.cluster.call("set", "b", null);
+  assertEquals((await source.run({ kind: "probe" })).entries.length, 0);
+});
