@@ -50,6 +50,7 @@ import {
   rulesOf,
   WORK_OPTIONS,
 } from "./options.ts";
+import { Feed } from "./client/feed.ts";
 import { QueueOutbox } from "./client/queue_outbox.ts";
 import { decode, Payloads } from "../attempts/payloads.ts";
 import { type Queue, queueClass } from "./owner/queue.ts";
@@ -225,6 +226,14 @@ function newId(now: number): string {
   }`;
 }
 
+function isIterable<T>(
+  items: Iterable<T> | AsyncIterable<T>,
+): items is Iterable<T> {
+  // JavaScript code may pass anything.
+  return typeof (items as Partial<Iterable<T>> | null)?.[Symbol.iterator] ===
+    "function";
+}
+
 class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
   readonly metrics = new AttemptMetrics();
   readonly tracer: Tracer | null;
@@ -363,26 +372,32 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
 
   addMany(
     inputs: Iterable<JobInput<T>>,
+    options?: Pick<AddOptions, "transaction">,
+  ): Promise<string[]>;
+  addMany(
+    inputs: AsyncIterable<JobInput<T>>,
+    options?: Pick<AddOptions, "transaction">,
+  ): Promise<number>;
+  addMany(
+    inputs: Iterable<JobInput<T>> | AsyncIterable<JobInput<T>>,
     options: Pick<AddOptions, "transaction"> = {},
-  ): Promise<string[]> {
+  ): Promise<string[] | number> {
     return this.#scope.forProgram(
       this.#traced(() => this.#addMany(inputs, options)),
     );
   }
 
   async #addMany(
-    inputs: Iterable<JobInput<T>>,
+    inputs: Iterable<JobInput<T>> | AsyncIterable<JobInput<T>>,
     options: Pick<AddOptions, "transaction">,
-  ): Promise<string[]> {
+  ): Promise<string[] | number> {
     const what = `Cannot add jobs to "${this.name}": `;
     const outbox = hasTransaction(what, options) ? this.#outboxFor(what) : null;
-    warnOfUnknown(this.#scope.logger, options, ADD_MANY_OPTIONS);
+    const { clock, logger } = this.#scope;
+    warnOfUnknown(logger, options, ADD_MANY_OPTIONS);
     let followsOutbox = false;
     const form = "pass an array such as [{ data, id }]";
-    if (typeof inputs?.[Symbol.iterator] !== "function") {
-      throw new TypeError(what + form);
-    }
-    const all = Array.from(inputs, (input, at) => {
+    const encode = (input: JobInput<T>, at: number): NewJob => {
       if (typeof input !== "object" || input === null || !("data" in input)) {
         throw new TypeError(`${what}item ${at} has no data; ${form}`);
       }
@@ -392,26 +407,48 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
         );
       }
       followsOutbox ||= this.#followsOutbox(input);
-      warnOfUnknown(this.#scope.logger, input, INPUT_FIELDS);
+      warnOfUnknown(logger, input, INPUT_FIELDS);
       return this.#newJob(
         `Cannot add item ${at} to "${this.name}": `,
         input.data,
         input,
       );
-    });
-    for (let count = 0; count < all.length;) {
-      const batch = this.#adder.cut(all, count);
+    };
+    const send = async (
+      batch: readonly NewJob[],
+      ifFull: string,
+    ): Promise<void> => {
       if (outbox) await outbox.add(options.transaction, batch);
       else if (!await this.#adder.add(batch, followsOutbox)) {
-        const added = count === 0 ? "none was" : `the first ${count} were`;
-        throw new JobError(
-          batch[0]?.id ?? "",
-          `${what}${QUEUE_FULL}; of ${all.length} jobs, ${added} added`,
-        );
+        const why = QUEUE_FULL;
+        throw new JobError(batch[0]?.id ?? "", `${what}${why}; ${ifFull}`);
       }
+      if (batch.some(({ delay }) => delay === 0)) this.#expectWorkers();
+    };
+    if (!isIterable(inputs)) {
+      if (typeof inputs?.[Symbol.asyncIterator] !== "function") {
+        throw new TypeError(what + form);
+      }
+      return await new Feed({
+        clock,
+        maxLength: this.#parts.payloads.max,
+        encode,
+        send: (batch, count) =>
+          send(
+            batch,
+            count === 0
+              ? "no job was added"
+              : `the first ${count} jobs were added`,
+          ),
+      }).addAll(inputs);
+    }
+    const all = Array.from(inputs, encode);
+    for (let count = 0; count < all.length;) {
+      const batch = this.#adder.cut(all, count);
+      const added = count === 0 ? "none was" : `the first ${count} were`;
+      await send(batch, `of ${all.length} jobs, ${added} added`);
       count += batch.length;
     }
-    if (all.some(({ delay }) => delay === 0)) this.#expectWorkers();
     return all.map(({ id }) => id);
   }
 

@@ -279,6 +279,17 @@ export interface Jobs<T, R> {
    */
   add(data: T, options?: AddOptions): Promise<string>;
   /**
+   * Adds the jobs of an async iterable, such as a cursor, in order and in constant memory. Resolves to their number.
+   * If the source throws, or an item is invalid, all earlier ones are added first. A failure closes the source. Only
+   * a transaction makes the call atomic; an open cursor must not occupy its connection.
+   *
+   * @throws {JobError} If the queue is full. Its `id` is that of the first job that was not added.
+   */
+  addMany(
+    jobs: AsyncIterable<JobInput<T>>,
+    options?: Pick<AddOptions, "transaction">,
+  ): Promise<number>;
+  /**
    * Adds jobs in order, and resolves to their ids. Up to 1,000 jobs with 0.5 MiB are added atomically: all
    * or none. More take several commits, so give them ids, and repeat the call if it rejects. In a transaction,
    * any number is atomic.

@@ -213,6 +213,50 @@ Deno.test("postgres()", async (test) => {
     );
   });
 
+  await test.step("find_job returns the row of the view, and an async iterable is added", async () => {
+    const schema = database.newSchema();
+    await using server = await serve(source, { schema });
+    const ids = ["done", "runs", "a\x01'b"];
+    const inputs = ids.map((id, at) => ({
+      data: id,
+      id,
+      delay: at === 2 ? 1e7 : 0,
+    }));
+    assertEquals(await server.mails.addMany(ReadableStream.from(inputs)), 3);
+    const [started, released] = [
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<string>(),
+    ];
+    server.mails.work((id) =>
+      id === "done" ? "sent" : (started.resolve(), released.promise)
+    );
+    await Promise.all([started.promise, server.mails.result("done")]);
+    await database.sql(
+      `select ${schema}.add_job('shop', 'other', '1', 'runs')`,
+    );
+    const find = (queue: string, id: string): Promise<unknown> =>
+      database.sql(
+        `select state, result from ${schema}.find_job('shop', '${queue}', '${
+          id.replace("'", "''")
+        }')`,
+      );
+    const found = await Promise.all(
+      [...ids, "none"].map((id) => find("mails", id)),
+    );
+    const rest = await database.sql(
+      `table ${schema}.jobs except select found.* from unnest(array['done', 'runs']) wanted, ${schema}.find_job('shop', 'mails', wanted) found`,
+    );
+    released.resolve("");
+    assertEquals([...found, await find("other", "runs"), rest.length], [
+      [{ state: "done", result: "sent" }],
+      [{ state: "running", result: null }],
+      [{ state: "waiting", result: null }],
+      [],
+      [{ state: "outbox", result: null }],
+      2,
+    ]);
+  });
+
   await test.step("the view of objects shows rows as JSON", async () => {
     const schema = database.newSchema();
     await using server = await serve(source, { schema });

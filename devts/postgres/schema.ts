@@ -9,6 +9,7 @@ import { BACKUP } from "./migrations/002_backup.ts";
 import { INSTANCES } from "./migrations/002_instances.ts";
 import { ADDING_FUNCTIONS, OUTBOX } from "./migrations/002_outbox.ts";
 import { SHARING } from "./migrations/002_sharing.ts";
+import { JOBS } from "./migrations/003_jobs.ts";
 import { SELECT } from "./migrations/003_select.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
@@ -20,7 +21,7 @@ interface Migration {
 
 // The check of the stamp comes first: it limits how long the statement waits for locks.
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
-const THIRD: readonly Part[] = [SELECT];
+const THIRD: readonly Part[] = [SELECT, JOBS];
 
 /** Migration N is at index N - 1. A released one never changes. */
 const MIGRATIONS: readonly Migration[] = [

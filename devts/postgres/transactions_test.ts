@@ -123,7 +123,10 @@ Deno.test({
         stack.defer(async () => void await close());
         const add = async (transaction: PostgresTransaction): Promise<void> => {
           await mails.add(data, { id: "$1?'", transaction });
-          await mails.addMany([{ data: 1 }, { data: 2 }], { transaction });
+          await mails.addMany([{ data: 1 }], { transaction });
+          await mails.addMany(ReadableStream.from([{ data: 2 }]), {
+            transaction,
+          });
         };
         const stored = (): Promise<unknown[]> =>
           Array.fromAsync(mails.list("waiting"), (job) => job.data);

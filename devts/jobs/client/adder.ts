@@ -12,7 +12,7 @@ import type { QueueClient } from "./queue_client.ts";
 import type { QueueOutbox } from "./queue_outbox.ts";
 
 /** Maximum number of jobs in a call. */
-const MAX_JOBS = 1_000;
+export const MAX_JOBS = 1_000;
 /** Maximum size of the jobs that wait on this node, in bytes. Each counts as a thousandth of a call at least. */
 const MAX_WAITING = 256 * 2 ** 20;
 /** Number of jobs that an owner of 0.3.0 gets at a time, each in a call of its own. */
