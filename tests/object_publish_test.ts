@@ -143,7 +143,6 @@ Deno.test("items wait for room in a full queue across a restart, apart from the 
     }
     await using shop = open();
     const sent = sentOf(shop);
-    await shop.concerts.ready;
     await clock.advance(HOUR - 1);
     assertEquals(sent, seats(5));
     const concert = shop.concerts.get("opera");

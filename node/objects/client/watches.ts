@@ -184,6 +184,13 @@ export class Watches {
     return this.#audiences.size;
   }
 
+  /** `true` while a watcher waits for its state, and so would miss an event. */
+  get isStarting(): boolean {
+    return this.#watches.values().some(({ waiting, isFailing }) =>
+      waiting.size > 0 && !isFailing
+    );
+  }
+
   /** Calls back with the state of a key and its events. */
   watch(key: string, handler: PositionHandler): Disposable {
     const watcher: Watcher = { handler, at: null };
