@@ -38,6 +38,24 @@ Deno.test("the replica in PostgreSQL", async (test) => {
     await backend.close("");
   });
 
+  await test.step("returns a key above 1 GiB only in parts", async () => {
+    const backend = await database.backend(database.newSchema());
+    const replica = backend.replica("n", "a", signal);
+    await replica.seal(FIRST, true);
+    await write(
+      replica,
+      changeOf(FIRST, "k", null, 1, { da: "" }, { size: 5e9 }),
+    );
+    assertEquals(await replica.rows(FIRST, "k", [1, 1], ""), { above: 1 });
+    assertEquals(
+      await replica.select?.(FIRST, "k", { names: ["da"], maxBytes: 1 }),
+      {
+        ok: { rows: [["da", new Uint8Array(0)]], isComplete: true },
+      },
+    );
+    await backend.close("");
+  });
+
   await test.step("ignores an abandoned write that arrives after its key was deleted", async () => {
     let late: (() => Promise<unknown>) | undefined;
     const backend = await database.backend(

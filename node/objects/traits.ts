@@ -9,12 +9,6 @@ import type { KeyStore } from "./owner/key_store.ts";
 export interface RestoreRules {
   /** The only key that `merge` applies to. Without it, all are. */
   readonly key?: string;
-  /** For a class with cold rows: how large a key may be that must be whole in memory. */
-  readonly backlog?: {
-    readonly max: number;
-    /** Returns the number that `max` limits, for the rows of a partly loaded key that are not cold. */
-    of(hot: Rows, codec: Codec): number;
-  };
   /** Returns true if a key with these rows holds nothing that a restore could lose. */
   isEmpty(names: readonly string[]): boolean;
   /** Returns the rows that a restore stores in place of the present ones. It is idempotent. It may not get cold rows. */

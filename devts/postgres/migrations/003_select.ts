@@ -39,6 +39,15 @@ begin
   return json_build_array(fences_of(a), json_build_array(json_build_array(coalesce(_rows, '[]'),
     case when _limit is null then _count = jsonb_array_length(a->'names') else _count < _limit and coalesce(_size, 0) < _max end)));
 end $$;
+
+-- Only a partly loaded key exceeds 1 GiB. A server of 0.4.0 would run out of memory, and so stop all its features.
+create function bounded_page(a jsonb) returns json language plpgsql as $$ begin
+  if (select size > 1073741824 from keys where id = key_id(a->>'feature', a->>'key')) then
+    raise program_limit_exceeded using message = format(
+      'the queue %s is too long for this version of devts. Upgrade this server to 0.5.0', a->>'feature');
+  end if;
+  return page(a);
+end $$;
 `,
-  operations: { select: "select_rows(a)" },
+  operations: { select: "select_rows(a)", page: "bounded_page(a)" },
 };

@@ -120,7 +120,7 @@ async function* exportPartial(
 
 /** Takes the snapshot: returns the rows that were not scanned, and the last changes of the others, once committed. */
 async function finish(
-  { own, codec, traits: { pending, restore } }: TaskContext,
+  { own, traits: { pending } }: TaskContext,
   object: LiveObject,
   cold: ColdRows,
   log: ChangeLog,
@@ -156,7 +156,7 @@ async function finish(
     hot,
     changes,
     alarm,
-    backlog: restore?.backlog?.of(known, codec) ?? 0,
+    backlog: rules.backlog?.of((name) => known.get(name)) ?? 0,
   };
 }
 

@@ -151,7 +151,7 @@ export class AdminService {
     const without = internals.nodesWithout("m");
     const { cold, restore } = traitsOf(feature.Class) ?? {};
     const why = cold && feature.whyNotLong();
-    const backlog = Math.min(restore?.backlog?.max ?? Infinity, 2 ** 47);
+    const backlog = Math.min(cold?.backlog?.max ?? Infinity, 2 ** 47);
     return {
       name: scope.name,
       table: current?.id ?? "",

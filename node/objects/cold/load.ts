@@ -14,7 +14,7 @@ import {
   type Selection,
 } from "../wire/replica.ts";
 import { MAX_SELECTED } from "../replica/selection.ts";
-import { type ColdLayout, endOf, MARKER } from "./rules.ts";
+import { type ColdLayout, endOf, MARKER, whyTooLarge } from "./rules.ts";
 
 /** Length of the values from which a read ends, in bytes. */
 export const PAGE_BYTES = 1_048_576;
@@ -63,8 +63,6 @@ export async function loadPartly(
 ): Promise<readonly Row[] | null> {
   const { quorum, limits, codec } = context;
   if (size === 0 || !quorum.canSelect) return null;
-  // A key that is too large keeps its replica, and must go on working.
-  if (limits.whyNotPartial() !== null && size <= rules.maxWhole) return null;
   const [marker] = await byNames(context, key, [MARKER]);
   if (!marker?.[1] || codec.decode(marker[1]) !== epoch) return null;
   const cold = rules.prefixes.map((name) => DATA + name).sort(compareText);
@@ -88,7 +86,9 @@ export async function loadPartly(
     );
     rows = await byNames(context, key, needed);
   }
-  return all;
+  if (limits.whyNotPartial() === null) return all;
+  // A key that is too large keeps its replica, and must go on working.
+  return whyTooLarge(rules, size, (name) => data.get(name)) ? all : null;
 }
 
 async function between(

@@ -7,6 +7,9 @@ export const MARKER = "cold";
 /** Name of the row that says how far a restore has come. */
 export const RESTORED = "restored";
 
+/** Returns the value of a row, if it exists. */
+export type BytesOf = (name: string) => Uint8Array | null | undefined;
+
 /** Says which rows of a partly loaded key are in memory. */
 export interface ColdLayout {
   /** Prefixes of the rows that a partial load skips. Each ends with a slash, and none begins with another. */
@@ -15,6 +18,12 @@ export interface ColdLayout {
   readonly derived: readonly string[];
   /** Length up to which a partly loaded key may be loaded whole, as for more replicas, in bytes. */
   readonly maxWhole: number;
+  /** A further limit of such a key, on the number of its jobs. */
+  readonly backlog?: {
+    readonly max: number;
+    /** Returns the number that `max` limits, by the rows that are not cold. */
+    of(bytesOf: BytesOf): number;
+  };
   /** Returns the cold rows that the constructor needs. It is asked again with these, until it names no further one. */
   needs(loaded: ReadonlyMap<string, Uint8Array>): Iterable<string>;
 }
@@ -28,6 +37,22 @@ export function isCold({ prefixes }: ColdLayout, name: string): boolean {
 export function isDerived({ derived }: ColdLayout, name: string): boolean {
   return name === MARKER || name === RESTORED ||
     derived.some((prefix) => name.startsWith(prefix));
+}
+
+/** Says why a partly loaded key may not be loaded whole, as the rest of a sentence about it; otherwise `null`. */
+export function whyTooLarge(
+  { maxWhole, backlog }: ColdLayout,
+  size: number,
+  bytesOf: BytesOf,
+): string | null {
+  const count = backlog?.of(bytesOf) ?? 0;
+  if (backlog && count > backlog.max) {
+    return `has ${count} jobs in one state, and several replicas hold ${backlog.max}`;
+  }
+  const mib = (size: number): string => `${Math.ceil(size / 2 ** 20)} MiB`;
+  return size > maxWhole
+    ? `takes ${mib(size)}, and several replicas hold ${mib(maxWhole)}`
+    : null;
 }
 
 /** Returns the prefixes of the cold rows that a backup has, in order. */

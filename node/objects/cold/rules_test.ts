@@ -312,8 +312,8 @@ const RULES: Readonly<
     },
     fault: {
       file: "load.ts",
-      code: "limits.whyNotPartial() !== null &&",
-      fault: "false &&",
+      code: "limits.whyNotPartial() === null",
+      fault: "true",
     },
   },
   "a key that is too large for further replicas goes on without them": {
@@ -322,10 +322,10 @@ const RULES: Readonly<
       cluster.whyNotPartial = "it moves";
       const { owner } = cluster.failOver(HOST);
       assertEquals(await cluster.wait(owner.prepareMove()), false);
-      assertMatch(owner.whyNotMoving ?? "", /^Shelf "lobby" takes 1 MiB/);
+      assertMatch(owner.whyTooLarge ?? "", /^Shelf "lobby" takes 1 MiB/);
       assertEquals((await stateOf(cluster)).whyNotLong, null);
     },
-    fault: { file: "load.ts", code: " && size <= rules.maxWhole", fault: "" },
+    fault: { file: "load.ts", code: "? all : null;", fault: "? null : null;" },
   },
   "a key that becomes short is whole again, with the changes of that time": {
     async check(parts) {

@@ -6,6 +6,7 @@ import { pause } from "@devts/routing/clock";
 import { inParallel } from "../../common/in_parallel.ts";
 import { SCANNED } from "../keyed_object.ts";
 import { loadPartly } from "../cold/load.ts";
+import { whyTooLarge } from "../cold/rules.ts";
 import { traitsOf } from "../traits.ts";
 import type { KeySize } from "../counters.ts";
 import {
@@ -272,9 +273,7 @@ export class OwnedPartition {
   /** Changes the hosts. */
   configure(hosts: Hosts): void {
     // Its rows cannot be sent to another replica. The next epoch loads it whole.
-    if (this.#objects.values().some(({ isPartial }) => isPartial)) {
-      return this.quorum.lose();
-    }
+    if (this.hasPartialKey) return this.quorum.lose();
     const before = this.quorum.members;
     this.quorum.configure(hosts);
     this.#live.missing.follow(before);
@@ -284,7 +283,7 @@ export class OwnedPartition {
 
   /**
    * Resolves to true if all keys are whole in memory when they are loaded, as further replicas need that. If a key
-   * is partly loaded, the epoch ends, or {@linkcode whyNotMoving} says that the key is too large.
+   * is partly loaded, the epoch ends, or {@linkcode whyTooLarge} says that the key is too large.
    */
   async prepareMove(): Promise<boolean> {
     const rules = traitsOf(this.#context.Class)?.cold;
@@ -293,24 +292,29 @@ export class OwnedPartition {
     for (const key of this.#objects.size > 0 ? [] : await this.keys("", "")) {
       await this.load(key);
     }
-    const partial = this.#objects.values().find(({ isPartial }) => isPartial);
-    if (partial && this.whyNotMoving === null) this.quorum.lose();
-    return !partial;
+    if (!this.hasPartialKey) return true;
+    if (this.whyTooLarge === null) this.quorum.lose();
+    return false;
   }
 
-  /** Names a key in memory that is too large for further replicas; `null` if there is none. */
-  get whyNotMoving(): string | null {
-    const { maxWhole } = traitsOf(this.#context.Class)?.cold ?? {};
-    if (maxWhole === undefined) return null;
-    const large = this.#objects.values().find(({ isPartial, store }) =>
-      isPartial && store.size > maxWhole
-    );
-    const mib = (size: number): string => `${Math.ceil(size / 2 ** 20)} MiB`;
-    return large
-      ? `${large.title} takes ${mib(large.store.size)}, and only up to ${
-        mib(maxWhole)
-      } can be copied to another server`
-      : null;
+  /** `true` if an object in memory has only some of its rows there. */
+  get hasPartialKey(): boolean {
+    return traitsOf(this.#context.Class)?.cold !== undefined &&
+      this.#objects.values().some(({ isPartial }) => isPartial);
+  }
+
+  /** Names a partly loaded key that cannot be loaded whole; `null` if there is none. */
+  get whyTooLarge(): string | null {
+    for (const { isPartial, store, title } of this.#objects.values()) {
+      const why = isPartial && store.cold &&
+        whyTooLarge(
+          store.cold.rules,
+          store.size,
+          (name) => store.bytesOf(name),
+        );
+      if (why) return `${title} ${why}`;
+    }
+    return null;
   }
 
   /** Sends missing writes of objects in memory to replicas that have reconnected. */

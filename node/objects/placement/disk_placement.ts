@@ -129,6 +129,10 @@ export class DiskPlacement implements Placement {
     return this.#disk.storageErrors;
   }
 
+  get isMoveRefused(): boolean {
+    return this.#mover.refused.reason !== null;
+  }
+
   async join(): Promise<void> {
     const { table, scope, firstCount, isAlone, acceptsLoss } = this.#context;
     const disk = this.#disk;
@@ -321,13 +325,14 @@ export class DiskPlacement implements Placement {
   }
 
   needsWork(own: OwnedPartition): boolean {
-    return own.quorum.next !== null || own.needsRepair;
+    return own.quorum.next !== null || own.needsRepair || this.isMoveRefused;
   }
 
   async maintain(table: ObjectTable, isCalm: boolean): Promise<void> {
     const { scope, owned } = this.#context;
     this.#shortage.set(
-      describeShortage(table, owned, (host) => this.isAlive(host)),
+      this.#mover.refused.reason ??
+        describeShortage(table, owned, (host) => this.isAlive(host)),
     );
     const isOut = !table.hosts.includes(this.self) ||
       table.leaving?.includes(this.self) === true;

@@ -33,6 +33,7 @@ export class Evacuation {
       `moves the replicas of ${first} partitions before it stops: other servers with them are down or stopping`,
     );
     for (let left = first; left > 0; left = this.#endangered()) {
+      if (this.#mover.refused.reason !== null) return;
       if (isOver() || signal.aborted) {
         return void logger.warn(
           `stops before ${left} partitions have moved, so their keys do not answer until it is back. Give drain() more time, or run \`devts remove\` before a server stops for good`,

@@ -27,23 +27,29 @@ export class OutdatedHosts {
     this.#find = find;
   }
 
+  /** Returns true if a host is outdated. */
+  has(host: string): boolean {
+    return this.#current().includes(nodeOf(host));
+  }
+
   /** Returns a clause that names them, or `null` if there are none. */
   describe(): string | null {
-    const { clock, members, id } = this.#scope;
-    if (clock.now() >= this.#checkAt) {
-      this.#checkAt = clock.now() + FRESH;
-      const outdated = this.#find();
-      this.#nodes = (this.#table.current?.hosts ?? []).map(nodeOf).filter((
-        node,
-      ) =>
-        node !== id &&
-        (members.has(node) ? outdated.has(node) : this.#nodes.includes(node))
-      );
-    }
-    return this.#nodes.length === 0
+    const nodes = this.#current();
+    return nodes.length === 0
       ? null
-      : `devts 0.4.0 or earlier runs on ${
-        listed(this.#nodes)
-      }, and would load all of it into memory; upgrade all servers`;
+      : `devts 0.4.0 or earlier runs on ${listed(nodes)}; upgrade all servers`;
+  }
+
+  #current(): readonly string[] {
+    const { clock, members, id } = this.#scope;
+    if (clock.now() < this.#checkAt) return this.#nodes;
+    this.#checkAt = clock.now() + FRESH;
+    const outdated = this.#find();
+    return this.#nodes = (this.#table.current?.hosts ?? []).map(nodeOf).filter((
+      node,
+    ) =>
+      node !== id &&
+      (members.has(node) ? outdated.has(node) : this.#nodes.includes(node))
+    );
   }
 }

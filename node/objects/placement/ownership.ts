@@ -27,6 +27,7 @@ import type { LeaseClock } from "../../common/lease_clock.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import { PING } from "../wire/object_messages.ts";
 import type { HostFollower } from "./host_monitor.ts";
+import type { OutdatedHosts } from "./outdated_hosts.ts";
 import type { Placement, PlacementContext } from "./placement.ts";
 import {
   claimedEntry,
@@ -95,6 +96,7 @@ type Phase = "serving" | "draining" | "closing";
 /** What an {@linkcode Ownership} needs. */
 export interface OwnershipContext extends PlacementContext {
   readonly placement: Placement;
+  readonly outdated: OutdatedHosts;
   readonly ownerClock: LeaseClock;
   /** Time after which an unused object is evicted, in ms. */
   readonly idle: number;
@@ -497,11 +499,21 @@ export class Ownership implements HostFollower {
   async #successorOf(n: number): Promise<string> {
     const { table, hosts } = this.#context;
     const entry = table.current?.partitions[n];
-    for (const host of entry ? this.#placement.candidates(n, entry) : []) {
+    for (const host of entry ? this.#candidates(n, entry) : []) {
       if (!hosts.stays(host)) continue;
       if (await hosts.liveness.isReady(nodeOf(host))) return host;
     }
     return "";
+  }
+
+  /** Returns the hosts that can own a partition, the preferred one first. Outdated ones would load a long key whole. */
+  #candidates(n: number, entry: PartitionEntry): readonly string[] {
+    const { owned, outdated } = this.#context;
+    const all = this.#placement.candidates(n, entry);
+    if (!owned.get(n)?.hasPartialKey) return all;
+    return all.toSorted((a, b) =>
+      Number(outdated.has(a)) - Number(outdated.has(b))
+    );
   }
 
   /** Gives a partition that takes no more calls to a successor, or to the first host that claims it. */
@@ -581,7 +593,7 @@ export class Ownership implements HostFollower {
   #betterOwner(n: number, own: OwnedPartition): string {
     const placement = this.#placement;
     const entry = this.#context.table.current?.partitions[n];
-    const [first = ""] = entry ? placement.candidates(n, entry) : [];
+    const [first = ""] = entry ? this.#candidates(n, entry) : [];
     if (first === placement.self || !placement.isAlive(first)) return "";
     const isBusy = own.isBusy || own.isRunning || placement.needsWork(own);
     const canMove = own.quorum.hasMajority && !own.quorum.failing.has(first);

@@ -53,6 +53,8 @@ export interface Placement {
   readonly piece: number;
   /** Number of times that the storage has failed. */
   readonly storageErrors: number;
+  /** `true` while a key is too large to get the replicas that it should have. */
+  readonly isMoveRefused?: boolean;
   /** Reads the keys that are stored on this host, to fill a new replica. */
   readonly readOwn: PartitionContext["readOwn"];
 

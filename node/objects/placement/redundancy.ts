@@ -37,10 +37,6 @@ export function describeShortage(
       }. Start them. If they run, check the network: calls from here to their keys fail`,
     );
   }
-  for (const { whyNotMoving } of owned.values()) {
-    if (whyNotMoving === null || hosts.length < 2) continue;
-    return `stays on the disk of this server alone: ${whyNotMoving}. Let it shrink, or move to PostgreSQL with \`devts backup\` and \`devts restore\``;
-  }
   const short = [...owned.values()]
     .filter((own) => isUnderReplicated(own, wanted));
   if (short.length === 0) return null;

@@ -7,6 +7,7 @@ import { majorityHas } from "../../common/majority.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { MovedError, OutageError } from "../replication/quorum.ts";
 import type { PlacementContext } from "./placement.ts";
+import { RefusedMoves } from "./refused_moves.ts";
 import {
   type ObjectTable,
   type PartitionEntry,
@@ -28,6 +29,7 @@ type Next = readonly string[] | null;
 
 /** Repairs and moves replicas, a few partitions at a time. */
 export class ReplicaMover {
+  readonly refused: RefusedMoves;
   readonly #context: PlacementContext;
   readonly #self: string;
   /** Since when a majority of the new replicas of a partition has not answered. */
@@ -42,6 +44,7 @@ export class ReplicaMover {
   constructor(context: PlacementContext, self: string) {
     this.#context = context;
     this.#self = self;
+    this.refused = new RefusedMoves(context.scope, context.exchange);
   }
 
   /** Returns the hosts that should have the replicas of each partition, or `null` where they do. */
@@ -81,7 +84,7 @@ export class ReplicaMover {
     }
     for (const [n, next] of changes) {
       const own = owned.get(n);
-      if (next && own && !await mayMove(own)) changes.delete(n);
+      if (next && own && !await this.#mayMove(own)) changes.delete(n);
     }
     if (changes.size > 0) await this.#setNext(changes);
   }
@@ -108,6 +111,18 @@ export class ReplicaMover {
     if (next || !wanted || !wanted.every(isAlive)) return undefined;
     // A host that has left the table, or is leaving, is replaced at once, others when nobody comes or goes.
     return isCalm || !copies.every(isTarget) ? wanted : undefined;
+  }
+
+  async #mayMove(own: OwnedPartition): Promise<boolean> {
+    try {
+      if (await own.prepareMove()) return true;
+    } catch (error) {
+      const isPassing = error instanceof MovedError ||
+        error instanceof OutageError;
+      if (!isPassing) throw error;
+    }
+    if (own.whyTooLarge !== null) this.refused.refuse(own.whyTooLarge);
+    return false;
   }
 
   async #setNext(changes: ReadonlyMap<number, Next>): Promise<void> {
@@ -145,16 +160,5 @@ export class ReplicaMover {
     } finally {
       own.isBusy = false;
     }
-  }
-}
-
-async function mayMove(own: OwnedPartition): Promise<boolean> {
-  try {
-    return await own.prepareMove();
-  } catch (error) {
-    if (error instanceof MovedError || error instanceof OutageError) {
-      return false;
-    }
-    throw error;
   }
 }

@@ -34,6 +34,8 @@ export const KEYS = 39;
 export const MISSED = 40;
 /** Says whether a node leaves the objects. Its only byte is one of the numbers of {@linkcode Use}. */
 export const LEAVING = 41;
+/** Says, as text, why a partition gets no further replicas. */
+export const STAYS = 42;
 /** Asks the gateway of a node for events that a client has missed. Question and answer are text: see `devts/gateway`. */
 export const RESUME = 50;
 
