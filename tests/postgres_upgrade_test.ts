@@ -72,7 +72,7 @@ Deno.test({
     await fleet.progress();
     for (const next of [{}, {}, OLD, OLD]) {
       await extras.during(fleet.start(next));
-      assertEquals(await version(), 2);
+      assertEquals(await version(), 3);
       await extras.round();
       await fleet.progress();
       await extras.during(fleet.signalFirst(1, "SIGTERM"));
