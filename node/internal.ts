@@ -58,3 +58,5 @@ export {
   TEST_TIME,
   timeOfDay,
 } from "./common/timed_work.ts";
+export { Reader, Writer } from "./wire/bytes.ts";
+export { parsed } from "./contracts/schema.ts";

@@ -28,6 +28,7 @@ const LOADS: Readonly<Record<string, readonly (keyof typeof PARTS)[]>> = {
   "./coordination": ["paxos"],
   "./objects": ["paxos", "objects"],
   "./jobs": ["node", "paxos", "objects", "jobs"],
+  "./topics": ["node", "paxos", "objects"],
   "./sessions": ["node", "paxos", "objects"],
   "./rate-limit": ["node", "paxos", "objects"],
   "./documents": ["node", "paxos", "objects", "documents"],

@@ -11,6 +11,7 @@ import { ADDING_FUNCTIONS, OUTBOX } from "./migrations/002_outbox.ts";
 import { SHARING } from "./migrations/002_sharing.ts";
 import { JOBS } from "./migrations/003_jobs.ts";
 import { SELECT } from "./migrations/003_select.ts";
+import { PUBLISHING_FUNCTIONS, TOPICS } from "./migrations/003_topics.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -21,7 +22,10 @@ interface Migration {
 
 // The check of the stamp comes first: it limits how long the statement waits for locks.
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
-const THIRD: readonly Part[] = [SELECT, JOBS];
+const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS];
+
+/** The functions that applications call in their own transactions. */
+const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];
 
 /** Migration N is at index N - 1. A released one never changes. */
 const MIGRATIONS: readonly Migration[] = [
@@ -149,12 +153,12 @@ end $devts$`;
 
 /** Returns the statements that let a role run servers and add jobs. */
 export function grantSql(schema: string, role: string): string {
-  return grantsOf(schema, role, ["call(text, text)", ...ADDING_FUNCTIONS]);
+  return grantsOf(schema, role, ["call(text, text)", ...WRITING_FUNCTIONS]);
 }
 
 /** Returns the statements that let a role add jobs, and nothing else. */
 export function grantAddingSql(schema: string, role: string): string {
-  return grantsOf(schema, role, ADDING_FUNCTIONS);
+  return grantsOf(schema, role, WRITING_FUNCTIONS);
 }
 
 function grantsOf(

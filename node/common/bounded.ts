@@ -2,9 +2,9 @@
  * Sets an entry as the newest one of a map. Above `max` entries, deletes the oldest one, and returns
  * true.
  */
-export function setBounded<V>(
-  map: Map<string, V>,
-  key: string,
+export function setBounded<K, V>(
+  map: Map<K, V>,
+  key: K,
   value: V,
   max: number,
 ): boolean {

@@ -12,7 +12,11 @@ export const MAX_TRACE = 1_000;
 /** Records spans. A span ends when its work returns, or when the promise that it returns settles. */
 export interface Tracer {
   /** Runs work in a child of the current span. */
-  start<T>(operation: "call" | "add", name: string, work: () => T): T;
+  start<T>(
+    operation: "call" | "add" | "publish",
+    name: string,
+    work: () => T,
+  ): T;
   /** Returns the current trace context as a string of at most {@linkcode MAX_TRACE} characters. */
   inject(): string | undefined;
   /** Runs work in a child of the span whose context `inject` has returned, or else in a new trace. */

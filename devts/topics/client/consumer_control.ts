@@ -1,0 +1,115 @@
+/** Inspects and repairs a consumer through the owner of its topic. */
+import type { Scope } from "@devts/node";
+import type { Remote } from "@devts/node/objects";
+import { decode, type Payloads } from "../../attempts/payloads.ts";
+import { TopicError } from "../errors.ts";
+import type { Rejection } from "../messages.ts";
+import { checkPosition, placeOf } from "../options.ts";
+import { MAX_CONSUMERS } from "../owner/consumers.ts";
+import type { Head } from "../owner/head.ts";
+import type { Consumer, DeadLetter, From } from "../types.ts";
+import { checkPage } from "./cursor.ts";
+import type { TopicOutbox } from "./topic_outbox.ts";
+
+/** The dependencies of a {@linkcode ConsumerControl}. */
+export interface ControlContext {
+  readonly scope: Pick<Scope, "name" | "forProgram">;
+  readonly head: Remote<Head>;
+  readonly payloads: Payloads;
+  readonly outbox: TopicOutbox | null;
+}
+
+/** Returns the error for a consumer that the owner cannot create or move. `what` starts its message. */
+export function rejectionError(what: string, why: Rejection): TopicError {
+  switch (why) {
+    case "full":
+      return new TopicError(
+        "full",
+        `${what}the topic has ${MAX_CONSUMERS} consumers; remove some, and use read() for a copy on each server`,
+      );
+    case "outside":
+      return new TopicError(
+        "trimmed",
+        `${what}the topic does not have that position; stats() shows its start and end`,
+      );
+    case "removed":
+      return new TopicError("consumer", `${what}it was removed`);
+  }
+}
+
+/** The controls of one consumer. */
+export class ConsumerControl<T> implements Consumer<T> {
+  readonly #context: ControlContext;
+  readonly #name: string;
+
+  constructor(context: ControlContext, name: string) {
+    this.#context = context;
+    this.#name = name;
+  }
+
+  seek(to: From): Promise<void> {
+    return this.#context.scope.forProgram(this.#seek(to));
+  }
+
+  async *failed(): AsyncGenerator<DeadLetter<T>> {
+    const { head, payloads } = this.#context;
+    for (let from = 0;;) {
+      const page = this.#found("read", await head.failed(this.#name, from));
+      if (page.length === 0) return;
+      for (const { record: { key, id, data }, ...rest } of page) {
+        yield { ...rest, key, id, data: decode<T>(payloads, data) };
+        from = rest.position + 1;
+      }
+    }
+  }
+
+  retry(...args: [position?: number]): Promise<number> {
+    return this.#context.scope.forProgram(this.#change("retry", args));
+  }
+
+  discard(...args: [position?: number]): Promise<number> {
+    return this.#context.scope.forProgram(this.#change("discard", args));
+  }
+
+  remove(): Promise<boolean> {
+    return this.#context.head.remove(this.#name);
+  }
+
+  #what(action: string): string {
+    return `Cannot ${action} the consumer "${this.#name}" of "${this.#context.scope.name}": `;
+  }
+
+  async #seek(to: From): Promise<void> {
+    const { head, outbox } = this.#context;
+    const what = this.#what("move");
+    let place = placeOf(`${what}its target`, to);
+    await outbox?.flush();
+    if (typeof place !== "string") {
+      const page = await head.locate(place);
+      checkPage(what, page, null);
+      place = page.from;
+    }
+    const refusal = await head.seek(this.#name, place);
+    if (refusal) throw rejectionError(what, refusal);
+  }
+
+  /** A position that is `undefined` by mistake must not mean all. */
+  async #change(
+    method: "retry" | "discard",
+    args: readonly [position?: number],
+  ): Promise<number> {
+    const [position = null] = args;
+    if (args.length > 0) {
+      const what = this.#what(`${method} a dead letter of`);
+      checkPosition(`${what}the argument`, args[0]);
+    }
+    const count = await this.#context.head[method](this.#name, position);
+    return this.#found(method, count);
+  }
+
+  #found<V>(action: string, result: V | null): V {
+    if (result !== null) return result;
+    const what = this.#what(`${action} the dead letters of`);
+    throw new TopicError("consumer", `${what}there is no such consumer`);
+  }
+}

@@ -1,0 +1,95 @@
+/** Follows the end of a topic for all readers and workers of this node, and shares the calls of its readers. */
+import type { Scope } from "@devts/node";
+import { outsideRequest } from "@devts/node/internal";
+import type { Objects, Remote } from "@devts/node/objects";
+import { HEAD, type Page, type Place } from "../messages.ts";
+import type { Head } from "../owner/head.ts";
+
+/** Maximum number of reads that are under way. Others wait, as an owner refuses more than a thousand calls. */
+const MAX_READS = 32;
+
+/** What the feed had heard at some moment: the numbers of announcements, and of starts of its watch. */
+export type Heard = readonly [announcements: number, starts: number];
+
+/** A page, with what was heard before it was asked for. */
+export type Read = readonly [page: Page, heard: Heard];
+
+/** The news of one topic. */
+export class Feed {
+  /** Readers that wait for news. Each is called once. */
+  readonly waiting = new Set<() => void>();
+  /** The functions that wake the workers of this node, by name. */
+  readonly workers = new Map<string, () => void>();
+  readonly #scope: Pick<Scope, "defer" | "signal">;
+  readonly #objects: Objects<Head>;
+  readonly #head: Remote<Head>;
+  #isFollowing = false;
+  #end = 0;
+  #heard: Heard = [0, 0];
+  readonly #shared = new Map<number, Promise<Read>>();
+  #reads = 0;
+  /** The reads that wait for their turn. Their readers bound their number. */
+  readonly #queued = new Set<() => void>();
+
+  constructor(scope: Pick<Scope, "defer" | "signal">, objects: Objects<Head>) {
+    this.#scope = scope;
+    this.#objects = objects;
+    this.#head = objects.get(HEAD);
+    scope.signal.addEventListener("abort", () => this.#wakeReaders());
+  }
+
+  /** Watches the owner from now on. A node that only publishes gets no announcements. */
+  follow(): void {
+    if (this.#isFollowing || this.#scope.signal.aborted) return;
+    this.#isFollowing = true;
+    const watch = outsideRequest(() =>
+      this.#objects.watch(HEAD, {
+        // Announcements may have been lost.
+        start: (end) => this.#hear(end, null, 1),
+        event: ({ end, wake }) => this.#hear(end, wake, 0),
+      })
+    );
+    this.#scope.defer(() => watch[Symbol.dispose]());
+  }
+
+  /** Returns true if a reader at the end of an earlier page may find more, or another history. */
+  hasNews(next: number, [announcements, starts]: Heard): boolean {
+    return this.#heard[1] > starts ||
+      this.#heard[0] > announcements && this.#end > next;
+  }
+
+  /** Reads a page. It may lack what was published since an earlier call for the same position. */
+  readShared(from: number): Promise<Read> {
+    let reading = this.#shared.get(from);
+    if (!reading) {
+      reading = this.read(from).finally(() => this.#shared.delete(from));
+      this.#shared.set(from, reading);
+    }
+    return reading;
+  }
+
+  async read(place: Place): Promise<Read> {
+    if (this.#reads < MAX_READS) this.#reads++;
+    else await new Promise<void>((resolve) => this.#queued.add(resolve));
+    try {
+      const heard = this.#heard;
+      return [await this.#head.read(place), heard];
+    } finally {
+      const [next] = this.#queued;
+      if (next && this.#queued.delete(next)) next();
+      else this.#reads--;
+    }
+  }
+
+  #hear(end: number, wake: readonly string[] | null, starts: number): void {
+    this.#end = end;
+    this.#heard = [this.#heard[0] + 1, this.#heard[1] + starts];
+    this.#wakeReaders();
+    for (const name of wake ?? this.workers.keys()) this.workers.get(name)?.();
+  }
+
+  #wakeReaders(): void {
+    for (const wake of this.waiting) wake();
+    this.waiting.clear();
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * Sends messages to the owner of their topic. One call is under way at a time, which keeps their order. Those that
+ * come meanwhile share the next call, and so a commit.
+ */
+import type { Scope } from "@devts/node";
+import { type Remote, TimeoutError } from "@devts/node/objects";
+import { pause } from "@devts/routing/clock";
+import { type Encoded, encodeRecords, sizeOf } from "../batch.ts";
+import { TOPIC_FULL, TopicError } from "../errors.ts";
+import type { Appended, Part } from "../messages.ts";
+import type { Head } from "../owner/head.ts";
+import type { TopicOutbox } from "./topic_outbox.ts";
+
+/** Maximum number of messages in a call. */
+const MAX_MESSAGES = 10_000;
+/** Maximum size of the messages that wait on this node, in bytes, and what each call counts for besides. */
+const MAX_WAITING = 256 * 2 ** 20;
+const OVERHEAD = 1_000;
+/** Length from which a batch goes straight into a segment, in bytes. */
+const LARGE = 131_072;
+/** Pause while the owner catches up with its segments, in ms. */
+const BUSY = 25;
+
+/** The dependencies of a {@linkcode Publisher}. */
+export interface PublisherContext {
+  readonly scope: Scope;
+  readonly head: Remote<Head>;
+  readonly outbox: TopicOutbox | null;
+  /** Names this process. */
+  readonly process: string;
+  /** Maximum length of the messages in a call, in bytes. */
+  readonly maxLength: number;
+  /** Time limit of a call, in ms. */
+  readonly timeout: number;
+  readonly counters: { refusedMessages: number };
+}
+
+/** Messages that are published as a whole. */
+interface Pending extends PromiseWithResolvers<readonly number[]> {
+  readonly records: readonly Encoded[];
+  readonly size: number;
+  readonly expect: number | null;
+}
+
+/** Publishes the messages of this node. */
+export class Publisher {
+  /** Starts the message of an error. */
+  readonly what: string;
+  readonly #context: PublisherContext;
+  #waiting: Pending[] = [];
+  #weight = 0;
+  #calls = 0;
+  #isSending = false;
+  /** The last messages. Those before them are settled first. */
+  #last: Pending | null = null;
+
+  constructor(context: PublisherContext) {
+    const { scope } = this.#context = context;
+    this.what = `Cannot publish to "${scope.name}": `;
+    // A drain waits for calls, but does not know the messages that wait for one.
+    scope.draining.addEventListener("abort", () => {
+      scope.hold(Promise.allSettled([this.#last?.promise]));
+    });
+  }
+
+  /**
+   * Publishes all of the records or none. Resolves to their positions.
+   *
+   * @throws {RangeError} If they do not fit into a call.
+   * @throws {TopicError} If too many messages wait.
+   */
+  publish(
+    records: readonly Encoded[],
+    expect: number | null,
+  ): Promise<readonly number[]> {
+    const { maxLength } = this.#context;
+    const size = records.reduce((sum, record) => sum + sizeOf(record), 0);
+    if (size > maxLength || records.length > MAX_MESSAGES) {
+      throw new RangeError(
+        `${this.what}${records.length} messages take up to ${size} bytes, and one commit has at most ${MAX_MESSAGES} and ${maxLength} bytes; publish them in several calls`,
+      );
+    }
+    if (this.#weight > MAX_WAITING) {
+      throw this.#full(
+        records,
+        "too many messages wait on this node; await some before you publish more",
+      );
+    }
+    const { promise, resolve, reject } = Promise.withResolvers<
+      readonly number[]
+    >();
+    this.#last = { records, size, expect, promise, resolve, reject };
+    this.#waiting.push(this.#last);
+    this.#weight += size + OVERHEAD;
+    if (!this.#isSending) this.#sendAll();
+    return promise;
+  }
+
+  async #sendAll(): Promise<void> {
+    this.#isSending = true;
+    // Callers of the same moment share the first call.
+    await null;
+    while (this.#waiting.length > 0) {
+      const groups = this.#take();
+      try {
+        const results = await this.#send(groups);
+        groups.forEach((group, i) => this.#settle(group, results[i] ?? "full"));
+      } catch (error) {
+        // The call may still take effect, so the messages that were published behind it must not overtake it.
+        const failed = [...groups.flat(), ...this.#waiting.splice(0)];
+        for (const { reject } of failed) reject(error);
+        this.#weight = 0;
+      }
+      // Callers that publish again at once share the next call.
+      for (let i = 0; i < 6; i++) await null;
+    }
+    this.#last = null;
+    this.#isSending = false;
+  }
+
+  /** Returns what fits into the next call, by part. Messages with `expect` have a part of their own. */
+  #take(): Pending[][] {
+    const groups: Pending[][] = [];
+    let room = this.#context.maxLength;
+    let messages = 0;
+    let count = 0;
+    for (const one of this.#waiting) {
+      room -= one.size;
+      messages += one.records.length;
+      if (room < 0 || messages > MAX_MESSAGES) break;
+      const last = groups.at(-1);
+      if (last?.[0]?.expect === null && one.expect === null) last.push(one);
+      else groups.push([one]);
+      this.#weight -= one.size + OVERHEAD;
+      count++;
+    }
+    this.#waiting = this.#waiting.slice(count);
+    return groups;
+  }
+
+  /** Resolves to the result of each part. */
+  async #send(groups: readonly Pending[][]): Promise<readonly Appended[]> {
+    const { scope: { clock, signal }, head, outbox, timeout } = this.#context;
+    const parts = groups.map((group): Part => [
+      encodeRecords(group.flatMap(({ records }) => records)),
+      group[0]?.expect ?? null,
+    ]);
+    const followsOutbox = outbox &&
+      (outbox.expectsMessages || groups.some((all) => all.some(isOrdered)));
+    const call = ++this.#calls;
+    for (let end = Infinity;;) {
+      if (followsOutbox && !await outbox.flush()) {
+        if (await head.isFull()) return parts.map(() => "full");
+      } else {
+        const results = await this.#append(parts, call);
+        if (results) return results;
+      }
+      end = Math.min(end, clock.now() + timeout);
+      if (clock.now() >= end) {
+        throw new TimeoutError(
+          `${this.what}its storage is too slow for the messages that it already has`,
+        );
+      }
+      await pause(clock, BUSY, signal);
+    }
+  }
+
+  #append(parts: readonly Part[], call: number): Promise<Appended[] | null> {
+    const { head, process } = this.#context;
+    const [part] = parts;
+    if (!part || parts.length > 1 || part[0].length < LARGE) {
+      return head.append(parts);
+    }
+    return head.appendLarge(process, call, part)
+      .then((result) => result === null ? null : [result]);
+  }
+
+  #settle(group: readonly Pending[], result: Appended): void {
+    let at = 0;
+    for (const { records, resolve, reject } of group) {
+      if (result === "conflict") {
+        const why =
+          "it may have changed since the position in `expect`; read on, and decide again";
+        reject(new TopicError(result, this.what + why));
+      } else if (result === "full") {
+        reject(this.#full(records, TOPIC_FULL));
+      } else if (typeof result === "number") {
+        resolve(records.map(() => result + at++));
+      } else resolve(result.slice(at, at += records.length));
+    }
+  }
+
+  #full(records: readonly Encoded[], why: string): TopicError {
+    this.#context.counters.refusedMessages += records.length;
+    return new TopicError("full", this.what + why);
+  }
+}
+
+/** Returns true if a message that a transaction has committed may have to precede these, or have one of their ids. */
+function isOrdered({ records, expect }: Pending): boolean {
+  return expect !== null || records.some(({ key, id }) => key + id !== "");
+}

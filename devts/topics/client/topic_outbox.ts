@@ -1,0 +1,94 @@
+/**
+ * The messages of a topic that were published in transactions, or with SQL. They count as published from their
+ * commit on, so a call that could notice them first moves them into the log.
+ */
+import type { Scope } from "@devts/node";
+import {
+  type DatabaseConnection,
+  MAX_TRACE,
+  type OutboxRow,
+} from "@devts/node/internal";
+import type { Remote } from "@devts/node/objects";
+import { countFitting } from "../../jobs/messages.ts";
+import { parseExactly } from "../../outbox/exact_json.ts";
+import { Mover } from "../../outbox/mover.ts";
+import type { Batch } from "../../outbox/receipt.ts";
+import { OutboxRelay } from "../../outbox/relay.ts";
+import { checkFormat, type Encoded, FORMAT, sizeOf } from "../batch.ts";
+import type { Head } from "../owner/head.ts";
+import type { MessageEncoder } from "./encoder.ts";
+
+/** The dependencies of a {@linkcode TopicOutbox}. */
+export interface TopicOutboxContext {
+  readonly scope: Scope;
+  readonly connection: DatabaseConnection;
+  readonly head: Remote<Head>;
+  readonly encoder: MessageEncoder;
+  readonly isOwner: () => boolean;
+  /** Maximum length of the messages in a call, in bytes. */
+  readonly maxLength: number;
+  /** Time limit of a call, in ms. */
+  readonly timeout: number;
+}
+
+/** The outbox of one topic. */
+export class TopicOutbox {
+  readonly #mover: Mover<Encoded>;
+  readonly #relay: OutboxRelay;
+
+  constructor(context: TopicOutboxContext) {
+    const { scope, connection, head, encoder, maxLength } = context;
+    const mover = this.#mover = new Mover(scope, connection.backend.outbox, {
+      read: (row) => recordOf(row, encoder),
+      countFitting: (records) => countFitting(records, maxLength, sizeOf),
+      receive: (before, batch) => head.receive(before, batch),
+    });
+    this.#relay = new OutboxRelay({ ...context, mover });
+  }
+
+  /** See {@linkcode OutboxRelay.expectsRows}. */
+  get expectsMessages(): boolean {
+    return this.#relay.expectsRows;
+  }
+
+  /** Inserts messages in a transaction of the application. They reach the topic if that commits. */
+  add(transaction: unknown, records: readonly Encoded[]): Promise<void> {
+    const rows = records.map(({ id, data, key, trace }) => ({
+      id,
+      bytes: data,
+      options: { message: FORMAT, key, ...trace && { trace } },
+    }));
+    return this.#relay.add(transaction, rows);
+  }
+
+  /** Moves the messages that are committed by now. Resolves to false if the topic has no room for all. */
+  async flush(): Promise<boolean> {
+    return await this.#relay.flush() === null;
+  }
+
+  /** Returns all committed messages that have not been moved. */
+  all(): Promise<Batch<Encoded>> {
+    return this.#mover.all();
+  }
+}
+
+/** @throws {Error} If the row is malformed. */
+function recordOf(
+  { id, data, options: { message, key, trace } }: OutboxRow,
+  encoder: MessageEncoder,
+): Encoded {
+  if (message === undefined) {
+    throw new TypeError("it is a job, but this is a topic; call publish()");
+  }
+  checkFormat(message);
+  const bytes = "bytes" in data
+    ? data.bytes
+    : encoder.data("", parseExactly(data.json));
+  if (bytes.length > encoder.max) throw new RangeError("its data is too long");
+  const isTraced = typeof trace === "string" && trace.length <= MAX_TRACE;
+  return {
+    ...encoder.fields("", { key, id: id || undefined }),
+    trace: isTraced ? trace : "",
+    data: bytes,
+  };
+}

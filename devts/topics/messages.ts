@@ -1,0 +1,141 @@
+/** The arguments, results and events of the owner of a topic. */
+import { Writer } from "@devts/node/internal";
+import {
+  checkFormat,
+  type Encoded,
+  FORMAT,
+  readerOf,
+  readRecord,
+  sizeOf,
+  writeRecord,
+} from "./batch.ts";
+
+/** The key of the object that owns a topic. All other keys are its segments. */
+export const HEAD = "head";
+
+/** Records that are appended as a whole, and the position in their `expect`. */
+export type Part = readonly [records: Uint8Array, expect: number | null];
+
+/** The position of the first record, those of all if some were duplicates, or why nothing was appended. */
+export type Appended = number | readonly number[] | "conflict" | "full";
+
+/** A `From` as data. */
+export type Place = "start" | "end" | number | { readonly time: number };
+
+/** The answer to a reader. */
+export interface Page {
+  /** The position that the reader has asked for. */
+  readonly from: number;
+  /** Generation of the message before it, or 0 at position 0; `null` if the position is outside of the log. */
+  readonly before: number | null;
+  /** The next batches. The first may begin earlier. */
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** The event of the owner. */
+export interface Announcement {
+  /** Position of the next message. */
+  readonly end: number;
+  /** The workers that should ask for messages; `null` for all. */
+  readonly wake: readonly string[] | null;
+}
+
+/** The options that a node has set. `Infinity` is stored as 100 years. */
+export interface RetentionRules {
+  readonly maxAge?: number;
+  readonly maxBytes?: number;
+}
+
+/** An attempt that has thrown. */
+export interface Failure {
+  readonly position: number;
+  /** Number of attempts that count, with this one. */
+  readonly attempts: number;
+  readonly error: string;
+  /** Time until the next attempt, in ms; `null` if there should be none. */
+  readonly delay: number | null;
+}
+
+/** The whole state of a worker. So a report is idempotent, and the next one makes up for a lost one. */
+export interface Report {
+  readonly consumer: string;
+  /** Where the consumer begins if it does not exist. */
+  readonly from: Place;
+  /** The name of its process, a slash, and a number. */
+  readonly worker: string;
+  /** Rises with each report. */
+  readonly turn: number;
+  /** `true` if the worker has never had an answer. */
+  readonly isNew: boolean;
+  readonly done: readonly number[];
+  readonly failed: readonly Failure[];
+  /** The messages that it still has. It gives all others back. */
+  readonly held: readonly number[];
+  /** The numbers of messages and of keys that it asks for. */
+  readonly want: number;
+  readonly slots: number;
+  /** Length of its lease, in ms. */
+  readonly lease: number;
+  /** `true` if no number of attempts makes a message a dead letter. */
+  readonly isBlocking: boolean;
+}
+
+/** The answer to a report. */
+export interface Grant {
+  /** The messages that the worker gets: see {@linkcode encodeTasks}. */
+  readonly tasks: Uint8Array;
+  /** `true` if the worker has lost all its messages. */
+  readonly isLost: boolean;
+  /** `true` if it should ask again at once. Otherwise, an announcement wakes it. */
+  readonly isMore: boolean;
+}
+
+/** Why a worker gets no answer: its consumer was removed, or it cannot be created. */
+export type Rejection = "removed" | "outside" | "full";
+
+/** A message on its way to a handler. */
+export interface Task {
+  readonly position: number;
+  readonly time: number;
+  /** Number of earlier attempts that count. */
+  readonly attempts: number;
+  readonly record: Encoded;
+}
+
+/** A dead letter, and its row. */
+export interface DeadTask extends Task {
+  readonly error: string;
+}
+
+/** Returns an upper bound of the length of an encoded task, in bytes. */
+export function sizeOfTask({ record }: Task): number {
+  return 20 + sizeOf(record);
+}
+
+export function encodeTasks(tasks: readonly Task[]): Uint8Array {
+  const size = tasks.reduce((sum, task) => sum + sizeOfTask(task), 1);
+  const writer = new Writer(size);
+  writer.u8(FORMAT);
+  for (const { position, time, attempts, record } of tasks) {
+    writer.number(position);
+    writer.u48(time);
+    writer.number(attempts);
+    writeRecord(writer, record);
+  }
+  return writer.view();
+}
+
+export function readTasks(bytes: Uint8Array): Task[] {
+  const reader = readerOf(bytes);
+  checkFormat(reader.u8());
+  const tasks: Task[] = [];
+  while (!reader.done) {
+    const position = reader.number();
+    const time = reader.u48();
+    const attempts = reader.number();
+    tasks.push({ position, time, attempts, record: readRecord(reader) });
+  }
+  return tasks;
+}

@@ -1,0 +1,9 @@
+/**
+ * Events that are kept: an ordered log that any node publishes to, and that consumers and readers follow.
+ *
+ * @module
+ */
+export { topic } from "./topic.ts";
+export { TopicError, type TopicFailure } from "./errors.ts";
+export { PermanentError, RetryLater } from "../attempts/errors.ts";
+export type * from "./types.ts";

@@ -1,0 +1,160 @@
+/** Checks the options of `topic()` and of its methods. In each function, `what` starts the message of an error. */
+import { type OptionNames, propertiesOf } from "@devts/node/internal";
+import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
+import {
+  checkCount,
+  checkNumber,
+  MAX_DELAY,
+  shown,
+} from "../attempts/checks.ts";
+import { checkRetryOptions, type RetryRules } from "../attempts/retries.ts";
+import type { Place, RetentionRules } from "./messages.ts";
+import type {
+  BatchOptions,
+  ConsumeOptions,
+  InTransaction,
+  MessageInput,
+  PublishManyOptions,
+  PublishOptions,
+  ReadOptions,
+  TopicOptions,
+} from "./types.ts";
+
+/** Maximum `concurrency` and `batchSize`. */
+const MAX_AT_ONCE = 1_000;
+/** Maximum length of a lease, in ms: a day. */
+const MAX_LEASE = 86_400_000;
+
+export const OPTIONS: OptionNames<TopicOptions> = {
+  maxAge: true,
+  maxBytes: true,
+  lease: true,
+  schema: true,
+  ...OBJECTS_OPTIONS,
+};
+
+export const PUBLISH_MANY_OPTIONS: OptionNames<
+  PublishManyOptions & InTransaction
+> = { expect: true, transaction: true };
+
+export const PUBLISH_OPTIONS: OptionNames<PublishOptions & InTransaction> = {
+  key: true,
+  id: true,
+  ...PUBLISH_MANY_OPTIONS,
+};
+
+export const INPUT_FIELDS: OptionNames<MessageInput<unknown>> = {
+  data: true,
+  key: true,
+  id: true,
+};
+
+export const MESSAGE_OPTIONS = { key: true, id: true };
+
+export const READ_OPTIONS: OptionNames<ReadOptions> = {
+  from: true,
+  after: true,
+  follow: true,
+  signal: true,
+};
+
+export const CONSUME_OPTIONS: OptionNames<ConsumeOptions> = {
+  from: true,
+  concurrency: true,
+  attempts: true,
+  backoff: true,
+  runTimeout: true,
+};
+
+export const BATCH_OPTIONS: OptionNames<BatchOptions> = {
+  ...CONSUME_OPTIONS,
+  batchSize: true,
+};
+
+/** The options of a topic on one node. */
+export interface TopicRules {
+  readonly retention: RetentionRules;
+  readonly lease: number;
+}
+
+/** The options of a worker. */
+export interface WorkerRules extends RetryRules {
+  readonly from: Place;
+  readonly concurrency: number;
+  readonly batchSize: number;
+}
+
+/** @throws {TypeError | RangeError} If an option is malformed. */
+export function rulesOf(
+  { maxAge, maxBytes, lease = 30_000, schema }: TopicOptions,
+): TopicRules {
+  const what = "Cannot use a topic: ";
+  if (maxAge !== undefined) {
+    checkNumber(`${what}maxAge`, maxAge, 1_000, Infinity, " of ms");
+  }
+  // The index of the segments stays in memory.
+  if (maxBytes !== undefined) {
+    checkNumber(`${what}maxBytes`, maxBytes, 2 ** 20, 2 ** 38, " of bytes");
+  }
+  checkNumber(`${what}lease`, lease, 1_000, MAX_LEASE, " of ms");
+  const { validate } = propertiesOf(schema?.["~standard"]);
+  if (schema !== undefined && typeof validate !== "function") {
+    throw new TypeError(
+      `${what}schema must be a Standard Schema, as those of Zod, Valibot and ArkType are`,
+    );
+  }
+  const retention = {
+    ...maxAge !== undefined && { maxAge: Math.min(maxAge, MAX_DELAY) },
+    ...maxBytes !== undefined && { maxBytes },
+  };
+  return { retention, lease };
+}
+
+/** @throws {TypeError | RangeError} If an option is malformed. */
+export function workerRulesOf(
+  what: string,
+  options: BatchOptions,
+  isBatched: boolean,
+): WorkerRules {
+  const { attempts = 10, backoff = 1_000, runTimeout = Infinity } = options;
+  const { from = "start", concurrency = isBatched ? 1 : 10 } = options;
+  const { batchSize = 100 } = isBatched ? options : { batchSize: 1 };
+  checkRetryOptions(what, options);
+  checkCount(`${what}concurrency`, concurrency, 1, MAX_AT_ONCE);
+  checkCount(`${what}batchSize`, batchSize, 1, MAX_AT_ONCE);
+  return {
+    from: placeOf(`${what}from`, from),
+    concurrency,
+    batchSize,
+    attempts,
+    backoff,
+    runTimeout,
+  };
+}
+
+/** @throws {TypeError} If a value is no `From`. */
+export function placeOf(what: string, from: unknown): Place {
+  if (from === "start" || from === "end" || isPosition(from)) return from;
+  if (from instanceof Date && !Number.isNaN(from.getTime())) {
+    return { time: from.getTime() };
+  }
+  throw new TypeError(
+    `${what} must be "start", "end", a position or a valid Date, not ${
+      shown(from)
+    }`,
+  );
+}
+
+/** @throws {TypeError} If a value is no position. */
+export function checkPosition(what: string, position: unknown): void {
+  if (isPosition(position)) return;
+  throw new TypeError(
+    `${what} must be a position, which is a whole number from 0, not ${
+      shown(position)
+    }`,
+  );
+}
+
+function isPosition(value: unknown): value is number {
+  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+}

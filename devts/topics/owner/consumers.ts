@@ -1,0 +1,98 @@
+/** The consumers of a topic. Their rows are always in memory, and a window is loaded when a worker calls. */
+import { setBounded } from "@devts/node/internal";
+import { DeadLetters } from "./dead_letters.ts";
+import { Group, type GroupContext } from "./group.ts";
+import { type GroupRow, GroupRows } from "./group_rows.ts";
+import { CONSUMER, type HeadStore } from "./rows.ts";
+
+/** Maximum number of consumers, and of removed ones that are remembered. */
+export const MAX_CONSUMERS = 256;
+
+/** A consumer. A seek replaces it. */
+export interface StoredConsumer {
+  readonly name: string;
+  readonly rows: GroupRows;
+  readonly dead: DeadLetters;
+  loading: Promise<Group> | null;
+  group: Group | null;
+}
+
+/** All consumers of a topic. */
+export class Consumers {
+  readonly #store: HeadStore;
+  readonly #context: GroupContext;
+  readonly #all = new Map<string, StoredConsumer>();
+  readonly #removed = new Map<string, true>();
+  readonly #deadTotal = { bytes: 0 };
+
+  constructor(store: HeadStore, context: GroupContext) {
+    this.#store = store;
+    this.#context = context;
+    for (const [row, value] of store.entries<GroupRow>(CONSUMER)) {
+      const name = row.slice(CONSUMER.length);
+      this.#set(name, new GroupRows(store, name, value));
+    }
+  }
+
+  /** Position of the oldest message that a consumer needs; `Infinity` without consumers. */
+  get floor(): number {
+    let floor = Infinity;
+    for (const { rows } of this.#all.values()) {
+      floor = Math.min(floor, rows.row.floor);
+    }
+    return floor;
+  }
+
+  values(): Iterable<StoredConsumer> {
+    return this.#all.values();
+  }
+
+  get(name: string): StoredConsumer | undefined {
+    return this.#all.get(name);
+  }
+
+  /** Returns true if a consumer was removed while its workers may still run. */
+  wasRemoved(name: string): boolean {
+    return this.#removed.has(name);
+  }
+
+  /** Moves a consumer to a position, or creates it there. Returns false if there are too many. */
+  seek(name: string, position: number): boolean {
+    if (!this.#all.has(name) && this.#all.size >= MAX_CONSUMERS) return false;
+    const now = this.#context.wallClock();
+    this.#removed.delete(name);
+    this.#set(name, GroupRows.create(this.#store, name, position, now));
+    return true;
+  }
+
+  remove(name: string): boolean {
+    const consumer = this.#all.get(name);
+    if (!consumer) return false;
+    const { rows, dead } = consumer;
+    rows.delete();
+    for (const position of dead.positions()) dead.delete(position);
+    setBounded(this.#removed, name, true, MAX_CONSUMERS);
+    return this.#all.delete(name);
+  }
+
+  /** Resolves to the group of a consumer. The caller must check afterwards that the consumer is still current. */
+  load(consumer: StoredConsumer): Promise<Group> {
+    return consumer.loading ??= this.#load(consumer).catch((error) => {
+      consumer.loading = null;
+      throw error;
+    });
+  }
+
+  async #load(consumer: StoredConsumer): Promise<Group> {
+    const { name, rows, dead } = consumer;
+    const group = new Group(name, rows, dead, this.#context);
+    await group.load();
+    return consumer.group = group;
+  }
+
+  #set(name: string, rows: GroupRows): void {
+    const dead = this.#all.get(name)?.dead ??
+      new DeadLetters(this.#store, name, this.#deadTotal);
+    this.#all.set(name, { name, rows, dead, loading: null, group: null });
+  }
+}

@@ -1,0 +1,73 @@
+/** The messages that consumers have given up. They are copies, so that retention can continue. */
+import type { DeadTask } from "../messages.ts";
+import { DEAD, type HeadStore, numberOf, padded, prefixOf } from "./rows.ts";
+
+/** Limits of the dead letters of a consumer, and the size of those of all consumers, in bytes. */
+const MAX = { count: 10_000, bytes: 16 * 2 ** 20 };
+const MAX_TOTAL = 128 * 2 ** 20;
+
+/** The dead letters of one consumer. */
+export class DeadLetters {
+  count = 0;
+  #bytes = 0;
+  readonly #store: HeadStore;
+  readonly #prefix: string;
+  readonly #total: { bytes: number };
+
+  /** All consumers of a topic share `total`. */
+  constructor(store: HeadStore, consumer: string, total: { bytes: number }) {
+    this.#store = store;
+    this.#prefix = prefixOf(DEAD, consumer);
+    this.#total = total;
+    for (const row of store.names(this.#prefix, {})) this.#count(row, 1);
+  }
+
+  get hasRoom(): boolean {
+    return this.count < MAX.count && this.#bytes < MAX.bytes &&
+      this.#total.bytes < MAX_TOTAL;
+  }
+
+  get(position: number): DeadTask | undefined {
+    return this.#store.get<DeadTask>(this.#prefix + padded(position));
+  }
+
+  /** Returns the positions of all, or of the one with a position. */
+  positions(only: number | null = null): number[] {
+    const prefix = this.#prefix + (only === null ? "" : padded(only));
+    return this.#store.names(prefix, {}).map(numberOf);
+  }
+
+  /** Returns those from a position on that fit into `room` bytes, and at least one. */
+  page(from: number, room: number): DeadTask[] {
+    const after = from > 0 ? this.#prefix + padded(from - 1) : undefined;
+    const rows = this.#store.names(this.#prefix, { after, first: 1_000 });
+    return rows
+      .filter((row, i) => (room -= this.#sizeOf(row)) >= 0 || i === 0)
+      .flatMap((row) => this.#store.get<DeadTask>(row) ?? []);
+  }
+
+  set({ position, time, attempts, record, error }: DeadTask): void {
+    const row = this.#prefix + padded(position);
+    this.delete(position);
+    this.#store.set(row, { position, time, attempts, record, error });
+    this.#count(row, 1);
+  }
+
+  delete(position: number): void {
+    if (this.count === 0) return;
+    const row = this.#prefix + padded(position);
+    this.#count(row, -1);
+    this.#store.delete(row);
+  }
+
+  #sizeOf(row: string): number {
+    return this.#store.bytesOf(row)?.length ?? 0;
+  }
+
+  #count(row: string, sign: number): void {
+    const size = sign * this.#sizeOf(row);
+    this.count += Math.sign(size);
+    this.#bytes += size;
+    this.#total.bytes += size;
+  }
+}

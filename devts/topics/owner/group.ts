@@ -1,0 +1,348 @@
+/**
+ * A consumer in the owner of its topic. There are no partitions to rebalance: a worker leases a run of messages with
+ * the same key, and nobody else gets that key meanwhile.
+ */
+import { backoff } from "@devts/routing/internal";
+import {
+  encodeTasks,
+  type Failure,
+  type Grant,
+  type Report,
+  sizeOfTask,
+} from "../messages.ts";
+import type { DeadLetters } from "./dead_letters.ts";
+import type { GroupRows } from "./group_rows.ts";
+import type { Log } from "./log.ts";
+import { type Entry, SUSPECT, Window } from "./window.ts";
+
+/** Number of lost workers after which a message is a dead letter. */
+const MAX_LOSSES = 10;
+/** Shortest and longest pause of a message after it has lost a worker as a suspect, in ms. */
+const LOSS_PAUSE = [1_000, 3_600_000] as const;
+/** Pause of a message that finds no room among the dead letters, in ms. */
+const NO_ROOM_PAUSE = 60_000;
+/** Time for which an expired lease still holds, in ms. The owner may have been paused, with the renewal unread. */
+const GRACE = 1_000;
+/** Maximum length of the messages in an answer, in bytes, and of the error in the row, in characters. */
+const MAX_ANSWER = 524_288;
+const MAX_ERROR = 300;
+/** Maximum number of idle workers that are known. The others wake when all do. */
+const MAX_IDLE = 1_000;
+
+/** The dependencies of a {@linkcode Group}. */
+export interface GroupContext {
+  readonly log: Log;
+  readonly maxLength: number;
+  readonly counters: { lostWorkers: number };
+  /** Returns the monotonic time, in ms. */
+  now(): number;
+  wallClock(): number;
+  hasExited(process: string): boolean;
+  warn(message: string): void;
+}
+
+interface Lease {
+  readonly name: string;
+  readonly process: string;
+  readonly entries: Set<Entry>;
+  turn: number;
+  /** Its length and its end, in ms. */
+  time: number;
+  end: number;
+  hasGrace: boolean;
+  /** The last suspect that it has got. */
+  suspect: Entry | null;
+}
+
+/** The workers and the open messages of a consumer. */
+export class Group {
+  /** The workers with room that have found nothing, the longest waiting first. */
+  readonly idle = new Set<string>();
+  readonly #name: string;
+  readonly #context: GroupContext;
+  readonly #rows: GroupRows;
+  readonly #dead: DeadLetters;
+  readonly #window: Window;
+  readonly #leases = new Map<string, Lease>();
+  #error: string;
+  #isBlocking: boolean;
+  #isChanged = false;
+  #hasWarned = false;
+
+  constructor(
+    name: string,
+    rows: GroupRows,
+    dead: DeadLetters,
+    context: GroupContext,
+  ) {
+    this.#name = name;
+    this.#context = context;
+    this.#rows = rows;
+    this.#dead = dead;
+    this.#window = new Window(rows.row.next, { ...context, tries: rows.tries });
+    this.#error = rows.row.error;
+    this.#isBlocking = rows.row.isBlocking;
+  }
+
+  /** `true` if an idle worker may find a message. */
+  get hasWork(): boolean {
+    const { ready, suspects, canFill } = this.#window;
+    return ready.size + suspects.size > 0 || canFill;
+  }
+
+  /** Time at which {@linkcode Group.tick} has something to do, in ms since 1970. */
+  get nextTick(): number {
+    const { now, wallClock } = this.#context;
+    let end = Infinity;
+    for (const lease of this.#leases.values()) {
+      if (lease.entries.size > 0) end = Math.min(end, lease.end);
+    }
+    return Math.min(this.#window.due, wallClock() + end - now());
+  }
+
+  /** `true` if a worker has messages. */
+  get isLeased(): boolean {
+    return this.#rows.row.workers.length > 0;
+  }
+
+  /** Reads the open messages again. Their leases begin anew. */
+  async load(): Promise<void> {
+    const { log, now } = this.#context;
+    await this.#rows.load(this.#window, log, this.#dead, (entry, stored) => {
+      const [name, turn, time] = stored;
+      const lease = this.#leaseOf(name, turn, time);
+      this.#assign(entry, lease, now());
+      if (entry.losses >= SUSPECT) lease.suspect = entry;
+    });
+    for (const lease of this.#leases.values()) lease.end = now() + lease.time;
+  }
+
+  /** Reads the messages that a worker may get. */
+  fill({ want, slots }: Report): Promise<void> {
+    return this.#window.fill(want, slots);
+  }
+
+  /** Records the outcomes of a worker, and gives it further messages. */
+  exchange(report: Report): Grant {
+    const lease = this.#leaseOf(report.worker, -1, report.lease);
+    const held = new Set(report.held);
+    const isLost = report.held.some((at) => !this.#entryOf(lease, at));
+    if (report.turn <= lease.turn) {
+      // A retry, or a late copy. The worker may have the first answer, so nothing may change.
+      const given = [...lease.entries].filter((one) => !held.has(one.position));
+      const tasks = encodeTasks(report.turn === lease.turn ? given : []);
+      return { tasks, isLost, isMore: true };
+    }
+    this.#settle(lease, report, isLost ? new Set() : held);
+    this.#expire(lease);
+    this.#window.park();
+    const [given, isMore] = isLost ? [[], true] : this.#deal(lease, report);
+    this.#save();
+    return { tasks: encodeTasks(given), isLost, isMore };
+  }
+
+  /** Ends the delays that are over, and the leases of lost workers. */
+  tick(): void {
+    this.#expire(null);
+    this.#window.park();
+    this.#save();
+  }
+
+  /** Lets dead letters run again, after the open messages of their keys. Returns their number. */
+  revive(only: number | null): number {
+    const window = this.#window;
+    const tasks = this.#dead.positions(only)
+      .filter((position) => !window.open.has(position))
+      .flatMap((position) => this.#dead.get(position) ?? []);
+    for (const { position, time, record } of tasks) {
+      window.admit(position, time, record).isRevived = true;
+      this.#isChanged = true;
+    }
+    this.#save();
+    return tasks.length;
+  }
+
+  #settle(lease: Lease, report: Report, held: ReadonlySet<number>): void {
+    const now = this.#context.now();
+    lease.turn = report.turn;
+    lease.end = now + report.lease;
+    lease.hasGrace = false;
+    this.#isBlocking = report.isBlocking;
+    for (const position of report.done) {
+      const entry = this.#entryOf(lease, position);
+      if (!entry) continue;
+      this.#dead.delete(position);
+      this.#close(entry, lease, now);
+    }
+    for (const failure of report.failed) {
+      const entry = this.#entryOf(lease, failure.position);
+      if (entry) this.#fail(entry, lease, failure);
+    }
+    for (const entry of lease.entries) {
+      if (!held.has(entry.position)) this.#release(entry, lease);
+    }
+  }
+
+  #expire(alive: Lease | null): void {
+    const { hasExited, wallClock } = this.#context;
+    const now = this.#context.now();
+    for (const lease of this.#leases.values()) {
+      if (lease === alive) continue;
+      const isOver = lease.end <= now;
+      if (hasExited(lease.process) || isOver && lease.hasGrace) {
+        this.#lose(lease);
+      } else if (isOver) [lease.end, lease.hasGrace] = [now + GRACE, true];
+    }
+    this.#window.promote(wallClock());
+  }
+
+  #entryOf({ name }: Lease, position: number): Entry | undefined {
+    const entry = this.#window.open.get(position);
+    return entry?.worker === name ? entry : undefined;
+  }
+
+  /** Returns the entries that a worker gets, and whether it should ask again. */
+  #deal(lease: Lease, { want, slots }: Report): [Entry[], boolean] {
+    const window = this.#window;
+    const now = this.#context.now();
+    const given: Entry[] = [];
+    let room = Math.min(MAX_ANSWER, this.#context.maxLength);
+    const give = (entry: Entry): boolean => {
+      if ((room -= sizeOfTask(entry)) < 0 && given.length > 0) return false;
+      this.#assign(entry, lease, now);
+      this.#isChanged = true;
+      given.push(entry);
+      return true;
+    };
+    let keys = 0;
+    const suspect = want > 0 ? this.#suspectFor(lease, now) : undefined;
+    if (suspect && give(suspect)) {
+      lease.suspect = suspect;
+      keys++;
+    }
+    for (const { entries } of window.ready) {
+      if (room < 0 || given.length >= want && keys >= slots) break;
+      for (const entry of entries.slice(0, want)) {
+        if (entry.losses >= SUSPECT || !give(entry)) break;
+      }
+      keys++;
+    }
+    const isHungry = keys < slots;
+    const isMore = isHungry && (room < 0 || window.canFill);
+    this.idle.delete(lease.name);
+    if (isHungry && !isMore && this.idle.size < MAX_IDLE) {
+      this.idle.add(lease.name);
+    }
+    return [given, isMore];
+  }
+
+  /** A worker gets one suspect at a time, so that a further crash tells which message has caused it. */
+  #suspectFor(
+    { suspect, entries, time }: Lease,
+    now: number,
+  ): Entry | undefined {
+    // One that hangs must not hold the others for ever.
+    const isBusy = suspect && entries.has(suspect) &&
+      now - suspect.chain.movedAt < time;
+    const [chain] = isBusy ? [] : this.#window.suspects;
+    return chain?.entries[0];
+  }
+
+  #fail(entry: Entry, lease: Lease, failure: Failure): void {
+    const { now, wallClock } = this.#context;
+    const { attempts, error, delay } = failure;
+    entry.attempts = attempts;
+    if (delay === null && this.#bury(entry, error)) {
+      return this.#close(entry, lease, now());
+    }
+    entry.due = Math.max(1, wallClock() + (delay ?? NO_ROOM_PAUSE));
+    this.#error = error.slice(0, MAX_ERROR).toWellFormed();
+    this.#rows.setTries(entry.position, entry);
+    this.#release(entry, lease);
+  }
+
+  /** Copies a message to the dead letters. Returns false if they have no room: no message is ever dropped. */
+  #bury(entry: Entry, error: string): boolean {
+    const hasRoom = entry.isRevived || this.#dead.hasRoom;
+    if (hasRoom) this.#dead.set({ ...entry, error });
+    else if (!this.#hasWarned) {
+      this.#context.warn(
+        `the dead letters of the consumer "${this.#name}" are full, so failed messages block their keys and are retried each minute: retry or discard the dead letters`,
+      );
+    }
+    this.#hasWarned = !hasRoom;
+    return hasRoom;
+  }
+
+  #lose(lease: Lease): void {
+    const { counters, warn, now, wallClock } = this.#context;
+    this.#leases.delete(lease.name);
+    if (lease.entries.size > 0) counters.lostWorkers++;
+    for (const entry of lease.entries) {
+      const error = `it has lost ${++entry.losses} workers`;
+      const isOver = entry.losses >= MAX_LOSSES && !this.#isBlocking;
+      if (entry.losses > SUSPECT) {
+        warn(
+          `message ${entry.position} may crash the workers of the consumer "${this.#name}": ${error}`,
+        );
+        const step = entry.losses - SUSPECT - 1;
+        entry.due = wallClock() + backoff(step, ...LOSS_PAUSE);
+        this.#error = error;
+      }
+      if (isOver && this.#bury(entry, error)) this.#close(entry, lease, now());
+      else {
+        this.#rows.setTries(entry.position, entry);
+        this.#release(entry, lease);
+      }
+    }
+  }
+
+  #assign(entry: Entry, lease: Lease, now: number): void {
+    this.#window.assign(entry, lease.name, now);
+    lease.entries.add(entry);
+  }
+
+  #release(entry: Entry, lease: Lease): void {
+    lease.entries.delete(entry);
+    this.#window.release(entry);
+    this.#isChanged = true;
+  }
+
+  #close(entry: Entry, lease: Lease, now: number): void {
+    lease.entries.delete(entry);
+    this.#window.close(entry, now);
+    this.#rows.setTries(entry.position, null);
+    this.#isChanged = true;
+  }
+
+  #leaseOf(name: string, turn: number, time: number): Lease {
+    let lease = this.#leases.get(name);
+    if (!lease) {
+      const entries = new Set<Entry>();
+      const [process = ""] = name.split("/");
+      lease = {
+        name,
+        process,
+        entries,
+        turn,
+        time,
+        end: 0,
+        hasGrace: false,
+        suspect: null,
+      };
+      this.#leases.set(name, lease);
+    }
+    return lease;
+  }
+
+  #save(): void {
+    const window = this.#window;
+    if (!this.#isChanged && window.changedKeys.size === 0) return;
+    this.#isChanged = false;
+    const workers = [...this.#leases.values()]
+      .filter(({ entries }) => entries.size > 0)
+      .map(({ name, turn, time }) => [name, turn, time] as const);
+    const rest = { workers, error: this.#error, isBlocking: this.#isBlocking };
+    this.#rows.save(window, rest, this.#context.wallClock());
+  }
+}

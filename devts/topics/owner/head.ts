@@ -1,0 +1,376 @@
+/** The object that owns a topic. It gives positions to messages, and holds the tail of the log and the consumers. */
+import type { Scope } from "@devts/node";
+import { KeyedObject, type ObjectClass } from "@devts/node/objects";
+import {
+  type Delivery,
+  type DeliveryResult,
+  Inbox,
+  KeyStore,
+  MovedError,
+  nextContext,
+  SCANNED,
+} from "@devts/node/objects/internal";
+import type { Heartbeats } from "../../jobs/heartbeats.ts";
+import { type Batch, type Receipt, receive } from "../../outbox/receipt.ts";
+import {
+  type Encoded,
+  encodeRecords,
+  joinBatches,
+  readerOf,
+  readRecord,
+} from "../batch.ts";
+import type {
+  Announcement,
+  Appended,
+  DeadTask,
+  Grant,
+  Page,
+  Part,
+  Place,
+  Rejection,
+  Report,
+  RetentionRules,
+} from "../messages.ts";
+import type { TopicStats } from "../types.ts";
+import { Appender } from "./appender.ts";
+import { Consumers } from "./consumers.ts";
+import type { Group } from "./group.ts";
+import { Log } from "./log.ts";
+import { RecentIds } from "./recent_ids.ts";
+import { Retention } from "./retention.ts";
+import { PENDING, REFUSED } from "./rows.ts";
+import { Wakes } from "./wakes.ts";
+
+/** Pause before maintenance continues during a handoff, in ms. */
+const HANDOFF = 100;
+
+/** The methods that a retry may run again. They await, so their results would otherwise be stored. */
+export const IDEMPOTENT: ReadonlySet<string> = new Set<keyof Head>([
+  "appendLarge",
+  "read",
+  "locate",
+  "exchange",
+  "stats",
+]);
+
+/** What a head needs from its node. */
+export interface HeadContext {
+  readonly scope: Pick<Scope, "clock" | "wallClock" | "random" | "logger">;
+  readonly heartbeats: Pick<Heartbeats, "hasExited" | "onExit">;
+  readonly retention: RetentionRules;
+  /** Maximum length of the messages in a row, a call or a reply, in bytes. */
+  readonly maxLength: number;
+  /** Time after which an unused head is evicted, in ms. */
+  readonly idle: number;
+  readonly counters: {
+    published: number;
+    duplicates: number;
+    lostWorkers: number;
+  };
+}
+
+/** Returns the class of the heads on one node. */
+export function headClass(context: HeadContext): ObjectClass<Head> {
+  return class Topic extends Head {
+    // Few segments stay in memory then.
+    static readonly [SCANNED] = true;
+    constructor() {
+      super(context);
+    }
+  };
+}
+
+/** The owner of a topic. */
+export class Head extends KeyedObject<Announcement> {
+  readonly #context: HeadContext;
+  readonly #log: Log;
+  readonly #appender: Appender;
+  readonly #consumers: Consumers;
+  readonly #retention: Retention;
+  readonly #wakes: Wakes;
+  /** The last seal. One runs at a time. */
+  #sealing: Promise<unknown> = Promise.resolve();
+  #inbox: Inbox | null = null;
+  #announced: number;
+
+  constructor(context: HeadContext) {
+    const own = nextContext();
+    super();
+    this.#context = context;
+    const { scope: { clock, wallClock, random, logger }, heartbeats } = context;
+    const { store, signal, segments } = own;
+    if (!(store instanceof KeyStore)) throw new TypeError("A head needs rows");
+    const common = {
+      ...context,
+      store,
+      wallClock,
+      warn: (message: string): void => void logger.warn(message),
+    };
+    const log = this.#log = new Log({
+      ...common,
+      segments,
+      generation: 1 + Math.floor(random() * (2 ** 48 - 1)),
+      committed: () => own.committed(),
+      onSealed: (end) => ids.seal(end),
+    });
+    const ids = new RecentIds(store, log.tail);
+    const consumers = this.#consumers = new Consumers(store, {
+      ...common,
+      log,
+      now: () => clock.now(),
+      hasExited: (process) => heartbeats.hasExited(process),
+    });
+    this.#retention = new Retention({ ...common, log, consumers });
+    const isFull = (): boolean => this.#retention.isFull;
+    this.#appender = new Appender({ ...common, log, ids, isFull });
+    const onSilence = (): void => this.#changed();
+    this.#wakes = new Wakes({ consumers, clock, signal, onSilence });
+    heartbeats.onExit(() => this.#tick(), signal);
+    this.#announced = log.end;
+    for (const [row, records] of store.entries<Uint8Array>(PENDING)) {
+      this.#appender.append([records, null], true);
+      store.delete(row);
+    }
+  }
+
+  /** Appends each part as a whole, in order. Returns `null` if the publisher has to wait, and try again. */
+  append(parts: readonly Part[]): Appended[] | null {
+    const results = this.#log.isBusy
+      ? null
+      : parts.map((part) => this.#appender.append(part));
+    // Only a call that writes has its result stored. A late copy of this one must not find room.
+    if (!results || results.includes("full")) this.store.set(REFUSED, true);
+    this.#changed();
+    return results;
+  }
+
+  /** Does the same for one large part: see {@linkcode Appender.appendLarge}. */
+  async appendLarge(
+    publisher: string,
+    call: number,
+    part: Part,
+  ): Promise<Appended | null> {
+    const result = await this.#inTurn(() =>
+      this.#appender.appendLarge(publisher, call, part)
+    );
+    this.#changed();
+    return result;
+  }
+
+  /** Takes messages from the outbox of the database. */
+  receive(before: number | null, batch: Batch<Encoded>): Receipt {
+    return this.#offer((accept) => receive(this.store, before, batch, accept));
+  }
+
+  /** Takes messages from the outboxes of objects. Each is a record. */
+  deliver(delivery: Delivery<Uint8Array>): DeliveryResult {
+    const { wallClock } = this.#context.scope;
+    const inbox = this.#inbox ??= new Inbox(this.store, wallClock);
+    // A malformed record must throw before the inbox remembers any id.
+    const entries = delivery.entries.map(([id, bytes]) =>
+      [id, readRecord(readerOf(bytes))] as const
+    );
+    return this.#offer((accept) =>
+      inbox.receive({ ...delivery, entries }, accept)
+    );
+  }
+
+  /** Returns true if consumers need more than `maxBytes`. */
+  isFull(): boolean {
+    return this.#retention.isFull;
+  }
+
+  /** Returns the next batches for a reader. */
+  async read(place: Place): Promise<Page> {
+    return await this.#page(place, true);
+  }
+
+  /** Does the same without the batches. */
+  async locate(place: Place): Promise<Page> {
+    return await this.#page(place, false);
+  }
+
+  /** Takes the report of a worker, and gives it further messages. */
+  async exchange(report: Report): Promise<Grant | Rejection> {
+    const consumers = this.#consumers;
+    const { consumer: name, worker } = report;
+    for (;;) {
+      const consumer = consumers.get(name);
+      if (consumer) {
+        const group = consumer.group ?? await consumers.load(consumer);
+        await group.fill(report);
+        if (consumers.get(name) !== consumer) continue;
+        const grant = group.exchange(report);
+        this.#wakes.heard(group, worker);
+        this.#changed();
+        return grant;
+      }
+      const position = await this.#positionOf(report.from);
+      if (consumers.get(name)) continue;
+      if (!report.isNew && consumers.wasRemoved(name)) return "removed";
+      const refusal = this.#move(name, position);
+      if (refusal) return refusal;
+    }
+  }
+
+  /** Moves or creates a consumer. Returns why it cannot, or `null`. */
+  seek(name: string, to: "start" | "end" | number): Rejection | null {
+    const refusal = this.#move(
+      name,
+      typeof to === "number" ? to : this.#log[to],
+    );
+    this.#wakes.all();
+    this.#changed();
+    return refusal;
+  }
+
+  /** Returns a page of dead letters; `null` if there is no such consumer. */
+  failed(name: string, from: number): DeadTask[] | null {
+    const { maxLength } = this.#context;
+    return this.#consumers.get(name)?.dead.page(from, maxLength / 2) ?? null;
+  }
+
+  /** Lets one dead letter run again, or all. Returns their number; `null` if there is no such consumer. */
+  async retry(name: string, only: number | null): Promise<number | null> {
+    for (let consumer; (consumer = this.#consumers.get(name));) {
+      const group = await this.#consumers.load(consumer);
+      if (this.#consumers.get(name) !== consumer) continue;
+      const count = group.revive(only);
+      this.#changed();
+      return count;
+    }
+    return null;
+  }
+
+  /** Deletes one dead letter, or all. Returns their number; `null` if there is no such consumer. */
+  discard(name: string, only: number | null): number | null {
+    const dead = this.#consumers.get(name)?.dead;
+    const positions = dead?.positions(only);
+    for (const position of positions ?? []) dead?.delete(position);
+    return positions?.length ?? null;
+  }
+
+  remove(name: string): boolean {
+    if (!this.#consumers.remove(name)) return false;
+    this.#wakes.all();
+    this.#changed();
+    return true;
+  }
+
+  /** Stores the options of a node that has started. */
+  configure(rules: RetentionRules, node: string): void {
+    this.#retention.configure(rules, node);
+    this.#changed();
+  }
+
+  async stats(): Promise<TopicStats> {
+    const { start, end, size: bytes } = this.#log;
+    const retention = this.#retention;
+    const { maxAge, maxBytes } = retention;
+    const now = this.#context.scope.wallClock();
+    const all = [...this.#consumers.values()]
+      .sort((a, b) => a.name < b.name ? -1 : 1);
+    const consumers = await Promise.all(
+      all.map((one) => retention.statsOf(one, now)),
+    );
+    return { start, end, bytes, maxAge, maxBytes, consumers };
+  }
+
+  override onWatch(): number {
+    return this.#log.end;
+  }
+
+  /** Ends delays and leases, seals, and trims. It runs once at a time, and again after a failure or a failover. */
+  override async onAlarm(): Promise<void> {
+    const log = this.#log;
+    const retention = this.#retention;
+    const now = this.#context.scope.wallClock();
+    this.#tick();
+    try {
+      await this.#inTurn(() => log.seal(retention.sealAt <= now));
+      while (retention.trimAt <= now) log.dropOldest();
+      if (log.hasGarbage) await log.collect();
+      await retention.report(now);
+    } catch (error) {
+      if (!(error instanceof MovedError)) throw error;
+      if (!this.signal.aborted) this.setAlarm(now + HANDOFF);
+      return;
+    }
+    // What was planned meanwhile may be done.
+    if (!this.signal.aborted) this.#plan(Infinity);
+  }
+
+  /** Appends the messages that an outbox passes to `accept`, as one batch. That returns false if there is no room. */
+  #offer<R>(take: (accept: (record: Encoded) => boolean) => R): R {
+    const hasRoom = !this.#log.isBusy && !this.#retention.isFull;
+    const records: Encoded[] = [];
+    const result = take((record) => hasRoom && records.push(record) > 0);
+    this.#appender.append([encodeRecords(records), null], true);
+    this.#changed();
+    return result;
+  }
+
+  #inTurn<T>(seal: () => Promise<T>): Promise<T> {
+    const sealed = this.#sealing.then(seal);
+    this.#sealing = sealed.catch(() => {});
+    return sealed;
+  }
+
+  async #positionOf(place: Place): Promise<number> {
+    if (typeof place === "number") return place;
+    if (typeof place === "string") return this.#log[place];
+    return await this.#log.positionAt(place.time);
+  }
+
+  async #page(place: Place, hasBatches: boolean): Promise<Page> {
+    const log = this.#log;
+    for (;;) {
+      const from = await this.#positionOf(place);
+      const found = await log.read(from, hasBatches);
+      // Retention has passed the place meanwhile.
+      if (!found && typeof place !== "number") continue;
+      const bytes = joinBatches(found && hasBatches ? found.batches : []);
+      const { start, end } = log;
+      return { from, before: found?.before ?? null, bytes, start, end };
+    }
+  }
+
+  #move(name: string, position: number): Rejection | null {
+    const { start, end } = this.#log;
+    if (position < start || position > end) return "outside";
+    return this.#consumers.seek(name, position) ? null : "full";
+  }
+
+  *#groups(): Generator<Group> {
+    for (const { group } of this.#consumers.values()) if (group) yield group;
+  }
+
+  #tick(): void {
+    for (const group of this.#groups()) group.tick();
+    this.#changed();
+  }
+
+  /** Wakes readers and workers, and plans the alarm. */
+  #changed(): void {
+    if (this.signal.aborted) return;
+    const { end } = this.#log;
+    const wake = this.#wakes.take();
+    if (end > this.#announced || wake?.length !== 0) this.emit({ end, wake });
+    this.#announced = end;
+    this.#plan(this.alarm ?? Infinity);
+  }
+
+  /** Sets the alarm if something is due before a time. */
+  #plan(before: number): void {
+    const { scope, idle } = this.#context;
+    const log = this.#log;
+    const now = scope.wallClock();
+    let at = log.needsSeal || log.hasGarbage ? now : this.#retention.next(now);
+    for (const { nextTick, isLeased } of this.#groups()) {
+      // A head that is loaded again would renew all leases.
+      at = Math.min(at, nextTick, isLeased ? now + idle / 2 : Infinity);
+    }
+    at = Math.ceil(Math.max(at, now, 1));
+    if (at < before) this.setAlarm(at);
+  }
+}

@@ -1,0 +1,308 @@
+/**
+ * A segmented log in an object. Its tail is rows of the object, and older batches are immutable segments. A segment
+ * is committed before the index names it, and deleted after the index has dropped it.
+ */
+import { setBounded } from "@devts/node/internal";
+import type { Segments } from "@devts/node/objects/internal";
+import {
+  type Batch,
+  endOf,
+  joinBatches,
+  lengthOf,
+  newBatch,
+  readBatches,
+  recordsOf,
+} from "../batch.ts";
+import { type HeadStore, lowerBound, padded, TAIL } from "./rows.ts";
+import { type Segment, SegmentIndex } from "./segment_index.ts";
+
+/** Length of a segment in bytes, and the number of batches that make one, too. */
+const SEGMENT = { bytes: 262_144, batches: 1_024 };
+/** Part of a segment that stays in the tail, for live readers and for `expect`. */
+const KEPT = 1 / 4;
+/** Length of the tail from which on publishers wait, in segments. */
+const MAX_TAIL = 64;
+/** Number of segments in the cache, and in one round of sealing or deleting. */
+const CACHED = 8;
+const ROUND = 32;
+
+/** The dependencies of a {@linkcode Log}. */
+export interface LogContext {
+  readonly store: HeadStore;
+  readonly segments: Segments;
+  /** The generation of new batches. */
+  readonly generation: number;
+  /** Maximum length of the batches in a row or a reply, in bytes. */
+  readonly maxLength: number;
+  committed(): Promise<boolean>;
+  /** Is called in the commit in which batches leave the tail. */
+  onSealed(end: number): void;
+  warn(message: string): void;
+}
+
+/** The batches from the one with a position on. */
+export interface Found {
+  readonly batches: readonly Batch[];
+  /** Generation of the message before the position. */
+  readonly before: number;
+}
+
+/** The messages of a topic. */
+export class Log {
+  readonly #context: LogContext;
+  readonly #index: SegmentIndex;
+  readonly #segmentBytes: number;
+  readonly #tail: Batch[];
+  #tailSize: number;
+  /** The segments that were used last, by number. */
+  readonly #cache = new Map<number, Promise<readonly Batch[] | null>>();
+
+  constructor(context: LogContext) {
+    this.#context = context;
+    this.#index = new SegmentIndex(context.store);
+    this.#segmentBytes = Math.min(SEGMENT.bytes, context.maxLength);
+    this.#tail = context.store.list<Uint8Array>(TAIL).flatMap(readBatches);
+    this.#tailSize = lengthOf(this.#tail);
+  }
+
+  /** Position of the first retained message. */
+  get start(): number {
+    return this.#index.start;
+  }
+
+  /** Position of the next message. */
+  get end(): number {
+    const last = this.#tail.at(-1);
+    return last ? endOf(last) : this.#index.end;
+  }
+
+  /** Length of all retained batches, in bytes. */
+  get size(): number {
+    return this.#index.sizeFrom(this.#index.oldest) + this.#tailSize;
+  }
+
+  /** The batches that are not sealed. */
+  get tail(): readonly Batch[] {
+    return this.#tail;
+  }
+
+  /** `true` if publishers have to wait until more of the tail is sealed. */
+  get isBusy(): boolean {
+    return this.#hasSegments(this.#tailSize, this.#tail.length, MAX_TAIL);
+  }
+
+  get needsSeal(): boolean {
+    return this.#hasSegments(this.#tailSize, this.#tail.length, 1 + KEPT);
+  }
+
+  /** The position after the oldest segment, and the time of its last batch. */
+  get oldest(): { readonly end: number; readonly time: number } | undefined {
+    const { oldest, end } = this.#index;
+    return oldest && {
+      end: this.#index.get(oldest.number + 1)?.first ?? end,
+      time: oldest.time,
+    };
+  }
+
+  get hasGarbage(): boolean {
+    const [first, end] = this.#index.garbage;
+    return first < end;
+  }
+
+  /** Returns the length of the segments and batches with messages from a position on, in bytes. */
+  sizeFrom(position: number): number {
+    const segment = this.#index.find(Math.max(position, this.start));
+    return segment
+      ? this.#index.sizeFrom(segment) + this.#tailSize
+      : lengthOf(this.#tailFrom(position));
+  }
+
+  /** Returns records as the next batch, without appending it. */
+  next(body: Uint8Array, count: number, now: number): Batch {
+    const { generation } = this.#context;
+    // Owners have different clocks, and a search by time needs an order.
+    const last = this.#tail.at(-1)?.time ?? this.#index.time;
+    const time = Math.max(Math.floor(now), last);
+    return newBatch({ first: this.end, time, generation, count }, body);
+  }
+
+  /** Appends the result of {@linkcode Log.next} to the tail. */
+  append(batch: Batch): void {
+    // The row has the format.
+    if (batch.first === 0) this.#index.save({});
+    this.#context.store.set(TAIL + padded(batch.first), batch.bytes);
+    this.#tail.push(batch);
+    this.#tailSize += batch.bytes.length;
+  }
+
+  /** Returns false only if the tail proves that no message from a position on has one of some keys. */
+  mayHaveChanged(from: number, keys: ReadonlySet<string>): boolean {
+    if (from === this.end) return false;
+    if (from < this.#index.end || from > this.end || keys.has("")) return true;
+    return this.#tailFrom(from).some((batch) =>
+      recordsOf(batch).some(({ key }, i) =>
+        batch.first + i >= from && keys.has(key)
+      )
+    );
+  }
+
+  /** Returns about a segment of batches: none at the end, and `null` if the position is outside of the log. */
+  async read(from: number, isAhead = false): Promise<Found | null> {
+    if (from < this.start || from > this.end) return null;
+    const index = this.#index;
+    const segment = index.find(from);
+    const earlier = index.generationBefore(segment?.number ?? index.next);
+    if (!segment) return this.#pick(this.#tail, from, earlier);
+    const loading = this.#load(segment);
+    const following = index.get(segment.number + 1);
+    if (isAhead && following) this.#load(following);
+    const batches = await loading;
+    if (batches) return this.#pick(batches, from, earlier);
+    // A backup without a freeze lacks the segments that retention has deleted while it ran.
+    if (index.get(segment.number)) {
+      index.dropThrough(segment.number);
+      this.#context.warn(
+        `the messages before position ${this.start} are gone, as a segment is missing: retention has deleted it during the backup that was restored, or it was lost with its disks`,
+      );
+    }
+    return null;
+  }
+
+  /** Returns the position of the first retained message from a time on, or the end. */
+  async positionAt(time: number): Promise<number> {
+    const segment = this.#index.findTime(time);
+    const batches = segment ? await this.#load(segment) : this.#tail;
+    const first = batches?.find((batch) => batch.time >= time)?.first;
+    return Math.max(this.start, first ?? segment?.first ?? this.end);
+  }
+
+  /** Moves the oldest batches into segments, or all. One call of this or of `sealWith` runs at a time. */
+  async seal(isAll: boolean): Promise<void> {
+    const cuts = this.#cut(this.#tail, isAll);
+    await this.#put(cuts);
+    this.#name(cuts);
+  }
+
+  /**
+   * Writes the tail and the next batch into segments, which spares that batch its row in the tail. Resolves to a
+   * function that calls back and appends it, unless another batch has taken its position.
+   */
+  async sealWith(batch: Batch): Promise<(accepted: () => void) => boolean> {
+    const cuts = this.#cut([...this.#tail, batch], true);
+    await this.#put(cuts);
+    return (accepted) => {
+      const isNext = this.end === batch.first && cuts.at(-1)?.at(-1) === batch;
+      if (!isNext) return false;
+      accepted();
+      this.#tail.push(batch);
+      this.#tailSize += batch.bytes.length;
+      this.#name(cuts);
+      return true;
+    };
+  }
+
+  /** Removes the oldest segment from the index. */
+  dropOldest(): void {
+    this.#index.dropThrough(this.#index.oldest?.number ?? -1);
+  }
+
+  /** Deletes some of the segments that the index has dropped. */
+  async collect(): Promise<void> {
+    const { segments, committed } = this.#context;
+    const [first, end] = this.#index.garbage;
+    const length = Math.min(ROUND, end - first);
+    if (!await committed()) return;
+    await Promise.all(
+      Array.from({ length }, (_, i) => segments.delete(keyOf(first + i))),
+    );
+    this.#index.save({ garbage: first + length });
+  }
+
+  #hasSegments(size: number, count: number, segments: number): boolean {
+    return size >= segments * this.#segmentBytes ||
+      count >= segments * SEGMENT.batches;
+  }
+
+  /** Divides the first batches into segments. */
+  #cut(batches: readonly Batch[], isAll: boolean): (readonly Batch[])[] {
+    const cuts: (readonly Batch[])[] = [];
+    let size = lengthOf(batches);
+    for (let at = 0; at < batches.length && cuts.length < ROUND;) {
+      const isDue = this.#hasSegments(size, batches.length - at, 1 + KEPT);
+      if (!isDue && !isAll) break;
+      const cut = this.#fitting(batches, at);
+      cuts.push(cut);
+      at += cut.length;
+      size -= lengthOf(cut);
+    }
+    return cuts;
+  }
+
+  /** Returns the batches from one on that fit into a segment: at least one, if there is any. */
+  #fitting(batches: readonly Batch[], start: number): readonly Batch[] {
+    const most = batches.slice(start, start + SEGMENT.batches);
+    let size = 0;
+    const end = most.findIndex(({ bytes }, i) =>
+      (size += bytes.length) > this.#segmentBytes && i > 0
+    );
+    return end < 0 ? most : most.slice(0, end);
+  }
+
+  /** Writes the next segments. A crash or a restore may have left others under their keys. */
+  async #put(cuts: readonly (readonly Batch[])[]): Promise<void> {
+    const { next } = this.#index;
+    const { segments } = this.#context;
+    // No write may be under way when the next round reuses its key.
+    const results = await Promise.allSettled(
+      cuts.map((cut, i) => segments.put(keyOf(next + i), joinBatches(cut))),
+    );
+    for (const result of results) {
+      if (result.status === "rejected") throw result.reason;
+    }
+  }
+
+  /** Replaces the first batches of the tail by their segments. */
+  #name(cuts: readonly (readonly Batch[])[]): void {
+    const { store, onSealed } = this.#context;
+    for (const cut of cuts) {
+      setBounded(this.#cache, this.#index.next, Promise.resolve(cut), CACHED);
+      this.#index.add(cut);
+      this.#tail.splice(0, cut.length);
+      this.#tailSize -= lengthOf(cut);
+      for (const { first } of cut) store.delete(TAIL + padded(first));
+      onSealed(this.#index.end);
+    }
+  }
+
+  #load({ number, first }: Segment): Promise<readonly Batch[] | null> {
+    let loading = this.#cache.get(number);
+    if (!loading) {
+      loading = this.#context.segments.get(keyOf(number)).then((bytes) => {
+        const batches = bytes && readBatches(bytes);
+        return batches?.[0]?.first === first ? batches : null;
+      });
+      loading.catch(() => this.#cache.delete(number));
+    }
+    setBounded(this.#cache, number, loading, CACHED);
+    return loading;
+  }
+
+  /** `earlier` is the generation of the message before all of the batches. */
+  #pick(all: readonly Batch[], from: number, earlier: number): Found {
+    const at = lowerBound(all, (batch) => endOf(batch) > from);
+    const isInside = (all[at]?.first ?? from) < from;
+    return {
+      batches: this.#fitting(all, at),
+      before: all[isInside ? at : at - 1]?.generation ?? earlier,
+    };
+  }
+
+  #tailFrom(from: number): readonly Batch[] {
+    return this.#tail.slice(lowerBound(this.#tail, (one) => endOf(one) > from));
+  }
+}
+
+/** A backup reads keys in order. Segments follow the key `head`, so it finds all that its copy of the head names. */
+function keyOf(segment: number): string {
+  return `segment/${padded(segment)}`;
+}

@@ -1,0 +1,138 @@
+/** Decides what a topic deletes, and reports the consumers that keep it from doing so. */
+import { MAX_DELAY } from "../../attempts/checks.ts";
+import { endOf } from "../batch.ts";
+import type { RetentionRules } from "../messages.ts";
+import type { ConsumerStats } from "../types.ts";
+import type { Consumers, StoredConsumer } from "./consumers.ts";
+import type { Log } from "./log.ts";
+import { type HeadStore, RETENTION } from "./rows.ts";
+
+const DEFAULTS = { maxAge: 7 * 86_400_000, maxBytes: 10 * 2 ** 30 };
+/** Part of `maxAge` after which a quiet tail is sealed. It would never expire otherwise. */
+const SEAL_AFTER = 1 / 8;
+/** Time without progress after which a consumer is reported, and the interval of such warnings, in ms. */
+const STALLED = 3_600_000;
+
+/** The dependencies of {@linkcode Retention}. */
+export interface RetentionContext {
+  readonly store: HeadStore;
+  readonly log: Log;
+  readonly consumers: Consumers;
+  /** The options of this node. They apply until it has stored them. */
+  readonly retention: RetentionRules;
+  warn(message: string): void;
+}
+
+/** The retention of a topic. It never passes a consumer. */
+export class Retention {
+  maxAge = 0;
+  maxBytes = 0;
+  readonly #context: RetentionContext;
+  /** The times of the last warnings, in ms since 1970. */
+  readonly #warned = new WeakMap<StoredConsumer, number>();
+
+  constructor(context: RetentionContext) {
+    this.#context = context;
+    this.#apply();
+  }
+
+  /** `true` if consumers need more than `maxBytes`, so that publishers have to stop. */
+  get isFull(): boolean {
+    const { log, consumers } = this.#context;
+    return log.size > this.maxBytes &&
+      log.sizeFrom(consumers.floor) > this.maxBytes;
+  }
+
+  /** Time at which the whole tail is sealed, in ms since 1970. */
+  get sealAt(): number {
+    const time = this.#context.log.tail[0]?.time ?? Infinity;
+    return time + SEAL_AFTER * this.maxAge;
+  }
+
+  /** Time at which the oldest segment is dropped, in ms since 1970; `Infinity` while a consumer needs it. */
+  get trimAt(): number {
+    const { log: { oldest, size }, consumers } = this.#context;
+    if (!oldest || consumers.floor < oldest.end) return Infinity;
+    return size > this.maxBytes ? 0 : oldest.time + this.maxAge;
+  }
+
+  /** Returns the time at which this has something to do, in ms since 1970. */
+  next(now: number): number {
+    const { log, consumers } = this.#context;
+    const check = consumers.floor < log.end ? now + STALLED : Infinity;
+    return Math.min(this.sealAt, this.trimAt, check);
+  }
+
+  /** Stores the options of a node that has started. Those that it lacks stay. */
+  configure(rules: RetentionRules, node: string): void {
+    const { store, warn } = this.#context;
+    const before = store.get<RetentionRules>(RETENTION) ?? {};
+    for (const name of ["maxAge", "maxBytes"] as const) {
+      const [old, value] = [before[name], rules[name]];
+      if (value === undefined || value === old) continue;
+      const stored = store.get<RetentionRules>(RETENTION);
+      store.set(RETENTION, { ...stored, [name]: value });
+      if (old === undefined || value > old) continue;
+      warn(
+        `the node "${node}" has lowered ${name} from ${
+          old === MAX_DELAY ? Infinity : old
+        } to ${value}; if that is not intended, give all nodes the same value, or only one`,
+      );
+    }
+    this.#apply();
+  }
+
+  async statsOf(consumer: StoredConsumer, now: number): Promise<ConsumerStats> {
+    const { log } = this.#context;
+    const { name, rows: { row }, dead } = consumer;
+    const position = Math.max(row.floor, log.start);
+    const stats = {
+      name,
+      position,
+      lag: row.open + log.end - Math.max(row.next, log.start),
+      bytes: log.sizeFrom(position),
+      retrying: row.retrying,
+      error: row.error,
+      failed: dead.count,
+    };
+    const found = stats.lag > 0 ? await log.read(position) : null;
+    const oldest = found?.batches.find((batch) => endOf(batch) > position);
+    return { ...stats, oldestWait: Math.max(0, now - (oldest?.time ?? now)) };
+  }
+
+  /** Warns of each consumer that has stood still for an hour, or that needs half of `maxBytes`. */
+  async report(now: number): Promise<void> {
+    const { log, consumers, warn } = this.#context;
+    for (const consumer of [...consumers.values()]) {
+      const { floor, movedAt } = consumer.rows.row;
+      const isLarge = log.sizeFrom(floor) > this.maxBytes / 2;
+      const isSuspect = isLarge || floor < log.end && now - movedAt >= STALLED;
+      const warned = this.#warned.get(consumer) ?? -Infinity;
+      if (!isSuspect || now - warned < STALLED) continue;
+      const { name, lag, oldestWait, bytes, error } = await this.statsOf(
+        consumer,
+        now,
+      );
+      if (!isLarge && oldestWait < STALLED) continue;
+      this.#warned.set(consumer, now);
+      const share = Math.floor(100 * bytes / this.maxBytes);
+      const minutes = Math.floor(oldestWait / 60_000);
+      const advice = error === ""
+        ? "start or add workers, or remove the consumer"
+        : `a message keeps failing: ${error}`;
+      warn(
+        `the consumer "${name}" is ${lag} messages and ${minutes} minutes behind. Retention keeps ${share} % of maxBytes for it, and publish() rejects at 100 %; ${advice}`,
+      );
+    }
+  }
+
+  #apply(): void {
+    const { store, retention } = this.#context;
+    const stored = store.get<RetentionRules>(RETENTION);
+    ({ maxAge: this.maxAge, maxBytes: this.maxBytes } = {
+      ...DEFAULTS,
+      ...retention,
+      ...stored,
+    });
+  }
+}

@@ -1,0 +1,470 @@
+/** The feature `topic()`: connects publishers, readers and workers to the owner of a topic. */
+import type { Behaviour, Scope } from "@devts/node";
+import {
+  connectionOf,
+  internalsOf,
+  optionsError,
+  propertiesOf,
+  storageOf,
+  type Tracer,
+  warnOfOptions,
+  warnOfUnknown,
+} from "@devts/node/internal";
+import type { Objects, Remote } from "@devts/node/objects";
+import { singleObject } from "@devts/node/objects/factories/internal";
+import {
+  builtIn,
+  checkObjectsOptions,
+  offerTarget,
+  type PendingData,
+} from "@devts/node/objects/internal";
+import {
+  checkChoice,
+  checkText,
+  hasTransaction,
+  MAX_DELAY,
+} from "../attempts/checks.ts";
+import { FailureLog } from "../attempts/failure_log.ts";
+import { Payloads } from "../attempts/payloads.ts";
+import { requireBytes } from "../codec.ts";
+import { type HeartbeatEvents, Heartbeats } from "../jobs/heartbeats.ts";
+import { AttemptMetrics } from "../jobs/worker/metrics.ts";
+import { type Encoded, encodeRecords } from "./batch.ts";
+import { ConsumerControl } from "./client/consumer_control.ts";
+import { configure } from "./client/configure.ts";
+import {
+  checkPage,
+  type Cursor,
+  parseCursor,
+  suffixOf,
+} from "./client/cursor.ts";
+import { MessageEncoder } from "./client/encoder.ts";
+import { Feed } from "./client/feed.ts";
+import { Publisher } from "./client/publisher.ts";
+import { TopicReader } from "./client/reader.ts";
+import { TopicOutbox } from "./client/topic_outbox.ts";
+import { TOPIC_FULL } from "./errors.ts";
+import { HEAD } from "./messages.ts";
+import {
+  BATCH_OPTIONS,
+  checkPosition,
+  CONSUME_OPTIONS,
+  INPUT_FIELDS,
+  MESSAGE_OPTIONS,
+  OPTIONS,
+  placeOf,
+  PUBLISH_MANY_OPTIONS,
+  PUBLISH_OPTIONS,
+  READ_OPTIONS,
+  rulesOf,
+  type TopicRules,
+  workerRulesOf,
+} from "./options.ts";
+import { RESTORE_RULES, withOutbox } from "./owner/backup.ts";
+import { type Head, headClass, IDEMPOTENT } from "./owner/head.ts";
+import type {
+  BatchHandler,
+  BatchOptions,
+  ConsumeOptions,
+  Consumer,
+  ConsumerWorker,
+  From,
+  InTransaction,
+  MessageHandler,
+  MessageInput,
+  PublishManyOptions,
+  PublishOptions,
+  ReadMessage,
+  ReadOptions,
+  Topic,
+  TopicCounters,
+  TopicOptions,
+  TopicStats,
+} from "./types.ts";
+import {
+  type AttemptContext,
+  type Invoke,
+  invokeBatch,
+  invokeOne,
+} from "./worker/attempt.ts";
+import { MAX_CALL, Worker } from "./worker/worker.ts";
+
+/** Interval of the warnings that readers wait, in ms. */
+const WARN_INTERVAL = 60_000;
+/** Maximum number of consumers whose attempts this node counts. */
+const MAX_METRICS = 1_000;
+
+/**
+ * Adds a topic to a node: an ordered log of messages that outlasts crashes. Consumers handle each message at least
+ * once, in order for each key, and readers replay it from any position or time.
+ *
+ * @example
+ * ```ts
+ * import { createNode } from "@devts/devts";
+ * import { memoryStorage } from "@devts/devts/storage";
+ * import { topic } from "@devts/devts/topics";
+ * import { assertEquals } from "@std/assert";
+ *
+ * const storage = memoryStorage(); // on servers: postgres(url) or sqlite(path)
+ * await using node = createNode({ cluster: "demo", storage });
+ * const orders = node.use("orders", topic<{ item: string }>());
+ * await node.start();
+ * await orders.publish({ item: "tea" }, { key: "ada" });
+ * const billed = await new Promise((resolve) => orders.consume("billing", resolve));
+ * assertEquals(billed, { item: "tea" });
+ * ```
+ *
+ * @throws {RangeError} If a number is out of its range.
+ */
+export function topic<T, I = T>(
+  options: TopicOptions<T, I> = {},
+): Behaviour<Topic<T, I>> {
+  let rules: TopicRules;
+  try {
+    rules = rulesOf(options);
+    checkObjectsOptions(options, "a topic");
+  } catch (error) {
+    throw optionsError(error, topic, options, OPTIONS);
+  }
+  return (scope: Scope<HeartbeatEvents>) => {
+    requireBytes(scope, "topic()");
+    warnOfOptions(scope, options, OPTIONS);
+    return new NodeTopic<T, I>(partsOf(scope, options, rules));
+  };
+}
+
+/** The parts of a topic on one node. */
+interface Parts {
+  readonly scope: Scope<HeartbeatEvents>;
+  readonly rules: TopicRules;
+  /** Names this process of the node. */
+  readonly process: string;
+  readonly tracer: Tracer | null;
+  readonly payloads: Payloads;
+  readonly encoder: MessageEncoder;
+  readonly heartbeats: Heartbeats;
+  readonly failureLog: FailureLog;
+  readonly counters: Omit<TopicCounters, keyof Objects<Head>["counters"]>;
+  readonly objects: Objects<Head>;
+  readonly head: Remote<Head>;
+  /** `null` unless the topic is in a database. */
+  readonly outbox: TopicOutbox | null;
+  readonly publisher: Publisher;
+  readonly feed: Feed;
+}
+
+function partsOf(
+  scope: Scope<HeartbeatEvents>,
+  options: TopicOptions,
+  rules: TopicRules,
+): Parts {
+  const { timeout = 30_000, idle = 60_000, schema } = options;
+  const process = Math.floor(scope.random() * 2 ** 48).toString(36);
+  const { tracer } = internalsOf(scope).node;
+  const payloads = new Payloads(scope);
+  const encoder = new MessageEncoder(payloads, schema, tracer);
+  const heartbeats = new Heartbeats(scope, process);
+  const storage = storageOf(scope, options);
+  const connection = connectionOf(scope, storage);
+  // A node that stores the topic may own it next.
+  if (storage && !connection?.isCallOnly) heartbeats.listen();
+  const counters = {
+    published: 0,
+    duplicates: 0,
+    lostWorkers: 0,
+    refusedMessages: 0,
+  };
+  const common = { scope, maxLength: payloads.max, timeout, counters, process };
+  const { retention } = rules;
+  const pending: PendingData = {
+    key: HEAD,
+    async read() {
+      const waiting = await outbox?.all() ?? [];
+      return (rows) => withOutbox(rows, waiting, scope.codec);
+    },
+  };
+  const Class = builtIn(headClass({ ...common, heartbeats, retention, idle }), {
+    idempotent: IDEMPOTENT,
+    restore: RESTORE_RULES,
+    pending,
+  });
+  const objects = scope.use("topic", singleObject(Class, options, scope.name));
+  const head = objects.get(HEAD);
+  const isOwner = (): boolean => objects.counters.ownedPartitions > 0;
+  const outbox: TopicOutbox | null = connection &&
+    new TopicOutbox({ ...common, connection, head, encoder, isOwner });
+  return {
+    ...{ scope, rules, process, tracer, payloads, encoder, heartbeats },
+    ...{ counters, objects, head, outbox },
+    failureLog: new FailureLog(scope, {
+      items: "messages",
+      command: "devts topics failed",
+    }),
+    publisher: new Publisher({ ...common, head, outbox }),
+    feed: new Feed(scope, objects),
+  };
+}
+
+type AnyOptions = PublishOptions & Partial<InTransaction>;
+
+class NodeTopic<T, I> implements Topic<T, I> {
+  readonly name: string;
+  readonly ready: Promise<void>;
+  readonly #parts: Parts;
+  readonly #workers = new Set<Worker>();
+  readonly #metrics = new Map<string, AttemptMetrics>();
+  #lastWorker = 0;
+  #warnedAt = -Infinity;
+
+  constructor(parts: Parts) {
+    const { scope, objects, rules } = this.#parts = parts;
+    this.name = scope.name;
+    this.ready = configure(scope, objects, rules.retention);
+    this.#offerTarget();
+    scope.defer(
+      () => Promise.all(Array.from(this.#workers, (one) => one.leave())),
+      { isFirst: true },
+    );
+  }
+
+  get counters(): TopicCounters {
+    return { ...this.#parts.objects.counters, ...this.#parts.counters };
+  }
+
+  publish(data: I, options: AnyOptions & InTransaction): Promise<void>;
+  publish(data: I, options?: PublishOptions): Promise<number>;
+  publish(data: I, options: AnyOptions = {}): Promise<unknown> {
+    return this.#call(async () => {
+      const { scope, encoder, publisher: { what } } = this.#parts;
+      const isTransactional = hasTransaction(what, options);
+      warnOfUnknown(scope.logger, options, PUBLISH_OPTIONS);
+      const record = encoder.record(what, data, options);
+      return (await this.#publish([record], options, isTransactional))?.[0];
+    });
+  }
+
+  publishMany(
+    messages: Iterable<MessageInput<I>>,
+    options: InTransaction,
+  ): Promise<void>;
+  publishMany(
+    messages: Iterable<MessageInput<I>>,
+    options?: PublishManyOptions,
+  ): Promise<number[]>;
+  publishMany(
+    messages: Iterable<MessageInput<I>>,
+    options: AnyOptions = {},
+  ): Promise<unknown> {
+    return this.#call(async () => {
+      const { scope, publisher: { what } } = this.#parts;
+      const isTransactional = hasTransaction(what, options);
+      warnOfUnknown(scope.logger, options, PUBLISH_MANY_OPTIONS);
+      const records = this.#recordsOf(messages);
+      return await this.#publish(records, options, isTransactional);
+    });
+  }
+
+  consume(
+    name: string,
+    handler: MessageHandler<T>,
+    options: ConsumeOptions = {},
+  ): ConsumerWorker {
+    return this.#work(
+      "consume",
+      name,
+      handler,
+      options,
+      (context) => invokeOne(context, handler),
+    );
+  }
+
+  consumeBatches(
+    name: string,
+    handler: BatchHandler<T>,
+    options: BatchOptions = {},
+  ): ConsumerWorker {
+    return this.#work(
+      "consumeBatches",
+      name,
+      handler,
+      options,
+      (context) => invokeBatch(context, handler),
+    );
+  }
+
+  read(options: ReadOptions = {}): AsyncIterableIterator<ReadMessage<T>> {
+    const what = `Cannot read "${this.name}": `;
+    let cursor: Cursor;
+    try {
+      const { from, after, follow = true } = options;
+      checkChoice(`${what}follow`, follow, [true, false]);
+      if (from !== undefined && after !== undefined) {
+        throw new TypeError(`${what}pass either from or after`);
+      }
+      cursor = cursorOf(
+        what,
+        after === undefined ? from ?? "start" : { after },
+      );
+    } catch (error) {
+      throw optionsError(error, this.read, options, READ_OPTIONS);
+    }
+    warnOfUnknown(this.#parts.scope.logger, options, READ_OPTIONS);
+    const { follow = true, signal } = options;
+    const warnOfOutage = (reason: string): void => this.#warnOfOutage(reason);
+    const context = { ...this.#parts, warnOfOutage };
+    return new TopicReader<T>(context, { cursor, follow, signal });
+  }
+
+  cursorAt(from: From | { readonly after: string }): Promise<string> {
+    return this.#parts.scope.forProgram(this.#cursorAt(from));
+  }
+
+  consumer(name: string): Consumer<T> {
+    checkText(`Cannot find a consumer of "${this.name}": its name`, name, 1);
+    return new ConsumerControl<T>(this.#parts, name);
+  }
+
+  stats(): Promise<TopicStats> {
+    const { scope, outbox } = this.#parts;
+    const flushed = outbox?.flush() ?? Promise.resolve();
+    return scope.forProgram(flushed.then(() => this.#stats()));
+  }
+
+  async #stats(): Promise<TopicStats> {
+    const stats = await this.#parts.head.stats();
+    return stats.maxAge < MAX_DELAY ? stats : { ...stats, maxAge: Infinity };
+  }
+
+  /** Lets objects publish in their own commits. */
+  #offerTarget(): void {
+    const { scope, head, payloads, encoder } = this.#parts;
+    offerTarget<Uint8Array>(scope, {
+      maxBytes: payloads.max,
+      whyFull: TOPIC_FULL,
+      encode: (what, data, options) => {
+        const fields = propertiesOf(options);
+        if (hasTransaction(what, options) || fields.expect !== undefined) {
+          throw new TypeError(
+            `${what}an object publishes in its own commit, without transaction and expect`,
+          );
+        }
+        warnOfUnknown(scope.logger, options, MESSAGE_OPTIONS);
+        return encodeRecords([encoder.record(what, data, fields)]);
+      },
+      deliver: (delivery) => head.deliver(delivery),
+    });
+  }
+
+  #call<V>(publish: () => Promise<V>): Promise<V> {
+    const { scope, tracer } = this.#parts;
+    return scope.forProgram(
+      tracer ? tracer.start("publish", this.name, publish) : publish(),
+    );
+  }
+
+  #recordsOf(messages: Iterable<MessageInput<I>>): Encoded[] {
+    const { scope, encoder, publisher: { what } } = this.#parts;
+    const form = "pass an array such as [{ data, key }]";
+    if (typeof messages?.[Symbol.iterator] !== "function") {
+      throw new TypeError(what + form);
+    }
+    return Array.from(messages, (input, at) => {
+      if (typeof input !== "object" || input === null || !("data" in input)) {
+        throw new TypeError(`${what}item ${at} has no data; ${form}`);
+      }
+      if ("transaction" in input || "expect" in input) {
+        throw new TypeError(
+          `${what}pass transaction and expect for all messages, as the second argument`,
+        );
+      }
+      warnOfUnknown(scope.logger, input, INPUT_FIELDS);
+      return encoder.record(`${what}item ${at}: `, input.data, input);
+    });
+  }
+
+  /** Resolves to the positions, unless the messages wait for a transaction. */
+  #publish(
+    records: readonly Encoded[],
+    { expect, transaction }: AnyOptions,
+    isTransactional: boolean,
+  ): Promise<readonly number[] | void> {
+    const { publisher, outbox } = this.#parts;
+    const { what } = publisher;
+    if (expect !== undefined) checkPosition(`${what}expect`, expect);
+    if (!isTransactional) {
+      if (records.length === 0) return Promise.resolve([]);
+      return publisher.publish(records, expect ?? null);
+    }
+    if (expect !== undefined) {
+      throw new TypeError(
+        `${what}expect cannot be checked in a transaction, whose messages get their positions after its commit`,
+      );
+    }
+    if (outbox) return outbox.add(transaction, records);
+    throw new TypeError(`${what}a transaction needs the storage postgres()`);
+  }
+
+  #work(
+    method: "consume" | "consumeBatches",
+    consumer: string,
+    handler: unknown,
+    options: BatchOptions,
+    invokeOf: (context: AttemptContext) => Invoke,
+  ): ConsumerWorker {
+    const parts = this.#parts;
+    const { scope, objects, process, rules: { lease } } = parts;
+    const what = `Cannot consume "${this.name}": `;
+    const isBatched = method === "consumeBatches";
+    const names = isBatched ? BATCH_OPTIONS : CONSUME_OPTIONS;
+    let rules: ReturnType<typeof workerRulesOf>;
+    try {
+      if (typeof handler !== "function") {
+        throw new TypeError(
+          `${what}pass the name of the consumer, then a function that handles its messages`,
+        );
+      }
+      checkText(`${what}the name of the consumer`, consumer, 1);
+      rules = workerRulesOf(what, options, isBatched);
+    } catch (error) {
+      throw optionsError(error, this[method], options, names);
+    }
+    warnOfUnknown(scope.logger, options, names);
+    const metrics = this.#metrics.get(consumer) ?? new AttemptMetrics();
+    if (this.#metrics.size < MAX_METRICS) this.#metrics.set(consumer, metrics);
+    const worker = new Worker({
+      ...{ ...parts, consumer, rules, lease, metrics },
+      name: `${process}/${++this.#lastWorker}`,
+      head: objects.get(HEAD, { timeout: Math.min(MAX_CALL, lease / 3) }),
+      invoke: invokeOf({ ...parts, consumer }),
+    });
+    this.#workers.add(worker);
+    worker.closed.then(() => this.#workers.delete(worker));
+    return worker;
+  }
+
+  async #cursorAt(from: From | { readonly after: string }): Promise<string> {
+    const { head, outbox } = this.#parts;
+    const what = `Cannot read "${this.name}": `;
+    const { place, before } = cursorOf(what, from);
+    await outbox?.flush();
+    const page = await head.locate(place);
+    return page.from + suffixOf(checkPage(what, page, before));
+  }
+
+  #warnOfOutage(reason: string): void {
+    const { clock, logger } = this.#parts.scope;
+    if (clock.now() - this.#warnedAt < WARN_INTERVAL) return;
+    this.#warnedAt = clock.now();
+    logger.warn(`readers wait, and keep trying: ${reason}`);
+  }
+}
+
+/** @throws {TypeError} If the argument is malformed. `what` starts the message. */
+function cursorOf(
+  what: string,
+  from: From | { readonly after: string },
+): Cursor {
+  return typeof from === "object" && from !== null && "after" in from
+    ? parseCursor(what, from.after)
+    : { place: placeOf(`${what}from`, from), before: null };
+}

@@ -1,0 +1,319 @@
+/** Public types of `topic()`. */
+import type { StandardSchema } from "@devts/node";
+import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
+
+/**
+ * Options of {@linkcode topic}. The topic stores `maxAge` and `maxBytes`: the last node that has started with one
+ * of them sets it for all, and a node without it changes nothing.
+ */
+export interface TopicOptions<T = unknown, I = T> extends ObjectsOptions {
+  /**
+   * Age after which messages are deleted once all consumers have handled them, in ms, or `Infinity`.
+   *
+   * @default {604_800_000}
+   */
+  readonly maxAge?: number;
+  /**
+   * Size above which the oldest messages are deleted, in bytes. If a consumer still needs them, `publish` rejects.
+   *
+   * @default {10 * 2 ** 30}
+   */
+  readonly maxBytes?: number;
+  /**
+   * Time after which the messages of a silent worker of this node go to others, in ms.
+   *
+   * @default {30_000}
+   */
+  readonly lease?: number;
+  /** Checks what this node publishes, and rows from SQL. The topic stores its output. */
+  readonly schema?: StandardSchema<I, T>;
+}
+
+/** A message to publish. */
+export interface MessageInput<I> {
+  /** Its data. */
+  readonly data: I;
+  /** Consumers handle the messages of a key in order. Those without a key have no order. */
+  readonly key?: string | undefined;
+  /** A later message with this id is dropped, for 10 minutes or 100,000 ids. */
+  readonly id?: string | undefined;
+}
+
+/** Options of {@linkcode Topic.publishMany}. */
+export interface PublishManyOptions {
+  /**
+   * Publishes only if no message from this position on has one of the keys, or without a key, if there is no such
+   * message. Otherwise, the call rejects with the reason `conflict`. So may one whose position is far behind.
+   */
+  readonly expect?: number | undefined;
+}
+
+/** Options of {@linkcode Topic.publish}. */
+export interface PublishOptions
+  extends PublishManyOptions, Omit<MessageInput<unknown>, "data"> {}
+
+/** Publishes in a transaction of the application. */
+export interface InTransaction {
+  /** A transaction in the database of `postgres()`, as for jobs. The messages exist only if it commits. */
+  readonly transaction: unknown;
+}
+
+/** A message of a topic. */
+export interface Message<T> {
+  /** Its place in the topic. Positions rise by one from 0. */
+  readonly position: number;
+  /** Time at which the topic has stored it, in ms since 1970. Times never fall. */
+  readonly time: number;
+  /** Its key, or an empty string. */
+  readonly key: string;
+  /** Its id, or an empty string. */
+  readonly id: string;
+  /** Its data. */
+  readonly data: T;
+}
+
+/** A message that {@linkcode Topic.read} returns. */
+export interface ReadMessage<T> extends Message<T> {
+  /** Resumes after this message: see {@linkcode ReadOptions.after}. */
+  readonly cursor: string;
+}
+
+/** A place in a topic: the oldest retained message, the next new one, a position, or the first one from a time on. */
+export type From = "start" | "end" | number | Date;
+
+/** Options of {@linkcode Topic.read}. */
+export interface ReadOptions {
+  /**
+   * Where to begin.
+   *
+   * @default {"start"}
+   */
+  readonly from?: From | undefined;
+  /**
+   * Continues at a cursor, in place of `from`. Unlike a position, it notices that a restore has replaced the
+   * messages before it.
+   */
+  readonly after?: string | undefined;
+  /**
+   * With `false`, the loop ends after all messages that were published before it began.
+   *
+   * @default {true}
+   */
+  readonly follow?: boolean | undefined;
+  /** Ends the loop: it rejects with the reason of the signal. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of {@linkcode Topic.consume}. */
+export interface ConsumeOptions {
+  /**
+   * Where the consumer begins if it does not exist yet.
+   *
+   * @default {"start"}
+   */
+  readonly from?: From;
+  /**
+   * Number of handlers that this worker runs at a time.
+   *
+   * @default {10, or 1 for batches}
+   */
+  readonly concurrency?: number;
+  /**
+   * Number of attempts after which a message becomes a dead letter, and its key continues. With `Infinity`, it
+   * blocks its key until it succeeds.
+   *
+   * @default {10}
+   */
+  readonly attempts?: number;
+  /**
+   * Pause before the second attempt, in ms. It doubles with each one, up to an hour.
+   *
+   * @default {1_000}
+   */
+  readonly backoff?: number;
+  /**
+   * Time after which an attempt fails and its signal aborts, in ms.
+   *
+   * @default {Infinity}
+   */
+  readonly runTimeout?: number;
+}
+
+/** Options of {@linkcode Topic.consumeBatches}. */
+export interface BatchOptions extends ConsumeOptions {
+  /**
+   * Maximum number of messages in a batch. A worker never waits for a batch to fill.
+   *
+   * @default {100}
+   */
+  readonly batchSize?: number;
+}
+
+/** What the handler of a batch gets besides the messages. */
+export interface BatchContext {
+  /**
+   * Aborts after `runTimeout`, if another worker has got the messages, or if the node closes. A handler that reads
+   * this property, and returns nothing after the signal has aborted, may have stopped early, and runs again.
+   */
+  readonly signal: AbortSignal;
+}
+
+/** A message that a consumer handles. */
+export interface ConsumedMessage<T> extends Message<T> {
+  /** Number of this attempt, from 1. Those that were postponed, or whose worker was lost, do not count. */
+  readonly attempt: number;
+}
+
+/** What the handler of a message gets besides its data. */
+export interface MessageContext
+  extends Omit<ConsumedMessage<unknown>, "data">, BatchContext {}
+
+/** Handles a message. If it throws, the message is retried. */
+export type MessageHandler<T> = (data: T, context: MessageContext) => unknown;
+
+/** Handles messages, in order for each key. If it throws, they are retried in smaller batches, down to single ones. */
+export type BatchHandler<T> = (
+  messages: ConsumedMessage<T>[],
+  context: BatchContext,
+) => unknown;
+
+/** A worker of a consumer. Dispose it to stop: that resolves once its handlers have returned. */
+export interface ConsumerWorker extends AsyncDisposable {
+  /** Resolves once the consumer exists. It gets all later messages, even with `from: "end"`. */
+  readonly ready: Promise<void>;
+  /** Number of handlers that run. */
+  readonly running: number;
+}
+
+/** A message that a consumer has given up. */
+export interface DeadLetter<T> extends Message<T> {
+  /** Number of its attempts. */
+  readonly attempts: number;
+  /** The error of the last one. */
+  readonly error: string;
+}
+
+/** Inspects and repairs a consumer, from any node. */
+export interface Consumer<T> {
+  /** Moves the consumer, or creates it there. Running handlers are aborted. Dead letters stay. */
+  seek(to: From): Promise<void>;
+  /** Iterates over its dead letters, the oldest first. */
+  failed(): AsyncIterable<DeadLetter<T>>;
+  /** Lets one dead letter run again, or all, with new attempts. Resolves to their number. */
+  retry(position?: number): Promise<number>;
+  /** Deletes one dead letter, or all. Resolves to their number. */
+  discard(position?: number): Promise<number>;
+  /** Deletes the consumer with its dead letters, and stops its workers. Resolves to false if there was none. */
+  remove(): Promise<boolean>;
+}
+
+/** The state of a consumer. */
+export interface ConsumerStats {
+  /** Its name. */
+  readonly name: string;
+  /** Position of its oldest unhandled message, or the end of the topic. */
+  readonly position: number;
+  /** Number of messages that it has not handled, without dead letters. */
+  readonly lag: number;
+  /** Age of the oldest of these, in ms; 0 if there is none. */
+  readonly oldestWait: number;
+  /** Size of the messages that retention keeps for it, in bytes. Above `maxBytes`, `publish` rejects. */
+  readonly bytes: number;
+  /** Number of messages that are being retried. */
+  readonly retrying: number;
+  /** The last error of these, or an empty string. */
+  readonly error: string;
+  /** Number of its dead letters. */
+  readonly failed: number;
+}
+
+/** The state of a topic. */
+export interface TopicStats {
+  /** Position of the oldest retained message. */
+  readonly start: number;
+  /** Position of the next message. */
+  readonly end: number;
+  /** Size of the retained messages, in bytes. */
+  readonly bytes: number;
+  /** The `maxAge` in force, in ms. */
+  readonly maxAge: number;
+  /** The `maxBytes` in force. */
+  readonly maxBytes: number;
+  /** Its consumers, in the order of their names. */
+  readonly consumers: readonly ConsumerStats[];
+}
+
+/** Counters of a topic on one node. They are in `/metrics`. */
+export interface TopicCounters extends ObjectCounters {
+  /** Number of messages that the topic has stored while this node owned it. */
+  readonly published: number;
+  /** Number of messages that it has dropped meanwhile, as it knew their ids. */
+  readonly duplicates: number;
+  /** Number of workers that it has lost with their messages meanwhile. */
+  readonly lostWorkers: number;
+  /** Number of messages of this node that were refused with the reason `full`. */
+  readonly refusedMessages: number;
+}
+
+/**
+ * An ordered log of messages, which all nodes share.
+ *
+ * @typeParam T The data of a message.
+ * @typeParam I What `publish` takes: the input of the schema.
+ */
+export interface Topic<T, I = T> {
+  /** The name that was passed to `use`. */
+  readonly name: string;
+  /** Resolves once the topic has an owner. Calls need not wait for it. */
+  readonly ready: Promise<void>;
+  /** The counters of this node. */
+  readonly counters: TopicCounters;
+  /** Publishes a message if a transaction commits. It gets its position afterwards. */
+  publish(
+    data: I,
+    options: InTransaction & Omit<PublishOptions, "expect">,
+  ): Promise<void>;
+  /**
+   * Publishes a message, after all earlier ones of this node. Resolves to its position once it is committed; for a
+   * known `id`, to that of the first message.
+   *
+   * Rejects with a {@linkcode TopicError} if nothing was published. After a timeout, it may have been.
+   */
+  publish(data: I, options?: PublishOptions): Promise<number>;
+  /** Publishes messages if a transaction commits. */
+  publishMany(
+    messages: Iterable<MessageInput<I>>,
+    options: InTransaction,
+  ): Promise<void>;
+  /** Publishes all of the messages or none, up to 10,000 and 0.9 MiB. Resolves to their positions. */
+  publishMany(
+    messages: Iterable<MessageInput<I>>,
+    options?: PublishManyOptions,
+  ): Promise<number[]>;
+  /**
+   * Starts a worker of the consumer with this name. Each consumer handles each message at least once, in order for
+   * each key. Its workers on all nodes share the messages.
+   */
+  consume(
+    name: string,
+    handler: MessageHandler<T>,
+    options?: ConsumeOptions,
+  ): ConsumerWorker;
+  /** Does the same as {@linkcode Topic.consume} for a handler that writes in bulk. */
+  consumeBatches(
+    name: string,
+    handler: BatchHandler<T>,
+    options?: BatchOptions,
+  ): ConsumerWorker;
+  /**
+   * Iterates over the messages in their order, and then waits for new ones, through outages, until the node closes.
+   * Retention does not wait for a reader: its loop then rejects with a {@linkcode TopicError}.
+   */
+  read(options?: ReadOptions): AsyncIterableIterator<ReadMessage<T>>;
+  /** Resolves to the cursor from which `read` returns the messages from a place on. It checks a given cursor. */
+  cursorAt(from: From | { readonly after: string }): Promise<string>;
+  /** Returns the controls of a consumer. */
+  consumer(name: string): Consumer<T>;
+  /** Resolves to the state of the topic and its consumers. */
+  stats(): Promise<TopicStats>;
+}

@@ -1,0 +1,115 @@
+/** Calls the handler of a consumer with one message or a batch, and judges what it throws. */
+import type { Scope } from "@devts/node";
+import { describeThrown, type Tracer } from "@devts/node/internal";
+import { errorText, storable } from "../../attempts/error_text.ts";
+import type { FailureLog } from "../../attempts/failure_log.ts";
+import { decode, type Payloads } from "../../attempts/payloads.ts";
+import { retryAfter, verdictOf } from "../../attempts/retries.ts";
+import type { TimedCall } from "../../attempts/timed_call.ts";
+import type { AttemptEnd } from "../../jobs/worker/metrics.ts";
+import type { Failure, Task } from "../messages.ts";
+import type { WorkerRules } from "../options.ts";
+import type {
+  BatchContext,
+  BatchHandler,
+  MessageContext,
+  MessageHandler,
+} from "../types.ts";
+
+/** Calls a handler with some messages. */
+export type Invoke = (tasks: readonly Task[], call: TimedCall) => unknown;
+
+/** What the handlers of a consumer need from their node. */
+export interface AttemptContext {
+  readonly scope: Pick<Scope, "logger" | "name">;
+  readonly consumer: string;
+  readonly payloads: Payloads;
+  readonly tracer: Tracer | null;
+  readonly failureLog: FailureLog;
+}
+
+/** Calls a handler. The stacks of its errors are shown up to this function. */
+function callHandler<A, B>(
+  handler: (first: A, second: B) => unknown,
+  first: A,
+  second: B,
+): unknown {
+  return handler(first, second);
+}
+
+/** Returns the function that calls the handler of single messages. */
+export function invokeOne<T>(
+  { scope, consumer, payloads, tracer }: AttemptContext,
+  handler: MessageHandler<T>,
+): Invoke {
+  const span = `${scope.name}/${consumer}`;
+  return ([task], call) => {
+    if (!task) return;
+    const { position, time, attempts, record: { key, id, data, trace } } = task;
+    const context: MessageContext = {
+      position,
+      time,
+      key,
+      id,
+      attempt: attempts + 1,
+      get signal() {
+        return call.signal;
+      },
+    };
+    const value = decode<T>(payloads, data);
+    if (!tracer) return callHandler(handler, value, context);
+    const run = (): unknown => callHandler(handler, value, context);
+    return tracer.resume(trace, span, run, id || String(position));
+  };
+}
+
+/** Does the same for batches. A span has one parent, so a batch continues the trace of its first message. */
+export function invokeBatch<T>(
+  { scope, consumer, payloads, tracer }: AttemptContext,
+  handler: BatchHandler<T>,
+): Invoke {
+  const span = `${scope.name}/${consumer}`;
+  return (tasks, call) => {
+    const messages = tasks.map(({ position, time, attempts, record }) => ({
+      position,
+      time,
+      key: record.key,
+      id: record.id,
+      attempt: attempts + 1,
+      data: decode<T>(payloads, record.data),
+    }));
+    const context: BatchContext = {
+      get signal() {
+        return call.signal;
+      },
+    };
+    const run = (): unknown => callHandler(handler, messages, context);
+    return tracer ? tracer.resume(tasks[0]?.record.trace, span, run) : run();
+  };
+}
+
+/** Logs the error of an attempt, and returns what the owner learns of it. */
+export function judge(
+  { scope, consumer, failureLog }: AttemptContext,
+  rules: WorkerRules,
+  { position, attempts: before }: Task,
+  thrown: unknown,
+): readonly [Failure, AttemptEnd] {
+  const verdict = verdictOf(thrown);
+  const { attempts, delay } = retryAfter(rules, before, verdict);
+  const text = describeThrown(thrown);
+  const error = storable(errorText(thrown, text));
+  const failure = { position, attempts, error, delay };
+  const title = `message ${position} of the consumer "${consumer}"`;
+  if (verdict.retryIn !== undefined) {
+    scope.logger.debug(`${title} was postponed by ${delay} ms`);
+    return [failure, "postponed"];
+  }
+  const end = delay === null ? "failed" : "retried";
+  const failed = delay === null ? "has failed: it " : "";
+  failureLog.warn(
+    end,
+    `${title} ${failed}threw in attempt ${attempts}: ${text}`,
+  );
+  return [failure, end];
+}

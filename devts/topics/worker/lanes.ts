@@ -1,0 +1,226 @@
+/** Runs the messages that a worker holds. A lane runs one handler at a time, and all messages of a key share a lane. */
+import type { Scope } from "@devts/node";
+import { describeThrown } from "@devts/node/internal";
+import { RetryLater } from "../../attempts/errors.ts";
+import { TimedCall } from "../../attempts/timed_call.ts";
+import type { AttemptMetrics } from "../../jobs/worker/metrics.ts";
+import type { Failure, Task } from "../messages.ts";
+import type { WorkerRules } from "../options.ts";
+import { type AttemptContext, type Invoke, judge } from "./attempt.ts";
+
+/** The dependencies of {@linkcode Lanes}. */
+export interface LanesContext extends AttemptContext {
+  readonly scope: Pick<Scope, "clock" | "logger" | "name">;
+  readonly rules: WorkerRules;
+  readonly invoke: Invoke;
+  readonly metrics: AttemptMetrics;
+  /** Is called when there is something to report. */
+  onChange(): void;
+}
+
+interface Lane {
+  /** The messages that it has not begun, the last one first. */
+  waiting: Task[];
+  /** The messages of the running handler, and its call. */
+  running: readonly Task[];
+  call: TimedCall | null;
+  /** That call at the last tick. */
+  ticked: TimedCall | null;
+  /** `lost`: its messages belong to others. `stopped`: its signal has aborted, but a result counts. */
+  state: "active" | "lost" | "stopped";
+}
+
+/** The handlers of a worker. */
+export class Lanes {
+  /** The positions of the messages that wait or run. */
+  readonly held = new Set<number>();
+  /** The outcomes that the owner does not know yet. */
+  done: number[] = [];
+  failed: Failure[] = [];
+  /** Time from which no handler may start, as another worker may have its key, in ms. */
+  leaseEnd = -Infinity;
+  readonly #context: LanesContext;
+  readonly #lanes = new Set<Lane>();
+  /** The runs that wait for a lane, the last one first. A run has the messages of one key. */
+  #runs: Task[][] = [];
+  /** The last of these at the last tick. */
+  #ticked: Task[] | undefined;
+
+  constructor(context: LanesContext) {
+    this.#context = context;
+  }
+
+  /** Number of handlers that run. */
+  get running(): number {
+    return this.#lanes.size;
+  }
+
+  /** Number of lanes that would be free with all runs in one. */
+  get free(): number {
+    const { concurrency, batchSize } = this.#context.rules;
+    const needed = Math.ceil(this.#runs.length / batchSize);
+    return Math.max(0, concurrency - this.#lanes.size - needed);
+  }
+
+  /** A message whose handler runs. */
+  get current(): Task | undefined {
+    const [lane] = this.#lanes;
+    return lane?.running[0];
+  }
+
+  /** Starts messages, or lets them wait for a lane. */
+  accept(tasks: readonly Task[]): void {
+    const runs: Task[][] = [];
+    const byKey = new Map<string, Task[]>();
+    for (const task of tasks) {
+      const { key } = task.record;
+      // After a failover, the answer to a retry is not grouped by key.
+      let run = key === "" ? undefined : byKey.get(key);
+      if (!run) {
+        runs.push(run = []);
+        if (key !== "") byKey.set(key, run);
+      }
+      run.push(task);
+      this.held.add(task.position);
+    }
+    this.#runs = runs.reverse().concat(this.#runs);
+    const { concurrency } = this.#context.rules;
+    while (this.#lanes.size < concurrency && this.#runs.length > 0) {
+      this.#work();
+    }
+  }
+
+  /** Gives back all messages that have not begun. */
+  giveBack(): void {
+    this.#release(this.#runs.splice(0).flat());
+    for (const { waiting } of this.#lanes) this.#release(waiting.splice(0));
+  }
+
+  /** Gives back the messages that have waited since the last call: the handlers before them are slow, or hang. */
+  giveBackStuck(): void {
+    if (this.#ticked && this.#runs.includes(this.#ticked)) {
+      this.#release(this.#runs.splice(0).flat());
+    }
+    this.#ticked = this.#runs[0];
+    for (const lane of this.#lanes) {
+      if (lane.call === lane.ticked) this.#release(lane.waiting.splice(0));
+      lane.ticked = lane.call;
+    }
+  }
+
+  /** Aborts the handlers. With `lost`, it also forgets their messages and all outcomes. */
+  abort(state: "lost" | "stopped", reason: string): void {
+    this.giveBack();
+    if (state === "lost") {
+      this.held.clear();
+      this.done = [];
+      this.failed = [];
+    }
+    for (const lane of this.#lanes) {
+      if (lane.state !== "lost") lane.state = state;
+      lane.call?.abort(new Error(reason));
+    }
+  }
+
+  /** Ends the time limits, so that no timer outlives the node. */
+  abandon(): void {
+    for (const { call } of this.#lanes) call?.abandon();
+  }
+
+  async #work(): Promise<void> {
+    const { scope: { clock }, rules, invoke, onChange } = this.#context;
+    const lane: Lane = {
+      waiting: [],
+      running: [],
+      call: null,
+      ticked: null,
+      state: "active",
+    };
+    this.#lanes.add(lane);
+    let size = rules.batchSize;
+    for (let now = clock.now(); this.#fill(lane);) {
+      if (now >= this.leaseEnd) {
+        this.giveBack();
+        break;
+      }
+      const { waiting } = lane;
+      const tasks = lane.running = waiting.splice(-size).reverse();
+      const call = lane.call = new TimedCall(clock);
+      lane.state = "active";
+      const start = now;
+      try {
+        let result = call.run(() => invoke(tasks, call), rules.runTimeout);
+        if (result !== undefined) result = await result;
+        now = clock.now();
+        this.#returned(lane, result, now - start);
+        size = Math.min(2 * size, rules.batchSize);
+      } catch (error) {
+        now = clock.now();
+        this.#thrown(lane, error, now - start);
+        size = Math.ceil(tasks.length / 2);
+      }
+      onChange();
+    }
+    this.#lanes.delete(lane);
+    onChange();
+  }
+
+  /** Gives further runs to a lane that has nothing left. Returns false if there are none. */
+  #fill(lane: Lane): boolean {
+    if (lane.waiting.length > 0) return true;
+    const { batchSize } = this.#context.rules;
+    let tasks = this.#runs.pop();
+    while (tasks && tasks.length < batchSize && this.#runs.length > 0) {
+      tasks.push(...this.#runs.pop() ?? []);
+    }
+    lane.waiting = tasks = tasks?.reverse() ?? [];
+    return tasks.length > 0;
+  }
+
+  #returned(lane: Lane, result: unknown, duration: number): void {
+    // A handler that has seen its signal may have stopped early.
+    const isDone = lane.state === "active" ||
+      lane.state === "stopped" &&
+        (result !== undefined || !lane.call?.hasSignal);
+    for (const { position } of lane.running) {
+      if (isDone) this.done.push(position);
+      if (lane.state !== "lost") this.held.delete(position);
+      this.#context.metrics.add(isDone ? "done" : "aborted", duration);
+    }
+  }
+
+  #thrown(lane: Lane, error: unknown, duration: number): void {
+    const context = this.#context;
+    const { rules, metrics, consumer, scope } = context;
+    const { running, state } = lane;
+    if (state !== "active") {
+      if (state === "stopped") this.#release(running);
+      return running.forEach(() => metrics.add("aborted", duration));
+    }
+    if (running.length > 1 && !(error instanceof RetryLater)) {
+      // Smaller batches find the message at fault.
+      scope.logger.debug(
+        `a batch of the consumer "${consumer}" is split, as it threw: ${
+          describeThrown(error)
+        }`,
+      );
+      return void lane.waiting.push(...running.toReversed());
+    }
+    // The later messages of a key that has failed go back with it.
+    const blocked = new Set<string>();
+    for (const task of running) {
+      if (blocked.has(task.record.key)) continue;
+      if (task.record.key !== "") blocked.add(task.record.key);
+      const [failure, end] = judge(context, rules, task, error);
+      this.failed.push(failure);
+      metrics.add(end, duration);
+    }
+    const isBlocked = ({ record }: Task): boolean => blocked.has(record.key);
+    this.#release([...running, ...lane.waiting.filter(isBlocked)]);
+    lane.waiting = lane.waiting.filter((task) => !isBlocked(task));
+  }
+
+  #release(tasks: readonly Task[]): void {
+    for (const { position } of tasks) this.held.delete(position);
+  }
+}

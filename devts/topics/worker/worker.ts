@@ -1,0 +1,293 @@
+/** A worker of a consumer. It has one call under way, which acknowledges, renews its lease, and fetches. */
+import type { Scope } from "@devts/node";
+import { followInTests, outsideRequest, reasonOf } from "@devts/node/internal";
+import { type Remote, TimeoutError } from "@devts/node/objects";
+import { pause } from "@devts/routing/clock";
+import type { Heartbeats } from "../../jobs/heartbeats.ts";
+import { rejectionError } from "../client/consumer_control.ts";
+import type { Feed } from "../client/feed.ts";
+import type { TopicOutbox } from "../client/topic_outbox.ts";
+import { type Grant, readTasks, type Rejection } from "../messages.ts";
+import type { Head } from "../owner/head.ts";
+import type { ConsumerWorker } from "../types.ts";
+import { Lanes, type LanesContext } from "./lanes.ts";
+
+/** Maximum number of messages that a worker fetches in advance, and the time for which they should last, in ms. */
+const PREFETCH = { count: 1_000, time: 100 };
+/** Maximum number of messages that it asks for, and of the failures in a report. */
+const MAX_WANTED = 4_000;
+const MAX_FAILURES = 100;
+/** Longest interval at which a worker with messages renews its lease, and that of retries of a call, in ms. */
+const TICK = 1_000;
+/** Time limit of a call, in ms. Afterwards, the worker calls again. */
+export const MAX_CALL = 5_000;
+/** Time for handlers to return after their signal when the node closes, in ms. */
+const GRACE = 1_000;
+/** Time for which calls must time out before that is a warning, and the interval of further ones, in ms. */
+const WARN_AFTER = 30_000;
+
+/** The dependencies of a {@linkcode Worker}. */
+export interface WorkerContext extends Omit<LanesContext, "onChange"> {
+  readonly scope: Scope;
+  /** The name of its process, a slash, and a number. */
+  readonly name: string;
+  /** The owner, with a time limit of at most {@linkcode MAX_CALL}. */
+  readonly head: Pick<Remote<Head>, "exchange">;
+  readonly feed: Pick<Feed, "workers" | "follow">;
+  readonly heartbeats: Pick<Heartbeats, "send">;
+  readonly outbox: Pick<TopicOutbox, "flush"> | null;
+  /** Length of its lease, in ms. */
+  readonly lease: number;
+}
+
+/** A worker. It makes no calls while it has no messages: the owner wakes it. */
+export class Worker implements ConsumerWorker {
+  readonly #context: WorkerContext;
+  readonly #lanes: Lanes;
+  readonly #ready = Promise.withResolvers<void>();
+  readonly #closed = Promise.withResolvers<void>();
+  /** Ends the subscriptions of this worker. */
+  readonly #cleanups: (() => unknown)[] = [];
+  #turn = 0;
+  #isNew = true;
+  /** `true` if there is something to report or to ask. */
+  #isDue = true;
+  #isCalling = false;
+  #isClosing = false;
+  #hasLeft = false;
+  /** Time at which the last call began, and how long it took, in ms. */
+  #calledAt = 0;
+  #latency = 0;
+  /** Number of times that the lease was in doubt. */
+  #doubts = 0;
+  /** Time of the next warning while calls fail; `null` while they succeed. */
+  #warnAt: number | null = null;
+  #cancelTick: (() => void) | null = null;
+
+  constructor(context: WorkerContext) {
+    const { scope, feed, name } = this.#context = context;
+    const wake = (): void => this.#wake();
+    this.#lanes = new Lanes({ ...context, onChange: wake });
+    this.#ready.promise.catch(() => {});
+    const drain = (): void => void scope.hold(this.#close());
+    scope.draining.addEventListener("abort", drain);
+    // The owner may take a closed connection for an exit, and a clock may stand still while the system sleeps.
+    const doubt = (): void => this.#doubt();
+    const subscriptions = [
+      scope.onSystem("leave", doubt),
+      scope.onSystem("resume", doubt),
+      followInTests(scope, { busyWith: () => this.#busyWith(), catchUp: wake }),
+    ];
+    this.#cleanups.push(
+      () => scope.draining.removeEventListener("abort", drain),
+      () => feed.workers.delete(name),
+      () => subscriptions.forEach((one) => one[Symbol.dispose]()),
+    );
+    feed.workers.set(name, wake);
+    feed.follow();
+    if (scope.draining.aborted) this.#finish();
+    else this.#wake();
+  }
+
+  get ready(): Promise<void> {
+    return this.#ready.promise;
+  }
+
+  /** Resolves once the worker has stopped. */
+  get closed(): Promise<void> {
+    return this.#closed.promise;
+  }
+
+  get running(): number {
+    return this.#lanes.running;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#close();
+  }
+
+  /** Closes the worker with its node. Messages whose handlers still run go to other workers. */
+  async leave(): Promise<void> {
+    const { clock } = this.#context.scope;
+    this.#lanes.abort("stopped", "the node closes");
+    await this.#closedWithin(clock, GRACE);
+    // Unlike the end of its lease, this counts as no lost worker.
+    this.#lanes.held.clear();
+    await this.#closedWithin(clock, GRACE / 2, () => this.#lanes.abandon());
+    this.#finish();
+  }
+
+  async #closedWithin(
+    clock: Scope["clock"],
+    time: number,
+    first?: () => void,
+  ): Promise<void> {
+    const timer = new AbortController();
+    first?.();
+    await Promise.race([this.#close(), pause(clock, time, timer.signal)]);
+    timer.abort();
+  }
+
+  /** Starts no more handlers. Resolves once those that run have returned, and the owner knows. */
+  #close(): Promise<void> {
+    this.#isClosing = true;
+    this.#lanes.giveBack();
+    // A worker that the owner has never answered has nothing to give back.
+    if (this.#isNew && this.#warnAt !== null) this.#finish();
+    this.#wake();
+    return this.closed;
+  }
+
+  #finish(): void {
+    this.#hasLeft = true;
+    this.#cancelTick?.();
+    this.#lanes.abandon();
+    for (const cleanup of this.#cleanups.splice(0)) cleanup();
+    this.#ready.reject(new Error(`${this.#what}its worker was closed`));
+    this.#closed.resolve();
+  }
+
+  get #what(): string {
+    const { consumer, scope } = this.#context;
+    return `Cannot run the consumer "${consumer}" of "${scope.name}": `;
+  }
+
+  #busyWith(): string | null {
+    const { current } = this.#lanes;
+    const { consumer } = this.#context;
+    if (current) return `message ${current.position} of "${consumer}"`;
+    return this.#isCalling ? `a call of the consumer "${consumer}"` : null;
+  }
+
+  /** Starts no handler until the owner has confirmed the lease. */
+  #doubt(): void {
+    this.#doubts++;
+    this.#lanes.leaseEnd = -Infinity;
+    if (this.#lanes.held.size > 0) this.#wake();
+  }
+
+  #wake(): void {
+    this.#isDue = true;
+    if (!this.#isCalling) outsideRequest(() => this.#sync());
+  }
+
+  /** Calls the owner until there is nothing to report or to ask. */
+  async #sync(): Promise<void> {
+    const { clock } = this.#context.scope;
+    this.#isCalling = true;
+    try {
+      while (this.#isDue && !this.#hasLeft) {
+        // Handlers that end in this turn of the event loop share the call, and other work gets its turn.
+        await new Promise<void>((resolve) => clock.soon(resolve));
+        if (!this.#hasLeft) await this.#exchange();
+        this.#warnAt = null;
+      }
+    } catch (error) {
+      this.#callFailed(error);
+    }
+    this.#isCalling = false;
+    this.#tickLater();
+  }
+
+  async #exchange(): Promise<void> {
+    const { scope: { clock }, name, consumer, rules, lease } = this.#context;
+    const { head, heartbeats, outbox } = this.#context;
+    const lanes = this.#lanes;
+    // What transactions have committed is before the end.
+    if (this.#isNew && rules.from === "end") await outbox?.flush();
+    const isClosing = this.#isClosing;
+    const doubts = this.#doubts;
+    const start = clock.now();
+    const [done, failed] = [lanes.done, lanes.failed.splice(0, MAX_FAILURES)];
+    const held = [...lanes.held, ...lanes.failed.map((one) => one.position)];
+    const slots = isClosing ? 0 : lanes.free;
+    const want = isClosing ? 0 : this.#wanted(slots, done.length, start);
+    lanes.done = [];
+    this.#isDue = lanes.failed.length > 0;
+    this.#calledAt = start;
+    heartbeats.send();
+    let grant: Grant | Rejection;
+    try {
+      grant = await head.exchange({
+        ...{ consumer, worker: name, from: rules.from, isNew: this.#isNew },
+        ...{ turn: this.#turn++, done, failed, held, want, slots, lease },
+        isBlocking: rules.attempts === Infinity,
+      });
+    } catch (error) {
+      lanes.done = done.concat(lanes.done);
+      lanes.failed.unshift(...failed);
+      throw error;
+    }
+    this.#latency = clock.now() - start;
+    if (doubts === this.#doubts) lanes.leaseEnd = start + lease;
+    if (typeof grant === "string") return this.#rejected(grant);
+    this.#isNew = false;
+    this.#ready.resolve();
+    this.#take(grant);
+    if (isClosing && held.length === 0) this.#finish();
+  }
+
+  /** Returns the number of messages to ask for. Only handlers that are faster than a call earn some in advance. */
+  #wanted(slots: number, done: number, now: number): number {
+    const time = PREFETCH.time + 2 * this.#latency;
+    const expected = done * Math.min(2, time / (now - this.#calledAt || 1));
+    const ahead = Math.min(PREFETCH.count, Math.floor(expected));
+    const { batchSize } = this.#context.rules;
+    const needed = Math.max(slots * batchSize, ahead - this.#lanes.held.size);
+    return Math.min(MAX_WANTED, needed);
+  }
+
+  #take({ tasks, isLost, isMore }: Grant): void {
+    const lanes = this.#lanes;
+    if (isMore) this.#isDue = true;
+    if (isLost) {
+      lanes.abort(
+        "lost",
+        "the consumer was moved, or another worker has the message, as this one was silent",
+      );
+    } else if (!this.#isClosing) lanes.accept(readTasks(tasks));
+    this.#tickLater();
+  }
+
+  #rejected(why: Rejection): void {
+    const error = rejectionError(this.#what, why);
+    const { logger } = this.#context.scope;
+    logger[why === "removed" ? "warn" : "error"](error.message);
+    this.#lanes.abort("lost", error.message);
+    this.#ready.reject(error);
+    this.#finish();
+  }
+
+  /** The call may have taken effect. The next tick tries again, and says which messages are here. */
+  #callFailed(error: unknown): void {
+    const { scope: { clock, logger, signal }, consumer } = this.#context;
+    const now = clock.now();
+    this.#isDue = true;
+    const isEmpty = this.#lanes.running + this.#lanes.done.length === 0;
+    if (signal.aborted || this.#isClosing && isEmpty) return this.#finish();
+    // A failover lets some calls time out.
+    this.#warnAt ??= error instanceof TimeoutError ? now + WARN_AFTER : now;
+    if (now < this.#warnAt) return;
+    this.#warnAt = now + WARN_AFTER;
+    logger.warn(
+      `a worker of the consumer "${consumer}" cannot reach the topic, and keeps trying: ${
+        reasonOf(error)
+      }`,
+    );
+  }
+
+  /** Renews the lease while this worker has messages, and retries calls that have failed. */
+  #tickLater(): void {
+    const { scope: { clock }, lease, heartbeats } = this.#context;
+    const isNeeded = this.#isDue || this.#lanes.held.size > 0;
+    if (!isNeeded || this.#cancelTick || this.#hasLeft) return;
+    this.#cancelTick = clock.after(Math.min(TICK, lease / 3), () => {
+      this.#cancelTick = null;
+      if (!this.#isDue && this.#lanes.held.size === 0) return;
+      heartbeats.send();
+      this.#lanes.giveBackStuck();
+      this.#wake();
+      this.#tickLater();
+    });
+  }
+}
