@@ -54,6 +54,8 @@ import { Feed } from "./client/feed.ts";
 import { QueueOutbox } from "./client/queue_outbox.ts";
 import { decode, Payloads } from "../attempts/payloads.ts";
 import { type Queue, queueClass } from "./owner/queue.ts";
+import { coldRules } from "./owner/long/cold_rules.ts";
+import { SIZES, type Sizes } from "./owner/sizes.ts";
 import { QueueClient } from "./client/queue_client.ts";
 import { addQueue, type AnyQueue } from "./admin/registry.ts";
 import { RESTORE_RULES } from "./owner/restore.ts";
@@ -101,6 +103,14 @@ const FIRST_JOB = 5_000;
 export function jobs<T, R = void>(
   options: JobsOptions = {},
 ): Behaviour<Jobs<T, R>> {
+  return jobsWith(options, SIZES);
+}
+
+/** Does the same with other sizes, for simulations. */
+export function jobsWith<T, R>(
+  options: JobsOptions,
+  sizes: Sizes,
+): Behaviour<Jobs<T, R>> {
   let rules: QueueRules;
   try {
     rules = rulesOf(options);
@@ -112,13 +122,14 @@ export function jobs<T, R = void>(
     requireBytes(scope, "jobs()");
     warnOfOptions(scope, options, OPTIONS);
     warnOfUnknown(scope.logger, rules.rate, RATE_FIELDS);
+    warnOfUnknown(scope.logger, rules.ratePerKey, RATE_FIELDS);
     if (rules.lease < 1_000) {
       warnWithLine(
         scope.logger,
         `the lease of these jobs is ${rules.lease} ms: half a minute is 30_000`,
       );
     }
-    return new NodeJobs<T, R>(partsOf(scope, options, rules));
+    return new NodeJobs<T, R>(partsOf(scope, options, rules, sizes));
   };
 }
 
@@ -142,17 +153,21 @@ function partsOf(
   scope: Scope<JobEvents>,
   options: JobsOptions,
   rules: QueueRules,
+  sizes: Sizes,
 ): Parts {
   const process = newProcessName(scope);
   const payloads = new Payloads(scope);
   const heartbeats = new Heartbeats(scope, process);
   const Class = queueClass({
     rules,
+    sizes,
+    node: scope.id,
     heartbeats,
     codec: scope.codec,
     maxLength: payloads.max,
     wallClock: scope.wallClock,
     now: () => scope.clock.now(),
+    nextTurn: () => new Promise((resolve) => scope.clock.soon(resolve)),
     warn: (message) => scope.logger.warn(message),
   });
   const storage = storageOf(scope, options);
@@ -181,7 +196,11 @@ function partsOf(
   const queues = scope.use(
     "jobs",
     singleObject(
-      builtIn(Class, { restore: RESTORE_RULES, pending }),
+      builtIn(Class, {
+        restore: RESTORE_RULES,
+        pending,
+        cold: coldRules(scope.codec, rules.maxBytes),
+      }),
       options,
       scope.name,
     ),
@@ -296,7 +315,8 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
         warnOfUnknown(scope.logger, options, JOB_OPTIONS);
         // `#newJob` checks the type of each option.
         const job = this.#newJob(what, data, options as AddOptions);
-        return { ...job, at: scope.wallClock() };
+        // After a restore, the job may be delivered again.
+        return { ...job, isFresh: undefined, at: scope.wallClock() };
       },
       deliver: (delivery) =>
         client.callNewest(
@@ -353,7 +373,7 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
     if (isTransactional) {
       await this.#outboxFor(what).add(options.transaction, [job]);
     } else if (!await this.#adder.add([job], this.#followsOutbox(options))) {
-      throw new JobError(job.id, what + QUEUE_FULL);
+      throw new JobError(job.id, what + await this.#parts.client.whyFull());
     }
     if (job.delay === 0) this.#expectWorkers();
     return job.id;
@@ -420,7 +440,7 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
     ): Promise<void> => {
       if (outbox) await outbox.add(options.transaction, batch);
       else if (!await this.#adder.add(batch, followsOutbox)) {
-        const why = QUEUE_FULL;
+        const why = await this.#parts.client.whyFull();
         throw new JobError(batch[0]?.id ?? "", `${what}${why}; ${ifFull}`);
       }
       if (batch.some(({ delay }) => delay === 0)) this.#expectWorkers();
@@ -462,6 +482,7 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
       key: options.key ?? "",
       delay: options.delay ?? 0,
       replace: options.replace,
+      isFresh: options.id === undefined || undefined,
       maxAttempts: options.attempts,
       backoff: options.backoff,
       runTimeout: options.runTimeout,

@@ -3,6 +3,7 @@
  * optional fields, nor the events `tasks`, `paused` and `resumed`.
  */
 import { MAX_DELAY } from "../attempts/checks.ts";
+import type { SharedOptions } from "./shared_options.ts";
 import type { JobRow, JobSettings } from "./rows.ts";
 import type { JobFilter, JobState } from "./types.ts";
 
@@ -14,6 +15,8 @@ export interface NewJob extends JobSettings {
   readonly key: string;
   readonly delay: number;
   readonly replace?: boolean | undefined;
+  /** `true` if the id was generated, so that a long queue need not look it up. */
+  readonly isFresh?: boolean | undefined;
 }
 
 /** A job in the outbox of an object. */
@@ -104,11 +107,13 @@ export interface QueueState {
   readonly isPaused: boolean;
   /** The last release that has given the owner new methods. One of 0.4.0 sends none. */
   readonly release?: "0.5.0";
+  /** The node of the owner, and its options as text. One of 0.4.0 sends none. */
+  readonly options?: SharedOptions;
 }
 
 /** The position at which a bulk operation, such as `retryAll`, continues. */
 export interface BulkCursor {
-  /** Number of the last job that was changed. */
+  /** Position of the last job that a step has passed. */
   readonly after: number;
   /** Number of the newest job when the first step was made. Later ones stay as they are. */
   readonly through: number;
@@ -132,20 +137,37 @@ export interface FoundJob {
   readonly progress: Uint8Array | null;
 }
 
-/** Selects a page of jobs. */
-export interface PageQuery {
-  readonly filter: JobFilter;
-  readonly newestFirst: boolean;
+/** The result of a step of `removeAll`. */
+export interface Removal {
+  readonly count: number;
+  readonly hasMore: boolean;
+  /** The number after which the next step begins. An owner of 0.4.0 sends none. */
+  readonly after?: number | null;
+}
+
+/** The position at which a page begins. */
+export interface PageCursor {
   /** Number of the last job of the previous page; `null` for the first page. */
   readonly after: number | null;
+  /** Number of jobs to skip from there. */
   readonly offset: number;
+}
+
+/** Selects a page of jobs. */
+export interface PageQuery extends PageCursor {
+  readonly filter: JobFilter;
+  readonly newestFirst: boolean;
   readonly limit: number;
+  /** `true` if the caller follows {@linkcode Page.next}, so that a long queue can skip a large offset in steps. */
+  readonly isStepwise?: boolean;
 }
 
 /** A page of jobs. It may be shorter than its limit, to fit into a message. */
 export interface Page {
   readonly jobs: readonly FoundJob[];
   readonly hasMore: boolean;
+  /** Where the list continues after an empty page. */
+  readonly next?: PageCursor | null;
 }
 
 /** Returns the row of a job that is added at a position and a time, in ms since 1970. */

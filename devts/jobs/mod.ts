@@ -3,7 +3,7 @@
  *
  * @module
  */
-export * from "./jobs.ts";
+export { jobs } from "./jobs.ts";
 export { PermanentError, RetryLater } from "../attempts/errors.ts";
 export { JobError } from "./errors.ts";
 export type * from "./types.ts";

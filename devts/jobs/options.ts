@@ -27,18 +27,21 @@ import type {
   WorkOptions,
 } from "./types.ts";
 
-/** Maximum size of the open jobs, of those that are done, and of the failed ones, in bytes. */
+/** Maximum size in memory of the open jobs, of those that are done, and of the failed ones, in bytes. */
 const MAX_BYTES = 256 * 2 ** 20;
+
 /** The rules of a queue, the same on all nodes. `JobsOptions` describes all but the last one. */
 export interface QueueRules extends RetryRules {
   readonly concurrency: number;
   readonly perKey: number;
   readonly rate: Rate | null;
+  readonly ratePerKey: Rate | null;
   readonly lease: number;
   readonly keep: number;
   readonly keepFailed: number;
-  readonly maxJobs: number;
-  /** Maximum size of rows in bytes, for each of these: open, done and failed jobs. */
+  /** `null` if the storage decides. */
+  readonly maxJobs: number | null;
+  /** Maximum size of rows in bytes, for each of these: open, done and failed jobs. A long queue has none. */
   readonly maxBytes: number;
 }
 
@@ -47,6 +50,7 @@ export const OPTIONS: OptionNames<JobsOptions> = {
   concurrency: true,
   perKey: true,
   rate: true,
+  ratePerKey: true,
   attempts: true,
   backoff: true,
   runTimeout: true,
@@ -125,16 +129,15 @@ export const FILTERS: readonly JobFilter[] = [
  */
 export function rulesOf(options: JobsOptions): QueueRules {
   const { concurrency = Infinity, perKey = 1, attempts = 3 } = options;
-  const { backoff = 1_000, lease = 30_000, maxJobs = 100_000 } = options;
+  const { backoff = 1_000, lease = 30_000, maxJobs } = options;
   const { keep = 3_600_000, keepFailed = 604_800_000 } = options;
-  const { runTimeout = Infinity, rate = null } = options;
+  const { runTimeout = Infinity, rate = null, ratePerKey = null } = options;
   const what = "Cannot use jobs: ";
   for (
     const [name, value] of Object.entries({
       concurrency,
       perKey,
       attempts,
-      maxJobs,
     })
   ) {
     checkNumber(what + name, value, 1);
@@ -145,30 +148,36 @@ export function rulesOf(options: JobsOptions): QueueRules {
   checkNumber(`${what}keep`, keep, 1_000, Infinity, " of ms");
   checkNumber(`${what}keepFailed`, keepFailed, 1_000, Infinity, " of ms");
   checkRunTimeout(`${what}runTimeout`, runTimeout);
-  if (rate !== null) {
-    if (typeof rate !== "object") {
-      throw new TypeError(
-        `${what}rate must be an object such as { limit: 10, window: 1_000 }, not ${
-          shown(rate)
-        }`,
-      );
-    }
-    checkCount(`${what}rate.limit`, rate.limit, 1);
-    checkNumber(`${what}rate.window`, rate.window, 1, MAX_DELAY, " of ms");
-  }
+  if (maxJobs !== undefined) checkNumber(`${what}maxJobs`, maxJobs, 1);
+  checkRate(`${what}rate`, rate);
+  checkRate(`${what}ratePerKey`, ratePerKey);
   return {
     concurrency,
     perKey,
     rate,
+    ratePerKey,
     attempts,
     backoff,
     runTimeout,
     lease,
-    maxJobs,
+    maxJobs: maxJobs ?? null,
     keep,
     keepFailed,
     maxBytes: MAX_BYTES,
   };
+}
+
+function checkRate(what: string, rate: Rate | null): void {
+  if (rate === null) return;
+  if (typeof rate !== "object") {
+    throw new TypeError(
+      `${what} must be an object such as { limit: 10, window: 1_000 }, not ${
+        shown(rate)
+      }`,
+    );
+  }
+  checkCount(`${what}.limit`, rate.limit, 1);
+  checkNumber(`${what}.window`, rate.window, 1, MAX_DELAY, " of ms");
 }
 
 /**

@@ -9,7 +9,10 @@
  * | `schedule/NAME` | a {@linkcode ScheduleRow}                                    |
  * | `paused`        | `true`; the row exists while the queue is paused             |
  * | `rate`          | a {@linkcode RateRow}, if the queue has a rate limit         |
+ * | `rate/KEY`      | the same for a key whose attempts count for `ratePerKey`     |
  * | `outbox`        | the numbers of the last rows that came from an outbox        |
+ *
+ * A long queue adds indexes: see `owner/long/index_rows.ts`.
  *
  * Nodes of 0.3.0 read and write the same rows during an upgrade. So later fields are optional, and
  * `state` gets no further values. Times are in ms since 1970. Data and results are encoded by the codec
@@ -24,6 +27,7 @@ export const QUEUE_KEY = "queue";
 export const JOB = "job/";
 export const WORKER = "worker/";
 export const SCHEDULE = "schedule/";
+export const KEY_RATE = "rate/";
 /** Names of single rows. */
 export const PAUSED = "paused";
 export const RATE = "rate";
@@ -52,6 +56,10 @@ export interface JobRow extends JobSettings {
   readonly key: string;
   /** Earliest time of the next attempt; 0 for at once. */
   readonly due: number;
+  /** In a long queue: equals `due` once the job is indexed as ready. */
+  readonly promoted?: number | undefined;
+  /** In a long queue: `true` while the job is indexed behind others of its key. */
+  readonly blocked?: boolean | undefined;
   /** Number of attempts that have finished. */
   readonly attempts: number;
   /** Number of workers that were lost while they had the job. */
@@ -116,6 +124,7 @@ export interface StoredRows<T> {
   readonly jobs: T[];
   readonly workers: string[];
   readonly schedules: string[];
+  readonly rates: string[];
 }
 
 /**
@@ -126,13 +135,19 @@ export function rowsByKind<T>(
   store: KeyStore,
   readJob: (id: string, bytes: Uint8Array) => T,
 ): StoredRows<T> {
-  const rows: StoredRows<T> = { jobs: [], workers: [], schedules: [] };
+  const rows: StoredRows<T> = {
+    jobs: [],
+    workers: [],
+    schedules: [],
+    rates: [],
+  };
   // A stored name starts with a letter for its kind.
   for (const [name, bytes] of store.stored()) {
     const rest = name.slice(name.indexOf("/") + 1);
     if (bytes && name.startsWith(JOB, 1)) rows.jobs.push(readJob(rest, bytes));
     else if (name.startsWith(WORKER, 1)) rows.workers.push(rest);
     else if (name.startsWith(SCHEDULE, 1)) rows.schedules.push(rest);
+    else if (name.startsWith(KEY_RATE, 1)) rows.rates.push(rest);
   }
   return rows;
 }

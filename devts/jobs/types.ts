@@ -25,7 +25,7 @@ export interface Rate {
   readonly window: number;
 }
 
-/** Options of {@linkcode jobs}. Pass the same ones on all nodes. */
+/** Options of {@linkcode jobs}. Pass the same ones on all nodes: a node whose options differ logs a warning. */
 export interface JobsOptions extends ObjectsOptions {
   /**
    * Maximum number of jobs that run at the same time, on all nodes together.
@@ -42,6 +42,11 @@ export interface JobsOptions extends ObjectsOptions {
   readonly perKey?: number;
   /** Rate limit for all nodes together, such as `{ limit: 10, window: 1_000 }`. Retries count, too. */
   readonly rate?: Rate;
+  /**
+   * Rate limit for the jobs of each `key`, such as those of one tenant. A key that has reached it delays no other
+   * job. Jobs without a key have no such limit.
+   */
+  readonly ratePerKey?: Rate;
   /**
    * Number of attempts after which a job whose handler throws has failed.
    *
@@ -81,9 +86,10 @@ export interface JobsOptions extends ObjectsOptions {
    */
   readonly keepFailed?: number;
   /**
-   * Maximum number of jobs that have not finished. With more, `add` and `retry` reject.
+   * Maximum number of jobs that have not finished. With more, `add` and `retry` reject. It also limits
+   * the done, the failed and the cancelled jobs that are kept.
    *
-   * @default {100_000}
+   * @default {20_000_000 in PostgreSQL or in one file, otherwise 100_000}
    */
   readonly maxJobs?: number;
 }
@@ -101,7 +107,7 @@ export interface AddOptions {
   readonly delay?: number;
   /** Jobs with a higher priority start first. */
   readonly priority?: number;
-  /** Jobs with the same key share the limit `perKey`, such as all mails to one user. */
+  /** Jobs with the same key share the limits `perKey` and `ratePerKey`, such as all mails to one user. */
   readonly key?: string;
   /** Overrides {@linkcode JobsOptions.attempts}. */
   readonly attempts?: number;

@@ -122,6 +122,7 @@ export class QueueControl<T, R> {
       after: null,
       offset,
       limit,
+      isStepwise: true,
     });
   }
 
@@ -130,12 +131,18 @@ export class QueueControl<T, R> {
     let query: PageQuery = { ...all, limit: Math.min(left, FIRST_PAGE) };
     await this.#outbox?.after(() => Promise.resolve());
     while (left > 0) {
-      const { jobs, hasMore } = await this.#page(what, query);
+      const { jobs, hasMore, next } = await this.#page(what, query);
       for (const found of jobs) yield jobOf<T, R>(this.#payloads, found);
       if (!hasMore) return;
       left -= jobs.length;
       const after = jobs.at(-1)?.job.number ?? query.after;
-      query = { ...all, after, offset: 0, limit: Math.min(left, PAGE) };
+      query = {
+        ...all,
+        after,
+        offset: 0,
+        ...next,
+        limit: Math.min(left, PAGE),
+      };
       await this.#nextTurn();
     }
   }
@@ -275,7 +282,7 @@ export class QueueControl<T, R> {
         );
       } catch (error) {
         throw reasonOf(error) === QUEUE_FULL
-          ? new JobError(id, what + QUEUE_FULL)
+          ? new JobError(id, what + await this.#client.whyFull())
           : error;
       }
     });
@@ -322,7 +329,7 @@ export class QueueControl<T, R> {
       if (isFull) {
         throw new JobError(
           this.name,
-          `${what}after ${total} of them, ${QUEUE_FULL}`,
+          `${what}after ${total} of them, ${await this.#client.whyFull()}`,
         );
       }
       if (next === null) return total;
@@ -367,13 +374,15 @@ export class QueueControl<T, R> {
       checkChoice(`${what}the state`, filter, FILTERS);
       checkNumber(`${what}olderThan`, olderThan, 0, Infinity, " of ms");
       let total = 0;
-      for (let hasMore = true; hasMore;) {
+      let after: number | null = null;
+      for (let hasMore = true; hasMore; await this.#nextTurn()) {
         hasMore = await this.#afterOutbox(async (isBlocked) => {
           const step = await this.#client.call(
             what,
-            (queue) => queue.removeSome(filter, olderThan),
+            (queue) => queue.removeSome(filter, olderThan, after),
           );
           total += step.count;
+          after = step.after ?? null;
           // The step may have made room for jobs of the outbox.
           return step.hasMore || isBlocked && step.count > 0;
         });

@@ -5,11 +5,12 @@
 import type { Scope } from "@devts/node";
 import type { Objects, Remote } from "@devts/node/objects";
 import { CallGate } from "./call_gate.ts";
-import { JobError } from "../errors.ts";
+import { JobError, QUEUE_FULL } from "../errors.ts";
 import type { QueueState } from "../messages.ts";
 import type { QueueRules } from "../options.ts";
 import type { Queue } from "../owner/queue.ts";
 import { QUEUE_KEY } from "../rows.ts";
+import { describeDifferences } from "../shared_options.ts";
 
 const OUTDATED = "a node of devts 0.3.0 owns the queue";
 const UPGRADE = "upgrade all nodes with a storage";
@@ -29,6 +30,11 @@ export class QueueClient {
   #abort = new AbortController();
   /** The same for the methods that 0.4.0 lacks. It stays aborted while the owner is known to lack them. */
   #abortNewest = new AbortController();
+  /** `true` if the owner is known to run 0.5.0 or later. */
+  #isNewest = false;
+  /** The last warning about the options of the owner; `null` if there was no cause. */
+  #warned: string | null = null;
+  #whyFull: Promise<string> | null = null;
 
   constructor(
     scope: Pick<Scope, "logger" | "name">,
@@ -47,8 +53,9 @@ export class QueueClient {
     return this.#owner === "outdated";
   }
 
-  /** `true` if workers must take no jobs, as the owner may not enforce the rate limit or the pause. */
+  /** `true` if workers must take no jobs, as the owner may not enforce a rate limit or the pause. */
   get isHeld(): boolean {
+    if (this.#rules.ratePerKey && !this.#isNewest) return true;
     return this.#owner !== "current" &&
       (this.isPaused || this.#rules.rate !== null);
   }
@@ -63,6 +70,8 @@ export class QueueClient {
     const before = this.#owner;
     this.#owner = state ? "current" : "outdated";
     if (state) this.isPaused = state.isPaused;
+    this.#isNewest = state?.release !== undefined;
+    this.#checkOptions(state);
     if (!state?.release) this.#abortNewest.abort();
     else if (this.#abortNewest.signal.aborted) {
       this.#abortNewest = new AbortController();
@@ -70,7 +79,7 @@ export class QueueClient {
     if (state || before === "outdated") return;
     this.#abort.abort();
     this.#abort = new AbortController();
-    if (this.isHeld) {
+    if (this.isPaused || this.#rules.rate) {
       const rule = this.isPaused ? "its pause" : "its rate";
       this.#scope.logger.warn(
         `${OUTDATED}, and does not enforce ${rule}, so the workers of this node take no jobs: ${UPGRADE}`,
@@ -80,6 +89,16 @@ export class QueueClient {
         `${OUTDATED}, and does not enforce a pause, \`overlap\`, or the attempts, backoff and runTimeout of single jobs: ${UPGRADE}`,
       );
     }
+  }
+
+  /** Warns if the owner does not enforce the options of this node. */
+  #checkOptions(state: QueueState | null): void {
+    const warning = state?.options
+      ? describeDifferences(this.#rules, state.options)
+      : this.#rules.ratePerKey &&
+        `a node of devts 0.4.0 or earlier owns the queue, and does not enforce its ratePerKey, so the workers of this node take no jobs: ${UPGRADE}`;
+    if (warning && warning !== this.#warned) this.#scope.logger.warn(warning);
+    this.#warned = warning;
   }
 
   /**
@@ -124,6 +143,14 @@ export class QueueClient {
       if (!signal.aborted || error !== signal.reason) throw error;
       return await fallback();
     }
+  }
+
+  /** Says why the queue has refused a job, and what to do. Refusals of the same time share one call. */
+  whyFull(): Promise<string> {
+    return this.#whyFull ??= this.callNewest(
+      (queue) => queue.whyFull(),
+      () => Promise.resolve(QUEUE_FULL),
+    ).catch(() => QUEUE_FULL).finally(() => this.#whyFull = null);
   }
 
   /** Returns the error for what an outdated owner cannot do. */

@@ -146,7 +146,7 @@ export class QueueOutbox {
 }
 
 function outboxRowOf(
-  { id, data, maxAttempts, ...options }: NewJob,
+  { id, data, maxAttempts, isFresh: _, ...options }: NewJob,
 ): NewOutboxRow {
   // JSON has no infinity.
   const stored = Object.entries({ ...options, attempts: maxAttempts })

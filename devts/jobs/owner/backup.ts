@@ -7,8 +7,7 @@ import type { Rows } from "@devts/node/objects/internal";
 import { type Batch, RECEIPT } from "../../outbox/receipt.ts";
 import { type NewJob, rowOf } from "../messages.ts";
 import { JOB } from "../rows.ts";
-import type { Entry } from "./job_list.ts";
-import { readEntry } from "./table.ts";
+import { type Entry, readEntry } from "./entry.ts";
 
 /** The dependencies of {@linkcode withOutbox}. */
 export interface BackupContext {

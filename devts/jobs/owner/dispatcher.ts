@@ -10,8 +10,9 @@ import type { Heartbeats } from "../heartbeats.ts";
 import type { Demand, QueueEvent, Task } from "../messages.ts";
 import type { QueueRules } from "../options.ts";
 import { RateWindow } from "./rate.ts";
-import { PAUSED, type WorkerName } from "../rows.ts";
-import { isWaiting, type JobTable } from "./table.ts";
+import { PAUSED, RATE, type RateRow, type WorkerName } from "../rows.ts";
+import { isWaiting } from "./entry.ts";
+import type { JobTable } from "./table.ts";
 import { MAX_INTERVAL, parseWorker } from "./worker_table.ts";
 
 /** Maximum size of the jobs that are pushed at once, in bytes. All nodes with the queue get the event. */
@@ -50,12 +51,19 @@ export class Dispatcher {
   #isPaused: boolean;
 
   constructor(queue: QueueObject, jobs: JobTable, context: DispatcherContext) {
-    const { rate } = context.rules;
+    const { rules: { rate }, wallClock } = context;
+    const { store } = queue;
     this.#queue = queue;
     this.#jobs = jobs;
     this.#context = context;
-    this.#rate = rate && new RateWindow(queue.store, rate, context.wallClock);
-    this.#isPaused = queue.store.get<boolean>(PAUSED) === true;
+    this.#rate = rate && new RateWindow(store.get<RateRow>(RATE) ?? [], {
+      rate,
+      wallClock,
+      isEvictable: false,
+      committed: () => store.committed(),
+      save: (row) => store.set(RATE, row),
+    });
+    this.#isPaused = store.get<boolean>(PAUSED) === true;
   }
 
   get isPaused(): boolean {
@@ -114,7 +122,7 @@ export class Dispatcher {
     if (jobs.workers.of(id)?.worker === worker) return true;
     const entry = jobs.entry(id);
     if (!entry || !isWaiting(entry) || entry.added !== added) return false;
-    if (this.#freeSlots <= 0 || !jobs.ready.admits(entry)) return false;
+    if (this.#freeSlots <= 0 || !jobs.hasSlot(entry)) return false;
     jobs.assign(entry, worker, now);
     return true;
   }
@@ -186,6 +194,7 @@ export class Dispatcher {
       if (!job?.data || !entry) break;
       if ((size -= entry.size) < 0 && tasks.length > 0) break;
       this.#jobs.assign(entry, worker, now);
+      this.#jobs.keys.countStart(entry.key, now);
       tasks.push({
         id: entry.id,
         key: job.key,

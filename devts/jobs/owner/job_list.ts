@@ -1,23 +1,7 @@
 /** The jobs of a queue in the order of their numbers, so that a page of them needs no sorting. */
-import type { JobRow } from "../rows.ts";
-import type { JobStatus } from "../types.ts";
+import type { Entry } from "./entry.ts";
 
-/** A job in the indexes of a queue. Each change of its row makes a new entry. */
-export interface Entry
-  extends
-    Pick<JobRow, "number" | "priority" | "key" | "due" | "added" | "ended"> {
-  readonly id: string;
-  /** The position at which the job was added. A job that failed before 0.5.0 has that of its end. */
-  readonly first: number;
-  /** Upper bound for the size of the row with its name, in bytes. */
-  readonly size: number;
-  /** `true` if the job has had an attempt. */
-  readonly isRetry: boolean;
-  /** `gone` once the row has changed or was deleted. Indexes drop such entries lazily. */
-  status: JobStatus | "gone";
-}
-
-/** Entries in the order of their numbers. */
+/** The entries in memory, in the order of their numbers. */
 export class JobList {
   /** Number of jobs. */
   length = 0;
@@ -33,11 +17,13 @@ export class JobList {
     return this.#entries[this.#head];
   }
 
-  /** Adds an entry with the highest number, or one that succeeds the entry just removed. */
+  /** Adds an entry. It takes the position of one with its number that is gone. */
   add(entry: Entry): void {
     const isLast = entry.number > (this.#entries.at(-1)?.number ?? -1);
     const at = isLast ? this.#entries.length : this.#positionOf(entry.number);
-    this.#entries[at] = entry;
+    if (isLast || this.#entries[at]?.number === entry.number) {
+      this.#entries[at] = entry;
+    } else this.#entries.splice(at, 0, entry);
     this.#head = Math.min(this.#head, at);
     this.length++;
     this.size += entry.size;

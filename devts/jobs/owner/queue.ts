@@ -10,7 +10,7 @@
  * ```
  *
  * Methods are synchronous, so each is one atomic step. A job is one row, which is written when the job is
- * added and when an attempt finishes.
+ * added and when an attempt finishes. A long queue first reads the rows that `long/needs.ts` names.
  *
  * Nodes of 0.3.0 call `add`, `list` and `schedule`, and pass fewer arguments to the other methods that they
  * know. An option that they would ignore as owners needs a method that they lack: see `queue_client.ts`.
@@ -28,7 +28,11 @@ import { retryAfter } from "../../attempts/retries.ts";
 import { timedOut } from "../../attempts/timed_call.ts";
 import { QUEUE_FULL } from "../errors.ts";
 import type { Heartbeats } from "../heartbeats.ts";
-import type { Entry } from "./job_list.ts";
+import { type Entry, readEntry } from "./entry.ts";
+import { JobCache } from "./long/cache.ts";
+import type { CacheContext } from "./long/cached_queue.ts";
+import { TOUCHED, type TouchedBy } from "./long/needs.ts";
+import { Indexes } from "./long/indexes.ts";
 import {
   type BulkCursor,
   type BulkStep,
@@ -46,6 +50,7 @@ import {
   type PublishedJob,
   type QueueEvent,
   type QueueState,
+  type Removal,
   rowOf,
   sizeOfJob,
   type Task,
@@ -59,7 +64,17 @@ import {
   type ScheduleRow,
 } from "../rows.ts";
 import { Schedules } from "./schedule.ts";
-import { JobTable, readEntry, type TableContext } from "./table.ts";
+import {
+  bulkScan,
+  pageScan,
+  retryScan,
+  type Scan,
+  scanMemory,
+  type Scanned,
+  scanOf,
+} from "./scan.ts";
+import { sharedOptions } from "../shared_options.ts";
+import { JobTable } from "./table.ts";
 import type { JobFilter, JobState, QueueStats } from "../types.ts";
 import { parseWorker } from "./worker_table.ts";
 
@@ -67,9 +82,7 @@ import { parseWorker } from "./worker_table.ts";
 const MAX_LOSSES = 10;
 /** Maximum time until the next alarm, in ms. The options allow later times than alarms do. */
 const MAX_SLEEP = 365 * 86_400_000;
-/** Maximum number of jobs that one step of a bulk change touches. */
-const BULK = 1_000;
-/** Maximum size of the jobs that such a step writes, in bytes. */
+/** Maximum size of the jobs that one step of a bulk change writes, in bytes. */
 const BULK_BYTES = 4 * 2 ** 20;
 /** Length of the error that a waiting job keeps while the queue is full, in characters. */
 const SHORT_ERROR = 20;
@@ -77,9 +90,10 @@ const SHORT_ERROR = 20;
 const PAGE_OVERHEAD = 1_000;
 
 /** Parts of the node that owns a queue. */
-export interface QueueContext extends TableContext, DispatcherContext {
+export interface QueueContext extends CacheContext, DispatcherContext {
+  /** Id of the node. */
+  readonly node: string;
   readonly heartbeats: Heartbeats;
-  readonly warn: (message: string) => void;
 }
 
 /** Returns the class of a queue, for the objects of a node. */
@@ -96,6 +110,8 @@ export class Queue extends KeyedObject<QueueEvent> {
   readonly #context: QueueContext;
   readonly #rules: QueueRules;
   readonly #jobs: JobTable;
+  /** `null` if the class has no cold rows. */
+  readonly #cache: JobCache | null;
   readonly #dispatcher: Dispatcher;
   readonly #schedules: Schedules;
   /** Jobs whose result somebody waits for. */
@@ -119,7 +135,19 @@ export class Queue extends KeyedObject<QueueEvent> {
       store,
       (id, bytes) => readEntry(context.codec, id, bytes),
     );
-    this.#jobs = new JobTable(store, rows, context);
+    const { cold } = store;
+    const indexes = cold?.isPartial
+      ? new Indexes(store, cold, context.codec)
+      : null;
+    const jobs = this.#jobs = new JobTable(store, rows, indexes, context);
+    this.#cache = cold && new JobCache({
+      store,
+      cold,
+      jobs,
+      signal: this.signal,
+      settle: () => this.#settle(),
+      scheduledIds: () => this.#schedules.ids(context.wallClock()),
+    }, context);
     this.#dispatcher = new Dispatcher(
       {
         store,
@@ -162,7 +190,7 @@ export class Queue extends KeyedObject<QueueEvent> {
     const now = this.#context.wallClock();
     const added = batches.map((batch) =>
       isBlocked
-        ? batch.every(({ id, replace }) => !replace && this.#isTaken(id, now))
+        ? batch.every((job) => !job.replace && this.#isTaken(job, now))
         : this.#addBatch(batch, now)
     );
     this.#settle();
@@ -199,23 +227,25 @@ export class Queue extends KeyedObject<QueueEvent> {
   /** Adds jobs of the outbox as cancelled ones, which need no room. */
   receiveCancelled(before: number | null, batch: Batch<NewJob>): Receipt {
     const now = this.#context.wallClock();
-    return receive(this.store, before, batch, (job) => {
-      if (job.replace || !this.#isTaken(job.id, now)) this.#insert(job, now);
-      this.cancel(job.id);
+    const receipt = receive(this.store, before, batch, (job) => {
+      if (job.replace || !this.#isTaken(job, now)) this.#insert(job, now);
+      this.#cancel(job.id);
       return true;
     });
+    this.#settle();
+    return receipt;
   }
 
   #addBatch(batch: readonly NewJob[], now: number): boolean {
     const fresh = new Map<string, NewJob>();
     for (const job of batch) {
-      const isTaken = fresh.has(job.id) || this.#isTaken(job.id, now);
+      const isTaken = fresh.has(job.id) || this.#isTaken(job, now);
       if (job.replace || !isTaken) fresh.set(job.id, job);
     }
     let count = 0;
     let bytes = 0;
     for (const job of fresh.values()) {
-      const before = this.#jobs.entry(job.id);
+      const before = this.#predecessor(job);
       bytes += sizeOfJob(job);
       if (before?.ended === 0) bytes -= before.size;
       else count++;
@@ -225,13 +255,18 @@ export class Queue extends KeyedObject<QueueEvent> {
     return true;
   }
 
-  #isTaken(id: string, now: number): boolean {
-    const ended = this.#jobs.entry(id)?.ended;
+  /** Returns the job that has the id of a new one. */
+  #predecessor({ id, isFresh }: NewJob): Entry | undefined {
+    return isFresh ? this.#jobs.entries.get(id) : this.#jobs.entry(id);
+  }
+
+  #isTaken(job: NewJob, now: number): boolean {
+    const ended = this.#predecessor(job)?.ended;
     return ended === 0 || ended !== undefined && ended > now - this.#rules.keep;
   }
 
   #insert(job: NewJob, now: number): void {
-    const before = this.#jobs.entry(job.id);
+    const before = this.#predecessor(job);
     const row = rowOf(job, this.#jobs.nextNumber(), now);
     const isTooEarly = before && before.added + 1 > now;
     this.#jobs.overwrite(
@@ -415,6 +450,12 @@ export class Queue extends KeyedObject<QueueEvent> {
 
   /** Cancels a job. Returns false if it is unknown, or has finished. */
   cancel(id: string): boolean {
+    const isCancelled = this.#cancel(id);
+    if (isCancelled) this.#settle();
+    return isCancelled;
+  }
+
+  #cancel(id: string): boolean {
     const job = this.#jobs.get(id);
     if (!job || job.ended > 0) return false;
     this.#abort(id);
@@ -424,7 +465,6 @@ export class Queue extends KeyedObject<QueueEvent> {
       "failed",
       this.#context.wallClock(),
     );
-    this.#settle();
     return true;
   }
 
@@ -462,11 +502,7 @@ export class Queue extends KeyedObject<QueueEvent> {
 
   /** Lets the next failed jobs wait again, in the order in which they were added. */
   retrySome(cursor: BulkCursor | null): BulkStep {
-    const through = cursor?.through ?? this.#jobs.lastNumber;
-    const failed = this.#jobs.list("failed")
-      .filter(({ number }) => number <= through).toArray()
-      .sort((a, b) => a.first - b.first);
-    return this.#changeSome(failed, through, ({ id, size }, job) => {
+    return this.#changeSome(retryScan(cursor), cursor, ({ id, size }, job) => {
       if (!this.#jobs.hasRoom(1, size)) return false;
       this.#change(id, this.#reopened(job), {});
       return true;
@@ -475,32 +511,42 @@ export class Queue extends KeyedObject<QueueEvent> {
 
   /** Makes the next delayed jobs ready, in their order. */
   promoteSome(cursor: BulkCursor | null): BulkStep {
-    const through = cursor?.through ?? this.#jobs.lastNumber;
-    const delayed = this.#jobs.list("delayed", cursor?.after).take(BULK + 1)
-      .filter(({ number }) => number <= through).toArray();
-    return this.#changeSome(delayed, through, ({ id }, job) => {
-      this.#change(id, job, { delay: 0 });
-      return true;
-    });
+    return this.#changeSome(
+      bulkScan("delayed", cursor),
+      cursor,
+      ({ id }, job) => {
+        this.#change(id, job, { delay: 0 });
+        return true;
+      },
+    );
   }
 
-  /** Changes the first of some jobs, until the step is full or `change` finds no room. */
+  /** Changes the jobs of a page, until the step is full or `change` finds no room. */
   #changeSome(
-    entries: readonly Entry[],
-    through: number,
+    scan: Scan,
+    cursor: BulkCursor | null,
     change: (entry: Entry, job: JobRow) => boolean,
   ): BulkStep {
-    const some = entries.slice(0, BULK);
-    some.length = countFitting(some, BULK_BYTES, ({ size }) => size);
+    const through = cursor?.through ?? this.#jobs.lastNumber;
+    const { entries, next } = this.#scan(scan);
+    const some = entries.slice(
+      0,
+      countFitting(entries, BULK_BYTES, ({ size }) => size),
+    );
     const stopped = some.findIndex((entry) => {
       const job = this.#jobs.get(entry.id);
       return job !== undefined && !change(entry, job);
     });
     const count = stopped < 0 ? some.length : stopped;
-    const after = some[count - 1]?.number ?? 0;
+    const after = count < entries.length
+      ? some[count - 1]?.[scan.by] ?? 0
+      : next?.after ?? through;
     this.#settle();
-    const next = count < entries.length ? { after, through } : null;
-    return { count, next, isFull: stopped >= 0 };
+    return {
+      count,
+      next: after < through ? { after, through } : null,
+      isFull: stopped >= 0,
+    };
   }
 
   /**
@@ -547,19 +593,27 @@ export class Queue extends KeyedObject<QueueEvent> {
     return true;
   }
 
-  /** Deletes some of the jobs that match a filter, and are at least `age` ms old. */
-  removeSome(
-    filter: JobFilter,
-    age: number,
-  ): { count: number; hasMore: boolean } {
-    this.#jobs.advance(this.#context.wallClock());
+  /**
+   * Deletes some of the jobs that match a filter, and are at least `age` ms old.
+   *
+   * @param after The cursor of the last step, or `null` for the first one. Nodes of 0.4.0 pass none.
+   */
+  removeSome(filter: JobFilter, age: number, after?: number | null): Removal {
     const before = age > 0 ? this.#context.wallClock() - age : Infinity;
-    const entries = this.#jobs.list(filter)
-      .filter(({ added, ended }) => (ended || added) <= before).take(BULK)
-      .toArray();
+    const { entries, next } = this.#scan({
+      ...scanOf(filter, after ?? null),
+      matches: ({ added, ended }) => (ended || added) <= before,
+    });
     for (const { id } of entries) this.#remove(id);
     this.#settle();
-    return { count: entries.length, hasMore: entries.length === BULK };
+    // Finished jobs are in the order of their age. A job that was retried by hand is older than those before it.
+    const mayFollow = entries.length > 0 ||
+      after !== undefined && ["waiting", "ready", "delayed"].includes(filter);
+    return {
+      count: entries.length,
+      hasMore: next !== null && mayFollow,
+      after: next?.after ?? null,
+    };
   }
 
   #remove(id: string): void {
@@ -593,21 +647,29 @@ export class Queue extends KeyedObject<QueueEvent> {
   }
 
   /** Returns a page of jobs. */
-  page({ filter, newestFirst, after, offset, limit }: PageQuery): Page {
-    this.#jobs.advance(this.#context.wallClock());
-    const entries = this.#jobs.list(filter, after, newestFirst)
-      .drop(offset).take(limit + 1).toArray();
+  page(query: PageQuery): Page {
+    const { entries, next } = this.#scan(pageScan(query));
     const sizeOf = ({ size }: Entry): number => size + PAGE_OVERHEAD;
-    const count = Math.min(
-      limit,
-      countFitting(entries, this.#context.maxLength, sizeOf),
-    );
+    const count = countFitting(entries, this.#context.maxLength, sizeOf);
     return {
       jobs: entries.slice(0, count).flatMap(({ id }) =>
         this.find(id, false) ?? []
       ),
-      hasMore: count < entries.length,
+      hasMore: count < entries.length || next !== null,
+      next: count === 0 ? next : null,
     };
+  }
+
+  #scan(scan: Scan): Scanned {
+    const { filter } = scan;
+    if (this.#cache?.isLong && filter !== "running") {
+      return this.#cache.scanned(scan);
+    }
+    this.#jobs.advance(this.#context.wallClock());
+    return scanMemory(
+      scan,
+      (after, isReversed) => this.#jobs.list(filter, after, isReversed),
+    );
   }
 
   /** Returns the ids and numbers of the jobs in a state that follow a number. */
@@ -616,10 +678,9 @@ export class Queue extends KeyedObject<QueueEvent> {
     after: number,
     count: number,
   ): [id: string, number: number][] {
-    return Array.from(
-      this.#jobs.list(state, after).take(count),
-      ({ id, number }) => [id, number],
-    );
+    return this.#scan(scanOf(state, after, count)).entries.map((
+      { id, number },
+    ) => [id, number]);
   }
 
   /** Returns the number of jobs that have finished since the queue was loaded. */
@@ -639,12 +700,20 @@ export class Queue extends KeyedObject<QueueEvent> {
   stats(): QueueStats {
     const now = this.#context.wallClock();
     this.#jobs.advance(now);
-    const since = this.#jobs.list("ready").reduce(
+    const ready = this.#cache?.isLong
+      ? this.#cache.scanned(scanOf("ready", null)).entries.values()
+      : this.#jobs.list("ready");
+    const since = ready.reduce(
       (oldest, { added, due }) => Math.min(oldest, due || added),
       now,
     );
     const paused = this.#dispatcher.isPaused;
     return { ...this.#jobs.counts, paused, oldestWait: now - since };
+  }
+
+  /** Says why the queue is full, and what to do. */
+  whyFull(): string {
+    return this.#jobs.limits.whyFull();
   }
 
   // -- Schedules --
@@ -680,23 +749,26 @@ export class Queue extends KeyedObject<QueueEvent> {
         continue;
       }
       this.#context.warn(
-        `the scheduled job ${JSON.stringify(id)} was not added: ${QUEUE_FULL}`,
+        `the scheduled job ${
+          JSON.stringify(id)
+        } was not added: ${this.whyFull()}`,
       );
     }
     this.#settle();
   }
 
   override onWatch(): QueueState {
-    return { isPaused: this.#dispatcher.isPaused, release: "0.5.0" };
+    const options = sharedOptions(this.#context.node, this.#rules);
+    return { isPaused: this.#dispatcher.isPaused, release: "0.5.0", options };
   }
 
-  /** Ends each step: deletes old jobs, serves idle workers, and sets the next alarm. */
+  /** Ends each step: deletes old jobs, serves idle workers, reads ahead, and sets the next alarm. */
   #settle(): void {
     const { keep, keepFailed } = this.#rules;
     const jobs = this.#jobs;
     const now = this.#context.wallClock();
     jobs.advance(now);
-    const next = Math.min(
+    let next = Math.min(
       // One percent later, so that one commit deletes several.
       jobs.expire("done", now - keep) + 1.01 * keep,
       jobs.expire("cancelled", now - keep) + 1.01 * keep,
@@ -707,9 +779,17 @@ export class Queue extends KeyedObject<QueueEvent> {
       now + jobs.workers.nextExpiry,
     );
     jobs.flush();
+    next = Math.min(
+      next,
+      jobs.keys.wakes.first?.at ?? Infinity,
+      now + (this.#cache?.balance() ?? Infinity),
+    );
     // An early alarm only calls this again, so it stays.
     const at = Math.min(next, now + MAX_SLEEP);
     const isLater = this.alarm !== null && this.alarm <= Math.ceil(at);
     if (next < Infinity && !isLater) this.setAlarm(at);
   }
 }
+
+// The compiler refuses a method that does not say what a long queue must read for it.
+TOUCHED satisfies TouchedBy<Omit<Queue, keyof KeyedObject>>;

@@ -10,6 +10,7 @@ import type { Task } from "../messages.ts";
 import type { JobsOptions } from "../mod.ts";
 import { type QueueRules, rulesOf } from "../options.ts";
 import { type Queue, queueClass } from "./queue.ts";
+import { SIZES } from "./sizes.ts";
 
 const PAUSED = JSON.stringify(["paused", "run", 1]);
 const OTHER = JSON.stringify(["other", "run", 1]);
@@ -37,6 +38,9 @@ async function withQueue(
       heartbeats: new Heartbeats(scope, "own"),
       codec: scope.codec,
       warn: () => {},
+      node: scope.id,
+      sizes: SIZES,
+      nextTurn: () => Promise.resolve(),
     });
     return scope.use("jobs", objects(Class, storage));
   });

@@ -1,10 +1,9 @@
 /**
- * The rate limit of a queue, as a sliding window. Starts are counted in groups, so that the row stays
+ * The rate limit of a queue or of a key, as a sliding window. Starts are counted in groups, so that the row stays
  * small. A group counts until its last start has left the window, so the limit errs on the strict side.
  * Workers get jobs only after the commit that assigns them, so a start counts from that commit on.
  */
-import type { KeyStore } from "@devts/node/objects/internal";
-import { RATE, type RateRow } from "../rows.ts";
+import type { RateRow } from "../rows.ts";
 import type { Rate } from "../types.ts";
 
 /** Number of groups in a window. */
@@ -21,30 +20,42 @@ interface Group {
   uncommitted: number;
 }
 
+/** Options of a {@linkcode RateWindow}. */
+export interface RateContext {
+  readonly rate: Rate;
+  readonly wallClock: () => number;
+  /** `true` if the window may be read from its row at any time. The row then allows for the time of a commit. */
+  readonly isEvictable: boolean;
+  /** Resolves once the current step is committed, or to false if it never is. */
+  committed(): Promise<boolean>;
+  save(row: RateRow): void;
+}
+
 /** The attempts that have started recently. Times are in ms since 1970. */
 export class RateWindow {
-  readonly #store: KeyStore;
-  readonly #rate: Rate;
-  readonly #wallClock: () => number;
+  readonly #context: RateContext;
   #groups: Group[];
 
-  constructor(store: KeyStore, rate: Rate, wallClock: () => number) {
-    this.#store = store;
-    this.#rate = rate;
-    this.#wallClock = wallClock;
-    this.#groups = (store.get<RateRow>(RATE) ?? []).map((
+  constructor(row: RateRow, context: RateContext) {
+    this.#context = context;
+    this.#groups = row.map((
       [first, last, count],
     ) => ({ first, last, count, uncommitted: 0 }));
   }
 
   /** Time at which the oldest group leaves the window, at the earliest. */
   get nextRoom(): number {
-    return (this.#groups[0]?.last ?? Infinity) + this.#rate.window;
+    return (this.#groups[0]?.last ?? Infinity) + this.#context.rate.window;
+  }
+
+  /** The same for the newest group. `Infinity` if `room` has found none. */
+  get expiry(): number {
+    return (this.#groups.at(-1)?.last ?? Infinity) + this.#context.rate.window;
   }
 
   /** Returns the number of attempts that may start. */
   room(now: number): number {
-    const { limit, window } = this.#rate;
+    const { limit, window } = this.#context.rate;
     for (const group of this.#groups) {
       // If the clock was set back, the queue waits for one window at most.
       group.first = Math.min(group.first, now);
@@ -56,7 +67,7 @@ export class RateWindow {
 
   /** Counts attempts that start once the current step is committed. */
   add(count: number, now: number): void {
-    const span = this.#rate.window / GROUPS;
+    const span = this.#context.rate.window / GROUPS;
     const newest = this.#groups.at(-1);
     const group = newest && now - newest.first < span
       ? newest
@@ -66,18 +77,18 @@ export class RateWindow {
     group.count += count;
     group.uncommitted++;
     this.#save();
-    this.#store.committed().then((isCommitted) => {
+    this.#context.committed().then((isCommitted) => {
       group.uncommitted--;
-      group.last = this.#wallClock();
+      group.last = this.#context.wallClock();
       // The next owner must know of a slow commit. A quick one is not worth another.
       if (isCommitted && group.last - now > SLOW) this.#save();
     });
   }
 
   #save(): void {
-    const row = this.#groups.map(({ first, last, count }) =>
-      [first, last, count] as const
-    );
-    this.#store.set(RATE, row);
+    const margin = this.#context.isEvictable ? SLOW : 0;
+    this.#context.save(this.#groups.map((
+      { first, last, count, uncommitted },
+    ) => [first, uncommitted > 0 ? last + margin : last, count]));
   }
 }

@@ -80,6 +80,14 @@ export class Schedules {
     return true;
   }
 
+  /** Returns the ids that `take` may add or ask for within the next minute. */
+  ids(now: number): string[] {
+    if (this.next > now + MINUTE) return [];
+    return [...this.#all].flatMap(([name, { next, last }]) =>
+      next > now + MINUTE ? [] : [idOf(name, next), ...last ? [last] : []]
+    );
+  }
+
   /** Returns the jobs whose time has come, and plans the next ones. */
   take(now: number, isOpen: (id: string) => boolean): DueJob[] {
     const jobs: DueJob[] = [];
@@ -94,7 +102,7 @@ export class Schedules {
         if (right !== null && right < next) this.#put(name, schedule, right);
         continue;
       }
-      const id = `${name}@${new Date(next).toISOString()}`;
+      const id = idOf(name, next);
       const isSkipped = missed === "skip" && now - next >= MISSED ||
         overlap === "skip" && last !== undefined && isOpen(last);
       if (!isSkipped) jobs.push({ id, data });
@@ -130,4 +138,8 @@ export class Schedules {
       this.#store.delete(SCHEDULE + name);
     }
   }
+}
+
+function idOf(name: string, time: number): string {
+  return `${name}@${new Date(time).toISOString()}`;
 }

@@ -1,38 +1,58 @@
-/** The stored jobs of a queue, with indexes in memory: by status, by turn and by worker. */
+/** The jobs of a queue that are in memory: by id, by status, by turn and by worker. */
 import type { KeyStore } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
-import { type Entry, JobList } from "./job_list.ts";
-import type { QueueRules } from "../options.ts";
+import {
+  atPlace,
+  decodeJob,
+  type Entry,
+  entryOf,
+  type Finished,
+  isWaiting,
+} from "./entry.ts";
+import { JobList } from "./job_list.ts";
+import { Keys, type KeysContext } from "./keys.ts";
+import { Limits } from "./limits.ts";
+import type { Indexes } from "./long/indexes.ts";
+import { Horizon } from "./order.ts";
 import { ReadyQueue } from "./ready_queue.ts";
 import {
-  CANCELLED,
   JOB,
   type JobRow,
   type StoredRows,
   WORKER,
   type WorkerRow,
 } from "../rows.ts";
+import { JOB_WEIGHT } from "./sizes.ts";
 import type { JobFilter, JobStatus } from "../types.ts";
 import { Workers } from "./worker_table.ts";
 
-/** The statuses of jobs that have finished. */
-export type Finished = "done" | "failed" | "cancelled";
-
 /** Options of a {@linkcode JobTable}. */
-export interface TableContext {
-  readonly rules: QueueRules;
+export interface TableContext extends KeysContext {
   readonly codec: Codec;
   /** Returns a monotonic time in ms. */
   readonly now: () => number;
+  readonly warn: (message: string) => void;
 }
 
-/** The jobs of a queue. */
+/** The jobs of a queue. A short one has all in memory, so none of them is cold. */
 export class JobTable {
+  readonly entries = new Map<string, Entry>();
+  /** Jobs whose rows a long queue has read, and that are in no order yet. */
+  readonly loaded = new Map<string, Entry>();
+  readonly keys: Keys;
   readonly ready: ReadyQueue;
   readonly workers: Workers;
+  readonly limits: Limits;
+  /** The horizons of the finished jobs, which expire in the order of their numbers. */
+  readonly horizons: Readonly<Record<Finished, Horizon>> = {
+    done: new Horizon(),
+    failed: new Horizon(),
+    cancelled: new Horizon(),
+  };
+  /** The stored indexes of a queue that is long, or is becoming so. */
+  indexes: Indexes | null;
   readonly #store: KeyStore;
   readonly #context: TableContext;
-  readonly #entries = new Map<string, Entry>();
   /** The jobs that have not finished. */
   readonly #open = new JobList();
   readonly #lists: Readonly<Record<JobFilter, JobList>> = {
@@ -54,45 +74,86 @@ export class JobTable {
   };
   #last = 0;
 
-  /** Indexes the stored jobs. */
-  constructor(store: KeyStore, rows: StoredRows<Entry>, context: TableContext) {
+  /** Continues with the rows in memory. With `indexes`, the jobs among them are only those that run. */
+  constructor(
+    store: KeyStore,
+    rows: StoredRows<Entry>,
+    indexes: Indexes | null,
+    context: TableContext,
+  ) {
     this.#store = store;
     this.#context = context;
-    this.ready = new ReadyQueue(context.rules.perKey);
+    this.indexes = indexes;
+    this.keys = new Keys(store, {
+      readKey: (name) => this.indexes?.readKey(name),
+      unblock: (entry) => this.ready.addTurn(entry),
+    }, context);
+    this.ready = new ReadyQueue(
+      this.keys,
+      (entry) => this.indexes?.change(entry),
+    );
     this.workers = new Workers(context.now, context.rules.lease);
-    const entries = rows.jobs.sort((a, b) => a.number - b.number);
-    this.#last = entries.at(-1)?.number ?? 0;
-    for (const entry of entries) this.#enter(entry);
+    this.limits = new Limits(store.cold, context);
+    if (indexes) this.#restorePart(rows, indexes);
+    else this.#restoreAll(rows);
     for (const name of rows.workers) {
-      this.#restore(name, store.get<WorkerRow>(WORKER + name) ?? []);
+      this.#restoreWorker(name, store.get<WorkerRow>(WORKER + name) ?? []);
     }
     this.workers.takeChanges();
   }
 
-  /** Number of jobs in each status. */
+  /** Number of jobs in each status, including cold ones. */
   get counts(): Readonly<Record<JobStatus, number>> {
     return this.#counts;
   }
 
-  /** Returns true if the limits allow the open jobs to grow by a number of jobs and bytes. */
-  hasRoom(jobs: number, bytes: number): boolean {
-    const { maxJobs, maxBytes } = this.#context.rules;
-    return (jobs <= 0 || this.#open.length + jobs <= maxJobs) &&
-      (bytes <= 0 || this.#open.size + bytes <= maxBytes);
+  /** Number of jobs that have not finished. */
+  get open(): number {
+    const { ready, delayed, running } = this.#counts;
+    return ready + delayed + running;
   }
 
-  /** Returns the entry of a job. */
+  /** Estimates the memory of the jobs in the orders, and of the keys, in bytes. */
+  get weight(): number {
+    const { waiting, done, failed, cancelled } = this.#lists;
+    return waiting.size + done.size + failed.size + cancelled.size +
+      JOB_WEIGHT * (this.entries.size + this.keys.all.size);
+  }
+
+  /** Returns true if the limits allow the open jobs to grow by a number of jobs and bytes. */
+  hasRoom(jobs: number, bytes: number): boolean {
+    return this.limits.allowOpen(
+      jobs > 0 ? this.open + jobs : 0,
+      bytes > 0 ? this.#open.size + bytes : 0,
+    );
+  }
+
+  /** Returns true if `perKey` lets a job start. */
+  hasSlot({ key, isRetry }: Entry): boolean {
+    return key === "" || this.keys.hasSlot(this.keys.get(key), isRetry);
+  }
+
+  /**
+   * Returns the entry of a job.
+   *
+   * @throws {TypeError} If the queue is long, and has not read the rows of the job.
+   */
   entry(id: string): Entry | undefined {
-    return this.#entries.get(id);
+    const entry = this.entries.get(id);
+    if (entry || !this.indexes) return entry;
+    const loaded = this.loaded.get(id);
+    if (loaded) this.#admit(loaded);
+    else this.#store.cold?.checkKnown(JOB + id);
+    return loaded;
   }
 
   /** Returns the row of a job. Its bytes are views of the stored ones. */
   get(id: string): JobRow | undefined {
-    const bytes = this.#store.bytesOf(JOB + id);
+    const bytes = this.entry(id) && this.#store.bytesOf(JOB + id);
     return bytes ? decodeJob(this.#context.codec, bytes) : undefined;
   }
 
-  /** Iterates over the jobs that match a filter: see {@linkcode JobList.from}. */
+  /** Iterates over the jobs in memory that match a filter: see {@linkcode JobList.from}. */
   list(
     filter: JobFilter,
     after: number | null = null,
@@ -101,8 +162,7 @@ export class JobTable {
     return this.#lists[filter].from(
       after,
       isReversed,
-      ({ status }) =>
-        filter === "waiting" ? status !== "running" : status === filter,
+      (entry) => hasFilter(entry, filter),
     );
   }
 
@@ -122,13 +182,20 @@ export class JobTable {
     this.overwrite(id, job);
   }
 
-  /** Stores a job. If a worker has the id, the job waits until that attempt is over. */
+  /** Stores a job that is new, or whose entry was read. If a worker has the id, the job waits until that attempt is over. */
   overwrite(id: string, job: JobRow): void {
     const name = JOB + id;
-    this.#store.set(name, job);
+    const row = atPlace(job);
+    this.#store.set(name, row);
     this.#leave(id);
-    const entry = entryOf(id, job, this.#store.bytesOf(name)?.length ?? 0);
-    if (this.workers.of(id)) entry.status = "running";
+    const entry = entryOf(id, row, this.#store.bytesOf(name)?.length ?? 0);
+    const attempt = this.workers.of(id);
+    if (attempt?.key && attempt.key !== job.key) this.keys.stray(attempt.key);
+    if (attempt) entry.status = "running";
+    // Otherwise it would wait behind all cold jobs that are due, and later jobs of its key would overtake it.
+    else if (entry.status === "delayed" && this.#isDue(entry)) {
+      entry.status = "ready";
+    }
     this.#enter(entry);
   }
 
@@ -137,83 +204,162 @@ export class JobTable {
     this.#store.delete(JOB + id);
     this.#unassign(id);
     this.#leave(id);
-    this.#entries.delete(id);
+    this.entries.delete(id);
   }
 
   /** Gives a waiting job to a worker. */
   assign(entry: Entry, worker: string, started: number): void {
     this.#setStatus(entry, "running");
-    this.ready.acquire(entry.key);
     this.ready.remove(entry);
     this.workers.add(worker, entry.id, entry.key, started);
+    if (entry.key !== "") this.keys.countRunning(entry.key, 1);
+    if (entry.place !== "blocked") return;
+    // The row of its key no longer counts it.
+    entry.place = "ready";
+    this.indexes?.change(entry);
   }
 
-  /** Makes the delayed jobs ready that are due at a time. */
+  /** Makes the delayed jobs ready that are due at a time, and reviews the keys whose time has come. */
   advance(now: number): void {
-    for (
-      let due = this.ready.takeDue(now);
-      due;
-      due = this.ready.takeDue(now)
-    ) {
+    const { ready, keys } = this;
+    for (let due = ready.takeDue(now); due; due = ready.takeDue(now)) {
       this.#setStatus(due, "ready");
+      ready.add(due);
     }
+    keys.advance(now);
+    this.limits.limitRates(keys);
+  }
+
+  /** Returns the finished job that expires next; `undefined` if there is none, or if a cold one may come first. */
+  oldest(status: Finished): Entry | undefined {
+    const { first } = this.#lists[status];
+    return first && this.horizons[status].covers(0, first.number)
+      ? first
+      : undefined;
   }
 
   /**
    * Deletes the jobs that finished before a time, and the oldest ones above the limits. Returns the time at
-   * which the next one finished, or `Infinity`.
+   * which the next one finished, or `Infinity` if none is known.
    */
   expire(status: Finished, before: number): number {
-    const { maxJobs, maxBytes } = this.#context.rules;
-    // All rows together must stay below the limit of an object.
-    const maxSize = status === "cancelled" ? maxBytes / 4 : maxBytes;
     const list = this.#lists[status];
-    for (let oldest = list.first; oldest; oldest = list.first) {
-      const isFull = list.length > maxJobs || list.size > maxSize;
-      if (oldest.ended > before && !isFull) return oldest.ended;
-      this.delete(oldest.id);
+    for (let job = this.oldest(status); job; job = this.oldest(status)) {
+      const isKept = job.ended > before &&
+        this.limits.allowFinished(status, this.#counts[status], list.size);
+      if (isKept) return job.ended;
+      this.delete(job.id);
     }
     return Infinity;
   }
 
-  /** Ends a step: stores which jobs the workers have. */
+  /** Returns the horizon of the order that holds a job, unless the job runs. */
+  horizonOf(entry: Entry): Horizon {
+    const { place } = entry;
+    return place === "ready" || place === "blocked" || place === "delayed"
+      ? this.ready.orderOf(entry).horizon
+      : this.horizons[place];
+  }
+
+  /** Drops a job from memory. It does not run, and its indexes are up to date. */
+  evict(entry: Entry): void {
+    if (isWaiting(entry)) this.ready.orderOf(entry).evict(entry);
+    else this.horizonOf(entry).evict(0, entry.number);
+    this.#unlist(entry, true);
+    entry.status = "gone";
+    this.entries.delete(entry.id);
+  }
+
+  /** Ends a step: stores which jobs the workers have, and brings the indexes up to date. */
   flush(): void {
     for (const [worker, row] of this.workers.takeChanges()) {
       if (row.length > 0) this.#store.set(WORKER + worker, row);
       else this.#store.delete(WORKER + worker);
     }
+    const { indexes, keys } = this;
+    keys.flush(indexes && ((key) => indexes.saveKey(key)));
+    indexes?.flush(this.#last, keys.lastWake);
     const { waiting, done, failed, cancelled } = this.#lists;
     for (const list of [waiting, done, failed, cancelled]) list.compact();
   }
 
-  #restore(worker: string, row: WorkerRow): void {
+  #restoreAll({ jobs, rates }: StoredRows<Entry>): void {
+    jobs.sort((a, b) => a.number - b.number);
+    this.#last = jobs.at(-1)?.number ?? 0;
+    for (const entry of jobs) this.#enter(entry);
+    for (const name of rates) this.keys.restoreRate(name);
+  }
+
+  #restorePart({ jobs }: StoredRows<Entry>, { totals }: Indexes): void {
+    const { ready, keys } = this;
+    this.#last = totals.last;
+    keys.lastWake = totals.lastWake;
+    keys.wakes.horizon.cold = totals.wakes;
+    ready.turns.horizon.cold = totals.ready;
+    this.#counts.ready = totals.ready + totals.blocked;
+    this.#counts.delayed = ready.delays.horizon.cold = totals.delayed;
+    for (const status of ["done", "failed", "cancelled"] as const) {
+      this.#counts[status] = this.horizons[status].cold = totals[status];
+    }
+    for (const entry of jobs) this.loaded.set(entry.id, entry);
+  }
+
+  #restoreWorker(worker: string, row: WorkerRow): void {
     for (const [at, id] of row.entries()) {
-      const entry = typeof id === "string" ? this.#entries.get(id) : undefined;
+      const entry = typeof id === "string" ? this.entry(id) : undefined;
       if (!entry || !isWaiting(entry)) continue;
       const started = row[at + 1];
       this.assign(entry, worker, typeof started === "number" ? started : 0);
     }
   }
 
-  #unassign(id: string): void {
-    const assignment = this.workers.delete(id);
-    if (assignment) this.ready.release(assignment.key);
+  #isDue({ due }: Entry): boolean {
+    return due <= this.#context.wallClock();
   }
 
+  #unassign(id: string): void {
+    const key = this.workers.delete(id)?.key;
+    if (key) this.keys.countRunning(key, -1);
+  }
+
+  /** Adds a job that is new, or has changed. */
   #enter(entry: Entry): void {
     if (entry.status === "gone") return;
-    this.#entries.set(entry.id, entry);
     this.#counts[entry.status]++;
-    this.#lists[entry.status].add(entry);
+    this.#list(entry, false);
     if (isWaiting(entry)) this.ready.add(entry);
+    this.indexes?.change(entry);
+  }
+
+  /** Adds a job that was cold. */
+  #admit(entry: Entry): void {
+    this.#list(entry, true);
+    this.loaded.delete(entry.id);
+    entry.isIndexed = true;
+    if (isWaiting(entry)) this.ready.orderOf(entry).admit(entry);
+    else this.horizonOf(entry).cold--;
   }
 
   #leave(id: string): void {
-    const entry = this.#entries.get(id);
-    if (!entry || entry.status === "gone") return;
+    const entry = this.entries.get(id);
+    if (!entry) return;
     if (isWaiting(entry)) this.ready.remove(entry);
-    this.#lists[entry.status].remove(entry);
+    this.#unlist(entry, false);
     this.#setStatus(entry, "gone");
+    this.indexes?.change(entry);
+  }
+
+  #list(entry: Entry, isCold: boolean): void {
+    const { id, key, status, ended } = entry;
+    if (key !== "" && ended === 0) this.keys.count(entry, 1, isCold);
+    this.entries.set(id, entry);
+    if (status !== "gone") this.#lists[status].add(entry);
+  }
+
+  #unlist(entry: Entry, isCold: boolean): void {
+    const { key, status, ended } = entry;
+    if (key !== "" && ended === 0) this.keys.count(entry, -1, isCold);
+    if (status !== "gone") this.#lists[status].remove(entry);
   }
 
   #setStatus(entry: Entry, status: Entry["status"]): void {
@@ -223,39 +369,7 @@ export class JobTable {
   }
 }
 
-/** Returns true if a job has neither started nor finished. */
-export function isWaiting({ status }: Entry): boolean {
-  return status === "ready" || status === "delayed";
-}
-
-/** Returns the entry of a stored job. */
-export function readEntry(codec: Codec, id: string, bytes: Uint8Array): Entry {
-  return entryOf(id, decodeJob(codec, bytes), bytes.length);
-}
-
-function decodeJob(codec: Codec, bytes: Uint8Array): JobRow {
-  // Only a queue writes these rows.
-  return codec.decode(bytes) as JobRow;
-}
-
-function entryOf(id: string, job: JobRow, length: number): Entry {
-  const { number, priority, key, due, added, ended } = job;
-  return {
-    id,
-    number,
-    first: job.first ?? number,
-    priority,
-    key,
-    due,
-    added,
-    ended,
-    size: length + 3 * id.length,
-    isRetry: job.attempts > 0 || job.started !== undefined,
-    status: statusOf(job),
-  };
-}
-
-function statusOf({ state, due, error }: JobRow): JobStatus {
-  if (state === "waiting") return due > 0 ? "delayed" : "ready";
-  return state === "failed" && error === CANCELLED ? "cancelled" : state;
+/** Returns true if a filter selects a job. */
+export function hasFilter(entry: Entry, filter: JobFilter): boolean {
+  return filter === "waiting" ? isWaiting(entry) : entry.status === filter;
 }

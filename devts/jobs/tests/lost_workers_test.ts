@@ -175,7 +175,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "attempt.ts",
-      code: "this.#controller && this.#isStopped && result === undefined",
+      code: "this.#call.hasSignal && this.#isStopped && result === undefined",
       fault: "false",
     },
   ],

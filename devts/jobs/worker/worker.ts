@@ -319,7 +319,7 @@ export class Worker implements Work {
     if (this.#isClosing || client.isHeld) return 0;
     const isLong = this.#duration > SHORT;
     // Under a rate limit, a job starts when the queue counts it.
-    const ahead = rules.rate ? 0 : Math.min(
+    const ahead = rules.rate || rules.ratePerKey ? 0 : Math.min(
       isLong ? MAX_LONG_AHEAD : MAX_AHEAD,
       Math.floor(this.#latency / this.#duration),
     );

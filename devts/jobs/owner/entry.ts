@@ -1,0 +1,88 @@
+/** What the owner of a queue keeps of a job besides its row. */
+import type { Codec } from "@devts/protocol";
+import { CANCELLED, type JobRow } from "../rows.ts";
+import type { JobStatus } from "../types.ts";
+
+/** The statuses of jobs that have finished. */
+export type Finished = "done" | "failed" | "cancelled";
+
+/**
+ * The order that holds a job. A ready job is `blocked` while it waits behind others of its key. A job that starts
+ * keeps its place, as that changes only the row of its worker.
+ */
+export type Place = "ready" | "blocked" | "delayed" | Finished;
+
+/** A job in the orders of a queue. Each change of the job makes a new entry. */
+export interface Entry
+  extends
+    Pick<JobRow, "number" | "priority" | "key" | "due" | "added" | "ended"> {
+  readonly id: string;
+  /** The position at which the job was added. A job that failed before 0.5.0 has that of its end. */
+  readonly first: number;
+  /** Upper bound for the size of the row with its name, in bytes. */
+  readonly size: number;
+  /** `true` if the job has had an attempt. */
+  readonly isRetry: boolean;
+  /** `gone` once the job has changed, or has left memory. Orders drop such entries lazily. */
+  status: JobStatus | "gone";
+  place: Place;
+  /** The place that its row tells. */
+  storedPlace: Place;
+  /** `true` if the stored indexes have the job, at `storedPlace`. */
+  isIndexed: boolean;
+}
+
+/** Returns true if a job has neither started nor finished. */
+export function isWaiting({ status }: Entry): boolean {
+  return status === "ready" || status === "delayed";
+}
+
+/** Returns the entry of a stored job. */
+export function readEntry(codec: Codec, id: string, bytes: Uint8Array): Entry {
+  return entryOf(id, decodeJob(codec, bytes), bytes.length);
+}
+
+/** Returns the row of a job. Its bytes are views of the given ones. */
+export function decodeJob(codec: Codec, bytes: Uint8Array): JobRow {
+  // Only a queue writes these rows.
+  return codec.decode(bytes) as JobRow;
+}
+
+/** Returns the entry of a job whose row takes `length` bytes. */
+export function entryOf(id: string, job: JobRow, length: number): Entry {
+  const { number, priority, key, due, added, ended } = job;
+  const place = placeOf(job);
+  return {
+    id,
+    number,
+    first: job.first ?? number,
+    priority,
+    key,
+    due,
+    added,
+    ended,
+    size: length + 3 * id.length,
+    isRetry: job.attempts > 0 || job.started !== undefined,
+    status: place === "blocked" ? "ready" : place,
+    place,
+    storedPlace: place,
+    isIndexed: false,
+  };
+}
+
+function placeOf({ state, due, error, promoted, blocked }: JobRow): Place {
+  if (state !== "waiting") {
+    return state === "failed" && error === CANCELLED ? "cancelled" : state;
+  }
+  if (due > 0 && due !== promoted) return "delayed";
+  return blocked ? "blocked" : "ready";
+}
+
+/** Returns the row of a job that tells a place. Without a place, it tells only what its state and time do. */
+export function atPlace(job: JobRow, place?: Place): JobRow {
+  const isPromoted = job.due > 0 && (place === "ready" || place === "blocked");
+  const promoted = isPromoted ? job.due : undefined;
+  const blocked = place === "blocked" || undefined;
+  if (job.promoted === promoted && job.blocked === blocked) return job;
+  return { ...job, promoted, blocked };
+}

@@ -1,0 +1,75 @@
+/** How many jobs a queue holds. That depends on whether all of them must fit into memory. */
+import type { ColdRows } from "@devts/node/objects/internal";
+import { QUEUE_FULL } from "../errors.ts";
+import type { QueueRules } from "../options.ts";
+import type { Finished } from "./entry.ts";
+import type { Keys } from "./keys.ts";
+
+/** The default of `maxJobs` for a queue that must fit into memory. */
+const IN_MEMORY = 100_000;
+/** The default for any other. */
+const IN_STORAGE = 20_000_000;
+
+/** Options of {@linkcode Limits}. */
+export interface LimitsContext {
+  readonly rules: QueueRules;
+  readonly warn: (message: string) => void;
+}
+
+/** The limits of a queue. Those of memory are checked first, so that a short queue never asks for the others. */
+export class Limits {
+  readonly #cold: ColdRows | null;
+  readonly #context: LimitsContext;
+  /** Maximum numbers of jobs. */
+  readonly #inMemory: number;
+  readonly #inStorage: number;
+  #hasWarned = false;
+
+  constructor(cold: ColdRows | null, context: LimitsContext) {
+    this.#cold = cold;
+    this.#context = context;
+    this.#inMemory = context.rules.maxJobs ?? IN_MEMORY;
+    this.#inStorage = context.rules.maxJobs ?? IN_STORAGE;
+  }
+
+  /** Returns true if the queue may have this number of open jobs, with this size in memory, in bytes. */
+  allowOpen(count: number, size: number): boolean {
+    return count <= this.#inMemory && size <= this.#context.rules.maxBytes ||
+      count <= this.#inStorage && this.#cold?.whyNotLong === null;
+  }
+
+  /** Does the same for finished jobs. A long queue deletes none early only because an old server has started. */
+  allowFinished(status: Finished, count: number, size: number): boolean {
+    const { maxBytes } = this.#context.rules;
+    // All rows together must stay below the limit of an object.
+    const maxSize = status === "cancelled" ? maxBytes / 4 : maxBytes;
+    return count <= this.#inMemory && size <= maxSize ||
+      count <= this.#inStorage && this.#keepsColdRows;
+  }
+
+  /** Bounds the number of keys whose attempts count for `ratePerKey`, if all must fit into memory. */
+  limitRates(keys: Keys): void {
+    const max = Math.max(IN_MEMORY, this.#inMemory);
+    if (keys.wakes.length <= max || this.#keepsColdRows) return;
+    keys.limitRates(max);
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#context.warn(
+      `ratePerKey forgets the oldest of more than ${max} keys, which may then exceed their rate: shorten the window, or raise maxJobs`,
+    );
+  }
+
+  /** Says why the queue takes no further job, and what to do. */
+  whyFull(): string {
+    const why = this.#cold?.whyNotLong;
+    if (why === undefined) return QUEUE_FULL;
+    return why === null
+      ? `the queue is full: its open jobs have reached maxJobs, which is ${this.#inStorage}; add workers, or raise maxJobs`
+      : `${QUEUE_FULL}. It must fit into memory, as ${why}`;
+  }
+
+  get #keepsColdRows(): boolean {
+    return this.#cold !== null &&
+      (this.#cold.isPartial || this.#cold.whyNotLong === null);
+  }
+}

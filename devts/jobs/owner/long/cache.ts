@@ -1,0 +1,226 @@
+/**
+ * Makes the memory of a queue a cache of its rows once it is long, and whole again once it is short:
+ *
+ * ```text
+ * short ─ grows ─▶ building its indexes ─▶ long ─ shrinks ─▶ loading all rows ─▶ short
+ * ```
+ *
+ * Reads of indexes and evictions take turns. Otherwise, a horizon could move over a job that has just been evicted.
+ */
+import { reasonOf } from "@devts/node/internal";
+import { MovedError, type Needs } from "@devts/node/objects/internal";
+import { JOB } from "../../rows.ts";
+import { readEntry } from "../entry.ts";
+import type { Scan, Scanned } from "../scan.ts";
+import { JOB_WEIGHT } from "../sizes.ts";
+import { hasFilter } from "../table.ts";
+import type { CacheContext, CachedQueue } from "./cached_queue.ts";
+import { buildIndexes, dropIndexes } from "./conversion.ts";
+import { evict } from "./eviction.ts";
+import { DUE, laneOf, listOf, TURN, WAKE } from "./index_rows.ts";
+import { type Found, readList, readOldest } from "./lists.ts";
+import { touchedBy } from "./needs.ts";
+import { Reader, type Unread } from "./reader.ts";
+
+/** Time after which work that has failed is tried again, also by the next owner, in ms. */
+const RETRY = 1_000;
+
+type Work = () => Promise<void>;
+
+/** Decides which rows of a queue are in memory. */
+export class JobCache {
+  readonly #queue: CachedQueue;
+  readonly #context: CacheContext;
+  readonly #reader: Reader;
+  /** Each returns the work of its kind, if there is any. They alternate, so that due jobs do not hold up ready ones. */
+  readonly #tasks: readonly (() => Work | false)[];
+  /** The page that was read for the call that runs next. */
+  #found: Found = { ids: [], next: null };
+  #turns: Promise<unknown> = Promise.resolve();
+  /** Number of reads that have or await their turn. */
+  #reads = 0;
+  #isWorking = false;
+  /** Monotonic time of the next try after a failure, in ms; `null` after a success. */
+  #retryAt: number | null = null;
+  /** Weight of the rows that were read since the last eviction. Some of them may be in no order. */
+  #loaded = 0;
+  #evictAbove: number;
+
+  constructor(queue: CachedQueue, context: CacheContext) {
+    const { cold, jobs } = queue;
+    const { turns, delays } = jobs.ready;
+    const { wakes, unread } = jobs.keys;
+    this.#queue = queue;
+    this.#context = context;
+    this.#evictAbove = context.sizes.spare;
+    const reader = this.#reader = new Reader(cold, jobs, context);
+    const read =
+      (index: string, { horizon }: Pick<Unread, "horizon">): Work => () =>
+        reader.extend([{ index, horizon }], index === WAKE ? "keys" : "jobs");
+    this.#tasks = [
+      () => unread.size > 0 && (() => this.#readLanes()),
+      () => turns.needsRead && read(TURN, turns),
+      () => delays.needsRead && read(DUE, delays),
+      () => wakes.needsRead && read(WAKE, wakes),
+      ...(["done", "failed", "cancelled"] as const).map((status) => () => {
+        const horizon = jobs.horizons[status];
+        return horizon.cold > 0 && !jobs.oldest(status) &&
+          read(listOf(status), { horizon });
+      }),
+      () => this.#isShort() && (() => dropIndexes(queue, reader, context)),
+    ];
+    cold.follow({
+      needs: (method, args) => this.#needs(method, args),
+      loaded: (name, bytes) => this.#onLoad(name, bytes),
+      // A method that throws must not commit a job without its indexes.
+      beforeWrite: () => jobs.indexes && jobs.flush(),
+    });
+  }
+
+  /** `true` if jobs may be cold. */
+  get isLong(): boolean {
+    return this.#queue.cold.isPartial;
+  }
+
+  /** Ends a step: evicts, and starts the work that is due. Returns the time until it must be called again, in ms. */
+  balance(): number {
+    if (this.#reads === 0) this.#evictIfFull();
+    if (this.#isWorking) return RETRY;
+    const hasWork = this.isLong
+      ? this.#tasks.some((task) => task())
+      : this.#shouldBeLong();
+    if (!hasWork) return Infinity;
+    if (this.#context.now() >= (this.#retryAt ?? 0)) this.#work();
+    return RETRY;
+  }
+
+  /** Returns the page that was read for the running call, without the jobs that have changed since. */
+  scanned({ filter, matches }: Pick<Scan, "filter" | "matches">): Scanned {
+    const { ids, next } = this.#found;
+    const entries = ids.flatMap((id) => this.#queue.jobs.entry(id) ?? [])
+      .filter((entry) => hasFilter(entry, filter) && matches(entry));
+    return { entries, next };
+  }
+
+  #needs(method: string, args: readonly unknown[]): Needs {
+    const { jobs } = this.#queue;
+    const reader = this.#reader;
+    const touched = method === "onAlarm"
+      ? { ids: this.#queue.scheduledIds() }
+      : touchedBy(method, args);
+    const { page } = this.#context.sizes;
+    if (touched === "oldest") {
+      return this.#search(() => readOldest(reader, jobs, page));
+    }
+    if ("ids" in touched) return reader.rowsOf(touched.ids, touched.keys);
+    const { filter } = touched;
+    if (filter === "running") return [];
+    return this.#search(() =>
+      readList({ ...touched, filter }, reader, jobs, page)
+    );
+  }
+
+  #search(find: () => Promise<Found>): Needs {
+    return async () => {
+      const { ids } = this.#found = await this.#inTurn(async () => {
+        // Jobs that are due by now are listed as ready.
+        this.#queue.settle();
+        return this.isLong ? await find() : { ids: [], next: null };
+      });
+      return () => this.#reader.rowsOf(ids);
+    };
+  }
+
+  #onLoad(name: string, bytes: Uint8Array): void {
+    this.#loaded += JOB_WEIGHT + bytes.length;
+    if (!name.startsWith(JOB)) return;
+    const id = name.slice(JOB.length);
+    this.#queue.jobs.loaded.set(id, readEntry(this.#context.codec, id, bytes));
+  }
+
+  async #readLanes(): Promise<void> {
+    const { keys } = this.#queue.jobs;
+    await this.#reader.extend(this.#unreadLanes());
+    // A horizon may have moved over jobs that were in memory already.
+    for (const key of keys.unread) keys.touch(key);
+  }
+
+  *#unreadLanes(): Generator<Unread> {
+    for (const { name, lanes } of this.#queue.jobs.keys.unread) {
+      for (const [at, { needsRead, horizon }] of lanes?.entries() ?? []) {
+        if (needsRead) yield { index: laneOf(name, at === 1), horizon };
+      }
+    }
+  }
+
+  #shouldBeLong(): boolean {
+    const { jobs, cold } = this.#queue;
+    const { longOpen, longWeight } = this.#context.sizes;
+    return (jobs.open >= longOpen || jobs.weight >= longWeight) &&
+      cold.whyNotLong === null;
+  }
+
+  #isShort(): boolean {
+    const { jobs: { open, counts, indexes }, store } = this.#queue;
+    const { longOpen, shortWeight } = this.#context.sizes;
+    const count = open + counts.done + counts.failed + counts.cancelled +
+      (indexes?.totals.keys ?? 0);
+    return this.isLong && 2 * open < longOpen &&
+      store.size + JOB_WEIGHT * count < shortWeight;
+  }
+
+  /** Gives each kind of work one turn, and continues once its changes are committed. */
+  async #work(): Promise<void> {
+    const queue = this.#queue;
+    const { now, nextTurn, warn } = this.#context;
+    this.#isWorking = true;
+    try {
+      if (!this.isLong) await buildIndexes(queue, this.#context);
+      for (const task of this.#tasks) {
+        if (!task()) continue;
+        await this.#inTurn(async () => {
+          await (task() || undefined)?.();
+          queue.settle();
+        });
+      }
+      this.#retryAt = null;
+      if (!await queue.store.committed()) return;
+      // A storage in this process answers without I/O.
+      await nextTurn();
+    } catch (error) {
+      if (error instanceof MovedError) return;
+      if (this.#retryAt === null) {
+        warn(
+          `the queue cannot read its jobs, and keeps trying: ${
+            reasonOf(error)
+          }`,
+        );
+      }
+      this.#retryAt = now() + RETRY;
+    }
+    this.#isWorking = false;
+    if (!queue.signal.aborted) this.balance();
+  }
+
+  #inTurn<T>(read: () => Promise<T>): Promise<T> {
+    this.#reads++;
+    const result = this.#turns.then(() => {
+      // Reads may follow each other without a gap.
+      this.#evictIfFull();
+      return read();
+    }).finally(() => this.#reads--);
+    this.#turns = result.catch(() => {});
+    return result;
+  }
+
+  #evictIfFull(): void {
+    const { store, cold, jobs } = this.#queue;
+    const { window, spare } = this.#context.sizes;
+    const isFull = this.isLong &&
+      (jobs.weight > this.#evictAbove || this.#loaded > 2 * spare);
+    if (!isFull) return;
+    evict(store, cold, jobs, window);
+    this.#loaded = 0;
+    this.#evictAbove = jobs.weight + spare;
+  }
+}

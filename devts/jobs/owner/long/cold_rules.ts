@@ -1,0 +1,93 @@
+/** Tells the objects which rows of a long queue a new owner loads, and how a restore derives its indexes. */
+import type { ColdRules, KeyStore, Rows } from "@devts/node/objects/internal";
+import type { Codec } from "@devts/protocol";
+import { JOB, KEY_RATE, WORKER, type WorkerRow } from "../../rows.ts";
+import { type Entry, readEntry } from "../entry.ts";
+import type { KeyRow } from "../key.ts";
+import { INDEX, KEY, TOTALS } from "./index_rows.ts";
+import { Indexes } from "./indexes.ts";
+
+const NO_STATE: KeyRow = {
+  retries: 0,
+  blocked: [0, 0],
+  front: null,
+  wake: null,
+};
+
+/** Returns the rules of a queue that fits into memory up to `maxWhole` bytes. */
+export function coldRules(codec: Codec, maxWhole: number): ColdRules {
+  return {
+    prefixes: [JOB, KEY_RATE, INDEX],
+    derived: [INDEX, TOTALS],
+    maxWhole,
+    // The jobs that run, and then their keys.
+    needs: (rows) => [
+      ...withPrefix(rows, WORKER).flatMap(([, bytes]) =>
+        // Only a queue writes these rows.
+        (codec.decode(bytes) as WorkerRow).flatMap((id) =>
+          typeof id === "string" ? JOB + id : []
+        )
+      ),
+      ...jobsOf(rows, codec).flatMap(({ key }) => key ? rowsOfKey(key) : []),
+    ],
+    deriveNeeds: (rows) =>
+      [
+        ...jobsOf(rows, codec).filter(countsInKey).map(({ key }) => key),
+        ...withPrefix(rows, KEY_RATE).map(([key]) => key),
+      ].map((key) => KEY + key),
+    derive: (store, rows) => derive(store, rows, codec),
+  };
+}
+
+/** Returns the names of the rows that a key may have. */
+export function rowsOfKey(key: string): string[] {
+  return [KEY + key, KEY_RATE + key];
+}
+
+/** Adds some restored jobs and rates to the indexes. */
+function derive(store: KeyStore, rows: Rows, codec: Codec): void {
+  if (!store.cold) return;
+  const indexes = new Indexes(store, store.cold, codec);
+  let { last, lastWake } = indexes.totals;
+  /** Changes the row of a key. It wakes at once, so that the queue gives it a front, and deletes its rate in time. */
+  const update = (key: string, change: (row: KeyRow) => KeyRow): void => {
+    const before = store.get<KeyRow>(KEY + key) ?? null;
+    const wake = before?.wake ?? [0, ++lastWake];
+    indexes.replaceKey(key, before, { ...change(before ?? NO_STATE), wake });
+  };
+  for (const entry of jobsOf(rows, codec)) {
+    last = Math.max(last, entry.number);
+    indexes.change(entry);
+    if (countsInKey(entry)) update(entry.key, (row) => withJob(row, entry));
+  }
+  for (const [key] of withPrefix(rows, KEY_RATE)) update(key, (row) => row);
+  indexes.flush(last, lastWake);
+}
+
+function countsInKey({ key, ended, isRetry, place }: Entry): boolean {
+  return key !== "" && ended === 0 && (isRetry || place === "blocked");
+}
+
+function withJob(row: KeyRow, { isRetry, place }: Entry): KeyRow {
+  const [fresh, retries] = row.blocked;
+  return {
+    ...row,
+    retries: row.retries + Number(isRetry),
+    blocked: place === "blocked"
+      ? [fresh + Number(!isRetry), retries + Number(isRetry)]
+      : row.blocked,
+  };
+}
+
+function jobsOf(rows: Rows, codec: Codec): Entry[] {
+  return withPrefix(rows, JOB).map(([id, row]) => readEntry(codec, id, row));
+}
+
+/** Returns the rows with a prefix, named without it. */
+function withPrefix(rows: Rows, prefix: string): [string, Uint8Array][] {
+  return rows.entries().filter(([name]) => name.startsWith(prefix))
+    .map(([name, bytes]): [string, Uint8Array] => [
+      name.slice(prefix.length),
+      bytes,
+    ]).toArray();
+}

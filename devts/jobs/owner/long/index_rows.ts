@@ -1,0 +1,116 @@
+/**
+ * The rows that a long queue stores besides those of `rows.ts`. All follow from those, so backups leave them out.
+ * The name of an index row ends with a position, as `RANK/NUMBER`. Its value is the id of the job.
+ *
+ * | row                    | holds                                      | rank         | serves             |
+ * | ---------------------- | ------------------------------------------ | ------------ | ------------------ |
+ * | `x/turn/`              | ready jobs that are not blocked            | priority     | starts, and `list` |
+ * | `x/lane/KEY/LANE/`     | blocked jobs                               | priority     | starts             |
+ * | `x/due/`               | delayed jobs                               | time         | delays and retries |
+ * | `x/ready/`             | ready jobs with a priority, or blocked     | 0            | `list`             |
+ * | `x/STATUS/`            | delayed, done, failed and cancelled jobs   | 0            | `list`, and expiry |
+ * | `x/first/`             | failed jobs, by their first number         | 0            | `retryAll`         |
+ * | `x/since/`             | ready jobs that were delayed               | time         | `oldestWait`       |
+ * | `x/wake/`              | keys, with the key as the value            | time         | `ratePerKey`       |
+ * | `x/key/KEY`            | a `KeyRow`                                 |              |                    |
+ * | `totals`               | the {@linkcode Totals}                     |              |                    |
+ *
+ * A job that runs keeps the rows that it had while it waited.
+ */
+import type { JobFilter } from "../../types.ts";
+import type { Entry, Place } from "../entry.ts";
+import { BY_TURN, type Position } from "../order.ts";
+
+/** Prefixes of row names. */
+export const INDEX = "x/";
+export const TURN = "x/turn/";
+export const DUE = "x/due/";
+export const FIRST = "x/first/";
+export const SINCE = "x/since/";
+export const WAKE = "x/wake/";
+export const KEY = "x/key/";
+/** Name of the row with the totals. */
+export const TOTALS = "totals";
+
+/** The number of indexed jobs at each place, and what else a new owner must know without reading them. */
+export interface Totals extends Record<Place, number> {
+  /** Number of key rows, and of those with a wake. */
+  keys: number;
+  wakes: number;
+  /** The highest number that a job has got, and that of a wake. */
+  last: number;
+  lastWake: number;
+}
+
+const float = new DataView(new ArrayBuffer(8));
+const SIGN = 1 << 31;
+/** The rank 0 in a name. */
+const ZERO = "8/";
+
+/** Returns the prefix of the index that lists the jobs with a status by their numbers. */
+export function listOf(status: Exclude<Place, "blocked">): string {
+  return `${INDEX}${status}/`;
+}
+
+/** Returns the prefixes of the indexes that together list the jobs of a filter, at the rank 0. */
+export function listsOf(filter: Exclude<JobFilter, "running">): string[] {
+  if (filter === "waiting") return [...listsOf("ready"), listOf("delayed")];
+  // The most common job saves a row: without a priority, its turn has the order of a list.
+  return filter === "ready" ? [TURN, listOf(filter)] : [listOf(filter)];
+}
+
+/** Returns the prefix of a lane of a key. With the length, no key begins like another. */
+export function laneOf(key: string, isRetry: boolean): string {
+  return `x/lane/${key.length}:${key}/${Number(isRetry)}/`;
+}
+
+/** Returns the names of the index rows of a job at a place. */
+export function indexRowsOf(entry: Entry, place: Place): string[] {
+  const { number, priority, due } = entry;
+  if (place !== "ready" && place !== "blocked") {
+    const names = [nameAt(listOf(place), 0, number)];
+    if (place === "delayed") names.push(nameAt(DUE, due, number));
+    if (place === "failed") names.push(nameAt(FIRST, 0, entry.first));
+    return names;
+  }
+  const isBlocked = place === "blocked";
+  const order = isBlocked ? laneOf(entry.key, entry.isRetry) : TURN;
+  const names = [nameAt(order, BY_TURN.rankOf(entry), number)];
+  if (isBlocked || priority !== 0) {
+    names.push(nameAt(listOf("ready"), 0, number));
+  }
+  if (due > 0) names.push(nameAt(SINCE, due, number));
+  return names;
+}
+
+/** Returns the name of the row at a position of an index. Names sort as their positions do. */
+export function nameAt(index: string, rank: number, number: number): string {
+  return atRank(index, rank) + hex(number, 12);
+}
+
+/** Returns the prefix of the rows of an index with one rank. */
+export function atRank(index: string, rank: number): string {
+  if (rank === 0) return index + ZERO;
+  float.setFloat64(0, rank);
+  // The bits of floats sort as integers do once the sign is flipped, and for negative ones all others.
+  const flip = rank < 0 ? -1 : 0;
+  const digits = hex((float.getInt32(0) ^ (flip | SIGN)) >>> 0, 8) +
+    hex((float.getInt32(4) ^ flip) >>> 0, 8);
+  return `${index}${digits}/`;
+}
+
+/** Returns the position of an index row. */
+export function positionOf(name: string): Position {
+  const end = name.lastIndexOf("/");
+  const digits = name.slice(name.lastIndexOf("/", end - 1) + 1, end)
+    .padEnd(16, "0");
+  const high = parseInt(digits.slice(0, 8), 16);
+  const flip = high & SIGN ? 0 : -1;
+  float.setInt32(0, high ^ (flip | SIGN));
+  float.setInt32(4, parseInt(digits.slice(8), 16) ^ flip);
+  return [float.getFloat64(0), parseInt(name.slice(end + 1), 16)];
+}
+
+function hex(number: number, digits: number): string {
+  return number.toString(16).padStart(digits, "0");
+}

@@ -1,0 +1,82 @@
+/** What each method of a queue touches. A long queue reads that first, so that the method can stay synchronous. */
+import type { Delivery } from "@devts/node/objects/internal";
+import type { Batch } from "../../../outbox/receipt.ts";
+import type { BulkCursor, Held, NewJob, Outcome } from "../../messages.ts";
+import type { JobFilter } from "../../types.ts";
+import { bulkScan, pageScan, retryScan, type Scan, scanOf } from "../scan.ts";
+
+/** Some jobs with their keys and further keys, or a page of jobs, or the jobs that have waited longest. */
+export type Touched =
+  | { readonly ids: readonly string[]; readonly keys?: readonly string[] }
+  | Scan
+  | "oldest";
+
+/** For each method, a function with its parameters that returns what it touches. */
+export type TouchedBy<Methods> = {
+  readonly [Name in keyof Methods]: Methods[Name] extends
+    (...args: infer Args) => unknown ? (...args: Args) => Touched : never;
+};
+
+const nothing = (): Touched => ({ ids: [] });
+const oneJob = (id: string): Touched => ({ ids: [id] });
+const received = (_: unknown, batch: Batch<NewJob>): Touched =>
+  newJobs(batch.map(([, job]) => job));
+
+function newJobs(jobs: readonly NewJob[]): Touched {
+  return {
+    ids: jobs.filter(({ isFresh }) => !isFresh).map(({ id }) => id),
+    keys: jobs.map(({ key }) => key),
+  };
+}
+
+/** The methods of a queue. Jobs that run are in memory anyway. */
+export const TOUCHED = {
+  add: (id: string, _: unknown, { key }: Pick<NewJob, "key">): Touched => ({
+    ids: [id],
+    keys: [key],
+  }),
+  addBatches: (batches: readonly (readonly NewJob[])[]): Touched =>
+    newJobs(batches.flat()),
+  receive: received,
+  relay: received,
+  receiveCancelled: received,
+  deliver: ({ entries }: Delivery<NewJob>): Touched =>
+    newJobs(entries.map(([, job]) => job)),
+  exchange: (_: string, outcomes: readonly Outcome[]): Touched => ({
+    ids: outcomes.map(({ id }) => id),
+  }),
+  renew: (_: string, held: readonly Held[]): Touched => ({
+    ids: held.map(([id]) => id),
+  }),
+  cancel: oneJob,
+  retry: oneJob,
+  retryWith: oneJob,
+  update: oneJob,
+  remove: oneJob,
+  find: oneJob,
+  page: pageScan,
+  list: scanOf,
+  retrySome: retryScan,
+  promoteSome: (cursor: BulkCursor | null): Touched =>
+    bulkScan("delayed", cursor),
+  removeSome: (filter: JobFilter, _: number, after?: number | null): Touched =>
+    scanOf(filter, after ?? null),
+  stats: (): Touched => "oldest",
+  leave: nothing,
+  setPaused: nothing,
+  ended: nothing,
+  counts: nothing,
+  whyFull: nothing,
+  schedule: nothing,
+  scheduleWithOverlap: nothing,
+  schedules: nothing,
+};
+
+/** Returns what a call touches. It may throw for arguments for which the method would. */
+export function touchedBy(method: string, args: readonly unknown[]): Touched {
+  // The objects call no other methods, and pass them these arguments unchecked.
+  const touched = TOUCHED[method as keyof typeof TOUCHED] as (
+    ...args: readonly unknown[]
+  ) => Touched;
+  return touched(...args);
+}

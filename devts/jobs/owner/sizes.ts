@@ -1,0 +1,35 @@
+/** When a queue becomes long, and how much of it stays in memory. Simulations pass tiny sizes. */
+
+/** The sizes of a queue. A weight estimates memory in bytes: see {@linkcode JOB_WEIGHT}. */
+export interface Sizes {
+  /** Number of open jobs from which a queue is long. */
+  readonly longOpen: number;
+  /** Weight of all jobs and keys from which a queue is long. */
+  readonly longWeight: number;
+  /** Weight below which it is short again. */
+  readonly shortWeight: number;
+  /** Maximum number of jobs in a read. */
+  readonly page: number;
+  /** Weight of the front of each order that stays in memory. A read takes up to half of that in bytes. */
+  readonly window: number;
+  /** Weight that may come into memory between two evictions. */
+  readonly spare: number;
+  /** Number of jobs of a key in memory above which further ones are blocked from the start. */
+  readonly crowd: number;
+}
+
+/** Memory of a job or a key besides its row, in bytes. */
+export const JOB_WEIGHT = 1_000;
+
+const MIB = 2 ** 20;
+
+/** The sizes for applications. */
+export const SIZES: Sizes = {
+  longOpen: 20_000,
+  longWeight: 64 * MIB,
+  shortWeight: 6 * MIB,
+  page: 1_000,
+  window: 2 * MIB,
+  spare: 4 * MIB,
+  crowd: 64,
+};

@@ -1,0 +1,183 @@
+/** What a queue must do, in the plainest way: each answer searches all jobs. Contains no tests. */
+import type {
+  AddOptions,
+  JobFilter,
+  JobStatus,
+  JobUpdate,
+  QueueStats,
+  Rate,
+} from "../types.ts";
+
+/** The options of a modelled queue. */
+export interface ModelRules {
+  readonly perKey: number;
+  readonly ratePerKey?: Rate;
+  readonly attempts: number;
+  readonly backoff: number;
+  readonly keep: number;
+  readonly keepFailed: number;
+}
+
+/** A job of the model. */
+export interface ModelJob {
+  readonly id: string;
+  readonly key: string;
+  readonly added: number;
+  data: string;
+  priority: number;
+  due: number;
+  number: number;
+  first?: number;
+  attempts: number;
+  ended: number;
+  state: "waiting" | "done" | "failed" | "cancelled";
+}
+
+/** A queue in memory. Its time moves only with `pass`. */
+export class Model {
+  readonly jobs = new Map<string, ModelJob>();
+  /** The jobs of the running attempts, which may have been replaced since. */
+  readonly running = new Map<string, ModelJob>();
+  readonly #starts: { key: string; at: number }[] = [];
+  #last = 0;
+
+  constructor(readonly rules: ModelRules, public now: number) {}
+
+  pass(ms: number): void {
+    const { keep, keepFailed } = this.rules;
+    this.now += ms;
+    for (const { id, ended, state } of this.jobs.values()) {
+      const kept = state === "failed" ? keepFailed : keep;
+      if (ended > 0 && ended <= this.now - kept) this.jobs.delete(id);
+    }
+  }
+
+  add(id: string, data: string, options: AddOptions): void {
+    const { key = "", priority = 0, delay = 0, replace } = options;
+    const { now } = this;
+    const ended = this.jobs.get(id)?.ended ?? -Infinity;
+    if (!replace && (ended === 0 || ended > now - this.rules.keep)) return;
+    this.jobs.set(id, {
+      id,
+      key,
+      data,
+      priority,
+      added: now,
+      due: delay && now + delay,
+      number: ++this.#last,
+      attempts: 0,
+      ended: 0,
+      state: "waiting",
+    });
+  }
+
+  /** Returns the jobs that may start, the next one first. */
+  startable(): ModelJob[] {
+    return this.list("ready").filter((job) => this.#admits(job))
+      .sort((a, b) => b.priority - a.priority || a.number - b.number);
+  }
+
+  #admits({ key, attempts }: ModelJob): boolean {
+    if (key === "") return true;
+    const { perKey, ratePerKey: rate } = this.rules;
+    const ofKey = <T extends { key: string }>(all: Iterable<T>): T[] =>
+      [...all].filter((one) => one.key === key);
+    const isReserved = perKey === 1 && ofKey(this.jobs.values())
+      .some(({ attempts, ended }) => attempts > 0 && ended === 0);
+    const recent = ofKey(this.#starts)
+      .filter(({ at }) => at + (rate?.window ?? 0) > this.now);
+    return ofKey(this.running.values()).length < perKey &&
+      (attempts > 0 || !isReserved) &&
+      recent.length < (rate?.limit ?? Infinity);
+  }
+
+  start(job: ModelJob): void {
+    this.running.set(job.id, job);
+    this.#starts.push({ key: job.key, at: this.now });
+  }
+
+  /** A new owner counts the attempt of a replaced job for the key of its replacement. */
+  failOver(): void {
+    for (const [id, attempt] of this.running) {
+      const job = this.jobs.get(id);
+      if (job && job !== attempt) this.running.set(id, { ...job });
+    }
+  }
+
+  endAttempt(id: string, isDone: boolean): void {
+    const job = this.running.get(id);
+    this.running.delete(id);
+    if (!job || job !== this.jobs.get(id)) return;
+    const { attempts, backoff } = this.rules;
+    job.attempts++;
+    if (isDone) this.#finish(job, "done");
+    else if (job.attempts >= attempts) this.#finish(job, "failed");
+    else job.due = this.now + backoff * 2 ** (job.attempts - 1);
+  }
+
+  #finish(job: ModelJob, state: ModelJob["state"]): void {
+    if (state !== "done") job.first ??= job.number;
+    Object.assign(job, { state, ended: this.now, number: ++this.#last });
+  }
+
+  cancel(id: string): boolean {
+    const job = this.jobs.get(id);
+    if (job?.ended !== 0) return false;
+    this.running.delete(id);
+    this.#finish(job, "cancelled");
+    return true;
+  }
+
+  remove(id: string): boolean {
+    this.running.delete(id);
+    return this.jobs.delete(id);
+  }
+
+  retry(id: string): boolean {
+    const job = this.jobs.get(id);
+    if (job?.state !== "failed" && job?.state !== "cancelled") return false;
+    const fresh = { state: "waiting", attempts: 0, ended: 0, due: this.now };
+    Object.assign(job, fresh, { number: ++this.#last });
+    return true;
+  }
+
+  update(id: string, { delay, priority }: JobUpdate<string>): boolean {
+    const job = this.jobs.get(id);
+    if (!job || job.state === "done" || this.running.has(id)) return false;
+    job.priority = priority ?? job.priority;
+    if (delay !== undefined) job.due = this.now + delay;
+    return true;
+  }
+
+  statusOf({ id, state, due }: ModelJob): JobStatus {
+    if (state !== "waiting") return state;
+    return this.running.has(id)
+      ? "running"
+      : due > this.now
+      ? "delayed"
+      : "ready";
+  }
+
+  list(filter: JobFilter): ModelJob[] {
+    const wanted = filter === "waiting" ? ["ready", "delayed"] : [filter];
+    return [...this.jobs.values()]
+      .filter((job) => wanted.includes(this.statusOf(job)))
+      .sort((a, b) => a.number - b.number);
+  }
+
+  stats(): QueueStats {
+    const count = (status: JobStatus): number => this.list(status).length;
+    const waits = this.list("ready")
+      .map(({ due, added }) => this.now - (due || added));
+    return {
+      ready: count("ready"),
+      delayed: count("delayed"),
+      running: count("running"),
+      done: count("done"),
+      failed: count("failed"),
+      cancelled: count("cancelled"),
+      paused: false,
+      oldestWait: Math.max(0, ...waits),
+    };
+  }
+}

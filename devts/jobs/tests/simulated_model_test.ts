@@ -1,0 +1,119 @@
+/** Compares queues with their model, and plants a fault for each rule of long queues. `SEEDS=1000` runs many seeds. */
+import { assert } from "@std/assert";
+import {
+  importMutant,
+  type Mutation,
+} from "../../../node/coordination/tests/_mutant.ts";
+import { FROM, rounds } from "../../../tests/harness/seeds.ts";
+import { jobsWith } from "../jobs.ts";
+import { SIZES } from "../owner/sizes.ts";
+import { runQueue, TINY } from "./_simulation.ts";
+
+/** Maximum number of seeds that may miss a planted fault. */
+const MISSES = 150;
+
+Deno.test("a short queue does what its model does, and stores no indexes", async () => {
+  const sizes = { ...SIZES, crowd: TINY.crowd };
+  for (let seed = FROM; seed < FROM + rounds(4); seed++) {
+    const { long, starts } = await runQueue({ jobsWith, sizes }, seed);
+    assert(long === 0 && starts > 0, `seed ${seed}`);
+  }
+});
+
+Deno.test("a long queue with a tiny cache does the same, and becomes short again", async () => {
+  for (let seed = FROM; seed < FROM + rounds(12); seed++) {
+    const { long, shrunk } = await runQueue({ jobsWith, sizes: TINY }, seed);
+    assert(long > 0 && shrunk > 0, `seed ${seed}`);
+  }
+});
+
+/** The faults, each with a seed that is known to find it. */
+const FAULTS: Readonly<Record<string, readonly [number, Mutation]>> = {
+  "a job that starts beyond the horizon": [1, {
+    file: "order.ts",
+    code: "isKnown ? item : undefined",
+    fault: "item",
+  }],
+  "an eviction that leaves the horizon as it is": [1, {
+    file: "order.ts",
+    code: "this.through = [rank, number - 1];",
+    fault: "",
+  }],
+  "an eviction during a read": [29, {
+    file: "cache.ts",
+    code: "if (this.#reads === 0) this.#evictIfFull();",
+    fault: "this.#evictIfFull();",
+  }],
+  "a job that overtakes the unread job of a free key": [31, {
+    file: "keys.ts",
+    code: "return this.#stalled.size === 0;",
+    fault: "return true;",
+  }],
+  "a front that stays although a blocked job comes before it": [3, {
+    file: "keys.ts",
+    code: "if (key.isBeforeFront(entry)) key.front = null;",
+    fault: "",
+  }],
+  "a job that comes into memory without its key": [1, {
+    file: "reader.ts",
+    code: "if (!indexes?.hasColdKeys) return names;",
+    fault: "return names;",
+  }],
+  "a row that does not tell the place of its job": [1, {
+    file: "indexes.ts",
+    code: "place !== entry.storedPlace &&",
+    fault: "false &&",
+  }],
+  "a cold key that forgets its retries": [7, {
+    file: "key.ts",
+    code: "this.retries = retries;",
+    fault: "",
+  }],
+  "a cold key that forgets its rate": [5, {
+    file: "keys.ts",
+    code: "this.restoreRate(name);",
+    fault: "",
+  }],
+  "a cold key that never wakes": [5, {
+    file: "cache.ts",
+    code: "wakes.needsRead &&",
+    fault: "false &&",
+  }],
+  "a key that waits for an attempt that the next owner counts elsewhere": [87, {
+    file: "keys.ts",
+    code: "key.hasStrayAttempt = true;",
+    fault: "",
+  }],
+  "a read of one lane that evicts the other": [30, {
+    file: "eviction.ts",
+    code: "!jobs.keys.unread.has(key)",
+    fault: "true",
+  }],
+  "an offset that counts running jobs": [2, {
+    file: "lists.ts",
+    code: "page.rows.filter(([, id]) => !jobs.workers.of(id))",
+    fault: "page.rows",
+  }],
+  "a key that the new indexes leave out": [8, {
+    file: "conversion.ts",
+    code: "if (key) jobs.keys.touch(key);",
+    fault: "",
+  }],
+};
+
+for (const [name, [first, fault]] of Object.entries(FAULTS)) {
+  Deno.test(`the simulation finds ${name}`, async () => {
+    const folder = "../../../devts/jobs/";
+    const mutant = await importMutant({ ...fault, folder }, "jobs.ts");
+    // The same module, with one change.
+    const parts = { jobsWith: mutant.jobsWith as typeof jobsWith, sizes: TINY };
+    const passes = (seed: number): Promise<boolean> =>
+      runQueue(parts, seed).then(
+        () => true,
+        () => false,
+      );
+    for (let seed = first; await passes(seed);) {
+      assert(++seed < first + MISSES, `${MISSES} seeds have not found it`);
+    }
+  });
+}
