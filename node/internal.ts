@@ -14,6 +14,7 @@ export type { NodeInternals } from "./behaviours/node_internals.ts";
 export { internalsOf } from "./behaviours/scope_internals.ts";
 export { hashPair, hashText } from "./common/hash.ts";
 export { outsideRequest } from "./common/async_context.ts";
+export { Fifo } from "./common/fifo.ts";
 export { brand } from "./common/brand.ts";
 export { setBounded } from "./common/bounded.ts";
 export { MAX_TRACE, TRACER, type Tracer } from "./common/tracer.ts";

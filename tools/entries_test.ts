@@ -29,6 +29,7 @@ const LOADS: Readonly<Record<string, readonly (keyof typeof PARTS)[]>> = {
   "./objects": ["paxos", "objects"],
   "./jobs": ["node", "paxos", "objects", "jobs"],
   "./topics": ["node", "paxos", "objects"],
+  "./workflows": ["node", "paxos", "objects"],
   "./sessions": ["node", "paxos", "objects"],
   "./rate-limit": ["node", "paxos", "objects"],
   "./documents": ["node", "paxos", "objects", "documents"],

@@ -130,7 +130,7 @@ const GETTER = {
 /**
  * Makes middleware that records a span for each sent event and each call of a handler, also for
  * requests and deliveries. Spans of handlers belong to the trace of the sender, on all nodes
- * with this middleware. So do those of the methods of objects, and of the handlers of jobs.
+ * with this middleware. So do those of the methods of objects, the handlers of jobs, and the steps of workflows.
  * It also records two histograms: `messaging.client.operation.duration`
  * and `messaging.process.duration`.
  *
@@ -232,10 +232,16 @@ export function telemetry(api: TelemetryApi): Middleware {
       api.propagation.inject(api.context.active(), headers, SETTER);
       return joined(headers);
     },
-    resume(trace, name, work, id) {
+    resume(trace, name, work, id, step) {
       const headers = new Map(new URLSearchParams(trace));
       const more = id === undefined ? {} : { "messaging.message.id": id };
-      return handle(name, headers, more, work);
+      return step === undefined ? handle(name, headers, more, work) : handle(
+        name,
+        headers,
+        { ...more, "devts.step": step },
+        work,
+        `step ${step}`,
+      );
     },
   };
 
@@ -245,10 +251,11 @@ export function telemetry(api: TelemetryApi): Middleware {
     headers: ReadonlyMap<string, string>,
     more: TelemetryAttributes,
     run: () => T,
+    title = `process ${name}`,
   ): T {
     // The current context may be the one in which the application opened the connection.
     const parent = api.propagation.extract(api.ROOT_CONTEXT, headers, GETTER);
-    const span = tracer.startSpan(`process ${name}`, {
+    const span = tracer.startSpan(title, {
       kind: CONSUMER,
       attributes: { ...attributesOf("process", name), ...more },
     }, parent);

@@ -13,18 +13,19 @@ export const MAX_TRACE = 1_000;
 export interface Tracer {
   /** Runs work in a child of the current span. */
   start<T>(
-    operation: "call" | "add" | "publish",
+    operation: "call" | "add" | "start" | "publish",
     name: string,
     work: () => T,
   ): T;
   /** Returns the current trace context as a string of at most {@linkcode MAX_TRACE} characters. */
   inject(): string | undefined;
-  /** Runs work in a child of the span whose context `inject` has returned, or else in a new trace. */
+  /** Runs work in a child of the span whose context `inject` has returned, or else in a new trace. `step` names one of a workflow. */
   resume<T>(
     trace: string | undefined,
     name: string,
     work: () => T,
     id?: string,
+    step?: string,
   ): T;
 }
 

@@ -5,7 +5,11 @@
  */
 import type { Alarm } from "../wire/replica.ts";
 import { MovedError, OutageError } from "../replication/quorum.ts";
-import type { OwnedPartition } from "./partition.ts";
+
+/** A partition that this node owns. */
+interface OwnedPartition {
+  alarms(after: Alarm, until: number): Promise<readonly Alarm[]>;
+}
 
 /** Width of a lane, in ms: up to the year 2527. Sixteen fit into an alarm. */
 export const LANE: number = 2 ** 44;

@@ -1,0 +1,285 @@
+/** The methods of a workflow, on any node. */
+import {
+  isUnderTestClock,
+  propertiesOf,
+  quoted,
+  warnOfUnknown,
+} from "@devts/node/internal";
+import { ObjectError, type Objects, type Remote } from "@devts/node/objects";
+import {
+  checkChoice,
+  checkText,
+  hasTransaction,
+} from "../../attempts/checks.ts";
+import type { OutboxRelay } from "../../outbox/relay.ts";
+import { transactionOf } from "../../postgres/transactions.ts";
+import { WORKFLOW } from "../admin/registry.ts";
+import { WorkflowError } from "../errors.ts";
+import {
+  FILTERS,
+  RESULT_OPTIONS,
+  SEND_OPTIONS,
+  START_OPTIONS,
+} from "../options.ts";
+import { RUN } from "../rows.ts";
+import type { WorkflowContext } from "../run/context.ts";
+import type { RunEvent, Runner } from "../run/runner.ts";
+import type {
+  Run,
+  RunFilter,
+  RunSummary,
+  StartOptions,
+  Workflow,
+  WorkflowCounters,
+} from "../types.ts";
+import { errorOf, readValue } from "../values.ts";
+import { readRun } from "./history.ts";
+import type { RunIndex } from "./run_index.ts";
+import { outboxRowOf } from "./starts.ts";
+
+/** The parts of a workflow on one node. */
+export interface ClientContext extends WorkflowContext {
+  readonly runners: Objects<Runner>;
+  readonly index: RunIndex;
+  /** `null` unless the runs are in a database. */
+  readonly relay: OutboxRelay | null;
+  /** Time limit of a call, in ms. */
+  readonly timeout: number;
+}
+
+export class WorkflowClient<I, R> implements Workflow<I, R> {
+  readonly [WORKFLOW] = true;
+  readonly name: string;
+  readonly #context: ClientContext;
+  /** The functions that end the calls of `result` that wait. */
+  readonly #waiting = new Set<(error: unknown) => void>();
+
+  constructor(context: ClientContext) {
+    const { scope } = context;
+    this.name = scope.name;
+    this.#context = context;
+    scope.defer(() => {
+      for (const reject of this.#waiting) reject(this.#closed());
+    });
+  }
+
+  get ready(): Promise<void> {
+    return this.#context.runners.ready;
+  }
+
+  get counters(): WorkflowCounters {
+    const { counts, runners } = this.#context;
+    return { ...counts, objects: runners.counters };
+  }
+
+  start(input: I, options: StartOptions = {}): Promise<string> {
+    const { tracer } = this.#context;
+    const start = (): Promise<string> => this.#start(input, options);
+    return this.#forProgram(
+      tracer ? tracer.start("start", this.name, start) : start(),
+    );
+  }
+
+  async #start(value: I, options: StartOptions): Promise<string> {
+    const { scope, payloads, tracer, relay } = this.#context;
+    const what = `Cannot start a run of "${this.name}": `;
+    const isTransactional = hasTransaction(what, options);
+    warnOfUnknown(scope.logger, options, START_OPTIONS);
+    const nonce = crypto.randomUUID();
+    const { id = nonce } = options;
+    const runner = this.#runner(what, id);
+    const input = payloads.encode(value, `${what}its input`);
+    const origin = { nonce, trace: tracer?.inject() };
+    if (!isTransactional) {
+      // A committed start with the same id comes first.
+      if (id !== nonce && relay) await relay.flush();
+      await runner.start(input, origin);
+    } else if (relay) {
+      await relay.add(options.transaction, [
+        outboxRowOf({ id, input, origin }),
+      ]);
+    } else {
+      throw new TypeError(`${what}a transaction needs the storage postgres()`);
+    }
+    return id;
+  }
+
+  send(
+    id: string,
+    name: string,
+    data?: unknown,
+    options: { readonly id?: string } = {},
+  ): Promise<boolean> {
+    return this.#call("send to", id, [options], async (runner, what) => {
+      const { scope, payloads, rules } = this.#context;
+      warnOfUnknown(scope.logger, options, SEND_OPTIONS);
+      checkText(`${what}the name of the message`, name, 1);
+      if (options.id !== undefined) {
+        checkText(`${what}the id of the message`, options.id, 1);
+      }
+      const bytes = payloads.encode(data, `${what}the data`);
+      const answer = await runner.send(name, bytes, options.id ?? null);
+      if (answer !== "full") return answer;
+      throw new WorkflowError(
+        id,
+        "full",
+        `${what}the run ${
+          quoted(id)
+        } has ${rules.maxMessages} unread messages, or too much data; check that it calls step.waitFor() with their names`,
+      );
+    });
+  }
+
+  result(
+    id: string,
+    options: { readonly signal?: AbortSignal } = {},
+  ): Promise<R> {
+    return this.#call("await", id, [options], async () => {
+      const { scope, payloads } = this.#context;
+      warnOfUnknown(scope.logger, options, RESULT_OPTIONS);
+      const end = await this.#found(() => this.#end(id, options.signal));
+      // The application names the type of the result.
+      if (end?.value) return readValue(payloads, end.value) as R;
+      throw this.#errorOf(id, end);
+    });
+  }
+
+  /** Resolves once a run has ended, or to `null` once there is none. */
+  async #end(id: string, signal: AbortSignal | undefined): Promise<RunEvent> {
+    const { scope, runners } = this.#context;
+    signal?.throwIfAborted();
+    if (scope.signal.aborted) throw this.#closed();
+    const { promise, resolve, reject } = Promise.withResolvers<RunEvent>();
+    const see = (event: RunEvent): void => {
+      // No deploy frees the run of a test.
+      const goesOn = event?.state === "running" ||
+        event?.state === "blocked" && !isUnderTestClock();
+      if (!goesOn) resolve(event);
+    };
+    const abort = (): void => reject(signal?.reason);
+    using _watch = runners.watch(RUN + id, { start: see, event: see });
+    signal?.addEventListener("abort", abort);
+    this.#waiting.add(reject);
+    try {
+      return await promise;
+    } finally {
+      signal?.removeEventListener("abort", abort);
+      this.#waiting.delete(reject);
+    }
+  }
+
+  #errorOf(id: string, end: RunEvent): WorkflowError {
+    const run = `run ${quoted(id)} of "${this.name}"`;
+    if (!end) {
+      const message =
+        `There is no ${run}: it was not started, its transaction has not committed, it was removed, or it ended longer ago than \`keep\``;
+      return new WorkflowError(id, "missing", message);
+    }
+    if (!end.error) {
+      return new WorkflowError(id, "cancelled", `The ${run} was cancelled`);
+    }
+    const isBlocked = end.state === "blocked";
+    return new WorkflowError(
+      id,
+      isBlocked ? "blocked" : "failed",
+      `The ${run} ${
+        isBlocked ? "is blocked" : "has failed"
+      }: ${end.error.message}`,
+      { cause: errorOf(end.error) },
+    );
+  }
+
+  get(id: string): Promise<Run<I, R> | null> {
+    const { payloads } = this.#context;
+    const read = (runner: Remote<Runner>): Promise<unknown> =>
+      this.#found(() => readRun(runner, payloads));
+    // The application names the types of the input and the result.
+    return this.#call("read", id, [], read) as Promise<Run<I, R> | null>;
+  }
+
+  async *list(filter: RunFilter): AsyncIterable<RunSummary> {
+    const { index, relay } = this.#context;
+    const what = `Cannot list the runs of "${this.name}": the state`;
+    checkChoice(what, filter, FILTERS);
+    if (filter === "running") await relay?.flush();
+    yield* index.list(filter);
+  }
+
+  cancel(id: string, ...others: unknown[]): Promise<boolean> {
+    return this.#call(
+      "cancel",
+      id,
+      others,
+      async (runner) => await this.#found(() => runner.cancel()) ?? false,
+    );
+  }
+
+  retry(id: string, ...others: unknown[]): Promise<boolean> {
+    return this.#call("retry", id, others, (runner) => runner.retry());
+  }
+
+  remove(id: string, ...others: unknown[]): Promise<boolean> {
+    const { relay, starts, timeout } = this.#context;
+    return this.#call("remove", id, others, async (runner) => {
+      await relay?.flush();
+      let answer = await runner.remove(null);
+      while (typeof answer === "number") {
+        await starts?.delete(answer, AbortSignal.timeout(timeout));
+        answer = await runner.remove(answer);
+      }
+      return answer;
+    });
+  }
+
+  close(): Promise<void> {
+    return this.#context.scope.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Looks for a run. If there is none, it looks again after the starts that are committed by now. */
+  async #found<T>(look: () => Promise<T | null>): Promise<T | null> {
+    const { relay } = this.#context;
+    const found = await look();
+    if (found !== null || !relay) return found;
+    await relay.flush();
+    return await look();
+  }
+
+  /** Checks the arguments of a method that takes effect at once, and uses the run. */
+  #call<T>(
+    verb: string,
+    id: string,
+    options: readonly unknown[],
+    use: (runner: Remote<Runner>, what: string) => Promise<T>,
+  ): Promise<T> {
+    const what = `Cannot ${verb} a run of "${this.name}": `;
+    const call = async (): Promise<T> => {
+      const isInTransaction = options.some((one) =>
+        propertiesOf(one).transaction !== undefined || transactionOf(one)
+      );
+      if (isInTransaction) {
+        throw new TypeError(
+          `${what}only start() takes a transaction; call this after the commit`,
+        );
+      }
+      return await use(this.#runner(what, id), what);
+    };
+    return this.#forProgram(call());
+  }
+
+  #runner(what: string, id: string): Remote<Runner> {
+    checkText(`${what}its id`, id, 1);
+    return this.#context.runners.get(RUN + id);
+  }
+
+  #forProgram<T>(promise: Promise<T>): Promise<T> {
+    return this.#context.scope.forProgram(promise);
+  }
+
+  #closed(): ObjectError {
+    return new ObjectError("closed", `"${this.name}" was closed`);
+  }
+}

@@ -1,0 +1,67 @@
+/** Reads a run with its history, in the form for applications. */
+import type { Remote } from "@devts/node/objects";
+import type { Payloads } from "../../attempts/payloads.ts";
+import {
+  INPUT,
+  RESULT,
+  STEP,
+  type StepRow,
+  type StoredValue,
+  titleOf,
+} from "../rows.ts";
+import type { Runner } from "../run/runner.ts";
+import type { Run, RunState, StepRecord } from "../types.ts";
+import { readValue, resultOf } from "../values.ts";
+
+/** Returns a run, or `null`. One that is too long for a message is read in pages, between which it may go on. */
+export async function readRun(
+  runner: Remote<Runner>,
+  payloads: Payloads,
+): Promise<Run<unknown, unknown> | null> {
+  const first = await runner.rows("");
+  if (!first) return null;
+  const rows = new Map(first.rows);
+  for (let page = first; !page.isLast;) {
+    const next = await runner.rows(page.rows.at(-1)?.[0] ?? "");
+    if (next?.nonce !== first.nonce) return await readRun(runner, payloads);
+    for (const [name, value] of next.rows) rows.set(name, value);
+    page = next;
+  }
+  // The name of a row tells its type, and the owner has checked the version.
+  const bytes = rows.get(INPUT) as Uint8Array;
+  const result = rows.get(RESULT) as StoredValue | undefined;
+  const steps = [...rows].filter(([name]) => name.startsWith(STEP))
+    .map(([name, row]) => [name, row as StepRow] as const)
+    .sort(([, a], [, b]) => a.n - b.n);
+  const { summary } = first;
+  return {
+    ...summary,
+    input: readValue(payloads, { bytes }),
+    result: result && readValue(payloads, result),
+    steps: steps.map(([name, row]) => {
+      const state = stateOf(row, summary.state);
+      const { kind, started, due = Infinity, attempts = 0 } = row;
+      return {
+        name: titleOf(name),
+        kind,
+        state,
+        started,
+        ended: row.ended ?? (state === "cancelled" ? summary.ended : null),
+        due: state === "waiting" && due < Infinity ? due : null,
+        attempts: attempts + Number(state === "running"),
+        result: state === "done" ? resultOf(payloads, row) : undefined,
+        error: row.isCancelled ? null : row.error ?? null,
+      };
+    }),
+  };
+}
+
+function stateOf(row: StepRow, run: RunState): StepRecord["state"] {
+  if (row.isCancelled) return "cancelled";
+  if (row.order !== undefined) {
+    return row.error && !row.value ? "failed" : "done";
+  }
+  // The loser of a race ends with its run.
+  if (run === "done" || run === "cancelled") return "cancelled";
+  return row.due === undefined && run === "running" ? "running" : "waiting";
+}

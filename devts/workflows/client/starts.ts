@@ -1,0 +1,141 @@
+/** The starts that transactions have left in the outbox. `../README.md` explains why each takes effect once. */
+import type { Scope } from "@devts/node";
+import {
+  type DatabaseConnection,
+  MAX_TRACE,
+  type NewOutboxRow,
+  type OutboxRow,
+  type OutboxStep,
+} from "@devts/node/internal";
+import { StorageError } from "@devts/node/storage";
+import { pause } from "@devts/routing/clock";
+import { checkText } from "../../attempts/checks.ts";
+import type { Payloads } from "../../attempts/payloads.ts";
+import { parseExactly } from "../../outbox/exact_json.ts";
+import { checkVersion, VERSION } from "../rows.ts";
+import type { Start, StartRows } from "../run/context.ts";
+
+/** Maximum number of rows that a statement reads. */
+const MAX_ROWS = 500;
+/** Pause before a statement that has failed is repeated, in ms. */
+const RETRY = 200;
+
+const NOTHING: OutboxStep = {
+  taken: [],
+  refused: [],
+  after: 0,
+  through: 0,
+  limit: 0,
+};
+
+/** A question for one row. */
+interface Read extends Omit<PromiseWithResolvers<Start | null>, "promise"> {
+  readonly n: number;
+}
+
+/** Returns the row for a start. */
+export function outboxRowOf({ id, input, origin }: Start): NewOutboxRow {
+  const { nonce, trace } = origin;
+  return { id, bytes: input, options: { version: VERSION, nonce, trace } };
+}
+
+/** Reads and deletes the rows of one workflow. */
+export class Starts implements StartRows {
+  readonly #scope: Scope;
+  readonly #connection: DatabaseConnection;
+  readonly #payloads: Payloads;
+  /** The questions that share the next statements. Their runs bound their number. */
+  #reads: Read[] = [];
+  #isReading = false;
+
+  constructor(
+    scope: Scope,
+    connection: DatabaseConnection,
+    payloads: Payloads,
+  ) {
+    this.#scope = scope;
+    this.#connection = connection;
+    this.#payloads = payloads;
+  }
+
+  /**
+   * Returns the start in a row. One with JSON is from the SQL function `add_job`.
+   *
+   * @throws {Error} If the row is malformed.
+   */
+  of({ n, id, data, options }: OutboxRow): Start {
+    const { version = VERSION, nonce, trace, ...others } = options;
+    checkVersion("the start", version);
+    checkText("its id", id, 1);
+    const [other] = Object.keys(others);
+    if (other) throw new TypeError(`a workflow has no option ${other}`);
+    const input = "bytes" in data
+      ? data.bytes
+      : this.#payloads.encode(parseExactly(data.json), "its input");
+    if (input.length > this.#payloads.max) {
+      throw new RangeError("its input is too long");
+    }
+    const { cluster, name } = this.#scope;
+    const origin = {
+      nonce: typeof nonce === "string" ? nonce : `${cluster} ${name} ${n}`,
+      trace: typeof trace === "string" ? trace.slice(0, MAX_TRACE) : undefined,
+      outbox: n,
+    };
+    return { id, input, origin };
+  }
+
+  read(n: number, signal: AbortSignal): Promise<Start | null> {
+    return this.#retried(signal, () => {
+      const { promise, ...read } = Promise.withResolvers<Start | null>();
+      this.#reads.push({ n, ...read });
+      if (!this.#isReading) this.#readAll();
+      return promise;
+    });
+  }
+
+  async delete(n: number, signal: AbortSignal): Promise<void> {
+    await this.#retried(signal, () => this.#take({ taken: [n] }));
+  }
+
+  async #readAll(): Promise<void> {
+    this.#isReading = true;
+    await new Promise<void>((resolve) => this.#scope.clock.soon(resolve));
+    while (this.#reads.length > 0) {
+      const reads = this.#reads.sort((a, b) => a.n - b.n);
+      this.#reads = [];
+      try {
+        const rows = await this.#take({
+          after: (reads[0]?.n ?? 0) - 1,
+          through: reads.at(-1)?.n ?? 0,
+          limit: MAX_ROWS,
+        });
+        const byNumber = new Map(rows.map((row) => [row.n, row]));
+        const end = rows.at(-1)?.n ?? Infinity;
+        for (const read of reads) {
+          const row = byNumber.get(read.n);
+          if (read.n > end) this.#reads.push(read);
+          else read.resolve(row ? this.of(row) : null);
+        }
+      } catch (error) {
+        for (const { reject } of reads) reject(error);
+      }
+    }
+    this.#isReading = false;
+  }
+
+  #take(step: Partial<OutboxStep>): Promise<readonly OutboxRow[]> {
+    const { outbox } = this.#connection.backend;
+    return outbox.take(this.#scope.name, { ...NOTHING, ...step });
+  }
+
+  async #retried<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof StorageError) || signal.aborted) throw error;
+        await pause(this.#scope.clock, RETRY, signal);
+      }
+    }
+  }
+}

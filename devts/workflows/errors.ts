@@ -1,0 +1,40 @@
+/** The error that the methods of a workflow throw. */
+import { brand } from "@devts/node/internal";
+
+/** Why a method of a workflow failed. */
+export type WorkflowFailure =
+  /** There is no run with this id. */
+  | "missing"
+  /** The run has failed. `cause` has its error. */
+  | "failed"
+  /** The run was cancelled. */
+  | "cancelled"
+  /** The code no longer matches the history of the run. Only under `testClock()`: elsewhere, `result` waits for a fix. */
+  | "blocked"
+  /** The run has too many unread messages. */
+  | "full";
+
+/** Thrown by `result` if a run has none, and by `send` if a run takes no further message. */
+export class WorkflowError extends Error {
+  static {
+    brand(this, "WorkflowError");
+  }
+
+  /** Id of the run. */
+  readonly id: string;
+  /** Reason for the failure. */
+  readonly reason: WorkflowFailure;
+
+  /** Creates the error. */
+  constructor(
+    id: string,
+    reason: WorkflowFailure,
+    message: string,
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
+    this.name = "WorkflowError";
+    this.id = id;
+    this.reason = reason;
+  }
+}

@@ -1,0 +1,9 @@
+/**
+ * Async functions that continue after a crash, a deploy or a long sleep.
+ *
+ * @module
+ */
+export { workflow } from "./workflow.ts";
+export { WorkflowError, type WorkflowFailure } from "./errors.ts";
+export { PermanentError, RetryLater } from "../attempts/errors.ts";
+export type * from "./types.ts";

@@ -1,0 +1,91 @@
+/** Checks the options of `workflow()`, and names its limits. */
+import type { OptionNames } from "@devts/node/internal";
+import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
+import { checkNumber } from "../attempts/checks.ts";
+import { checkRetryOptions, type RetryRules } from "../attempts/retries.ts";
+import type {
+  RunFilter,
+  StartOptions,
+  StepOptions,
+  WorkflowOptions,
+} from "./types.ts";
+
+const DAY = 86_400_000;
+
+/** The rules of a workflow, the same on all nodes. `WorkflowOptions` describes the first ones. */
+export interface WorkflowRules extends RetryRules {
+  readonly concurrency: number;
+  readonly keep: number;
+  readonly keepFailed: number;
+  /** Maximum number of steps of a run. Each replay reads them all. */
+  readonly maxSteps: number;
+  /** Maximum number of unread messages of a run. */
+  readonly maxMessages: number;
+  /** Maximum size of a run, in bytes. It takes messages up to half of it. */
+  readonly maxBytes: number;
+  /** Maximum number of runs that execute on one node. */
+  readonly maxExecuting: number;
+}
+
+/** The limits that are no options. */
+export type Limits = Pick<WorkflowRules, `max${string}` & keyof WorkflowRules>;
+
+export const LIMITS: Limits = {
+  maxSteps: 50_000,
+  maxMessages: 10_000,
+  maxBytes: 256 * 2 ** 20,
+  maxExecuting: 10_000,
+};
+
+export const STEP_OPTIONS: OptionNames<StepOptions> = {
+  attempts: true,
+  backoff: true,
+  runTimeout: true,
+};
+
+export const OPTIONS: OptionNames<WorkflowOptions> = {
+  ...STEP_OPTIONS,
+  concurrency: true,
+  keep: true,
+  keepFailed: true,
+  ...OBJECTS_OPTIONS,
+};
+
+export const START_OPTIONS: OptionNames<StartOptions> = {
+  id: true,
+  transaction: true,
+};
+export const SEND_OPTIONS = { id: true };
+export const RESULT_OPTIONS = { signal: true };
+export const WAIT_OPTIONS = { timeout: true };
+
+/** The filters of `list`. */
+export const FILTERS: readonly RunFilter[] = [
+  "running",
+  "blocked",
+  "overdue",
+  "done",
+  "failed",
+  "cancelled",
+];
+
+/**
+ * Returns the rules of a workflow.
+ *
+ * @throws {RangeError} If a number is out of its range.
+ */
+export function rulesOf(
+  options: WorkflowOptions,
+  limits: Limits,
+): WorkflowRules {
+  const { attempts = 3, backoff = 1_000, runTimeout = 600_000 } = options;
+  const { concurrency = 10, keep = DAY, keepFailed = 7 * DAY } = options;
+  const what = "Cannot use a workflow: ";
+  checkRetryOptions(what, options);
+  checkNumber(`${what}concurrency`, concurrency, 1);
+  // A result has to be there for those who wait for it.
+  checkNumber(`${what}keep`, keep, 1_000, Infinity, " of ms");
+  checkNumber(`${what}keepFailed`, keepFailed, 1_000, Infinity, " of ms");
+  const retries = { attempts, backoff, runTimeout };
+  return { ...retries, concurrency, keep, keepFailed, ...limits };
+}

@@ -1,0 +1,110 @@
+/** The stored layout of a run: one key, whose alarm also has its state. Times are in ms since 1970. */
+import type { RunError, RunState, StepRecord } from "./types.ts";
+
+/** Version of the rows, and of the starts in the outbox. */
+export const VERSION = 1;
+
+/** Ends the name under which a workflow stores its runs. */
+export const FEATURE = "workflow";
+/** Begins the key of a run. Its id follows. */
+export const RUN = "run/";
+
+/** The row with the {@linkcode Head}. */
+export const HEAD = "head";
+/** The rows with the bytes of the input, and with the {@linkcode StoredValue} that the function has returned. */
+export const INPUT = "input";
+export const RESULT = "result";
+/** The row with the number of servers that have begun to execute the run, and were lost before a step ended. */
+export const LOSSES = "losses";
+/** Begins the name of a {@linkcode StepRow}. The name of the step and its count follow, as in `step/poll#1`. */
+export const STEP = "step/";
+/** Begins the names of unread messages, and of the ids of all messages. */
+export const MESSAGE = "message/";
+export const SENT = "sent/";
+
+/** The lane of alarms for each state. `unstarted` keys have only messages. */
+export const LANES = {
+  running: 0,
+  blocked: 1,
+  failed: 2,
+  cancelled: 3,
+  done: 4,
+  unstarted: 5,
+} as const satisfies Record<RunState | "unstarted", number>;
+
+/** Age from which the alarm of a running run is overdue, in ms. One that executes renews it sooner. */
+export const OVERDUE = 60_000;
+
+/** What the owner knows of a run at its start. */
+export interface Origin {
+  /** Tells the run from all others with its id. The ids of its steps derive from it. */
+  readonly nonce: string;
+  /** The trace context of `start`. */
+  readonly trace?: string | undefined;
+  /** Number of the row of the outbox from which it has started. */
+  readonly outbox?: number | undefined;
+}
+
+/** The state of a run. */
+export interface Head extends Origin {
+  readonly version: number;
+  readonly state: RunState;
+  readonly started: number;
+  readonly ended?: number | undefined;
+  readonly error?: RunError | undefined;
+  /** `asked` from `cancel` on, and `told` once the open steps are rejected. */
+  readonly cancel?: "asked" | "told" | undefined;
+  /** Of a failed run: it asked for no step after the failures with a higher `order`, so it has not handled them. */
+  readonly handled?: number | undefined;
+}
+
+/** An encoded result. */
+export interface StoredValue {
+  readonly bytes: Uint8Array;
+  /** `true` if marks stand for values that the codec lacks: see `values.ts`. */
+  readonly hasMarks?: true;
+}
+
+/** A step that has begun. */
+export interface StepRow {
+  readonly kind: StepRecord["kind"];
+  /** Its place among the steps that the function has asked for. */
+  readonly n: number;
+  readonly started: number;
+  /** Time up to which it waits. A step with neither this nor `order` is running, or was interrupted. */
+  readonly due?: number | undefined;
+  /** Number of its finished attempts that count. */
+  readonly attempts?: number | undefined;
+  readonly error?: RunError | undefined;
+  /** Its place among the steps that have ended, from 1. */
+  readonly order?: number;
+  readonly ended?: number;
+  /** Its result, or the data of its message. A wait that has timed out has none. */
+  readonly value?: StoredValue | undefined;
+  /** `true` if `cancel` has ended it. */
+  readonly isCancelled?: true;
+}
+
+/** An unread message. */
+export interface MessageRow {
+  readonly at: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Returns the head of a run that begins. */
+export function firstHead(origin: Origin, now: number): Head {
+  return { ...origin, version: VERSION, state: "running", started: now };
+}
+
+/** Returns the name of a step as the history shows it. */
+export function titleOf(row: string): string {
+  return row.slice(STEP.length).replace(/#1$/, "");
+}
+
+/** @throws {Error} If a later version of devts has written something. `what` names it. */
+export function checkVersion(what: string, version: unknown): void {
+  if (version === VERSION) return;
+  throw new Error(
+    `${what} has format ${version}, and this server knows format ${VERSION}: upgrade devts on it`,
+  );
+}

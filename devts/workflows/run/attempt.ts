@@ -1,0 +1,162 @@
+/** One attempt of a step: calls its function, and decides what follows. */
+import { hash } from "node:crypto";
+import { reasonOf } from "@devts/node/internal";
+import { retryAfter, verdictOf } from "../../attempts/retries.ts";
+import { TimedCall } from "../../attempts/timed_call.ts";
+import type { AttemptEnd } from "../../jobs/worker/metrics.ts";
+import { type Origin, type StoredValue, titleOf } from "../rows.ts";
+import type { RunError, StepContext } from "../types.ts";
+import { storeError, storeValue } from "../values.ts";
+import type { DoCall, Work } from "./calls.ts";
+import type { WorkflowContext } from "./context.ts";
+
+/** How an attempt has ended. It has a `value` or an `error`, unless it was aborted. */
+export interface Attempted {
+  readonly end: AttemptEnd;
+  /** Number of attempts that count, with this one. */
+  readonly attempts: number;
+  readonly value?: StoredValue;
+  readonly error?: RunError;
+  /** Time until the next attempt, in ms, if one follows. */
+  readonly delay?: number;
+}
+
+/** Calls the function of a step. The stacks of its errors are shown up to here. */
+function callHandler(work: Work, context: StepContext): unknown {
+  return work(context);
+}
+
+export class Attempt {
+  readonly #context: WorkflowContext;
+  readonly #run: string;
+  readonly #origin: Origin;
+  readonly #call: DoCall;
+  readonly #timed: TimedCall;
+  /** Number of earlier attempts that count. */
+  readonly #before: number;
+  #isAborted = false;
+
+  /** `run` is the id of the run. */
+  constructor(
+    context: WorkflowContext,
+    run: string,
+    origin: Origin,
+    call: DoCall,
+  ) {
+    this.#context = context;
+    this.#run = run;
+    this.#origin = origin;
+    this.#call = call;
+    this.#timed = new TimedCall(context.scope.clock);
+    this.#before = call.row?.attempts ?? 0;
+  }
+
+  /** Aborts the signal of the step. From now on, only a result counts. */
+  abort(reason: Error): void {
+    this.#isAborted = true;
+    this.#timed.abort(reason);
+  }
+
+  /** Does the same, and ends the time limit, as nobody waits for the step any more. */
+  abandon(reason: Error): void {
+    this.abort(reason);
+    this.#timed.abandon();
+  }
+
+  async run(): Promise<Attempted> {
+    const { scope: { clock }, rules, attempts } = this.#context;
+    const { runTimeout = rules.runTimeout } = this.#call.request.options;
+    const aborted = { end: "aborted", attempts: this.#before } as const;
+    if (this.#isAborted) return aborted;
+    const start = clock.now();
+    let attempted: Attempted;
+    try {
+      const result = await this.#timed.run(() => this.#handle(), runTimeout);
+      // The function may have stopped early.
+      const isCut = this.#isAborted && this.#timed.hasSignal &&
+        result === undefined;
+      attempted = isCut ? aborted : this.#returned(result);
+    } catch (error) {
+      attempted = this.#isAborted ? aborted : this.#thrown(error);
+    }
+    attempts.add(attempted.end, clock.now() - start);
+    return attempted;
+  }
+
+  #handle(): unknown {
+    const { scope: { name }, tracer } = this.#context;
+    const { key, request: { work } } = this.#call;
+    const { nonce, trace } = this.#origin;
+    const timed = this.#timed;
+    const context: StepContext = {
+      get id() {
+        return uuidOf(`${nonce} ${key}`);
+      },
+      attempt: this.#before + 1,
+      get signal() {
+        return timed.signal;
+      },
+    };
+    if (!tracer) return callHandler(work, context);
+    const handle = (): unknown => callHandler(work, context);
+    return tracer.resume(trace, name, handle, this.#run, this.#call.name);
+  }
+
+  #returned(result: unknown): Attempted {
+    const { payloads, failureLog } = this.#context;
+    const attempts = this.#before + 1;
+    try {
+      const value = storeValue(payloads, result, "its result");
+      return { end: "done", attempts, value };
+    } catch (cause) {
+      const advice = cause instanceof TypeError
+        ? "; return data or nothing"
+        : "";
+      const message = `${this.#title} has run, but ${reasonOf(cause)}${advice}`;
+      failureLog.warn("failed", message);
+      const error = { name: storeError(cause).name, message };
+      return { end: "failed", attempts, error };
+    }
+  }
+
+  #thrown(thrown: unknown): Attempted {
+    const { scope: { logger }, rules, failureLog } = this.#context;
+    const { options } = this.#call.request;
+    const verdict = verdictOf(thrown);
+    const { attempts, delay } = retryAfter(
+      {
+        attempts: options.attempts ?? rules.attempts,
+        backoff: options.backoff ?? rules.backoff,
+      },
+      this.#before,
+      verdict,
+    );
+    const error = storeError(thrown);
+    if (delay !== null && verdict.retryIn !== undefined) {
+      logger.debug(`${this.#title} was postponed by ${delay} ms`);
+      return { end: "postponed", attempts, error, delay };
+    }
+    const text = `threw in attempt ${attempts}: ${
+      error.stack ?? error.message
+    }`;
+    if (delay === null) {
+      failureLog.warn("failed", `${this.#title} has failed: it ${text}`);
+      return { end: "failed", attempts, error };
+    }
+    failureLog.warn("retried", `${this.#title} ${text}`);
+    return { end: "retried", attempts, error, delay };
+  }
+
+  get #title(): string {
+    const [step, run] = [titleOf(this.#call.key), this.#run];
+    return `the step ${JSON.stringify(step)} of the run ${JSON.stringify(run)}`;
+  }
+}
+
+/** Returns a UUID of version 8, which fits wherever a service takes an idempotency key. */
+function uuidOf(text: string): string {
+  return hash("sha256", text).replace(
+    /^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/,
+    "$1-$2-8$3-8$4-$5",
+  );
+}

@@ -1,0 +1,43 @@
+/** What all runs of a workflow on one node share. */
+import type { Scope } from "@devts/node";
+import type { Tracer } from "@devts/node/internal";
+import type { AlarmLanes } from "@devts/node/objects/internal";
+import type { FailureLog } from "../../attempts/failure_log.ts";
+import type { Payloads } from "../../attempts/payloads.ts";
+import type { AttemptMetrics } from "../../jobs/worker/metrics.ts";
+import type { WorkflowRules } from "../options.ts";
+import type { Origin } from "../rows.ts";
+import type { Step, WorkflowCounters } from "../types.ts";
+
+/** The function of a workflow. `workflow()` has checked the type of its input. */
+export type AnyFunction = (step: Step, input: never) => unknown;
+
+export type Counts = Record<Exclude<keyof WorkflowCounters, "objects">, number>;
+
+/** A start that is committed in the outbox. */
+export interface Start {
+  readonly id: string;
+  readonly input: Uint8Array;
+  readonly origin: Origin;
+}
+
+/** The outbox, as a run uses it. Both methods wait during an outage, until the signal aborts. */
+export interface StartRows {
+  /** Resolves to the start in a row, or to `null` if that is gone. It reads after the call. */
+  read(n: number, signal: AbortSignal): Promise<Start | null>;
+  delete(n: number, signal: AbortSignal): Promise<void>;
+}
+
+export interface WorkflowContext {
+  readonly scope: Scope;
+  readonly run: AnyFunction;
+  readonly rules: WorkflowRules;
+  readonly payloads: Payloads;
+  readonly lanes: AlarmLanes;
+  /** `null` unless the runs are in a database. */
+  readonly starts: StartRows | null;
+  readonly tracer: Tracer | null;
+  readonly failureLog: FailureLog;
+  readonly counts: Counts;
+  readonly attempts: AttemptMetrics;
+}

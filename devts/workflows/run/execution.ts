@@ -1,0 +1,454 @@
+/**
+ * One execution of the function of a run. It is a cache: the next one replays the history to the same point.
+ * `../README.md` has the reason for each rule.
+ *
+ * The function only runs in **turns**. A turn is a task of the event loop that starts the function or settles one
+ * step, together with the microtasks that follow. Between turns, `advance` stores what has ended, and begins what
+ * the function has asked for:
+ *
+ * ```text
+ *             ┌─► waits ──┬──────────────────────┐
+ *   asked ────┤     ▲     ▼                      ▼
+ *     │       └─────┼─► ready ─► running ─► ended ─► settled in a turn
+ *     │             └──── retry ───┘             ▲
+ *     └────────── the history has its end ───────┘
+ * ```
+ */
+import { Fifo, outsideRequest, quoted } from "@devts/node/internal";
+import type { KeyStore } from "@devts/node/objects/internal";
+import TinyQueue from "tinyqueue";
+import { PermanentError } from "../../attempts/errors.ts";
+import {
+  INPUT,
+  type Origin,
+  OVERDUE,
+  STEP,
+  type StepRow,
+  type StoredValue,
+  titleOf,
+} from "../rows.ts";
+import type { RunError, RunState } from "../types.ts";
+import {
+  errorOf,
+  readValue,
+  resultOf,
+  storeError,
+  storeValue,
+} from "../values.ts";
+import { Attempt } from "./attempt.ts";
+import { type Call, type DoCall, isDo, type Request, stepOf } from "./calls.ts";
+import type { WorkflowContext } from "./context.ts";
+import type { Inbox } from "./inbox.ts";
+import { Waits } from "./waits.ts";
+
+/** Maximum number of turns in a row. Then other work of the process gets its chance. */
+const MAX_TURNS = 100;
+/** Longest time between two calls of {@linkcode ExecutedRun.working}, in ms. */
+const RENEWAL = OVERDUE / 6;
+/** Number of steps that the error of a blocked run names. */
+const NAMED = 3;
+
+const CANCELLED: RunError = {
+  name: "AbortError",
+  message: "the run was cancelled",
+};
+const ONLY_STEPS =
+  "the function awaits something that is not a step, which a replay cannot repeat: move it into step.do()";
+
+/** The end of an execution. */
+export interface Outcome {
+  readonly state: Exclude<RunState, "running">;
+  readonly value?: StoredValue;
+  readonly error?: RunError;
+}
+
+/** The run, as its execution uses it. */
+export interface ExecutedRun {
+  readonly id: string;
+  readonly origin: Origin;
+  readonly store: KeyStore;
+  readonly inbox: Inbox;
+  /** Returns how far `cancel` has got. */
+  cancellation(): "asked" | "told" | undefined;
+  /** Stores that the open steps were rejected. */
+  told(): void;
+  /** Is called before steps begin, and at intervals while they run. `hasProgressed`: one has ended since. */
+  working(hasProgressed: boolean): void;
+  /** Asks for a call of `advance`. */
+  wake(): void;
+}
+
+export class Execution {
+  /** The `order` of the last end after which the function has asked for a step. */
+  handled = 0;
+  readonly #context: WorkflowContext;
+  readonly #run: ExecutedRun;
+  /** The rows of the history that the function has not asked for yet. */
+  readonly #unasked: Map<string, StepRow>;
+  /** The first step that it has asked for, and that the history lacks. */
+  #firstNew: Call | null = null;
+  /** How often it has used each name, and all names. */
+  readonly #counts = new Map<string, number>();
+  #total = 0;
+  /** The steps that have not ended, and the number of those that have work. */
+  readonly #open = new Set<Call>();
+  #openWork = 0;
+  #asked: Call[] = [];
+  #waits: Waits;
+  readonly #ready = new Fifo<DoCall>();
+  readonly #running = new Set<Attempt>();
+  readonly #ended = new TinyQueue<readonly [Call, StepRow]>(
+    [],
+    ([, { order: a = 0 }], [, { order: b = 0 }]) => a - b,
+  );
+  /** The steps whose rows have changed, and the rows of the messages that they have taken. */
+  readonly #unsaved = new Set<Call>();
+  #taken: string[] = [];
+  /** The highest `order` of the history, and the last one that has settled. */
+  #lastEnded = 0;
+  #lastSettled = 0;
+  #hasProgressed = false;
+  #hasStarted = false;
+  #isInTurn = false;
+  #isStopped = false;
+  #outcome: Outcome | null = null;
+  /** The errors that `cancel` has caused. */
+  readonly #cancellations = new WeakSet<object>();
+  /** Lets `advance` go on; `null` unless it waits for running steps. */
+  #continue: (() => void) | null = null;
+
+  constructor(context: WorkflowContext, run: ExecutedRun) {
+    this.#context = context;
+    this.#run = run;
+    this.#waits = new Waits(run.inbox);
+    this.#unasked = new Map(run.store.entries<StepRow>(STEP));
+    for (const { order = 0 } of this.#unasked.values()) {
+      this.#lastEnded = Math.max(this.#lastEnded, order);
+    }
+    if (this.#unasked.size > 0) context.counts.replays++;
+  }
+
+  get hasFailed(): boolean {
+    return this.#outcome?.state === "failed";
+  }
+
+  /**
+   * Runs until no step does. Resolves to the outcome, to the time at which there is work again, or to `null`
+   * after `stop`.
+   */
+  async advance(): Promise<Outcome | number | null> {
+    const { scope } = this.#context;
+    for (;;) {
+      while (this.#hasTurn && !this.#isStopped) await this.#takeTurns();
+      if (this.#isStopped) return null;
+      this.#save();
+      if (this.#unasked.size > 0) return this.#blocked();
+      this.#run.working(this.#hasProgressed);
+      this.#hasProgressed = false;
+      const isOver = this.#isOver();
+      if (isOver && this.#running.size === 0) return this.#outcome;
+      const isCancelling = this.#run.cancellation() === "asked";
+      if (isCancelling && this.#running.size === 0) this.#rejectOpen();
+      else if (!isCancelling && !isOver) this.#begin();
+      if (this.#hasTurn || this.#unsaved.size > 0) continue;
+      const isHeld = isCancelling || isOver;
+      const due = isHeld ? Infinity : this.#waits.next;
+      if (this.#running.size > 0) await this.#pause(due - scope.wallClock());
+      else if (this.#ready.size > 0) return scope.wallClock();
+      else if (this.#open.size > 0) return due;
+      else this.#fail("TypeError", ONLY_STEPS);
+    }
+  }
+
+  /** Notes that a message with this name has arrived. */
+  received(name: string): void {
+    this.#waits.received(name);
+    this.#continue?.();
+  }
+
+  /** Aborts the steps that run. The others are rejected once these have ended. */
+  cancel(): void {
+    for (const attempt of this.#running) attempt.abort(errorOf(CANCELLED));
+    this.#continue?.();
+  }
+
+  /** Ends the execution. It stores nothing from now on, and its open promises stay pending. */
+  stop(reason: Error): void {
+    this.#isStopped = true;
+    for (const attempt of this.#running) attempt.abandon(reason);
+    this.#continue?.();
+  }
+
+  // Turns
+
+  get #hasTurn(): boolean {
+    return !this.#hasStarted || !this.#outcome && this.#ended.length > 0;
+  }
+
+  /** The tasks follow each other directly, so only the function and its microtasks run while `#isInTurn`. */
+  #takeTurns(): Promise<void> {
+    const { clock } = this.#context.scope;
+    const expected = Number(!this.#hasStarted) + this.#ended.length +
+      this.#unasked.size;
+    return new Promise((resolve) =>
+      outsideRequest(() => {
+        for (let left = Math.min(expected, MAX_TURNS); left > 0; left--) {
+          clock.soon(() => this.#turn());
+        }
+        clock.soon(() => {
+          this.#isInTurn = false;
+          resolve();
+        });
+      })
+    );
+  }
+
+  #turn(): void {
+    if (this.#isStopped || !this.#hasTurn) return;
+    this.#isInTurn = true;
+    if (!this.#hasStarted) return void this.#start();
+    const next = this.#ended.pop();
+    if (!next) return;
+    const [call, row] = next;
+    this.#lastSettled = row.order ?? 0;
+    if (row.value || !row.error) {
+      // The application names the type of the result.
+      return call.resolve(resultOf(this.#context.payloads, row) as never);
+    }
+    const error = errorOf(row.error);
+    if (row.isCancelled) this.#cancellations.add(error);
+    call.reject(error);
+  }
+
+  async #start(): Promise<void> {
+    const { scope, run, payloads } = this.#context;
+    this.#hasStarted = true;
+    let outcome: Outcome;
+    try {
+      const bytes = this.#run.store.get<Uint8Array>(INPUT) ?? new Uint8Array();
+      const step = stepOf(scope, (name, request) => this.#ask(name, request));
+      // `start` has checked the type of the input.
+      const input = readValue(payloads, { bytes }) as never;
+      const result: unknown = await callHandler(run, step, input);
+      const value = storeValue(payloads, result, "The result of the run");
+      outcome = { state: "done", value };
+    } catch (error) {
+      outcome = this.#isCancellation(error)
+        ? { state: "cancelled" }
+        : { state: "failed", error: storeError(error) };
+    }
+    if (this.#isInTurn) this.#outcome ??= outcome;
+    else this.#fail("TypeError", ONLY_STEPS);
+  }
+
+  #isCancellation(error: unknown): boolean {
+    if (!(error instanceof Error)) return false;
+    const causes = error instanceof AggregateError ? error.errors : [];
+    return [error, error.cause, ...causes].some((one: unknown) =>
+      one instanceof Error && this.#cancellations.has(one)
+    );
+  }
+
+  #ask(name: string, request: Request): Promise<never> {
+    const { promise, resolve, reject } = Promise.withResolvers<never>();
+    // A step that fails before it is awaited must not end the process.
+    promise.catch(() => {});
+    if (!this.#isInTurn) this.#refuse(name);
+    if (!this.#isInTurn || !this.#hasRoom()) return promise;
+    const count = (this.#counts.get(name) ?? 0) + 1;
+    this.#counts.set(name, count);
+    const key = `${STEP}${name}#${count}`;
+    const row = this.#unasked.get(key) ?? null;
+    if (!this.#outcome) this.handled = this.#lastSettled;
+    const call = { name, key, n: this.#total, request, row, resolve, reject };
+    if (row?.kind !== request.kind) this.#firstNew ??= call;
+    if (row && row.kind !== request.kind) return promise;
+    this.#unasked.delete(key);
+    if (row?.order !== undefined) this.#ended.push([call, row]);
+    else {
+      this.#asked.push(call);
+      this.#open.add(call);
+      if (isDo(call)) this.#openWork++;
+    }
+    return promise;
+  }
+
+  /** Fails the run, as a replay would not ask for this step. Throws if another step may be waiting for it. */
+  #refuse(name: string): void {
+    const message = `the step ${
+      quoted(name)
+    } was asked for inside another step, or after awaiting something that is not a step: use \`step\` only in the function of the workflow, and await only steps there`;
+    this.#fail("TypeError", message);
+    if (this.#running.size > 0) throw new PermanentError(message);
+  }
+
+  /** Counts a step, and fails the run if its history is too long. */
+  #hasRoom(): boolean {
+    const { rules: { maxSteps, maxBytes }, scope } = this.#context;
+    const advice = "let a step start a successor, and return";
+    // The steps of the history are within the limits.
+    const isNew = this.#unasked.size === 0;
+    if (++this.#total === Math.floor(maxSteps / 2) && isNew) {
+      scope.logger.warn(
+        `the run ${
+          quoted(this.#run.id)
+        } has ${this.#total} steps, and fails at ${maxSteps}: ${advice}`,
+      );
+    }
+    const excess = this.#total > maxSteps
+      ? `${maxSteps} steps: ${advice}`
+      : isNew && this.#run.store.size > maxBytes
+      ? `${maxBytes} bytes: store large results elsewhere, or ${advice}`
+      : null;
+    if (excess) this.#fail("RangeError", `the run has more than ${excess}`);
+    return excess === null;
+  }
+
+  /** Ends the run for a mistake that its function cannot handle. */
+  #fail(name: string, message: string): void {
+    if (this.#outcome || this.#isStopped) return;
+    this.#outcome = { state: "failed", error: { name, message } };
+    this.#continue?.();
+    this.#run.wake();
+  }
+
+  #blocked(): Outcome {
+    const all = [...this.#unasked].sort(([, a], [, b]) => a.n - b.n);
+    const names = all.slice(0, NAMED).map(([key, { kind }]) =>
+      `step.${kind}(${quoted(titleOf(key))})`
+    );
+    const more = all.length > NAMED ? ` and ${all.length - NAMED} more` : "";
+    const other = this.#firstNew ?? this.#asked[0];
+    const { state, error } = this.#outcome ?? {};
+    const instead = error
+      ? `throws "${error.message}"`
+      : other
+      ? `asks for step.${other.request.kind}(${quoted(titleOf(other.key))})`
+      : state
+      ? "returns"
+      : "awaits something that is not a step";
+    const message = `its history has ${
+      names.join(", ")
+    }${more}, but the code ${instead}. If a deploy has changed the steps, roll it back, or keep the old steps for old runs. Otherwise, read the time, random numbers and databases only inside steps`;
+    return { state: "blocked", error: { name: "Error", message } };
+  }
+
+  // Between turns
+
+  /** Returns true if no step may begin any more. After a return, those that have work still finish it. */
+  #isOver(): boolean {
+    return this.#outcome !== null &&
+      (this.#outcome.state !== "done" || this.#openWork === 0);
+  }
+
+  /** Stores the changed rows in one commit. */
+  #save(): void {
+    const { store, inbox } = this.#run;
+    for (const { key, row } of this.#unsaved) store.set(key, row);
+    for (const row of this.#taken) inbox.delete(row);
+    this.#unsaved.clear();
+    this.#taken = [];
+  }
+
+  #change(call: Call, changes: Partial<StepRow>): StepRow {
+    const { request: { kind }, row, n } = call;
+    const started = row?.started ?? this.#context.scope.wallClock();
+    this.#unsaved.add(call);
+    return call.row = { ...row, kind, n, started, ...changes };
+  }
+
+  #end(call: Call, changes: Partial<StepRow>): void {
+    const ended = this.#context.scope.wallClock();
+    const order = ++this.#lastEnded;
+    const row = this.#change(call, { ...changes, ended, order });
+    this.#ended.push([call, row]);
+    this.#open.delete(call);
+    if (isDo(call)) this.#openWork--;
+  }
+
+  /** Begins the steps that were asked for, and continues those whose wait is over. */
+  #begin(): void {
+    const { scope, rules } = this.#context;
+    const now = scope.wallClock();
+    for (const call of this.#asked) {
+      const { request, row } = call;
+      if (row?.due !== undefined) this.#waits.add(call, row.due);
+      else if (isDo(call)) this.#ready.push(call);
+      else if (request.kind !== "do") {
+        const { time } = request;
+        const due = time instanceof Date ? time.getTime() : now + time;
+        this.#change(call, { due });
+        this.#waits.add(call, due);
+      }
+    }
+    this.#asked = [];
+    for (const { call, message } of this.#waits.take(now)) {
+      if (isDo(call)) this.#ready.push(call);
+      else this.#end(call, { value: message && { bytes: message[1].bytes } });
+      if (message) this.#taken.push(message[0]);
+    }
+    const attempts: [DoCall, Attempt][] = [];
+    while (this.#running.size < rules.concurrency && !scope.draining.aborted) {
+      const call = this.#ready.shift();
+      if (!call) break;
+      const { id, origin } = this.#run;
+      const attempt = new Attempt(this.#context, id, origin, call);
+      // A step that a crash interrupts may have had its effect, so the history must have it, too.
+      this.#change(call, { due: undefined });
+      this.#running.add(attempt);
+      attempts.push([call, attempt]);
+    }
+    // Otherwise the next turn asks for more, which can share the commit.
+    if (attempts.length > 0 || !this.#hasTurn) this.#save();
+    if (attempts.length > 0) this.#attemptAll(attempts);
+  }
+
+  async #attemptAll(attempts: readonly [DoCall, Attempt][]): Promise<void> {
+    // No effect may rest on a result that a crash can still lose.
+    const isCommitted = await this.#run.store.committed();
+    if (!isCommitted) return this.stop(new Error("the run has moved"));
+    for (const [call, attempt] of attempts) this.#attempt(call, attempt);
+  }
+
+  async #attempt(call: DoCall, attempt: Attempt): Promise<void> {
+    const { end, delay, ...result } = await attempt.run();
+    this.#running.delete(attempt);
+    this.#continue?.();
+    if (end === "aborted") return;
+    this.#hasProgressed = true;
+    if (delay === undefined) return this.#end(call, result);
+    const due = this.#context.scope.wallClock() + delay;
+    this.#change(call, { ...result, due });
+    this.#waits.add(call, due);
+  }
+
+  #rejectOpen(): void {
+    for (const call of [...this.#open]) {
+      this.#end(call, { error: CANCELLED, isCancelled: true });
+    }
+    this.#asked = [];
+    this.#ready.clear();
+    this.#waits = new Waits(this.#run.inbox);
+    this.#save();
+    this.#run.told();
+  }
+
+  /** Waits until something has happened, or for a time in ms. */
+  async #pause(time: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const { clock } = this.#context.scope;
+    const cancel = clock.after(Math.max(0, Math.min(time, RENEWAL)), resolve);
+    this.#continue = resolve;
+    await promise;
+    this.#continue = null;
+    cancel();
+  }
+}
+
+/** Calls the function of a workflow. The stacks of its errors are shown up to here. */
+function callHandler(
+  run: WorkflowContext["run"],
+  ...args: Parameters<WorkflowContext["run"]>
+): unknown {
+  return run(...args);
+}

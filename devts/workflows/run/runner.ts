@@ -1,0 +1,371 @@
+/**
+ * The object of a run. Its rows are the history, and its alarm is the next time at which it has work.
+ *
+ * ```text
+ *            start                 return         keep
+ *   (none) ────────► running ───┬──────────► done ─────┐
+ *                     ▲   ▲     ├──────► cancelled ────┼─► (none)
+ *        code matches │   │     ├──────────► failed ───┘
+ *                     │   └─────┼── retry ─────┘
+ *                  blocked ◄────┘
+ * ```
+ */
+import { isUnderTestClock, quoted } from "@devts/node/internal";
+import { KeyedObject } from "@devts/node/objects";
+import { alarmIn, KeyStore, LANE, NEVER } from "@devts/node/objects/internal";
+import {
+  checkVersion,
+  firstHead,
+  HEAD,
+  type Head,
+  INPUT,
+  LANES,
+  LOSSES,
+  type Origin,
+  OVERDUE,
+  RESULT,
+  RUN,
+  STEP,
+  type StepRow,
+  type StoredValue,
+} from "../rows.ts";
+import type { RunError, RunState, RunSummary } from "../types.ts";
+import type { WorkflowContext } from "./context.ts";
+import { Execution, type Outcome } from "./execution.ts";
+import { Inbox } from "./inbox.ts";
+
+/** Number of servers that a run may lose without progress. */
+const MAX_LOSSES = 10;
+/** Interval at which a blocked run tries again, in ms. */
+const BLOCKED_RETRY = 60_000;
+
+/** What those who wait for a run learn of it. `null` means that there is none. */
+export type RunEvent = {
+  readonly state: RunState;
+  readonly value?: StoredValue | undefined;
+  readonly error?: RunError | undefined;
+} | null;
+
+/** Some rows of a run, in the order of their names. */
+export interface RowPage {
+  readonly summary: RunSummary;
+  readonly nonce: string;
+  readonly rows: readonly (readonly [name: string, value: unknown])[];
+  readonly isLast: boolean;
+}
+
+/** The methods that a retry may run again. */
+export const IDEMPOTENT: ReadonlySet<string> = new Set(["receive", "index"]);
+
+export abstract class Runner extends KeyedObject<RunEvent> {
+  readonly #context: WorkflowContext;
+  readonly #store: KeyStore;
+  readonly #inbox: Inbox;
+  #execution: Execution | null = null;
+  /** Number of runs that this object has begun. */
+  #begun = 0;
+  /** `true` from a call of `start` until the run executes. */
+  #isNew = false;
+  /** `true` if something has happened since `advance` was called. */
+  #isWoken = false;
+
+  constructor(context: WorkflowContext) {
+    super();
+    if (!(this.store instanceof KeyStore)) throw new TypeError("No KeyStore");
+    this.#context = context;
+    this.#store = this.store;
+    this.#inbox = new Inbox(this.store, context.rules);
+    if (this.#head) checkVersion(this.#title, this.#head.version);
+    this.signal.addEventListener(
+      "abort",
+      () => this.#stop("the run has moved to another server"),
+    );
+  }
+
+  get #id(): string {
+    return this.key.slice(RUN.length);
+  }
+
+  get #title(): string {
+    return `the run ${quoted(this.#id)}`;
+  }
+
+  get #head(): Head | undefined {
+    return this.#store.get<Head>(HEAD);
+  }
+
+  start(input: Uint8Array, origin: Origin): void {
+    if (this.#head) return;
+    this.#begin(input, origin);
+    this.#isNew = true;
+  }
+
+  /**
+   * Starts the run from a row of the outbox. The caller may have read that long ago, and the run may have come and
+   * gone since. So the run reads the row itself, and is never deleted before it.
+   */
+  async receive(n: number): Promise<void> {
+    const { starts } = this.#context;
+    while (!this.#head && starts) {
+      const begun = this.#begun;
+      const start = await starts.read(n, this.signal);
+      if (start?.id !== this.#id || this.signal.aborted) return;
+      if (begun === this.#begun) this.#begin(start.input, start.origin);
+    }
+  }
+
+  send(name: string, bytes: Uint8Array, id: string | null): boolean | "full" {
+    const { scope, rules, counts } = this.#context;
+    if (id !== null && this.#inbox.has(id)) return true;
+    const { state } = this.#head ?? {};
+    if (state === "done" || state === "cancelled") return false;
+    const at = scope.wallClock();
+    if (!this.#inbox.add(name, { at, bytes }, id)) {
+      counts.refusedMessages++;
+      return "full";
+    }
+    this.#execution?.received(name);
+    if (state === undefined) this.#plan("unstarted", at + rules.keep);
+    else if (state === "running") this.#wake();
+    return true;
+  }
+
+  /** Returns `null` if there is no run, as do the following methods. */
+  cancel(): boolean | null {
+    const head = this.#head;
+    if (!head) return null;
+    if (head.ended !== undefined || head.cancel) return false;
+    this.#update({ cancel: "asked" });
+    this.#execution?.cancel();
+    this.#wake();
+    return true;
+  }
+
+  retry(): boolean {
+    const { state, handled = Infinity } = this.#head ?? {};
+    if (state !== "failed" && state !== "blocked") return false;
+    if (state === "failed") {
+      for (const [key, row] of this.#store.entries<StepRow>(STEP)) {
+        const hasFailed = row.error && !row.value && !row.isCancelled;
+        if (hasFailed && (row.order ?? 0) > handled) this.#store.delete(key);
+      }
+    }
+    this.#update({
+      state: "running",
+      ended: undefined,
+      error: undefined,
+      handled: undefined,
+    });
+    this.#wake();
+    return true;
+  }
+
+  /** Returns the number of its row in the outbox, unless the caller has deleted that and passes it as `gone`. */
+  remove(gone: number | null): boolean | number {
+    const head = this.#head;
+    if (head?.outbox !== undefined && head.outbox !== gone) return head.outbox;
+    this.#clear();
+    return head !== undefined;
+  }
+
+  summary(): RunSummary | null {
+    const head = this.#head;
+    if (!head) return null;
+    const { state, started, ended = null, error = null } = head;
+    const time = (this.alarm ?? this.#context.scope.wallClock()) % LANE;
+    const due = ended !== null || time === NEVER ? null : time;
+    return { id: this.#id, state, started, ended, due, error };
+  }
+
+  /** Returns the input, the result and the steps after a row: as many as fit into a reply. */
+  rows(after: string): RowPage | null {
+    const [summary, head] = [this.summary(), this.#head];
+    if (!summary || !head) return null;
+    const names = [INPUT, RESULT].filter((name) => name > after)
+      .concat(this.#store.names(STEP, { after }));
+    const rows: [string, unknown][] = [];
+    const { nonce } = head;
+    let room = this.#context.payloads.max;
+    for (const name of names) {
+      const bytes = this.#store.bytesOf(name);
+      if (bytes === null) continue;
+      room -= bytes.length + 3 * name.length + 8;
+      if (room < 0 && rows.length > 0) {
+        return { summary, nonce, rows, isLast: false };
+      }
+      rows.push([name, this.#store.get(name)]);
+    }
+    return { summary, nonce, rows, isLast: true };
+  }
+
+  /** On any key of a partition: returns the next keys and alarms of that partition, up to `until`. */
+  index(
+    partition: number,
+    after: readonly [string, number],
+    until: number,
+  ): Promise<readonly (readonly [string, number])[]> {
+    return this.#context.lanes.read(partition, after, until);
+  }
+
+  override onWatch(): RunEvent {
+    const head = this.#head;
+    if (!head) return null;
+    const value = this.#store.get<StoredValue>(RESULT);
+    return { state: head.state, error: head.error, value };
+  }
+
+  override async onAlarm(): Promise<void> {
+    const { counts } = this.#context;
+    const head = this.#head;
+    if (!head || head.ended !== undefined) return await this.#expire();
+    counts.executing++;
+    try {
+      await this.#execute(head);
+    } catch (error) {
+      this.#stop("the run has met an error of devts");
+      throw error;
+    } finally {
+      counts.executing--;
+    }
+  }
+
+  #begin(input: Uint8Array, origin: Origin): void {
+    const { scope, counts } = this.#context;
+    this.#store.set(INPUT, input);
+    this.#store.set(HEAD, firstHead(origin, scope.wallClock()));
+    this.#begun++;
+    counts.started++;
+    this.#wake();
+  }
+
+  async #execute(head: Head): Promise<void> {
+    const { scope } = this.#context;
+    const losses = this.#store.get<number>(LOSSES) ?? 0;
+    if (losses >= MAX_LOSSES) {
+      const message =
+        `it has lost ${MAX_LOSSES} servers while no step ended. Its code may crash them, or a step takes longer than deploys allow`;
+      return this.#finish({
+        state: "failed",
+        error: { name: "Error", message },
+      });
+    }
+    // The row stays if this process dies, so it is committed before code runs that has not run here.
+    this.#store.set(LOSSES, losses + 1);
+    this.#plan(head.state, scope.wallClock());
+    // A replay after each wait shows whether the function is deterministic.
+    if (isUnderTestClock() && !this.#execution?.hasFailed) {
+      this.#stop("the run is replayed");
+    }
+    const isCold = !this.#execution && !this.#isNew;
+    const execution = this.#execution ??= this.#newExecution(head);
+    this.#isNew = false;
+    if (isCold && !await this.#store.committed()) {
+      this.#stop("the run has moved to another server");
+    }
+    let outcome: Outcome | number | null;
+    do {
+      this.#isWoken = false;
+      outcome = await execution.advance();
+    } while (typeof outcome === "number" && this.#isWoken);
+    if (outcome === null || execution !== this.#execution) return;
+    if (typeof outcome !== "number") return this.#finish(outcome);
+    this.#store.delete(LOSSES);
+    this.#plan("running", outcome);
+  }
+
+  #newExecution(origin: Origin): Execution {
+    const { wallClock } = this.#context.scope;
+    return new Execution(this.#context, {
+      id: this.#id,
+      origin,
+      store: this.#store,
+      inbox: this.#inbox,
+      cancellation: () => this.#head?.cancel,
+      told: () => this.#update({ cancel: "told" }),
+      working: (hasProgressed) => {
+        if (hasProgressed && this.#store.get(LOSSES) !== 1) {
+          this.#store.set(LOSSES, 1);
+        }
+        const wasBlocked = this.#head?.state === "blocked";
+        if (wasBlocked) this.#update({ state: "running", error: undefined });
+        // The alarm stays due, so that the next owner continues at once, but it must not look overdue.
+        const isOld = wallClock() - (this.alarm ?? 0) > OVERDUE / 3;
+        if (wasBlocked || isOld) this.#plan("running", wallClock());
+      },
+      wake: () => this.#wake(),
+    });
+  }
+
+  #finish({ state, value, error }: Outcome): void {
+    const { scope, rules, counts, failureLog } = this.#context;
+    const now = scope.wallClock();
+    const before = this.#head;
+    const handled = this.#execution?.handled;
+    this.#stop("the run has ended");
+    this.#store.delete(LOSSES);
+    if (value) this.#store.set(RESULT, value);
+    if (state === "blocked") {
+      this.#update({ state, error });
+      this.#plan(state, now + BLOCKED_RETRY);
+    } else {
+      this.#update({ state, error, handled, ended: now });
+      const keep = state === "failed" ? rules.keepFailed : rules.keep;
+      this.#plan(state, now + keep);
+    }
+    if (state === before?.state) return;
+    counts[state]++;
+    this.emit({ state, value, error });
+    if (!error) return;
+    const is = state === "blocked" ? "is blocked" : "has failed";
+    const text = `${this.#title} ${is}: ${error.stack ?? error.message}`;
+    failureLog.warn("failed", text);
+  }
+
+  /** Deletes a run whose retention is over, or the messages of one that never started. */
+  async #expire(): Promise<void> {
+    const { starts, counts, failureLog } = this.#context;
+    const head = this.#head;
+    if (head?.outbox !== undefined) {
+      await starts?.delete(head.outbox, this.signal);
+      if (this.signal.aborted || this.#head !== head) return;
+    }
+    if (!head && this.#inbox.size > 0) {
+      counts.expiredMessages += this.#inbox.size;
+      failureLog.warn(
+        "failed",
+        `messages to ${this.#title} were deleted, as it did not start within \`keep\``,
+      );
+    }
+    this.#clear();
+  }
+
+  #clear(): void {
+    this.#stop("the run was removed");
+    this.#store.clear();
+    this.#inbox.cleared();
+    this.emit(null);
+  }
+
+  #stop(reason: string): void {
+    this.#execution?.stop(new DOMException(reason, "AbortError"));
+    this.#execution = null;
+  }
+
+  #update(changes: Partial<Head>): void {
+    this.#store.set(HEAD, { ...this.#head, ...changes });
+  }
+
+  /** Lets the run execute soon. An alarm that is due keeps its time, so that the run stays overdue. */
+  #wake(): void {
+    const state = this.#head?.state ?? "unstarted";
+    const now = alarmIn(LANES[state], this.#context.scope.wallClock());
+    this.#isWoken = true;
+    const isDue = this.alarm !== null && this.alarm <= now &&
+      this.alarm > LANES[state] * LANE;
+    if (!isDue) this.setAlarm(now);
+  }
+
+  #plan(state: keyof typeof LANES, time: number): void {
+    this.setAlarm(alarmIn(LANES[state], time));
+  }
+}

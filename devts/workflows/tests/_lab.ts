@@ -1,0 +1,64 @@
+/** One server with a workflow under the test clock, whose code a test can replace. */
+import { createNode, type Node } from "@devts/devts";
+import { memoryStorage } from "@devts/devts/storage";
+import { type TestClock, testClock } from "@devts/devts/testing";
+import { memory } from "@devts/devts/transport/memory";
+import { Log } from "../../../node/tests/_support.ts";
+import type { Step, Workflow, WorkflowOptions } from "../mod.ts";
+import { LIMITS, type Limits, rulesOf } from "../options.ts";
+import { workflowWith } from "../workflow.ts";
+
+export const START = Date.UTC(2030, 0, 1);
+export const MINUTE = 60_000;
+export const HOUR = 60 * MINUTE;
+export const DAY = 24 * HOUR;
+
+export class Lab implements AsyncDisposable {
+  readonly clock: TestClock = testClock(START);
+  readonly log = new Log();
+  /** For the effects of steps. */
+  readonly seen: unknown[] = [];
+  readonly #storage = memoryStorage();
+  node: Node | null = null;
+
+  /** Drains the server, and starts another one on its storage. */
+  async deploy<I = void, R = void>(
+    run: (step: Step, input: I) => R | PromiseLike<R>,
+    options: WorkflowOptions = {},
+    limits: Partial<Limits> = {},
+  ): Promise<Workflow<I, R>> {
+    await this.node?.drain();
+    const node = this.node = createNode({
+      cluster: "test",
+      id: "a",
+      storage: this.#storage,
+      transport: memory(),
+      logger: this.log,
+    });
+    const rules = rulesOf(options, { ...LIMITS, ...limits });
+    const flow = node.use("flow", workflowWith<I, R>(run, options, rules));
+    await node.start();
+    return flow;
+  }
+
+  /** Returns the function of a step that notes an effect, and returns its name. */
+  effect(name: string): () => string {
+    return () => {
+      this.seen.push(name);
+      return name;
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.node?.close();
+    this.clock[Symbol.dispose]();
+  }
+}
+
+/** Returns the sorted ids of some runs. */
+export async function idsOf(
+  flow: Pick<Workflow<never, unknown>, "list">,
+  filter: Parameters<typeof flow.list>[0],
+): Promise<string[]> {
+  return (await Array.fromAsync(flow.list(filter), ({ id }) => id)).sort();
+}

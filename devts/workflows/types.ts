@@ -1,0 +1,260 @@
+/** Public types of `workflow()`. */
+import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
+import type { PostgresTransaction } from "../postgres/transactions.ts";
+
+/** Options of a step. Those of the workflow are their defaults. */
+export interface StepOptions {
+  /**
+   * Maximum number of attempts. One that is interrupted by a crash does not count.
+   *
+   * @default {3}
+   */
+  readonly attempts?: number;
+  /**
+   * Pause before the second attempt, in ms. It doubles with each further one, up to an hour.
+   *
+   * @default {1_000}
+   */
+  readonly backoff?: number;
+  /**
+   * Time limit of an attempt, in ms. Then its `signal` aborts, and it counts as failed.
+   *
+   * @default {600_000}
+   */
+  readonly runTimeout?: number;
+}
+
+/** Options of {@linkcode workflow}. Pass the same ones on all nodes. */
+export interface WorkflowOptions extends StepOptions, ObjectsOptions {
+  /**
+   * Maximum number of steps of one run that execute at the same time.
+   *
+   * @default {10}
+   */
+  readonly concurrency?: number;
+  /**
+   * Time for which a run that is done or cancelled is kept, in ms. Its id is taken for as long.
+   *
+   * @default {86_400_000, a day}
+   */
+  readonly keep?: number;
+  /**
+   * Time for which a failed run is kept, in ms.
+   *
+   * @default {604_800_000, 7 days}
+   */
+  readonly keepFailed?: number;
+  /**
+   * Time after which a run that waits is evicted from memory, in ms.
+   *
+   * @default {5_000}
+   */
+  readonly idle?: number;
+}
+
+/** The argument of the function of a step. */
+export interface StepContext {
+  /** A UUID that is the same for all attempts of this step, and for no other step. Use it as an idempotency key. */
+  readonly id: string;
+  /** Number of this attempt, from 1. */
+  readonly attempt: number;
+  /** Aborts at the `runTimeout`, when the run is cancelled or removed, and when it moves to another server. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * The steps of a run. The function of a workflow runs again from its start after each crash and long wait, and
+ * finished steps then return their stored results. So it must await only steps, and read the time, random numbers
+ * and databases only inside `do`.
+ *
+ * A step is identified by its name, and by how often the run has used that name before.
+ */
+export interface Step {
+  /**
+   * Calls a function, retries it if it throws, and stores its result. The function runs at least once, and never
+   * after its result is committed.
+   *
+   * @returns Rejects after the last attempt, with an error that has the same `name`, `message` and `code`.
+   */
+  do<T>(
+    name: string,
+    work: (context: StepContext) => T | PromiseLike<T>,
+  ): Promise<T>;
+  /** Does the same with options for this step. */
+  do<T>(
+    name: string,
+    options: StepOptions,
+    work: (context: StepContext) => T | PromiseLike<T>,
+  ): Promise<T>;
+  /** Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory. */
+  sleep(name: string, time: number | Date): Promise<void>;
+  /**
+   * Resolves to the oldest unread message that was sent with this name, or to `null` after `timeout` ms. A wait
+   * that loses a `Promise.race` goes on, and takes the next message.
+   */
+  waitFor<T = unknown>(
+    name: string,
+    options?: { readonly timeout?: number },
+  ): Promise<{ readonly data: T } | null>;
+}
+
+/** The state of a run. It is `blocked` while the code does not match its history. One that sleeps is `running`. */
+export type RunState = "running" | "blocked" | "done" | "failed" | "cancelled";
+
+/** Selects runs. `overdue` ones are running, and no server has taken up their work for a minute. */
+export type RunFilter = RunState | "overdue";
+
+/** An error as it is stored. */
+export interface RunError {
+  /** Its name, such as `TypeError`. */
+  readonly name: string;
+  /** Its message, with those of its causes. A long one is shortened. */
+  readonly message: string;
+  /** Its property `code`, if that is a string or a number. */
+  readonly code?: string | number;
+  /** Its text with the lines of the application that threw it. */
+  readonly stack?: string;
+}
+
+/** A run without its data. Times are in ms since 1970. */
+export interface RunSummary {
+  /** Id of the run. */
+  readonly id: string;
+  /** Its state. */
+  readonly state: RunState;
+  /** Time of its start. */
+  readonly started: number;
+  /** Time of its end, or `null`. */
+  readonly ended: number | null;
+  /** Time at which it has work next; `null` if it has ended, or only waits for a message. */
+  readonly due: number | null;
+  /** Why it has failed or is blocked; otherwise `null`. */
+  readonly error: RunError | null;
+}
+
+/** A step in the history of a run. Times are in ms since 1970. */
+export interface StepRecord {
+  /** Its name. From the second use of a name on, the count follows, as in `poll#2`. */
+  readonly name: string;
+  /** The method of {@linkcode Step}. */
+  readonly kind: "do" | "sleep" | "waitFor";
+  /** A step is `waiting` while it sleeps, waits for a message, or pauses between two attempts. */
+  readonly state: "running" | "waiting" | "done" | "failed" | "cancelled";
+  /** Time at which it began. */
+  readonly started: number;
+  /** Time of its end, or `null`. */
+  readonly ended: number | null;
+  /** Time up to which it waits, or `null`. */
+  readonly due: number | null;
+  /** Number of its attempts, including one that runs. */
+  readonly attempts: number;
+  /** The value to which it has resolved. */
+  readonly result: unknown;
+  /** The error of its last attempt that has failed, or `null`. */
+  readonly error: RunError | null;
+}
+
+/** A run with its history. */
+export interface Run<I, R> extends RunSummary {
+  /** The input of `start`. */
+  readonly input: I;
+  /** What the function has returned, once the run is done. */
+  readonly result: R | undefined;
+  /** Its steps, in the order in which the function has asked for them. One that waits for `concurrency` is missing. */
+  readonly steps: readonly StepRecord[];
+}
+
+/** Options of {@linkcode Workflow.start}. */
+export interface StartOptions {
+  /**
+   * Id of the run: 1 to 200 characters. While a run with this id is kept, no other one starts.
+   *
+   * @default {a random UUID}
+   */
+  readonly id?: string;
+  /** A transaction in the database of `postgres()`. The run starts if that commits, exactly once. */
+  readonly transaction?: PostgresTransaction;
+}
+
+/** The counters of a workflow on one node, since it has started. */
+export interface WorkflowCounters {
+  /** Number of runs that have started here. */
+  readonly started: number;
+  /** Number of runs that have returned. */
+  readonly done: number;
+  /** Number of runs that have failed. */
+  readonly failed: number;
+  /** Number of runs that have ended after `cancel`. */
+  readonly cancelled: number;
+  /** Number of runs that have become blocked. */
+  readonly blocked: number;
+  /** Number of runs that execute now. At 10,000, further ones wait. */
+  readonly executing: number;
+  /** Number of times that a function ran again from its start. */
+  readonly replays: number;
+  /** Number of messages that `send` has refused, as their run had too many unread ones. */
+  readonly refusedMessages: number;
+  /** Number of messages that were deleted, as their run did not start within `keep`. */
+  readonly expiredMessages: number;
+  /** The counters of the objects that hold the runs. */
+  readonly objects: ObjectCounters;
+}
+
+/**
+ * The runs of a workflow, as any node uses them. The methods reject with an `ObjectError` if no server with a
+ * storage answers.
+ *
+ * @typeParam I The input of a run.
+ * @typeParam R Its result.
+ */
+export interface Workflow<I, R> extends AsyncDisposable {
+  /** The name under which the node uses the workflow. */
+  readonly name: string;
+  /** Resolves once runs have owners. */
+  readonly ready: Promise<void>;
+  /** The counters of this node. */
+  readonly counters: WorkflowCounters;
+  /** Starts a run, unless its id is taken. Resolves to the id once the start is committed. */
+  start(input: I, options?: StartOptions): Promise<string>;
+  /**
+   * Stores a message for {@linkcode Step.waitFor}, also before the run waits or has started. A message with
+   * the `id` of an earlier one is dropped.
+   *
+   * @returns Resolves to false if the run is done or cancelled. Rejects with a {@linkcode WorkflowError} if it
+   * has 10,000 unread messages.
+   */
+  send(
+    id: string,
+    name: string,
+    data?: unknown,
+    options?: { readonly id?: string },
+  ): Promise<boolean>;
+  /**
+   * Waits for the end of a run, and resolves to its result.
+   *
+   * @returns Rejects with a {@linkcode WorkflowError} if the run fails, is cancelled, or does not exist.
+   */
+  result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
+  /** Returns a run with its history, or `null` if there is none. */
+  get(id: string): Promise<Run<I, R> | null>;
+  /** Iterates over the runs in a state, in no particular order. Those that change meanwhile may be missing. */
+  list(filter: RunFilter): AsyncIterable<RunSummary>;
+  /**
+   * Aborts the steps that run, waits for them, and then rejects all open steps with an `AbortError`. The
+   * function can catch that, and clean up in further steps.
+   *
+   * @returns Resolves to false if the run has ended, was cancelled before, or does not exist.
+   */
+  cancel(id: string): Promise<boolean>;
+  /**
+   * Continues a failed run, and repeats the failed steps after which it has asked for no other. A blocked run
+   * tries again at once.
+   *
+   * @returns Resolves to false if there is no such run.
+   */
+  retry(id: string): Promise<boolean>;
+  /** Deletes a run in any state, without running any more of its code. Resolves to false if there is none. */
+  remove(id: string): Promise<boolean>;
+  /** Lets running steps finish, hands the runs of this node over to others, and ends the feature. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,115 @@
+/**
+ * Results and errors as a run stores them. `Promise.all` of steps without results gives an array of `undefined`, and
+ * `Promise.allSettled` has errors in its result. The codec refuses both, so marks stand for them.
+ */
+import { describeThrown, propertiesOf, reasonOf } from "@devts/node/internal";
+import { errorText, storable } from "../attempts/error_text.ts";
+import type { Payloads } from "../attempts/payloads.ts";
+import type { StepRow, StoredValue } from "./rows.ts";
+import type { RunError } from "./types.ts";
+
+/** The only property of a mark. Its value is a {@linkcode RunError}, or `null` for `undefined`. */
+const MARK = "devts:mark";
+/** Depth up to which values get marks. The codec explains a cycle. */
+const MAX_DEPTH = 32;
+/** Maximum length of the name and of the code of an error, in characters. */
+const MAX_NAME = 100;
+
+/**
+ * Encodes a result. `what` names it for an error.
+ *
+ * @throws {TypeError | RangeError} If it is no data, or too long.
+ */
+export function storeValue(
+  payloads: Payloads,
+  value: unknown,
+  what: string,
+): StoredValue {
+  try {
+    return { bytes: payloads.encode(value, what) };
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    return { bytes: payloads.encode(marked(value, 0), what), hasMarks: true };
+  }
+}
+
+/** Returns a new copy of a result. */
+export function readValue(payloads: Payloads, stored: StoredValue): unknown {
+  // Decoded bytes are views, which the application could change.
+  const value = payloads.decode(stored.bytes.slice());
+  return stored.hasMarks ? unmarked(value) : value;
+}
+
+/** Returns the value to which a step has resolved. */
+export function resultOf(
+  payloads: Payloads,
+  { kind, value }: StepRow,
+): unknown {
+  const data = value && readValue(payloads, value);
+  if (kind !== "waitFor") return data;
+  return value ? { data } : null;
+}
+
+function marked(value: unknown, depth: number): unknown {
+  if (value instanceof Error) return { [MARK]: storeError(value) };
+  if (depth > MAX_DEPTH) return value;
+  if (Array.isArray(value)) {
+    return Array.from(
+      value,
+      (item) => item === undefined ? { [MARK]: null } : marked(item, depth + 1),
+    );
+  }
+  return mapPlain(value, (item) => marked(item, depth + 1));
+}
+
+function unmarked(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(unmarked);
+  const mark = propertiesOf(value)[MARK];
+  if (mark === undefined) return mapPlain(value, unmarked);
+  // `marked` has written it.
+  return mark === null ? undefined : errorOf(mark as RunError);
+}
+
+/** Maps the properties of a plain object, and returns any other value as it is. */
+function mapPlain(value: unknown, map: (item: unknown) => unknown): unknown {
+  const isPlain = typeof value === "object" && value !== null &&
+    Object.getPrototypeOf(value) === Object.prototype;
+  if (!isPlain) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([name, item]) => [name, map(item)]),
+  );
+}
+
+/** The errors that `errorOf` has made. A run that fails with one keeps the lines of the step that threw it. */
+const sources = new WeakMap<object, RunError>();
+
+/** Returns what is stored of a thrown value. */
+export function storeError(thrown: unknown): RunError {
+  const message = storable(errorText(thrown, reasonOf(thrown)));
+  try {
+    if (!(thrown instanceof Error)) return { name: "Error", message };
+    const source = sources.get(thrown);
+    if (source?.message === message) return source;
+    const { code } = propertiesOf(thrown);
+    const short = (text: string): string =>
+      text.slice(0, MAX_NAME).toWellFormed();
+    return {
+      name: short(String(thrown.name)),
+      message,
+      ...typeof code === "number" && { code },
+      ...typeof code === "string" && { code: short(code) },
+      stack: storable(errorText(thrown, describeThrown(thrown))),
+    };
+  } catch {
+    // A getter of the application has thrown.
+    return { name: "Error", message };
+  }
+}
+
+/** Returns an error with the stored properties. It has no class of its own, also in the first execution. */
+export function errorOf(stored: RunError): Error {
+  const { name, message, stack = `${name}: ${message}`, ...code } = stored;
+  const error = Object.assign(new Error(message), { name, stack }, code);
+  sources.set(error, stored);
+  return error;
+}

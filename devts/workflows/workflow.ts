@@ -1,0 +1,158 @@
+/** The feature `workflow()`: connects the objects that hold the runs, the outbox, and the methods for applications. */
+import type { Behaviour, Scope } from "@devts/node";
+import {
+  connectionOf,
+  type DatabaseConnection,
+  internalsOf,
+  optionsError,
+  storageOf,
+  warnOfOptions,
+} from "@devts/node/internal";
+import { type Objects, objects } from "@devts/node/objects";
+import {
+  AlarmLanes,
+  builtIn,
+  checkObjectsOptions,
+} from "@devts/node/objects/internal";
+import { FailureLog } from "../attempts/failure_log.ts";
+import { Payloads } from "../attempts/payloads.ts";
+import { requireBytes } from "../codec.ts";
+import { AttemptMetrics } from "../jobs/worker/metrics.ts";
+import { Mover } from "../outbox/mover.ts";
+import { OutboxRelay } from "../outbox/relay.ts";
+import { WorkflowClient } from "./client/client.ts";
+import { RunIndex } from "./client/run_index.ts";
+import { Starts } from "./client/starts.ts";
+import { LIMITS, OPTIONS, rulesOf, type WorkflowRules } from "./options.ts";
+import { FEATURE, LANES, RUN } from "./rows.ts";
+import type { AnyFunction, Start, WorkflowContext } from "./run/context.ts";
+import { IDEMPOTENT, Runner } from "./run/runner.ts";
+import type { Step, Workflow, WorkflowOptions } from "./types.ts";
+
+/**
+ * Makes an async function durable: after a crash, a deploy or a long sleep, a run continues after its last
+ * step. Any node starts runs, and the nodes with a storage execute them.
+ *
+ * @example
+ * ```ts
+ * import { createNode } from "@devts/devts";
+ * import { memoryStorage } from "@devts/devts/storage";
+ * import { workflow } from "@devts/devts/workflows";
+ * import { assertEquals } from "@std/assert";
+ *
+ * const storage = memoryStorage(); // on servers: postgres(url) or sqlite(path)
+ * await using node = createNode({ cluster: "demo", storage });
+ * const orders = node.use("orders", workflow(async (step, item: string) => {
+ *   const approval = await step.waitFor("approved", { timeout: 86_400_000 });
+ *   if (!approval) return "expired";
+ *   return await step.do("ship", () => `shipped ${item}`);
+ * }));
+ * await node.start();
+ * const id = await orders.start("a book");
+ * await orders.send(id, "approved");
+ * assertEquals(await orders.result(id), "shipped a book");
+ * ```
+ *
+ * @throws {RangeError} If a number is out of its range.
+ */
+export function workflow<I = void, R = void>(
+  run: (step: Step, input: I) => R | PromiseLike<R>,
+  options: WorkflowOptions = {},
+): Behaviour<Workflow<I, R>> {
+  try {
+    if (typeof run !== "function") {
+      throw new TypeError(
+        "Cannot use a workflow: pass its function first, then the options",
+      );
+    }
+    const rules = rulesOf(options, LIMITS);
+    checkObjectsOptions(options, "a workflow");
+    return workflowWith(run, options, rules);
+  } catch (error) {
+    throw optionsError(error, workflow, options, OPTIONS);
+  }
+}
+
+/** As {@linkcode workflow}, with rules that are checked. Tests pass lower limits. */
+export function workflowWith<I, R>(
+  run: AnyFunction,
+  options: WorkflowOptions,
+  rules: WorkflowRules,
+): Behaviour<Workflow<I, R>> {
+  return (scope: Scope) => {
+    requireBytes(scope, "workflow()");
+    warnOfOptions(scope, options, OPTIONS);
+    const { idle = 5_000, timeout = 30_000 } = options;
+    const payloads = new Payloads(scope);
+    const connection = connectionOf(scope, storageOf(scope, options));
+    const starts = connection && new Starts(scope, connection, payloads);
+    const context = { ...contextOf(scope, rules), run, payloads, starts };
+    const { lanes } = context;
+    class Run extends Runner {
+      constructor() {
+        super(context);
+      }
+    }
+    const Class = builtIn(Run, { lanes, idempotent: IDEMPOTENT });
+    const runners = scope.use(FEATURE, objects(Class, { ...options, idle }));
+    const mover = connection && starts &&
+      moverOf(scope, connection, starts, runners);
+    const relay = connection && mover && new OutboxRelay({
+      scope,
+      connection,
+      mover,
+      timeout,
+      isOwner: () => lanes.owned.has(0),
+    });
+    const index = new RunIndex(scope, runners);
+    return new WorkflowClient({ ...context, runners, index, relay, timeout });
+  };
+}
+
+function contextOf(
+  scope: Scope,
+  rules: WorkflowRules,
+): Omit<WorkflowContext, "run" | "payloads" | "starts"> {
+  return {
+    scope,
+    rules,
+    lanes: new AlarmLanes(Object.keys(LANES).length, rules.maxExecuting),
+    tracer: internalsOf(scope).node.tracer,
+    failureLog: new FailureLog(scope, {
+      items: "steps and runs",
+      command: "devts workflows list",
+    }),
+    attempts: new AttemptMetrics(),
+    counts: {
+      started: 0,
+      done: 0,
+      failed: 0,
+      cancelled: 0,
+      blocked: 0,
+      executing: 0,
+      replays: 0,
+      refusedMessages: 0,
+      expiredMessages: 0,
+    },
+  };
+}
+
+/** No object has a receipt here: each run checks its own row, so any batch may arrive twice. */
+function moverOf(
+  scope: Scope,
+  connection: DatabaseConnection,
+  starts: Starts,
+  runners: Objects<Runner>,
+): Mover<Start> {
+  return new Mover<Start>(scope, connection.backend.outbox, {
+    read: (row) => starts.of(row),
+    countFitting: ({ length }) => length,
+    async receive(_, batch) {
+      const byId = Map.groupBy(batch, ([, { id }]) => id);
+      await Promise.all(Array.from(byId, async ([id, rows]) => {
+        for (const [n] of rows) await runners.get(RUN + id).receive(n);
+      }));
+      return { taken: batch.map(([n]) => n), isFull: false, isStale: false };
+    },
+  });
+}
