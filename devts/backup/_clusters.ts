@@ -1,6 +1,6 @@
 /** An application with objects, jobs and sessions on servers in virtual time. Contains no tests. */
 import { VirtualNetwork } from "@devts/routing/testing";
-import { Node, type NodeParts } from "@devts/node";
+import { type Behaviour, Node, type NodeParts } from "@devts/node";
 import { KeyedObject, type Objects } from "@devts/node/objects";
 import { simulatedParts } from "@devts/node/testing";
 import { Disk, smallObjects } from "../../node/objects/tests/_small.ts";
@@ -46,6 +46,8 @@ export class Cluster {
   readonly network: VirtualNetwork;
   /** Further parts of the nodes that start next. */
   parts: (id: string) => Partial<NodeParts> = () => ({});
+  /** Returns the queue of the servers that start next. */
+  mails = (): Behaviour<Jobs<string, void>> => jobs();
   readonly #voters: readonly string[];
   readonly #partitions: number;
   readonly disks = new Map<string, Disk>();
@@ -102,7 +104,7 @@ export class Cluster {
             node,
             books,
             log,
-            mails: node.use("mails", jobs<string>()),
+            mails: node.use("mails", this.mails()),
           });
         },
       });

@@ -9,7 +9,10 @@ import {
 import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage, type Storage } from "@devts/node/storage";
 import { memory } from "@devts/transport/memory";
+import { eventually } from "../../node/tests/_support.ts";
 import { jobs } from "../jobs/mod.ts";
+import { jobsWith } from "../jobs/jobs.ts";
+import { TINY } from "../jobs/tests/_simulation.ts";
 import { TestDatabase } from "../postgres/_database.ts";
 import { postgres } from "../postgres/mod.ts";
 import { rateLimit } from "../rate_limit/mod.ts";
@@ -194,6 +197,35 @@ Deno.test("the jobs in the outbox are in the file, once and in order, and restor
   next.mails.work((name) => void processed.push(name));
   await next.mails.result(names.at(-1) ?? "");
   assertEquals(processed, ["first", ...names]);
+});
+
+Deno.test("the jobs in the outbox of a long queue follow its own, unless their ids are taken", async () => {
+  await using database = await TestDatabase.start();
+  await using site = new Site();
+  const long = (node: Node) => ({
+    mails: node.use("mails", jobsWith<string, void>({ maxJobs: 200 }, TINY)),
+  });
+  const old = await site.server(postgres(database.source), long);
+  const names = Array.from({ length: 203 }, (_, n) => `mail ${n}`);
+  await old.mails.addMany(
+    names.slice(0, 200).map((id) => ({ id, data: id, key: "ada" })),
+  );
+  await database.sql(
+    "select devts.add_job('shop', 'mails', to_jsonb(name), id => name, key => 'ada') from unnest($1::text[]) name",
+    [[...names.slice(200), "mail 150"]],
+  );
+  await eventually(async () =>
+    (await database.sql("select from devts.rows where slot = 'dcold'")).length >
+      0
+  );
+  await backup(old.node, site.file);
+
+  const next = await site.server(memoryStorage(), long);
+  await restore(next.node, site.file);
+  const processed: string[] = [];
+  next.mails.work((name) => void processed.push(name));
+  await next.mails.result("mail 202");
+  assertEquals(processed, names);
 });
 
 Deno.test("a restore that skips a feature with data lowers no counter, and forgets no mark", async () => {

@@ -59,7 +59,7 @@ import { SIZES, type Sizes } from "./owner/sizes.ts";
 import { QueueClient } from "./client/queue_client.ts";
 import { addQueue, type AnyQueue } from "./admin/registry.ts";
 import { RESTORE_RULES } from "./owner/restore.ts";
-import { QUEUE_KEY, type WorkerName } from "./rows.ts";
+import { JOB, QUEUE_KEY, type WorkerName } from "./rows.ts";
 import type {
   AddOptions,
   JobHandler,
@@ -183,8 +183,9 @@ function partsOf(
   }
   const pending: PendingData = {
     key: QUEUE_KEY,
-    async read() {
+    async read(need) {
       const waiting = await outbox?.all() ?? [];
+      for (const [, { id }] of waiting) need(JOB + id);
       const context = {
         codec: scope.codec,
         keep: rules.keep,
@@ -199,7 +200,7 @@ function partsOf(
       builtIn(Class, {
         restore: RESTORE_RULES,
         pending,
-        cold: coldRules(scope.codec, rules.maxBytes),
+        cold: coldRules(scope.codec, rules),
       }),
       options,
       scope.name,

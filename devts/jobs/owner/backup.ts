@@ -8,6 +8,7 @@ import { type Batch, RECEIPT } from "../../outbox/receipt.ts";
 import { type NewJob, rowOf } from "../messages.ts";
 import { JOB } from "../rows.ts";
 import { type Entry, readEntry } from "./entry.ts";
+import { TOTALS, totalsOf } from "./long/index_rows.ts";
 
 /** The dependencies of {@linkcode withOutbox}. */
 export interface BackupContext {
@@ -32,7 +33,8 @@ export function withOutbox(
     const bytes = rows.get(name);
     return bytes && readEntry(codec, name.slice(JOB.length), bytes);
   };
-  let number = 0;
+  // Of a long queue, only the jobs with these ids are here.
+  let number = totalsOf(rows.get(TOTALS), codec)?.last ?? 0;
   for (const name of rows.keys()) {
     if (name.startsWith(JOB)) {
       number = Math.max(number, entryOf(name)?.number ?? 0);

@@ -10,6 +10,11 @@ const IN_MEMORY = 100_000;
 /** The default for any other. */
 const IN_STORAGE = 20_000_000;
 
+/** Returns the maximum number of jobs in one state of a queue that must fit into memory. */
+export function maxInMemory({ maxJobs }: QueueRules): number {
+  return maxJobs ?? IN_MEMORY;
+}
+
 /** Options of {@linkcode Limits}. */
 export interface LimitsContext {
   readonly rules: QueueRules;
@@ -28,7 +33,7 @@ export class Limits {
   constructor(cold: ColdRows | null, context: LimitsContext) {
     this.#cold = cold;
     this.#context = context;
-    this.#inMemory = context.rules.maxJobs ?? IN_MEMORY;
+    this.#inMemory = maxInMemory(context.rules);
     this.#inStorage = context.rules.maxJobs ?? IN_STORAGE;
   }
 

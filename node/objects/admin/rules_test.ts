@@ -348,6 +348,38 @@ const RULES: Readonly<
       fault: "false",
     },
   },
+  "a backup ends although keys are appended as fast as it reads them": {
+    async check(parts) {
+      const source = await Owner.of(parts);
+      const { cluster } = source;
+      const append = (n: number): Promise<unknown> =>
+        cluster.wait(
+          Promise.resolve(cluster.reply(`${n}`, "add", "one", LARGE + LARGE)),
+        );
+      source.traits = {
+        restore: { key: "0", isEmpty: () => true, merge: (_, rows) => rows },
+      };
+      for (const n of [0, 1, 2]) await append(n);
+      const keys: string[] = [];
+      let after: string | null = null;
+      for (let n = 3; n < 9 && (n === 3 || after !== null); n++) {
+        const result: TaskResult = await source.run({
+          kind: "export",
+          name: "tool",
+          after,
+        });
+        keys.push(...result.entries.map(({ key }) => key));
+        after = result.after;
+        await append(n);
+      }
+      assertEquals([keys, after], [["0", "1", "2", "3"], null]);
+    },
+    fault: {
+      file: "key_pages.ts",
+      code: "last !== null &&",
+      fault: "false &&",
+    },
+  },
   "the key that names the others is read first, with its pending data, and the others in rising order":
     {
       async check(parts) {

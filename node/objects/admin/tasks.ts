@@ -11,12 +11,11 @@ import { MAX_SELECTED, NO_BYTES } from "../replica/selection.ts";
 import type { KeyEntry } from "./entries.ts";
 import { entryOf, exportKey, rowsInMemory } from "./key_export.ts";
 import { clearColdRows, deriveRows, importPiece } from "./key_import.ts";
+import { nextKeys, PAGE } from "./key_pages.ts";
 import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
 import { applyPiece, type KeyPiece, NO_ROWS, PIECE } from "./pieces.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 
-/** Length of the data after which a result takes no further key or row, in bytes. */
-const PAGE = 262_144;
 /** Number of keys that a task loads at the same time. */
 const AT_ONCE = 64;
 
@@ -49,7 +48,7 @@ const TASKS: Record<
     const main = pending?.key ?? restore?.key;
     const heads = main !== undefined && after === null
       ? [{ key: main, size: Infinity }]
-      : await nextKeys(context, after);
+      : await nextKeys(own, name, after ?? "", main !== undefined);
     const [first] = heads;
     if (first?.key === main && after !== null) {
       return { entries: [], after: main ?? null };
@@ -110,7 +109,9 @@ const TASKS: Record<
 
   async clear(context, task) {
     const freeze = freezeOf(task, "clearing");
-    const keys = (await nextKeys(context, task.after)).map(({ key }) => key);
+    const keys = (await nextKeys(context.own, freeze.id, task.after ?? "")).map(
+      ({ key }) => key,
+    );
     for (const key of context.traits.cold ? keys : []) {
       if (await clearColdRows(context, key, freeze)) continue;
       return { entries: [], after: task.after ?? "" };
@@ -154,20 +155,6 @@ function checkPartition({ own, table }: TaskContext, key: string): void {
   const count = table.current?.partitions.length ?? 0;
   if (partitionOf(key, count) === own.quorum.partition) return;
   throw new SyntaxError("Cannot restore a key into another partition");
-}
-
-/** Returns as many of the next keys as fit into memory together, and at least one. */
-async function nextKeys(
-  { own }: TaskContext,
-  after: string | null,
-): Promise<{ readonly key: string; readonly size: number }[]> {
-  const keys: { key: string; size: number }[] = [];
-  let room = PAGE;
-  for (const [key, { size }] of await own.heads("", after ?? "")) {
-    if ((room -= key.length + size) < 0 && keys.length > 0) break;
-    keys.push({ key, size });
-  }
-  return keys;
 }
 
 function hasData({ rows, alarm }: KeyEntry): boolean {

@@ -1,10 +1,12 @@
 /** Tells the objects which rows of a long queue a new owner loads, and how a restore derives its indexes. */
 import type { ColdRules, KeyStore, Rows } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
+import type { QueueRules } from "../../options.ts";
 import { JOB, KEY_RATE, WORKER, type WorkerRow } from "../../rows.ts";
 import { type Entry, readEntry } from "../entry.ts";
 import type { KeyRow } from "../key.ts";
-import { INDEX, KEY, TOTALS } from "./index_rows.ts";
+import { maxInMemory } from "../limits.ts";
+import { INDEX, KEY, TOTALS, totalsOf } from "./index_rows.ts";
 import { Indexes } from "./indexes.ts";
 
 const NO_STATE: KeyRow = {
@@ -14,12 +16,21 @@ const NO_STATE: KeyRow = {
   wake: null,
 };
 
-/** Returns the rules of a queue that fits into memory up to `maxWhole` bytes. */
-export function coldRules(codec: Codec, maxWhole: number): ColdRules {
+/** Returns which rows of a queue are cold, and up to which size it fits into memory. */
+export function coldRules(codec: Codec, rules: QueueRules): ColdRules {
   return {
     prefixes: [JOB, KEY_RATE, INDEX],
     derived: [INDEX, TOTALS],
-    maxWhole,
+    maxWhole: rules.maxBytes,
+    backlog: {
+      max: maxInMemory(rules),
+      of(bytesOf) {
+        const totals = totalsOf(bytesOf(TOTALS), codec);
+        if (!totals) return 0;
+        const { ready, blocked, delayed, done, failed, cancelled } = totals;
+        return Math.max(ready + blocked + delayed, done, failed, cancelled);
+      },
+    },
     // The jobs that run, and then their keys.
     needs: (rows) => [
       ...withPrefix(rows, WORKER).flatMap(([, bytes]) =>

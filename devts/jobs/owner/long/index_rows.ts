@@ -17,6 +17,7 @@
  *
  * A job that runs keeps the rows that it had while it waited.
  */
+import type { Codec } from "@devts/protocol";
 import type { JobFilter } from "../../types.ts";
 import type { Entry, Place } from "../entry.ts";
 import { BY_TURN, type Position } from "../order.ts";
@@ -40,6 +41,15 @@ export interface Totals extends Record<Place, number> {
   /** The highest number that a job has got, and that of a wake. */
   last: number;
   lastWake: number;
+}
+
+/** Reads the row {@linkcode TOTALS}, if there is one. */
+export function totalsOf(
+  bytes: Uint8Array | null | undefined,
+  codec: Codec,
+): Totals | null {
+  // Only a queue writes this row.
+  return bytes ? codec.decode(bytes) as Totals : null;
 }
 
 const float = new DataView(new ArrayBuffer(8));

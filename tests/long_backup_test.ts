@@ -1,0 +1,70 @@
+/** Backups of a long queue and of a large key, with real servers and the command line, also those of 0.4.0. */
+import { assertEquals, assertRejects } from "@std/assert";
+import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { BacklogServer } from "./harness/backlog_server.ts";
+import { checkoutOf } from "./harness/released.ts";
+
+/** Enough for a long queue. */
+const JOBS = 22_000;
+const MEGABYTES = 3;
+const OLD = await checkoutOf("0.4.0");
+
+/** Fails unless a server has all data, and the jobs of one moment. */
+async function assertRestored(server: BacklogServer): Promise<void> {
+  const state = await server.ask("state");
+  const turns = Array.isArray(state) ? Number(state[0]) : NaN;
+  assertEquals(state, [turns, turns, JOBS + turns + 2], server.log);
+  assertEquals(await server.ask("sum"), 300);
+  assertEquals(await server.ask("work", 100), true);
+}
+
+Deno.test({
+  name:
+    "a long queue and a large key are saved under load, and restored into other storages and versions",
+  ignore: OLD === null || !POSTGRES_BIN,
+  async fn(test) {
+    await using stack = new AsyncDisposableStack();
+    const folder = await Deno.makeTempDir();
+    stack.defer(() => Deno.remove(folder, { recursive: true }));
+    const [file, oldFile] = [`${folder}/new.devts`, `${folder}/old.devts`];
+    const old = OLD ?? undefined;
+    const { url } = stack.use(await Postgres.start());
+    const source = stack.use(new BacklogServer(url));
+    await source.ask("fill", JOBS);
+    await source.ask("archive", MEGABYTES);
+    await source.ask("startChurn");
+    await Promise.all([
+      source.devts(["backup", file]),
+      source.devts(["backup", oldFile], old),
+    ]);
+    await source.ask("stopChurn");
+
+    await test.step("into a file of SQLite", async () => {
+      await using target = new BacklogServer(`${folder}/new.db`);
+      await target.devts(["restore", file]);
+      await assertRestored(target);
+    });
+
+    await test.step("into a server of 0.4.0", async () => {
+      await using target = new BacklogServer(`${folder}/old.db`, old);
+      await assertRejects(
+        () => target.devts(["restore", file], old),
+        Error,
+        "has format 2",
+      );
+      await target.devts(["restore", file]);
+      await assertRestored(target);
+    });
+
+    await test.step("over a long queue, from the file and with the command of 0.4.0", async () => {
+      await source.ask("fill", 1_000);
+      await assertRejects(
+        () => source.devts(["restore", file]),
+        Error,
+        "has data",
+      );
+      await source.devts(["restore", oldFile, "--overwrite"], old);
+      await assertRestored(source);
+    });
+  },
+});
