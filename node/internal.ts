@@ -61,3 +61,4 @@ export {
 } from "./common/timed_work.ts";
 export { Reader, Writer } from "./wire/bytes.ts";
 export { parsed } from "./contracts/schema.ts";
+export { LeaseClock } from "./common/lease_clock.ts";

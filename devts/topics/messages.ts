@@ -78,6 +78,8 @@ export interface Report {
   readonly slots: number;
   /** Length of its lease, in ms. */
   readonly lease: number;
+  /** Time after sending this report within which the worker may start handlers, in ms. At most `lease`. */
+  readonly fence: number;
   /** `true` if no number of attempts makes a message a dead letter. */
   readonly isBlocking: boolean;
 }

@@ -166,9 +166,10 @@ export class Publisher {
   }
 
   #append(parts: readonly Part[], call: number): Promise<Appended[] | null> {
-    const { head, process } = this.#context;
+    const { head, process, maxLength } = this.#context;
     const [part] = parts;
-    if (!part || parts.length > 1 || part[0].length < LARGE) {
+    const large = Math.min(LARGE, maxLength / 2);
+    if (!part || parts.length > 1 || part[0].length < large) {
       return head.append(parts);
     }
     return head.appendLarge(process, call, part)

@@ -11,7 +11,7 @@ import {
   sizeOfTask,
 } from "../messages.ts";
 import type { DeadLetters } from "./dead_letters.ts";
-import type { GroupRows } from "./group_rows.ts";
+import type { GroupRows, StoredLease } from "./group_rows.ts";
 import type { Log } from "./log.ts";
 import { type Entry, SUSPECT, Window } from "./window.ts";
 
@@ -22,7 +22,7 @@ const LOSS_PAUSE = [1_000, 3_600_000] as const;
 /** Pause of a message that finds no room among the dead letters, in ms. */
 const NO_ROOM_PAUSE = 60_000;
 /** Time for which an expired lease still holds, in ms. The owner may have been paused, with the renewal unread. */
-const GRACE = 1_000;
+const GRACE = 2_000;
 /** Maximum length of the messages in an answer, in bytes, and of the error in the row, in characters. */
 const MAX_ANSWER = 524_288;
 const MAX_ERROR = 300;
@@ -46,8 +46,10 @@ interface Lease {
   readonly process: string;
   readonly entries: Set<Entry>;
   turn: number;
-  /** Its length and its end, in ms. */
+  /** The `lease` and the `fence` of its last report, and their ends, in ms. */
   time: number;
+  fence: number;
+  fenceEnd: number;
   end: number;
   hasGrace: boolean;
   /** The last suspect that it has got. */
@@ -97,7 +99,8 @@ export class Group {
     for (const lease of this.#leases.values()) {
       if (lease.entries.size > 0) end = Math.min(end, lease.end);
     }
-    return Math.min(this.#window.due, wallClock() + end - now());
+    // The two clocks round differently.
+    return Math.min(this.#window.due, wallClock() + Math.max(1, end - now()));
   }
 
   /** `true` if a worker has messages. */
@@ -109,12 +112,11 @@ export class Group {
   async load(): Promise<void> {
     const { log, now } = this.#context;
     await this.#rows.load(this.#window, log, this.#dead, (entry, stored) => {
-      const [name, turn, time] = stored;
-      const lease = this.#leaseOf(name, turn, time);
+      const lease = this.#leaseOf(stored);
       this.#assign(entry, lease, now());
       if (entry.losses >= SUSPECT) lease.suspect = entry;
     });
-    for (const lease of this.#leases.values()) lease.end = now() + lease.time;
+    for (const lease of this.#leases.values()) renew(lease, now());
   }
 
   /** Reads the messages that a worker may get. */
@@ -124,7 +126,7 @@ export class Group {
 
   /** Records the outcomes of a worker, and gives it further messages. */
   exchange(report: Report): Grant {
-    const lease = this.#leaseOf(report.worker, -1, report.lease);
+    const lease = this.#leaseOf([report.worker, -1, report.lease, 0]);
     const held = new Set(report.held);
     const isLost = report.held.some((at) => !this.#entryOf(lease, at));
     if (report.turn <= lease.turn) {
@@ -165,8 +167,9 @@ export class Group {
   #settle(lease: Lease, report: Report, held: ReadonlySet<number>): void {
     const now = this.#context.now();
     lease.turn = report.turn;
-    lease.end = now + report.lease;
-    lease.hasGrace = false;
+    if (report.fence > lease.fence && held.size > 0) this.#isChanged = true;
+    lease.fence = report.fence;
+    renew(lease, now);
     this.#isBlocking = report.isBlocking;
     for (const position of report.done) {
       const entry = this.#entryOf(lease, position);
@@ -188,10 +191,14 @@ export class Group {
     const now = this.#context.now();
     for (const lease of this.#leases.values()) {
       if (lease === alive) continue;
-      const isOver = lease.end <= now;
-      if (hasExited(lease.process) || isOver && lease.hasGrace) {
-        this.#lose(lease);
-      } else if (isOver) [lease.end, lease.hasGrace] = [now + GRACE, true];
+      // A process that seems to have exited may only have lost its connections.
+      if (hasExited(lease.process)) {
+        lease.end = Math.min(lease.end, lease.fenceEnd);
+        lease.hasGrace = true;
+      }
+      if (lease.end > now) continue;
+      if (lease.hasGrace) this.#lose(lease);
+      else [lease.end, lease.hasGrace] = [now + GRACE, true];
     }
     this.#window.promote(wallClock());
   }
@@ -315,7 +322,7 @@ export class Group {
     this.#isChanged = true;
   }
 
-  #leaseOf(name: string, turn: number, time: number): Lease {
+  #leaseOf([name, turn, time, fence]: StoredLease): Lease {
     let lease = this.#leases.get(name);
     if (!lease) {
       const entries = new Set<Entry>();
@@ -326,6 +333,8 @@ export class Group {
         entries,
         turn,
         time,
+        fence,
+        fenceEnd: 0,
         end: 0,
         hasGrace: false,
         suspect: null,
@@ -341,8 +350,16 @@ export class Group {
     this.#isChanged = false;
     const workers = [...this.#leases.values()]
       .filter(({ entries }) => entries.size > 0)
-      .map(({ name, turn, time }) => [name, turn, time] as const);
+      .map((
+        { name, turn, time, fence },
+      ): StoredLease => [name, turn, time, fence]);
     const rest = { workers, error: this.#error, isBlocking: this.#isBlocking };
     this.#rows.save(window, rest, this.#context.wallClock());
   }
+}
+
+function renew(lease: Lease, now: number): void {
+  lease.fenceEnd = Math.max(lease.fenceEnd, now + lease.fence);
+  lease.end = now + lease.time;
+  lease.hasGrace = false;
 }

@@ -22,8 +22,13 @@ import {
   type Window,
 } from "./window.ts";
 
-/** A worker with messages: its name, its last turn, and the length of its lease in ms. */
-export type StoredLease = readonly [name: string, turn: number, time: number];
+/** A worker with messages: its name, its last turn, and its `lease` and `fence` in ms. */
+export type StoredLease = readonly [
+  name: string,
+  turn: number,
+  time: number,
+  fence: number,
+];
 
 /** The row of a consumer. */
 export interface GroupRow {

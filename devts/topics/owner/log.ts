@@ -274,12 +274,16 @@ export class Log {
     }
   }
 
-  #load({ number, first }: Segment): Promise<readonly Batch[] | null> {
+  #load(segment: Segment): Promise<readonly Batch[] | null> {
+    const { number, first, length, generation } = segment;
     let loading = this.#cache.get(number);
     if (!loading) {
       loading = this.#context.segments.get(keyOf(number)).then((bytes) => {
-        const batches = bytes && readBatches(bytes);
-        return batches?.[0]?.first === first ? batches : null;
+        const batches = bytes?.length === length ? readBatches(bytes) : [];
+        // Old disks that `acceptLoss` has let in may have another segment under this key.
+        const isSame = batches[0]?.first === first &&
+          batches.at(-1)?.generation === generation;
+        return isSame ? batches : null;
       });
       loading.catch(() => this.#cache.delete(number));
     }

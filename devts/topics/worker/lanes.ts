@@ -10,7 +10,9 @@ import { type AttemptContext, type Invoke, judge } from "./attempt.ts";
 
 /** The dependencies of {@linkcode Lanes}. */
 export interface LanesContext extends AttemptContext {
-  readonly scope: Pick<Scope, "clock" | "logger" | "name">;
+  readonly scope: Pick<Scope, "logger" | "name">;
+  /** It also counts the time for which the machine sleeps. */
+  readonly clock: Scope["clock"];
   readonly rules: WorkerRules;
   readonly invoke: Invoke;
   readonly metrics: AttemptMetrics;
@@ -38,7 +40,7 @@ export class Lanes {
   done: number[] = [];
   failed: Failure[] = [];
   /** Time from which no handler may start, as another worker may have its key, in ms. */
-  leaseEnd = -Infinity;
+  startsUntil = -Infinity;
   readonly #context: LanesContext;
   readonly #lanes = new Set<Lane>();
   /** The runs that wait for a lane, the last one first. A run has the messages of one key. */
@@ -128,7 +130,7 @@ export class Lanes {
   }
 
   async #work(): Promise<void> {
-    const { scope: { clock }, rules, invoke, onChange } = this.#context;
+    const { clock, rules, invoke, onChange } = this.#context;
     const lane: Lane = {
       waiting: [],
       running: [],
@@ -139,7 +141,7 @@ export class Lanes {
     this.#lanes.add(lane);
     let size = rules.batchSize;
     for (let now = clock.now(); this.#fill(lane);) {
-      if (now >= this.leaseEnd) {
+      if (now >= this.startsUntil) {
         this.giveBack();
         break;
       }

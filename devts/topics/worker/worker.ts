@@ -1,6 +1,11 @@
 /** A worker of a consumer. It has one call under way, which acknowledges, renews its lease, and fetches. */
 import type { Scope } from "@devts/node";
-import { followInTests, outsideRequest, reasonOf } from "@devts/node/internal";
+import {
+  followInTests,
+  LeaseClock,
+  outsideRequest,
+  reasonOf,
+} from "@devts/node/internal";
 import { type Remote, TimeoutError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import type { Heartbeats } from "../../jobs/heartbeats.ts";
@@ -16,9 +21,11 @@ import { Lanes, type LanesContext } from "./lanes.ts";
 const PREFETCH = { count: 1_000, time: 100 };
 /** Maximum number of messages that it asks for, and of the failures in a report. */
 const MAX_WANTED = 4_000;
-const MAX_FAILURES = 100;
+const MAX_FAILURES = 50;
 /** Longest interval at which a worker with messages renews its lease, and that of retries of a call, in ms. */
 const TICK = 1_000;
+/** Shortest time after a report within which handlers may start, in ms. The keys of a killed worker wait that long. */
+const FENCE = 2_000;
 /** Time limit of a call, in ms. Afterwards, the worker calls again. */
 export const MAX_CALL = 5_000;
 /** Time for handlers to return after their signal when the node closes, in ms. */
@@ -27,7 +34,8 @@ const GRACE = 1_000;
 const WARN_AFTER = 30_000;
 
 /** The dependencies of a {@linkcode Worker}. */
-export interface WorkerContext extends Omit<LanesContext, "onChange"> {
+export interface WorkerContext
+  extends Omit<LanesContext, "clock" | "onChange"> {
   readonly scope: Scope;
   /** The name of its process, a slash, and a number. */
   readonly name: string;
@@ -43,6 +51,7 @@ export interface WorkerContext extends Omit<LanesContext, "onChange"> {
 /** A worker. It makes no calls while it has no messages: the owner wakes it. */
 export class Worker implements ConsumerWorker {
   readonly #context: WorkerContext;
+  readonly #clock: LeaseClock;
   readonly #lanes: Lanes;
   readonly #ready = Promise.withResolvers<void>();
   readonly #closed = Promise.withResolvers<void>();
@@ -58,8 +67,6 @@ export class Worker implements ConsumerWorker {
   /** Time at which the last call began, and how long it took, in ms. */
   #calledAt = 0;
   #latency = 0;
-  /** Number of times that the lease was in doubt. */
-  #doubts = 0;
   /** Time of the next warning while calls fail; `null` while they succeed. */
   #warnAt: number | null = null;
   #cancelTick: (() => void) | null = null;
@@ -67,21 +74,19 @@ export class Worker implements ConsumerWorker {
   constructor(context: WorkerContext) {
     const { scope, feed, name } = this.#context = context;
     const wake = (): void => this.#wake();
-    this.#lanes = new Lanes({ ...context, onChange: wake });
+    const clock = this.#clock = new LeaseClock(scope);
+    this.#lanes = new Lanes({ ...context, clock, onChange: wake });
     this.#ready.promise.catch(() => {});
     const drain = (): void => void scope.hold(this.#close());
     scope.draining.addEventListener("abort", drain);
-    // The owner may take a closed connection for an exit, and a clock may stand still while the system sleeps.
-    const doubt = (): void => this.#doubt();
-    const subscriptions = [
-      scope.onSystem("leave", doubt),
-      scope.onSystem("resume", doubt),
-      followInTests(scope, { busyWith: () => this.#busyWith(), catchUp: wake }),
-    ];
+    const followed = followInTests(scope, {
+      busyWith: () => this.#busyWith(),
+      catchUp: wake,
+    });
     this.#cleanups.push(
       () => scope.draining.removeEventListener("abort", drain),
       () => feed.workers.delete(name),
-      () => subscriptions.forEach((one) => one[Symbol.dispose]()),
+      () => followed[Symbol.dispose](),
     );
     feed.workers.set(name, wake);
     feed.follow();
@@ -108,23 +113,17 @@ export class Worker implements ConsumerWorker {
 
   /** Closes the worker with its node. Messages whose handlers still run go to other workers. */
   async leave(): Promise<void> {
-    const { clock } = this.#context.scope;
     this.#lanes.abort("stopped", "the node closes");
-    await this.#closedWithin(clock, GRACE);
+    await this.#closeWithin(GRACE);
     // Unlike the end of its lease, this counts as no lost worker.
     this.#lanes.held.clear();
-    await this.#closedWithin(clock, GRACE / 2, () => this.#lanes.abandon());
+    await this.#closeWithin(GRACE / 2);
     this.#finish();
   }
 
-  async #closedWithin(
-    clock: Scope["clock"],
-    time: number,
-    first?: () => void,
-  ): Promise<void> {
+  async #closeWithin(time: number): Promise<void> {
     const timer = new AbortController();
-    first?.();
-    await Promise.race([this.#close(), pause(clock, time, timer.signal)]);
+    await Promise.race([this.#close(), pause(this.#clock, time, timer.signal)]);
     timer.abort();
   }
 
@@ -159,13 +158,6 @@ export class Worker implements ConsumerWorker {
     return this.#isCalling ? `a call of the consumer "${consumer}"` : null;
   }
 
-  /** Starts no handler until the owner has confirmed the lease. */
-  #doubt(): void {
-    this.#doubts++;
-    this.#lanes.leaseEnd = -Infinity;
-    if (this.#lanes.held.size > 0) this.#wake();
-  }
-
   #wake(): void {
     this.#isDue = true;
     if (!this.#isCalling) outsideRequest(() => this.#sync());
@@ -190,13 +182,16 @@ export class Worker implements ConsumerWorker {
   }
 
   async #exchange(): Promise<void> {
-    const { scope: { clock }, name, consumer, rules, lease } = this.#context;
+    const { name, consumer, rules, lease } = this.#context;
+    const clock = this.#clock;
     const { head, heartbeats, outbox } = this.#context;
     const lanes = this.#lanes;
     // What transactions have committed is before the end.
     if (this.#isNew && rules.from === "end") await outbox?.flush();
     const isClosing = this.#isClosing;
-    const doubts = this.#doubts;
+    // The owner must know in advance how slow its answers may be.
+    const needed = TICK * Math.ceil(1 + 2 * this.#latency / TICK);
+    const fence = Math.min(lease, Math.max(FENCE, needed));
     const start = clock.now();
     const [done, failed] = [lanes.done, lanes.failed.splice(0, MAX_FAILURES)];
     const held = [...lanes.held, ...lanes.failed.map((one) => one.position)];
@@ -210,7 +205,8 @@ export class Worker implements ConsumerWorker {
     try {
       grant = await head.exchange({
         ...{ consumer, worker: name, from: rules.from, isNew: this.#isNew },
-        ...{ turn: this.#turn++, done, failed, held, want, slots, lease },
+        ...{ turn: this.#turn++, done, failed, held, want, slots },
+        ...{ lease, fence },
         isBlocking: rules.attempts === Infinity,
       });
     } catch (error) {
@@ -219,7 +215,7 @@ export class Worker implements ConsumerWorker {
       throw error;
     }
     this.#latency = clock.now() - start;
-    if (doubts === this.#doubts) lanes.leaseEnd = start + lease;
+    lanes.startsUntil = start + fence;
     if (typeof grant === "string") return this.#rejected(grant);
     this.#isNew = false;
     this.#ready.resolve();
