@@ -6,14 +6,15 @@
  * - Times never fall, ids stay known, and the tail stays bounded.
  */
 import { assert, assertEquals } from "@std/assert";
-import { KeyStore } from "@devts/node/objects/internal";
+import { KeyStore, type Row } from "@devts/node/objects/internal";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { pause } from "@devts/routing/clock";
 import { seededRandom, VirtualNetwork } from "@devts/routing/testing";
-import { createObject } from "../../../node/objects/keyed_object.ts";
-import type { segmentsOf } from "../../../node/objects/owner/segments.ts";
-import { WriteNumbers } from "../../../node/objects/replication/write_numbers.ts";
-import type { Row } from "../../../node/objects/wire/replica.ts";
+import {
+  createObject,
+  type segmentsOf,
+  WriteNumbers,
+} from "../../../node/objects/tests/_owner_parts.ts";
 import { Log } from "../../../node/tests/_support.ts";
 import { encodeRecords, readBatches, recordsOf } from "../batch.ts";
 import type { Appended, Part } from "../messages.ts";

@@ -8,7 +8,7 @@ import { memoryRegisters } from "@devts/node/coordination";
 import { simulatedParts } from "@devts/node/testing";
 import { pause } from "@devts/routing/clock";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
-import { Disk } from "../../../node/sim/disk.ts";
+import { Disk } from "../../../node/objects/tests/_small.ts";
 import { Log } from "../../../node/tests/_support.ts";
 import type {
   ConsumeOptions,

@@ -4,7 +4,7 @@ import {
   importMutant,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
-import { segmentsOf } from "../../../node/objects/owner/segments.ts";
+import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
 import { backupWith } from "../../backup/backup.ts";
 import { MemoryFile } from "../../backup/_memory_file.ts";
 import { restoreWith } from "../../backup/restore.ts";

@@ -1,5 +1,5 @@
 /** Topics in virtual time, with random faults. The tests run a few seeds; `SEEDS=1000` runs many. */
-import { segmentsOf } from "../../../node/objects/owner/segments.ts";
+import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
 import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { topic } from "../mod.ts";
 import { headClass } from "../owner/head.ts";
