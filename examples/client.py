@@ -35,11 +35,14 @@ def request(path, body=None):
         time.sleep(1)
 
 
-def watch(path):
-    """Yields ("start", state), then ("event", event) for each event. Each answer ends after a few seconds."""
+def follow(path):
+    """Yields ("start", state) for an object, then ("event", event) for each event or message.
+
+    Each answer ends after a few seconds, and the next request continues at its last id.
+    """
     headers = {"Accept": "text/event-stream"}
     while True:
-        sent = urllib.request.Request(f"{SHOP}/api{path}/events", None, headers)
+        sent = urllib.request.Request(f"{SHOP}/api{path}", None, headers)
         with opener.open(sent, timeout=15) as response:
             message = {}
             for line in response:
@@ -64,7 +67,12 @@ while job["state"] in ("waiting", "running"):
     job = request(f"/jobs/mails/{urllib.parse.quote(job_id, safe='')}?wait=10")
 print("job:", job["state"], job["result"])
 
-events = watch("/objects/rooms/guido")
+events = follow("/objects/rooms/guido/events")
 print(*next(events))
 request("/objects/rooms/guido/say", ["Where is my tea?"])
 print(*next(events))
+
+review = {"user": "guido", "text": "Fine tea"}
+position = request("/topics/reviews", {"data": review, "key": "tea"})["position"]
+_, message = next(follow(f"/topics/reviews/events?from={position}"))
+print("review of", message["key"] + ":", message["data"]["text"])

@@ -1,6 +1,6 @@
 /**
- * A complete application: sessions, a limit of logins, carts, a queue of mails with a schedule, a support
- * room for each customer, the dashboard, and a graceful shutdown. If a server fails, its customers continue at
+ * A complete application: sessions, a limit of logins, carts, a queue of mails with a schedule, a topic of
+ * reviews, a support room for each customer, the dashboard, and a graceful shutdown. If a server fails, its customers continue at
  * the others. Start three, each in a terminal of its own:
  *
  * ```sh
@@ -36,6 +36,7 @@ import { rateLimit } from "@devts/devts/rate-limit";
 import { sessions } from "@devts/devts/sessions";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
+import { topic } from "@devts/devts/topics";
 import { getRequestListener } from "@hono/node-server";
 // @ts-types="@types/express"
 import express, { type Request } from "express";
@@ -89,6 +90,7 @@ class Room extends KeyedObject<string> {
 }
 
 const Mail = z.object({ to: z.string(), text: z.string().max(10_000) });
+const Review = z.object({ user: z.string(), text: z.string().max(1_000) });
 
 const { env } = process;
 const { DATABASE_URL: url, CLUSTER_SECRET: secret, HOST = "127.0.0.1" } = env;
@@ -115,6 +117,7 @@ const rooms = node.use("rooms", objects(Room));
 const mails = node.use("mails", jobs<z.infer<typeof Mail>, string>());
 // Call your mail service here. A job can run twice, so pass its id as the idempotency key.
 mails.work(({ to }) => `sent to ${to}`);
+const reviews = node.use("reviews", topic({ schema: Review }));
 
 const api = gateway({
   authorize: (_, { session }: Request) => session.user,
@@ -132,6 +135,14 @@ const api = gateway({
   },
   jobs: {
     mails: { jobs: mails, data: Mail, add: (user, { to }) => to === user },
+  },
+  topics: {
+    reviews: {
+      topic: reviews,
+      data: Review,
+      publish: (user, review) => review.user === user,
+      read: () => true,
+    },
   },
 });
 const credential = env.DASHBOARD_PASSWORD;

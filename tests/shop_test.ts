@@ -109,7 +109,7 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
 
   await test.step({
     name:
-      "client.py adds a job, awaits it, calls a room and follows its events",
+      "client.py adds a job, awaits it, calls a room, follows its events, and uses a topic",
     ignore: !hasPython,
     async fn() {
       const { stdout, stderr } = await new Deno.Command("python3", {
@@ -121,7 +121,7 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
       }).output();
       assertEquals(
         new TextDecoder().decode(stdout),
-        "job: done sent to guido\nstart []\nevent guido: Where is my tea?\n",
+        "job: done sent to guido\nstart []\nevent guido: Where is my tea?\nreview of tea: Fine tea\n",
         new TextDecoder().decode(stderr),
       );
     },

@@ -1,8 +1,9 @@
 /** Turns the properties of a client into requests. */
 import { Failure } from "./failure.ts";
 import { EXACT_KEY } from "./names.ts";
+import { readTopic } from "./topic_reader.ts";
 import { Transport } from "./transport.ts";
-import type { ClientOptions, Watcher } from "./types.ts";
+import type { ClientOptions, ReadOptions, Watcher } from "./types.ts";
 import { UNDEFINED } from "./values.ts";
 import { Watches } from "./watches.ts";
 
@@ -26,39 +27,78 @@ export function connect(url: string | URL, options: ClientOptions): object {
     );
   }
 
-  async function awaitJob(
+  function runOf(name: string, id: string): object {
+    const path = pathOf("workflows", name, id);
+    return {
+      async get(): Promise<unknown> {
+        const run = await transport.call({ path });
+        return { ...run, result: run.result ?? null };
+      },
+      result: (more?: { signal?: AbortSignal }) =>
+        awaitResult("run", path, more?.signal),
+      async send(
+        message: string,
+        data?: unknown,
+        more?: object,
+      ): Promise<unknown> {
+        return (await submit(
+          pathOf("workflows", name, id, message),
+          data,
+          more,
+        )).sent;
+      },
+    };
+  }
+
+  function submit(
+    path: string,
+    data: unknown,
+    more?: object,
+  ): Promise<Record<string, unknown>> {
+    // In JSON, a field without a value would be left out.
+    const body = { ...more, data: data === undefined ? UNDEFINED : data };
+    return transport.call({ path, body: [body] });
+  }
+
+  async function awaitResult(
+    what: "job" | "run",
     path: string,
     signal?: AbortSignal,
   ): Promise<unknown> {
     for (;;) {
-      const job = await transport.call({
+      const answer = await transport.call({
         path: `${path}${path.includes("?") ? "&" : "?"}wait=5`,
         signal,
       });
-      if (job.state === "done") return resultOf(job);
-      if (job.state === "failed") {
-        throw new Failure(200, "failed", "The job has failed");
+      const { state } = answer;
+      if (state === "done") return resultOf(answer);
+      if (state === "failed" || state === "cancelled") {
+        const why = state === "failed" ? "has failed" : "was cancelled";
+        throw new Failure(200, state, `The ${what} ${why}`);
       }
     }
   }
 
-  // Only the types say whether a name is that of objects, a queue or an event.
+  // Only the types say whether a name is that of objects, a queue, a topic, a workflow or an event.
   return withAll((name) =>
     Object.assign((key: string) => objectOf(name, key), {
       async add(data: unknown, more?: object): Promise<unknown> {
-        // In JSON, a field without a value would be left out.
-        const job = { ...more, data: data === undefined ? UNDEFINED : data };
-        return (await transport.call({
-          path: pathOf("jobs", name),
-          body: [job],
-        })).id;
+        return (await submit(pathOf("jobs", name), data, more)).id;
       },
       async get(id: string): Promise<unknown> {
         const job = await transport.call({ path: pathOf("jobs", name, id) });
         return { ...job, result: job.result ?? null };
       },
       result: async (id: string, more?: { signal?: AbortSignal }) =>
-        await awaitJob(pathOf("jobs", name, id), more?.signal),
+        await awaitResult("job", pathOf("jobs", name, id), more?.signal),
+      async publish(data: unknown, more?: object): Promise<unknown> {
+        return (await submit(pathOf("topics", name), data, more)).position;
+      },
+      read: (more?: ReadOptions) => readTopic(watches, name, more),
+      async start(data: unknown, more?: object): Promise<unknown> {
+        return (await submit(pathOf("workflows", name), data, more)).id;
+      },
+      run: (id: string) => runOf(name, id),
       async emit(data: unknown): Promise<void> {
         await transport.call({
           path: pathOf("events", name),

@@ -4,3 +4,7 @@
 export const OWN_ORIGIN = "devts-origin";
 /** The parameter that repeats a key or an id with slashes, as a proxy may decode and merge those in a path. */
 export const EXACT_KEY = "devts-key";
+/** Begins the name of a watch that reads a topic. Its key says where it begins. */
+export const TOPIC = "topics/";
+/** Begins such a key if a cursor follows. */
+export const AFTER = "after:";

@@ -106,6 +106,101 @@ export interface QueueClient<T, R> {
   result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
 }
 
+/** The options of a message, as in `topic.publish`. */
+export interface MessageOptions {
+  /** Consumers handle the messages of a key in order. */
+  readonly key?: string;
+  /** Id among the user's messages. A later message with this id is dropped. */
+  readonly id?: string;
+}
+
+/** A message of a topic, as its client sees it. */
+export interface MessageView<T> {
+  /** Its place in the topic. */
+  readonly position: number;
+  /** Time at which the topic has stored it, in ms since 1970. */
+  readonly time: number;
+  /** Its key, or an empty string. */
+  readonly key: string;
+  /** Its data. */
+  readonly data: T;
+  /** Resumes after this message: see {@linkcode ReadOptions.after}. */
+  readonly cursor: string;
+}
+
+/** Options of {@linkcode TopicClient.read}. */
+export interface ReadOptions {
+  /**
+   * Where to begin: at the oldest message, the next new one, a position, or a time.
+   *
+   * @default {"end"}
+   */
+  readonly from?: "start" | "end" | number | Date | undefined;
+  /** Continues at the cursor of a message, in place of `from`. */
+  readonly after?: string | undefined;
+  /** Ends the loop: it rejects with the reason of the signal. */
+  readonly signal?: AbortSignal | undefined;
+  /** Gets each change of the connection's status, with its cause. */
+  readonly status?: (status: WatchStatus, error?: RequestError) => void;
+}
+
+/** A topic, as its client sees it. */
+export interface TopicClient<I, T> {
+  /** Publishes a message, and resolves to its position. */
+  publish(data: I, options?: MessageOptions): Promise<number>;
+  /**
+   * Iterates over the messages that the user may see, once and in order, through reconnects. The loop rejects if
+   * the gateway refuses the reader, as with the code `trimmed` after its next messages were deleted.
+   */
+  read(options?: ReadOptions): AsyncIterableIterator<MessageView<T>>;
+}
+
+/** A run of a workflow, as its client sees it. */
+export interface RunView<R> {
+  /** Id of the run. */
+  readonly id: string;
+  /** State of the run. One that is `blocked` continues after a deploy. */
+  readonly state: "running" | "blocked" | "done" | "failed" | "cancelled";
+  /** What the workflow has returned, or `null`. */
+  readonly result: R | null;
+}
+
+/**
+ * Reads a run, and sends to it.
+ *
+ * @typeParam M The data of each listed message.
+ */
+export interface RunClient<R, M> {
+  /** Returns the run. */
+  get(): Promise<RunView<R>>;
+  /** Resolves to its result, however long that takes. Rejects with the code `failed` or `cancelled`. */
+  result(options?: { readonly signal?: AbortSignal }): Promise<R>;
+  /** Sends a message for `step.waitFor`. Resolves to false if the run has ended. */
+  send<N extends keyof M>(
+    name: N,
+    ...rest: undefined extends M[N]
+      ? [data?: M[N], options?: { readonly id?: string }]
+      : [data: M[N], options?: { readonly id?: string }]
+  ): Promise<boolean>;
+}
+
+/** A workflow, as its client sees it. */
+export interface WorkflowClient<I, R, M> {
+  /** Starts a run, unless the user has one with this `id`. Resolves to its whole id. */
+  start(input: I, options?: { readonly id?: string }): Promise<string>;
+  /** Returns the client of a run. */
+  run(id: string): RunClient<R, M>;
+}
+
+/** The data of each message that the route of a workflow lists. */
+export type MessagesOf<Route> = Route extends { messages: infer M } ? {
+    [N in keyof M]: M[N] extends { data: infer S } ? Input<S>
+      : M[N] extends { send(user: never, data: infer T, id: never): unknown }
+        ? [T] extends [never] ? unknown : T
+      : unknown;
+  }
+  : unknown;
+
 /**
  * A value as the client gets it. `toJSON` is applied, so a `Date` becomes a string.
  *
@@ -167,6 +262,30 @@ export type Client<D, X = false> =
       } ? QueueClient<
           Q[N] extends { data: infer S } ? Input<S> : T,
           Result<R, X>
+        >
+        : never;
+    }
+    : unknown)
+  & (D extends { topics: infer P } ? {
+      readonly [N in keyof P]: P[N] extends {
+        topic: {
+          publish(data: infer I): unknown;
+          read(): AsyncIterable<{ data: infer T }>;
+        };
+      } ? TopicClient<P[N] extends { data: infer S } ? Input<S> : I, Json<T, X>>
+        : never;
+    }
+    : unknown)
+  & (D extends { workflows: infer W } ? {
+      readonly [N in keyof W]: W[N] extends {
+        workflow: {
+          start(input: infer I): unknown;
+          result(id: string): Promise<infer R>;
+        };
+      } ? WorkflowClient<
+          W[N] extends { data: infer S } ? Input<S> : I,
+          Result<R, X>,
+          MessagesOf<W[N]>
         >
         : never;
     }

@@ -5,7 +5,13 @@
  */
 import { readEvents } from "./event_stream.ts";
 import { delayAfter, type Failure, isFinal, problemOf } from "./failure.ts";
-import { deliver, type Message, type Subscription } from "./subscription.ts";
+import { TOPIC } from "./names.ts";
+import {
+  deliver,
+  type Message,
+  type Subscription,
+  wantedOf,
+} from "./subscription.ts";
 import { type Lease, Tabs } from "./tabs.ts";
 import type { Transport } from "./transport.ts";
 import type { Watcher, WatchStatus } from "./types.ts";
@@ -21,9 +27,15 @@ const CHECK = 8_000;
 /** Longest time for which a request still carries a watch that has ended, in ms. */
 const LINGER = 5_000;
 
+/** The handler of a watch, or of a reader of a topic. */
+export interface Handler extends Watcher<unknown, unknown> {
+  /** Gets the events in place of `event`, each with its cursor. */
+  message?(value: unknown, cursor: string): void;
+}
+
 /** A watch of this client. */
 interface Entry extends Subscription {
-  readonly handler: Watcher<unknown, unknown>;
+  readonly handler: Handler;
   status?: WatchStatus;
   /** `true` if the handler knows why the watch has this status. */
   hasCause?: boolean;
@@ -65,7 +77,7 @@ export class Watches {
   add(
     name: string,
     key: string,
-    handler: Watcher<unknown, unknown>,
+    handler: Handler,
   ): () => void {
     const entry: Entry = {
       name,
@@ -124,9 +136,7 @@ export class Watches {
       : "stream";
     const hasCursors = mode !== "check" && !this.#omitsCursors &&
       all.some(({ cursor }) => cursor);
-    const body = all.map(({ name, key, cursor }) =>
-      hasCursors && cursor ? [name, key, cursor.join(".")] : [name, key]
-    );
+    const body = all.map((one) => wantedOf(one, hasCursors));
     const request = this.#request = new AbortController();
     const path = `/watch?client=${this.#id}&mode=${mode}`;
     const headers = { accept: "text/event-stream" };
@@ -199,7 +209,11 @@ export class Watches {
     this.#sendIn(delayAfter(failure, ++this.#failures));
   }
 
-  #receive(entry: Entry, [name, value]: Message, isTyped: boolean): void {
+  #receive(
+    entry: Entry,
+    [name, value, ticket]: Message,
+    isTyped: boolean,
+  ): void {
     if (!this.#entries.has(entry)) return;
     if (name === "end") {
       const failure = problemOf(value) ?? this.#transport.failure(value);
@@ -214,6 +228,9 @@ export class Watches {
     }
     const { handler } = entry;
     const decoded = isTyped ? this.#transport.decode(value) : value;
+    if (name === "event" && entry.name.startsWith(TOPIC)) {
+      return handler.message?.(decoded, String(ticket));
+    }
     if (name === "event") return guarded(() => handler.event(decoded));
     if (name === "start") guarded(() => handler.start(decoded));
     entry.failures = 0;

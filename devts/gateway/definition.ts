@@ -6,6 +6,8 @@ import type { StandardSchema } from "@devts/node";
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import type { CallOptions, WatchHandler } from "@devts/node/objects";
 import type { Jobs } from "../jobs/types.ts";
+import type { Topic } from "../topics/types.ts";
+import type { Workflow } from "../workflows/types.ts";
 import { MAX_OWN_ID } from "./input.ts";
 import type { GatewayLimits, GatewayOptions, JobOptions } from "./types.ts";
 
@@ -35,6 +37,26 @@ export interface ListedJobs {
   readonly options: readonly string[];
 }
 
+export interface ListedTopic {
+  readonly topic: Topic<unknown>;
+  readonly publish: Rule | undefined;
+  readonly read: Rule | undefined;
+  readonly data: StandardSchema | undefined;
+}
+
+export interface ListedMessage {
+  readonly send: Rule;
+  readonly data: StandardSchema | undefined;
+}
+
+export interface ListedWorkflow {
+  readonly workflow: Workflow<unknown, unknown>;
+  readonly start: Rule | undefined;
+  readonly get: Rule | undefined;
+  readonly data: StandardSchema | undefined;
+  readonly messages: ReadonlyMap<string, ListedMessage>;
+}
+
 export interface ListedEvent {
   readonly node: { emit: Rule };
   readonly emit: Rule;
@@ -47,10 +69,12 @@ export interface Definition {
   readonly userId: Rule | undefined;
   readonly objects: ReadonlyMap<string, ListedObjects>;
   readonly jobs: ReadonlyMap<string, ListedJobs>;
+  readonly topics: ReadonlyMap<string, ListedTopic>;
+  readonly workflows: ReadonlyMap<string, ListedWorkflow>;
   readonly events: ReadonlyMap<string, ListedEvent>;
   readonly origins: ReadonlySet<string>;
-  /** Without a slash at its end; `undefined` for any. */
-  readonly prefix: string | undefined;
+  /** The prefix, without a slash at its end. If any is allowed, matches the first segment of a route. */
+  readonly start: string | RegExp;
   readonly limits: Required<GatewayLimits>;
   /** Time for which a request for watches is answered, in ms. */
   readonly lease: number;
@@ -92,6 +116,8 @@ export function definitionOf(
       userId: "function?",
       objects: "object?",
       jobs: "object?",
+      topics: "object?",
+      workflows: "object?",
       events: "object?",
       origins: "list?",
       prefix: "string?",
@@ -103,17 +129,38 @@ export function definitionOf(
   const jobs = mapOf("jobs", routes.jobs, listedJobs);
   const events = mapOf("events", routes.events, listedEvent);
   const checked = limitsOf(limits ?? {});
+  const topics = mapOf("topics", routes.topics, listedTopic);
+  const workflows = mapOf("workflows", routes.workflows, listedWorkflow);
   return {
     authorize,
     userId,
     objects,
     jobs,
+    topics,
+    workflows,
     events,
     origins: new Set(Array.from(origins, originOf)),
-    prefix: prefix?.replace(/^\/*/, "/").replace(/\/+$/, ""),
+    start: prefix?.replace(/^\/*/, "/").replace(/\/+$/, "") ??
+      firstSegment({ topics, workflows }),
     limits: checked,
     lease: LEASE * checked.recheck,
   };
+}
+
+/** Matches the first segment of a route. A mount may have the name of a later kind in its path, unless it lists one. */
+function firstSegment(
+  later: Record<string, ReadonlyMap<string, unknown>>,
+): RegExp {
+  const kinds = Object.keys(later).filter((kind) => later[kind]?.size)
+    .concat(
+      "objects",
+      "jobs",
+      "events",
+      "watch",
+      "openapi\\.json",
+      "client\\.js",
+    );
+  return new RegExp(`/(?:${kinds.join("|")})(?:/|$)`);
 }
 
 function listedObjects(path: string, route: unknown): ListedObjects {
@@ -171,6 +218,52 @@ function listedJobs(path: string, route: unknown): ListedJobs {
   }
   // The types of the options describe the rest of it.
   return { jobs: jobs as ListedJobs["jobs"], add, get, data, options: names };
+}
+
+function listedTopic(path: string, route: unknown): ListedTopic {
+  const { topic, ...rules } = fieldsOf(path, route, {
+    topic: "object",
+    publish: "function?",
+    read: "function?",
+    data: "schema?",
+  });
+  if (typeof propertiesOf(topic).cursorAt !== "function") {
+    refuse(`${path}.topic must be the result of node.use(name, topic())`);
+  }
+  // The types of the options describe the rest of it.
+  return { ...rules, topic: topic as ListedTopic["topic"] };
+}
+
+function listedWorkflow(path: string, route: unknown): ListedWorkflow {
+  const { workflow, messages, ...rules } = fieldsOf(path, route, {
+    workflow: "object",
+    start: "function?",
+    get: "function?",
+    data: "schema?",
+    messages: "object?",
+  });
+  const { start, send } = propertiesOf(workflow);
+  if (typeof start !== "function" || typeof send !== "function") {
+    refuse(
+      `${path}.workflow must be the result of node.use(name, workflow(…))`,
+    );
+  }
+  const listed = mapOf(`${path}.messages`, messages, listedMessage);
+  if (listed.size > 0 && !rules.start && !rules.get) {
+    refuse(
+      `${path}.messages need start or get, which say whose runs a user can reach`,
+    );
+  }
+  // The types of the options describe the rest of it.
+  return {
+    ...rules,
+    workflow: workflow as ListedWorkflow["workflow"],
+    messages: listed,
+  };
+}
+
+function listedMessage(path: string, route: unknown): ListedMessage {
+  return fieldsOf(path, route, { send: "function", data: "schema?" });
 }
 
 function listedEvent(path: string, route: unknown): ListedEvent {

@@ -21,6 +21,7 @@ export class EventFeed implements Feed {
   /** Starts with a comment, as web servers send the headers with the first part. */
   #unread = COMMENT;
   #wake: (() => void) | null = null;
+  #emptied: PromiseWithResolvers<void> | null = null;
   #padding: ReturnType<typeof setTimeout> | undefined;
   #hasEnded = false;
 
@@ -58,6 +59,13 @@ export class EventFeed implements Feed {
   /** Drops the unread events. */
   clear(): void {
     this.#unread = "";
+    this.#emptied?.resolve();
+    this.#emptied = null;
+  }
+
+  /** Resolves once the reader has taken the unread events, or the feed has ended. */
+  emptied(): Promise<void> {
+    return (this.#emptied ??= Promise.withResolvers()).promise;
   }
 
   /** Ends the feed after the unread events. `isOverflow` is true if its reader is too slow to wait for. */
@@ -65,6 +73,7 @@ export class EventFeed implements Feed {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     clearTimeout(this.#padding);
+    this.#emptied?.resolve();
     this.#wake?.();
     this.onEnd?.(isOverflow);
   }

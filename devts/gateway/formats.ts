@@ -12,7 +12,8 @@ export interface Format {
   readonly last: string;
   /** `state` is `null` if the client's own is still valid. */
   begin(index: number, state: string | null, ticket: string): string;
-  event(index: number, event: string): string;
+  /** Only the message of a topic has a `cursor`. Other events are counted. */
+  event(index: number, event: string, cursor?: string): string;
   end(index: number, problem: Problem): string;
 }
 
@@ -80,6 +81,16 @@ export function eventSourceFormat(): Format {
   };
 }
 
+/** Returns the form for one reader of a topic. It keeps its cursor at any error, or it would miss messages. */
+export function topicFormat(): Format {
+  return {
+    ...eventSourceFormat(),
+    begin: (_, __, cursor) => message("resume", "null", `id: ${cursor}\n`),
+    event: (_, event, cursor) => message("event", event, `id: ${cursor}\n`),
+    end: (_, problem) => eventSourceEnd(problem, true),
+  };
+}
+
 /** Returns the message that reports a problem to an `EventSource`. Without its cursor, it gets the state next time. */
 export function eventSourceEnd(problem: Problem, keepsCursor: boolean): string {
   return message(
@@ -102,5 +113,7 @@ export function typedFormat(lease: object): Format {
         state === null ? "resume" : "start",
         `[${index},${state ?? "null"},"${ticket}"]`,
       ),
+    event: (index, event, cursor) =>
+      message("event", `[${index},${event}${cursor ? `,"${cursor}"` : ""}]`),
   };
 }

@@ -15,10 +15,6 @@ export const MAX_OWN_ID = 128;
 /** Maximum length of a refusal by a schema, in characters. */
 const MAX_ISSUES = 400;
 
-/** The first segment of a route. */
-const ROUTE =
-  /\/(?:objects|jobs|events|watch|openapi\.json|client\.js)(?:\/|$)/;
-
 /** The target of a request. */
 export interface Target {
   /** The path in front of the route. */
@@ -28,13 +24,13 @@ export interface Target {
   readonly query: string;
 }
 
-/** Splits a path with a query. `prefix` is `undefined` if any is allowed. */
-export function targetOf(target: string, prefix: string | undefined): Target {
+/** Splits a path with a query. `prefix` is the path in front of the routes, or matches their first segment. */
+export function targetOf(target: string, prefix: string | RegExp): Target {
   const end = target.indexOf("?");
   const path = end < 0 ? target : target.slice(0, end);
   const query = end < 0 ? "" : target.slice(end + 1);
-  const start = prefix === undefined
-    ? path.search(ROUTE)
+  const start = typeof prefix !== "string"
+    ? path.search(prefix)
     : path.startsWith(`${prefix}/`)
     ? prefix.length
     : -1;
@@ -55,7 +51,11 @@ export function targetOf(target: string, prefix: string | undefined): Target {
 function restoreKey(segments: string[], key: string): void {
   const merged = (text: string): string =>
     text.split("/").filter(Boolean).join("/");
-  const count = segments.length - (segments[0] === "objects" ? 3 : 2);
+  // The name of a method follows the key of an object, and that of a message may follow the id of a run.
+  const hasLast = segments[0] === "objects" ||
+    segments[0] === "workflows" &&
+      merged(segments.slice(2).join("/")) !== merged(key);
+  const count = segments.length - (hasLast ? 3 : 2);
   if (
     count >= 0 &&
     merged(segments.splice(2, count, key).join("/")) === merged(key)

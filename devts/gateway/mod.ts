@@ -1,6 +1,6 @@
 /**
- * Lets browsers and programs in any language call objects, watch them, add jobs and emit events, over HTTP
- * and JSON.
+ * Lets browsers and programs in any language use objects, queues, topics, workflows and events, over HTTP and
+ * JSON.
  *
  * @module
  */
@@ -21,10 +21,12 @@ import {
   responseOf,
   WebIncoming,
 } from "./http.ts";
-import { targetOf } from "./input.ts";
+import { type Target, targetOf } from "./input.ts";
 import { NodeIncoming, NodeOutgoing } from "./node_http.ts";
-import { UserRequest } from "./routes.ts";
+import { UserRequest } from "./request.ts";
+import { route } from "./routes.ts";
 import type { Shared } from "./shared.ts";
+import { TopicReaders } from "./topic_tail.ts";
 import { Turns } from "./turns.ts";
 import type { Gateway, GatewayCounters, GatewayOptions } from "./types.ts";
 import { callerOf } from "./users.ts";
@@ -41,7 +43,7 @@ const CLIENT: Answer = {
 };
 
 /**
- * Returns a handler of requests for the listed objects, queues and events. Nothing else can be reached.
+ * Returns a handler of requests for the listed objects, queues, topics, workflows and events. Nothing else can be reached.
  *
  * @example
  * ```ts
@@ -73,8 +75,8 @@ const CLIENT: Answer = {
  *
  * @throws {TypeError} If an option is unknown or malformed.
  */
-export function gateway<U, C, S, Q, D>(
-  options: GatewayOptions<U, C, S, Q> & D,
+export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
+  options: GatewayOptions<U, C, S, Q, T, W> & D,
 ): Gateway<D> {
   const definition = definitionOf(options);
   const { rateLimit, onError } = options;
@@ -86,6 +88,14 @@ export function gateway<U, C, S, Q, D>(
     problems,
     streams: new Map(),
     handovers: new Handovers(definition.lease),
+    readers: new Map(
+      Array.from(
+        definition.topics,
+        (
+          [name, { topic }],
+        ) => [name, new TopicReaders(topic, definition.limits.buffer)],
+      ),
+    ),
     turns: new Turns(),
     running: new Map(),
   };
@@ -95,9 +105,9 @@ export function gateway<U, C, S, Q, D>(
   async function answer(incoming: Incoming): Promise<Answer> {
     requests++;
     const origin = listedOrigin(incoming, definition.origins);
-    let isForWatch = false;
+    let watched: Target | null = null;
     try {
-      const target = targetOf(incoming.target, definition.prefix);
+      const target = targetOf(incoming.target, definition.start);
       // The script is public, and a request for a module has an Origin but no header of the client to confirm it.
       if (target.segments[0] === "client.js" && incoming.method === "GET") {
         return withOrigin(CLIENT, origin);
@@ -112,18 +122,19 @@ export function gateway<U, C, S, Q, D>(
       if (target.segments.length === 0) {
         throw new Refusal(404, "There is no such route");
       }
-      isForWatch = isWatch(target);
+      const isForWatch = isWatch(target);
+      if (isForWatch) watched = target;
       const user = await definition.authorize(incoming.request(), context);
       const caller = callerOf(definition, user);
       quotas.takeRequest(caller, isForWatch);
       const taken = !isForWatch && await rateLimit?.take(caller.id);
       if (taken && !taken.isAllowed) throw rateLimited(taken.retryAfter);
       const request = new UserRequest(shared, incoming, caller);
-      return withOrigin(await request.answer(target), origin);
+      return withOrigin(await route(request, target), origin);
     } catch (error) {
       const problem = problems.of(error);
       const refusal =
-        isForWatch && failedWatchAnswer(incoming, problem, error) ||
+        watched && failedWatchAnswer(incoming, watched, problem, error) ||
         jsonFor(incoming, { error: problem }, problem.status);
       const headers = error instanceof Refusal ? error.headers : {};
       return withOrigin(withHeaders(refusal, headers), origin);

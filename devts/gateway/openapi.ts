@@ -34,6 +34,27 @@ const LAST_EVENT_ID = {
     "Continues after the event with this id. Events have ids with Accept: text/event-stream.",
   schema: STRING,
 };
+const MESSAGES = {
+  ...EVENTS,
+  description:
+    "Server-sent events: event with { position, time, key, data }, resume and end. The answer ends after some seconds: ask again with the last id.",
+};
+const READ_PARAMETERS = [
+  {
+    name: "from",
+    in: "query",
+    description:
+      "start, end (the default), a position, or a time with its zone.",
+    schema: STRING,
+  },
+  {
+    name: "after",
+    in: "query",
+    description: "The same as Last-Event-ID.",
+    schema: STRING,
+  },
+  { ...LAST_EVENT_ID, description: "Continues after the event with this id." },
+];
 const WATCH_PARAMETERS = [
   {
     name: "client",
@@ -43,6 +64,16 @@ const WATCH_PARAMETERS = [
   },
   { name: "mode", in: "query", schema: { enum: MODES } },
 ];
+const WAIT = {
+  name: "wait",
+  in: "query",
+  schema: { type: "number", minimum: 0, maximum: MAX_JOB_WAIT },
+};
+const RUN = objectOf({
+  id: STRING,
+  state: { enum: ["running", "blocked", "done", "failed", "cancelled"] },
+  result: {},
+});
 const JOB = objectOf({
   id: STRING,
   state: { enum: ["waiting", "running", "done", "failed"] },
@@ -52,13 +83,34 @@ const JOB = objectOf({
   attempts: { type: "integer" },
 });
 
+type Paths = Record<string, object>;
+
 /** Returns the description of a gateway under a path. */
-export function openApiOf(
-  { objects, jobs, events }: Definition,
-  prefix: string,
-): object {
+export function openApiOf(definition: Definition, prefix: string): object {
   const schemas = new Schemas();
-  const paths: Record<string, object> = {};
+  const paths: Paths = {};
+  for (
+    const pathsOf of [
+      objectPaths,
+      jobPaths,
+      topicPaths,
+      workflowPaths,
+      eventPaths,
+    ]
+  ) {
+    Object.assign(paths, pathsOf(definition, schemas));
+  }
+  return {
+    openapi: "3.1.0",
+    info: { title: "devts gateway", version: "1" },
+    servers: [{ url: prefix || "/" }],
+    paths,
+    components: { schemas: schemas.components },
+  };
+}
+
+function objectPaths({ objects }: Definition, schemas: Schemas): Paths {
+  const paths: Paths = {};
   const key = [inPath("key", { ...STRING, minLength: 1, maxLength: MAX_KEY })];
   for (const [name, { methods, watch }] of objects) {
     const base = `/objects/${encodeURIComponent(name)}/{key}`;
@@ -83,6 +135,11 @@ export function openApiOf(
       post: operation("watch", WATCH_PARAMETERS, { 200: EVENTS }, pairs),
     };
   }
+  return paths;
+}
+
+function jobPaths({ jobs }: Definition, schemas: Schemas): Paths {
+  const paths: Paths = {};
   for (const [name, { add, get, data, options }] of jobs) {
     const base = `/jobs/${encodeURIComponent(name)}`;
     const fields = Object.entries(JOB_OPTIONS)
@@ -97,27 +154,85 @@ export function openApiOf(
           `${name}.add`,
           [IDEMPOTENCY_KEY],
           { 200: answerOf("The job is stored.", objectOf({ id: STRING })) },
-          {
-            type: "object",
-            properties,
-            required: ["data"],
-            additionalProperties: false,
-          },
+          submissionOf(properties),
         ),
       };
     }
     if (!add && !get) continue;
-    const wait = {
-      name: "wait",
-      in: "query",
-      schema: { type: "number", minimum: 0, maximum: MAX_JOB_WAIT },
-    };
     paths[`${base}/{id}`] = {
-      get: operation(`${name}.get`, [inPath("id", STRING), wait], {
+      get: operation(`${name}.get`, [inPath("id", STRING), WAIT], {
         200: answerOf("The job, after waiting up to `wait` seconds.", JOB),
       }),
     };
   }
+  return paths;
+}
+
+function topicPaths({ topics }: Definition, schemas: Schemas): Paths {
+  const paths: Paths = {};
+  for (const [name, { publish, read, data }] of topics) {
+    const base = `/topics/${encodeURIComponent(name)}`;
+    if (publish) {
+      const stored = objectOf({ position: { type: "integer" } });
+      paths[base] = {
+        post: operation(
+          `${name}.publish`,
+          [IDEMPOTENCY_KEY],
+          { 200: answerOf("The message is stored.", stored) },
+          submissionOf({
+            data: schemas.describe(data),
+            key: STRING,
+            id: JOB_OPTIONS.id,
+          }),
+        ),
+      };
+    }
+    if (!read) continue;
+    paths[`${base}/events`] = {
+      get: operation(`${name}.read`, READ_PARAMETERS, { 200: MESSAGES }),
+    };
+  }
+  return paths;
+}
+
+function workflowPaths({ workflows }: Definition, schemas: Schemas): Paths {
+  const paths: Paths = {};
+  const { id } = JOB_OPTIONS;
+  for (const [name, { start, get, data, messages }] of workflows) {
+    const base = `/workflows/${encodeURIComponent(name)}`;
+    if (start) {
+      paths[base] = {
+        post: operation(`${name}.start`, [IDEMPOTENCY_KEY], {
+          200: answerOf("The run has started.", objectOf({ id: STRING })),
+        }, submissionOf({ data: schemas.describe(data), id })),
+      };
+    }
+    if (!start && !get) continue;
+    paths[`${base}/{id}`] = {
+      get: operation(`${name}.run`, [inPath("id", STRING), WAIT], {
+        200: answerOf("The run, after waiting up to `wait` seconds.", RUN),
+      }),
+    };
+    const sent = answerOf(
+      "The message is stored, unless the run has ended.",
+      objectOf({ sent: { type: "boolean" } }),
+    );
+    for (const [message, route] of messages) {
+      paths[`${base}/{id}/${encodeURIComponent(message)}`] = {
+        post: operation(
+          `${name}.send.${message}`,
+          [inPath("id", STRING), IDEMPOTENCY_KEY],
+          { 200: sent },
+          submissionOf({ data: schemas.describe(route.data), id }),
+        ),
+      };
+    }
+  }
+  return paths;
+}
+
+function eventPaths({ events }: Definition, schemas: Schemas): Paths {
+  const paths: Paths = {};
   for (const [name, { data }] of events) {
     const sent = { 202: answerOf("The event is sent.", objectOf({})) };
     paths[`/events/${encodeURIComponent(name)}`] = {
@@ -130,13 +245,7 @@ export function openApiOf(
       ),
     };
   }
-  return {
-    openapi: "3.1.0",
-    info: { title: "devts gateway", version: "1" },
-    servers: [{ url: prefix || "/" }],
-    paths,
-    components: { schemas: schemas.components },
-  };
+  return paths;
 }
 
 function operation(
@@ -255,6 +364,15 @@ function answerOf(description: string, schema: object): object {
 
 function jsonOf(schema: object): object {
   return { "application/json": { schema } };
+}
+
+function submissionOf(properties: object): object {
+  return {
+    type: "object",
+    properties,
+    required: ["data"],
+    additionalProperties: false,
+  };
 }
 
 function objectOf(properties: object): object {

@@ -4,6 +4,8 @@ import { propertiesOf } from "@devts/node/internal";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { z } from "zod";
 import { jobs } from "../jobs/mod.ts";
+import { topic } from "../topics/mod.ts";
+import { workflow } from "../workflows/mod.ts";
 import { startApp } from "./_app.ts";
 import { gateway } from "./mod.ts";
 
@@ -33,6 +35,25 @@ Deno.test("openapi.json allows exactly the bodies that the gateway takes, and de
       },
     },
     jobs: { mails: { jobs: mails, data: z.string(), add: () => true } },
+    topics: {
+      orders: {
+        topic: app.node.use("orders", topic<string>()),
+        data: z.string(),
+        publish: () => true,
+        read: () => true,
+      },
+    },
+    workflows: {
+      moves: {
+        workflow: app.node.use(
+          "moves",
+          workflow((step, _: string) => step.waitFor("to")),
+        ),
+        data: z.string(),
+        start: () => true,
+        messages: { to: { data: Address, send: () => true } },
+      },
+    },
     events: { moved: { node: app.node, data: Address, emit: () => true } },
   });
   const description = await (await api(new Request("http://a/openapi.json")))
@@ -124,6 +145,14 @@ Deno.test("openapi.json allows exactly the bodies that the gateway takes, and de
     await check("/jobs/mails/{id}", 200, undefined, `${id}?wait=${wait}`);
   }
   await check("/jobs/mails/{id}", 404);
+  await check("/topics/orders", 200, { data: "", key: "a", id: "a" });
+  await check("/topics/orders", 400, { data: "", delay: 1 });
+  await check("/topics/orders/events", 200);
+  await check("/workflows/moves", 400, { data: "", key: "a" });
+  const run = propertiesOf(await check("/workflows/moves", 200, { data: "" }));
+  await check("/workflows/moves/{id}/to", 400, { data: 1 }, `${run.id}`);
+  await check("/workflows/moves/{id}/to", 200, { data: leaf.to }, `${run.id}`);
+  await check("/workflows/moves/{id}", 200, undefined, `${run.id}?wait=30`);
   await check("/events/moved", 202, leaf.to);
   await check("/events/moved", 400, {});
   assertEquals([...unused], []);

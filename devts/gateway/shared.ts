@@ -2,6 +2,7 @@ import type { Quotas } from "./access.ts";
 import type { Definition } from "./definition.ts";
 import type { Problems } from "./errors.ts";
 import type { Handovers } from "./handovers.ts";
+import type { TopicReaders } from "./topic_tail.ts";
 import type { Turns } from "./turns.ts";
 
 /** An open answer with watches. */
@@ -17,6 +18,8 @@ export interface Shared {
   readonly problems: Problems;
   /** The open answers with watches. Those of the typed client are under the user and the client's id. */
   readonly streams: Map<string | symbol, OpenStream>;
+  /** The readers of each listed topic, by its name. */
+  readonly readers: ReadonlyMap<string, TopicReaders>;
   readonly turns: Turns;
   readonly handovers: Handovers;
   /** The results of the listed methods that run, by object and idempotency key. */

@@ -1,6 +1,6 @@
 /** Public types of `gateway()`. */
 import type { StandardSchema } from "@devts/node";
-import type { JobOptions } from "../client/types.ts";
+import type { JobOptions, MessageOptions } from "../client/types.ts";
 import type { RateLimit } from "../rate_limit/mod.ts";
 
 /** The verdict of a rule. Only `true` allows. */
@@ -45,7 +45,7 @@ export interface ObjectsRoute<S, U> {
   >;
 }
 
-export type { JobOptions };
+export type { JobOptions, MessageOptions };
 
 /** The type of the data of a queue. */
 export type DataOf<Q> = Q extends { add(data: infer T): unknown } ? T : never;
@@ -66,6 +66,56 @@ export interface JobsRoute<Q, U> {
    * @default {["id", "delay", "priority", "key"]}
    */
   readonly options?: readonly (keyof JobOptions)[];
+}
+
+/** The type of the messages of a topic. */
+export type MessageOf<T> = T extends { read(): AsyncIterable<infer M> } ? M
+  : never;
+
+/** The type of the data that a topic takes. */
+export type InputOf<T> = T extends { publish(data: infer I): unknown } ? I
+  : never;
+
+/** A topic that clients can reach. */
+export interface TopicRoute<T, U> {
+  /** The result of `node.use(name, topic())`. */
+  readonly topic: T;
+  /** Decides who may publish a message. Without it, nobody may. Without `data`, it gets unchecked data. */
+  readonly publish?: (
+    user: U,
+    data: InputOf<T>,
+    options: MessageOptions,
+  ) => Verdict;
+  /** Decides for each message whether a user may see it. Readers skip the others. Without it, nobody may read. */
+  readonly read?: (user: U, message: MessageOf<T>) => Verdict;
+  /** A Standard Schema for the data. */
+  readonly data?: StandardSchema<unknown, InputOf<T>>;
+}
+
+/** The type of the input of a workflow. */
+export type RunInputOf<W> = W extends { start(input: infer I): unknown } ? I
+  : never;
+
+/** A message that clients can send to the runs that they can reach. */
+export interface MessageRoute<U> {
+  /** Decides who may send it to the run with this id. Without `data`, the data is unchecked. */
+  readonly send: (user: U, data: never, id: string) => Verdict;
+  /** A Standard Schema for the data. */
+  readonly data?: StandardSchema;
+}
+
+/** A workflow that clients can reach. */
+export interface WorkflowRoute<W, U> {
+  /** The result of `node.use(name, workflow(…))`. */
+  readonly workflow: W;
+  /** Decides who may start a run. Without it, nobody may. Without `data`, the input is unchecked. */
+  readonly start?: (user: U, input: RunInputOf<W>) => Verdict;
+  /** Decides who may reach a run that another user, or the application, has started. */
+  readonly get?: (user: U, id: string) => Verdict;
+  /** A Standard Schema for the input. */
+  readonly data?: StandardSchema<unknown, RunInputOf<W>>;
+  /** The messages that clients can send, by their name in `step.waitFor`. */
+  readonly messages?: Readonly<Record<string, MessageRoute<U>>>;
 }
 
 /** An event that clients can emit. */
@@ -93,7 +143,7 @@ export interface GatewayLimits {
    */
   readonly requests?: number;
   /**
-   * Maximum number of a user's watches, including waits for jobs.
+   * Maximum number of a user's watches, including readers of topics and waits for results.
    *
    * @default {100}
    */
@@ -126,8 +176,10 @@ export interface GatewayLimits {
  * @typeParam C The context that the web server passes beside the request.
  * @typeParam S The objects, by name.
  * @typeParam Q The queues, by name.
+ * @typeParam T The topics, by name.
+ * @typeParam W The workflows, by name.
  */
-export interface GatewayOptions<U, C, S, Q> {
+export interface GatewayOptions<U, C, S, Q, T = unknown, W = unknown> {
   /**
    * Returns the user of a request, or `null` to refuse it. It must not read the body. `context` is the second
    * argument of the handler, or with {@linkcode Gateway.node} the framework's request.
@@ -148,6 +200,12 @@ export interface GatewayOptions<U, C, S, Q> {
   };
   /** The queues that clients can reach, by their name in URLs. */
   readonly jobs?: { readonly [N in keyof Q]: JobsRoute<Q[N], NoInfer<U>> };
+  /** The topics that clients can reach, by their name in URLs. */
+  readonly topics?: { readonly [N in keyof T]: TopicRoute<T[N], NoInfer<U>> };
+  /** The workflows that clients can reach, by their name in URLs. */
+  readonly workflows?: {
+    readonly [N in keyof W]: WorkflowRoute<W[N], NoInfer<U>>;
+  };
   /** The events that clients can emit, by their name. */
   readonly events?: Readonly<Record<string, EventRoute<NoInfer<U>>>>;
   /** Other origins whose pages may use the gateway, such as `https://app.example.com`. */
@@ -155,7 +213,7 @@ export interface GatewayOptions<U, C, S, Q> {
   /**
    * The path in front of the routes.
    *
-   * @default {any path without a segment `objects`, `jobs`, `events` or `watch`}
+   * @default {any path without a segment `objects`, `jobs`, `events` or `watch`, nor `topics` or `workflows` if some are listed}
    */
   readonly prefix?: string;
   /** Limits on each server. */

@@ -30,6 +30,13 @@ export function callerOf({ userId }: Definition, user: unknown): Caller {
   );
 }
 
+/** Returns a text that only equal users have. It is random if JSON would hide a part of the user. */
+export function wholeUser({ user }: Caller): string {
+  const isPlain = typeof user !== "bigint" &&
+    identifyingParts(user, MAX_DEPTH) !== null;
+  return isPlain ? JSON.stringify(user) : crypto.randomUUID();
+}
+
 /** Counts the strings, numbers and booleans in the JSON of a value. Returns `null` if JSON would hide a part. */
 function identifyingParts(value: unknown, levels: number): number | null {
   if (typeof value === "string") {

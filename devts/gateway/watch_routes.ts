@@ -1,5 +1,6 @@
-/** The two routes for watches: reads what a client asks for, and picks the form in which it is answered. */
+/** The routes for watches, and for readers of topics: reads what a client asks for, and picks the form in which it is answered. */
 import { watchSourceOf } from "@devts/node/objects/internal";
+import { AFTER, TOPIC } from "../client/names.ts";
 import { type Caller, digestOf } from "./access.ts";
 import { parseBody } from "./body.ts";
 import { cursorOf } from "./cursors.ts";
@@ -11,6 +12,7 @@ import {
   indexedFormat,
   plainFormat,
   retriable,
+  topicFormat,
   typedFormat,
 } from "./formats.ts";
 import { type Answer, type Incoming, json, shuttingDown } from "./http.ts";
@@ -22,6 +24,7 @@ import {
   type Wanted,
   WatchStream,
 } from "./watch_stream.ts";
+import { wholeUser } from "./users.ts";
 
 export const MODES: readonly Mode[] = ["stream", "poll", "check"];
 /** Maximum length of the id of a client, in characters. */
@@ -36,8 +39,9 @@ const MAX_CURSORS = 2 ** 22;
 
 /** Returns true if a request is for watches. */
 export function isWatch({ segments }: Target): boolean {
-  const [kind, , , method] = segments;
-  return kind === "watch" || kind === "objects" && method === "events";
+  const [kind, , key, method] = segments;
+  return kind === "watch" || kind === "objects" && method === "events" ||
+    kind === "topics" && key === "events";
 }
 
 /** Answers `GET /objects/NAME/KEY/events`. */
@@ -62,6 +66,31 @@ export async function watchOne(
     key,
     cursor: cursorOf(incoming.header("last-event-id")),
   });
+  return await opened(stream);
+}
+
+/** Answers `GET /topics/NAME/events`. */
+export async function readTopic(
+  shared: Shared,
+  incoming: Incoming,
+  caller: Caller,
+  name: string,
+  query: string,
+): Promise<Answer> {
+  checkAge(shared, incoming);
+  if (shared.readers.get(name)?.isClosed) throw shuttingDown();
+  const parameters = new URLSearchParams(query);
+  // An `EventSource` repeats its URL, and cannot set the header of its first request.
+  const after = incoming.header("last-event-id") || parameters.get("after");
+  const key = after ? AFTER + after : parameters.get("from") ?? "end";
+  const options = { format: topicFormat(), mode: "stream" } as const;
+  const stream = new WatchStream(shared, incoming, caller, options);
+  stream.add(0, { name, key, cursor: null, isTopic: true });
+  return await opened(stream);
+}
+
+/** Returns the answer of a stream with one watch, or throws its refusal. */
+async function opened(stream: WatchStream): Promise<Answer> {
   const refusal = await stream.outcome(FIRST_STATE);
   if (refusal) throw refusal.error;
   return stream.open();
@@ -95,7 +124,14 @@ export async function watchAll(
   const all = wantedIn(
     parseBody(await incoming.body(body + room)),
     client !== null,
-  );
+  ).map((wanted): Wanted => {
+    const { name } = wanted;
+    const isTopic = client !== null && name.startsWith(TOPIC) &&
+      !shared.definition.objects.has(name);
+    return isTopic
+      ? { ...wanted, name: name.slice(TOPIC.length), isTopic }
+      : wanted;
+  });
   const tooMany = (): Refusal =>
     new Refusal(
       400,
@@ -104,7 +140,8 @@ export async function watchAll(
     );
   // With a few too many, the others go on.
   if (all.length > 2 * watchesPerUser) throw tooMany();
-  const isClosed = ({ name }: Wanted): boolean => {
+  const isClosed = ({ name, isTopic }: Wanted): boolean => {
+    if (isTopic) return shared.readers.get(name)?.isClosed === true;
     const route = shared.definition.objects.get(name);
     return route?.watch !== undefined &&
       watchSourceOf(route.objects)?.signal.aborted === true;
@@ -115,6 +152,10 @@ export async function watchAll(
   }
   checkAge(shared, incoming);
   const user = digestOf(caller, "tabs");
+  // What a reader gets depends on all of its user, such as a tenant that each tab chooses.
+  const tabs = all.some(({ isTopic }) => isTopic)
+    ? digestOf(caller, wholeUser(caller))
+    : user;
   const watches = Math.min(watchesPerUser, Number.MAX_SAFE_INTEGER);
   const stream = new WatchStream(
     shared,
@@ -123,7 +164,12 @@ export async function watchAll(
     client === null
       ? { format: indexedFormat(), mode, reader: digestOf(caller, all) }
       : {
-        format: typedFormat({ user, duration: lease, limit: recheck, watches }),
+        format: typedFormat({
+          user: tabs,
+          duration: lease,
+          limit: recheck,
+          watches,
+        }),
         mode,
         id: `${user} ${client}`,
       },
@@ -142,6 +188,7 @@ export async function watchAll(
  */
 export function failedWatchAnswer(
   incoming: Incoming,
+  { segments: [kind] }: Target,
   problem: Problem,
   cause: unknown,
 ): Answer | null {
@@ -156,7 +203,10 @@ export function failedWatchAnswer(
   if (incoming.method !== "GET" || !isEventSource(incoming)) return null;
   const isFinal = problem.status < 500 && problem.status !== 408 &&
     problem.status !== 429;
-  if (isFinal && !incoming.header("last-event-id")) return null;
+  // Without its cursor, the reader of a topic would begin again, and miss messages.
+  if (isFinal && (kind === "topics" || !incoming.header("last-event-id"))) {
+    return null;
+  }
   return {
     status: 200,
     headers: FEED_HEADERS,

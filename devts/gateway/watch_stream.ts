@@ -13,6 +13,7 @@ import type { Answer, Incoming } from "./http.ts";
 import { checkKey } from "./input.ts";
 import type { OpenStream, Shared } from "./shared.ts";
 import type { Texts } from "./texts.ts";
+import { startOf, TopicFollower } from "./topic_follower.ts";
 import { callerOf } from "./users.ts";
 
 /** Interval of heartbeats, in ms. `Bun.serve` closes connections that are idle for 10 s. */
@@ -41,7 +42,9 @@ export interface StreamOptions {
 /** A watch that a client asks for. */
 export interface Wanted {
   readonly name: string;
+  /** The key of an object, or where the reader of a topic begins. */
   readonly key: string;
+  readonly isTopic?: boolean;
   readonly cursor: Cursor | null;
 }
 
@@ -50,7 +53,7 @@ interface Watch {
   readonly key: string;
   rule?: Rule;
   /** It has one while it counts for the limits. */
-  follower?: Follower;
+  follower?: Follower | TopicFollower;
   hasBegun: boolean;
   /** Length of its last state and missed events, for which the buffer has extra room. */
   extra: number;
@@ -116,7 +119,10 @@ export class WatchStream implements OpenStream {
   add(index: number, wanted: Wanted): void {
     const watch: Watch = { index, key: wanted.key, hasBegun: false, extra: 0 };
     this.#watches.add(watch);
-    this.#follow(watch, wanted).catch((error) => this.#end(watch, error));
+    const followed = wanted.isTopic
+      ? this.#read(watch, wanted)
+      : this.#follow(watch, wanted);
+    followed.catch((error) => this.#end(watch, error));
   }
 
   /** Reports to the client why a watch has ended, or was not added. */
@@ -169,7 +175,10 @@ export class WatchStream implements OpenStream {
 
   /** Ends the answer. The client continues with its next request. */
   close(isOverflow = false): void {
-    for (const watch of this.#watches) this.#remove(watch);
+    for (const watch of this.#watches) {
+      if (!isOverflow) reportProgress(watch);
+      this.#remove(watch);
+    }
     for (const timer of this.#timers) clearTimeout(timer);
     clearInterval(this.#heartbeat);
     const { streams } = this.#shared;
@@ -211,6 +220,35 @@ export class WatchStream implements OpenStream {
     }
   }
 
+  async #read(watch: Watch, { name, key }: Wanted): Promise<void> {
+    const { definition, quotas } = this.#shared;
+    const rule = definition.topics.get(name)?.read;
+    const readers = this.#shared.readers.get(name);
+    if (!rule || !readers) throw new Refusal(404, "There is no such topic");
+    const start = startOf(key);
+    // The other watches of the request are added first.
+    await Promise.resolve();
+    if (!this.#watches.has(watch)) return;
+    if (this.#mode === "check") return this.#finish(watch);
+    quotas.takeWatch(this.#caller);
+    const feed = this.#feed;
+    watch.follower = new TopicFollower(
+      readers,
+      start,
+      (message) => rule(this.#caller.user, message),
+      {
+        begin: (cursor) => this.#begin(watch, null, cursor, []),
+        message: (texts, cursor) => this.#send(watch, texts, cursor),
+        skipped: (cursor) =>
+          feed.add(this.#format.begin(watch.index, null, cursor)),
+        // A topic keeps its messages, so it waits for a slow reader. The other half is for the events of objects.
+        room: () =>
+          feed.length > definition.limits.buffer / 2 ? feed.emptied() : null,
+        failed: (error) => this.#end(watch, error),
+      },
+    );
+  }
+
   #begin(
     watch: Watch,
     state: Texts | null,
@@ -240,12 +278,14 @@ export class WatchStream implements OpenStream {
     if (this.#hasLapsed) this.#conclude(watch);
   }
 
-  #send(watch: Watch, event: Texts): void {
+  #send(watch: Watch, event: Texts, cursor?: string): void {
     // The timer is late after a stall.
     if (performance.now() > this.#leaseEnd) return this.#lapse();
     if (this.#feed.length > this.#room) return this.#overflow();
     try {
-      this.#feed.add(this.#format.event(watch.index, this.#textOf(event)));
+      this.#feed.add(
+        this.#format.event(watch.index, this.#textOf(event), cursor),
+      );
     } catch (error) {
       return this.#end(watch, error);
     }
@@ -277,11 +317,16 @@ export class WatchStream implements OpenStream {
 
   /** Ends a watch. For a reader without cursors, it ends at a state, from which the next request continues. */
   #conclude(watch: Watch): void {
-    if (this.#reader === undefined || performance.now() > this.#leaseEnd) {
+    const { follower } = watch;
+    if (
+      this.#reader === undefined || performance.now() > this.#leaseEnd ||
+      !(follower instanceof Follower)
+    ) {
+      reportProgress(watch);
       return this.#finish(watch);
     }
     try {
-      watch.follower?.handOver((handover) => {
+      follower.handOver((handover) => {
         const id = this.#handoverId(watch);
         if (handover) {
           this.#shared.handovers.keep(id, handover, performance.now());
@@ -346,4 +391,8 @@ export class WatchStream implements OpenStream {
       this.#timers.push(setTimeout(callback, Math.max(0, delay)));
     }
   }
+}
+
+function reportProgress({ follower }: Watch): void {
+  if (follower instanceof TopicFollower) follower.reportProgress();
 }

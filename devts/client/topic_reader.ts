@@ -1,0 +1,87 @@
+/** Reads a topic as a watch, at the pace of the application's loop. */
+import { AFTER, TOPIC } from "./names.ts";
+import type { ReadOptions } from "./types.ts";
+import { fieldsOf } from "./values.ts";
+import type { Watches } from "./watches.ts";
+
+/** Number of unread messages at which the watch stops. It continues once the loop has read them. */
+const MAX_UNREAD = 10_000;
+
+/** Returns the messages of a topic. Leaving the loop ends the watch, also while it waits. */
+export function readTopic(
+  watches: Watches,
+  name: string,
+  { from, after, signal, status }: ReadOptions = {},
+): AsyncIterableIterator<unknown> {
+  if (from !== undefined && after !== undefined) {
+    throw new TypeError(
+      "Cannot read a topic: pass `from` or `after`, not both",
+    );
+  }
+  let start = after !== undefined
+    ? AFTER + after
+    : from instanceof Date
+    ? from.toISOString()
+    : `${from ?? "end"}`;
+  let unread: unknown[] = [];
+  let stop: (() => void) | null = null;
+  let failure: unknown;
+  let hasReturned = false;
+  let wake = (): void => {};
+
+  const pause = (): void => {
+    stop?.();
+    stop = null;
+    wake();
+  };
+  const watch = (): () => void =>
+    watches.add(TOPIC + name, start, {
+      start() {},
+      event() {},
+      message(value, cursor) {
+        start = AFTER + cursor;
+        if (unread.push({ ...fieldsOf(value), cursor }) >= MAX_UNREAD) pause();
+        else wake();
+      },
+      status(now, error) {
+        if (now === "closed") failure = error;
+        wake();
+        status?.(now, error);
+      },
+    });
+
+  async function* read(): AsyncGenerator<unknown> {
+    signal?.addEventListener("abort", pause);
+    try {
+      while (!hasReturned) {
+        signal?.throwIfAborted();
+        const messages = unread;
+        unread = [];
+        for (const message of messages) {
+          signal?.throwIfAborted();
+          yield message;
+        }
+        if (messages.length > 0) continue;
+        if (failure) throw failure;
+        stop ??= watch();
+        await new Promise<void>((resolve) => wake = resolve);
+      }
+    } finally {
+      signal?.removeEventListener("abort", pause);
+      pause();
+    }
+  }
+
+  const messages = read();
+  return {
+    next: () => messages.next(),
+    return() {
+      hasReturned = true;
+      pause();
+      return messages.return(undefined);
+    },
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
+}

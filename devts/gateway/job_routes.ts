@@ -1,0 +1,47 @@
+/** The routes that add a job, and read it. */
+import { checkJob } from "../jobs/options.ts";
+import { demand } from "./access.ts";
+import type { ListedJobs } from "./definition.ts";
+import { Refusal } from "./errors.ts";
+import type { Answer } from "./http.ts";
+import { listed, type UserRequest, waitOf } from "./request.ts";
+
+/** Answers `POST /jobs/NAME`. */
+export async function addJob(
+  request: UserRequest,
+  route: ListedJobs,
+): Promise<Answer> {
+  listed(route.add);
+  request.expect("POST");
+  const { data, options, id = request.ownId() } = await request.submission(
+    route.data,
+    route.options,
+    (options) => checkJob("Cannot add the job: ", options),
+  );
+  await demand("add this job", route.add, request.caller.user, data, options);
+  return request.json({
+    id: await request.passOn(() => route.jobs.add(data, { ...options, id })),
+  });
+}
+
+/** Answers `GET /jobs/NAME/ID`. */
+export async function getJob(
+  request: UserRequest,
+  { jobs, add, get }: ListedJobs,
+  id: string,
+  query: string,
+): Promise<Answer> {
+  listed(add ?? get);
+  request.expect("GET");
+  const wait = waitOf(query);
+  const mayRead = await request.mayReach(id, get);
+  if (mayRead && wait > 0) {
+    await request.wait(wait, (signal) => jobs.result(id, { signal }));
+  }
+  const job = mayRead ? await jobs.get(id) : null;
+  if (!job) throw new Refusal(404, "You have no job with this id");
+  // Its error has the lines of the handler.
+  const { state, cancelled, attempts } = job;
+  const [result, progress] = [request.orNull(job.result), job.progress ?? null];
+  return request.json({ id, state, cancelled, result, progress, attempts });
+}
