@@ -4,10 +4,15 @@ import { client } from "@devts/devts/client";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
-import { eventually, Log } from "../node/tests/_support.ts";
+import { silent } from "./_support.ts";
 import { agentApi, type Model, type Turn } from "./agent.ts";
 
 type Api = ReturnType<typeof agentApi>;
+
+/** Waits until a condition holds. The time limit of the test ends that. */
+async function eventually(condition: () => boolean): Promise<void> {
+  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 5));
+}
 
 function nodeOf(options: Partial<NodeOptions> = {}): Node {
   return createNode({
@@ -78,7 +83,9 @@ Deno.test("an answer streams to a page, and can be cancelled", async () => {
 
 Deno.test("a deploy does not wait for the model, and the next server finishes the answer", async () => {
   await using stack = new AsyncDisposableStack();
-  const [transport, voters, logger] = [memory(), ["a", "b", "c"], new Log()];
+  const [transport, voters] = [memory(), ["a", "b", "c"]];
+  const warnings: string[] = [];
+  const logger = { ...silent, warn: (line: string) => warnings.push(line) };
   let owner = "";
   const servers = voters.map((id) => {
     const node = stack.use(nodeOf({ id, voters, transport, logger }));
@@ -106,7 +113,7 @@ Deno.test("a deploy does not wait for the model, and the next server finishes th
   });
   assertEquals(await page.text(1), "one two three four");
   assertEquals(
-    logger.of("warn").filter((line) => line.includes("onAlarm")),
+    warnings.filter((line) => line.includes("onAlarm")),
     [],
   );
 });
