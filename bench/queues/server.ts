@@ -1,0 +1,136 @@
+/**
+ * A node with a queue that has the default options. Its arguments are a URL of PostgreSQL or the path of a file,
+ * the secret, and its role. It also runs on 0.4.0.
+ */
+import { createNode, exitOnSignal } from "@devts/devts";
+import { backup } from "@devts/devts/backup";
+import { type JobInput, jobs, type Work } from "@devts/devts/jobs";
+import { postgres } from "@devts/devts/storage/postgres";
+import { sqlite } from "@devts/devts/storage/sqlite";
+import { collectGarbage, now, pause, quiet, serve } from "../serve.ts";
+
+type Mail = { readonly to: string; readonly template: string };
+
+const BATCH = 1_000;
+const DAY = 86_400_000;
+
+/** The options of the job at a position, for each kind of backlog. */
+const SHAPES: Readonly<
+  Record<string, (n: number) => Omit<JobInput<Mail>, "data">>
+> = {
+  plain: () => ({}),
+  ids: () => ({ id: crypto.randomUUID() }),
+  reminders: () => ({
+    id: crypto.randomUUID(),
+    delay: DAY * (1 + Math.random()),
+  }),
+  "one-key": () => ({ key: "tenant" }),
+  "many-keys": (n) => ({ key: `user ${n}` }),
+};
+
+const [place = "", secret = "", role = ""] = Deno.args;
+const storage = !place.startsWith("postgres")
+  ? sqlite(place)
+  : postgres(place, role === "client" ? { callOnly: true } : {});
+const node = createNode({ cluster: "bench", secret, storage, logger: quiet });
+// The finished jobs of many turns would make a short queue long.
+const mails = node.use(
+  "mails",
+  jobs<Mail>(role === "short" ? { keep: 1_000 } : {}),
+);
+exitOnSignal(node);
+await node.start({ listen: "tcp://127.0.0.1:0" });
+
+let added = 0;
+let longest = 0;
+let isProbing = false;
+
+function mailTo(n: number): Mail {
+  return { to: `user${n}@example.com`, template: "newsletter" };
+}
+
+/** Returns the memory that is in use after a collection, in MiB. */
+function memory(): number {
+  collectGarbage();
+  const { heapUsed, external } = Deno.memoryUsage();
+  return (heapUsed + external) / 2 ** 20;
+}
+
+/** Makes the calls of a web server, one after the other. */
+async function probe(): Promise<void> {
+  const timed = async <T>(call: () => Promise<T>): Promise<T> => {
+    const start = now();
+    const result = await call();
+    longest = Math.max(longest, now() - start);
+    return result;
+  };
+  while (isProbing) {
+    const id = crypto.randomUUID();
+    await timed(() => mails.add(mailTo(0), { id, delay: DAY }));
+    await timed(() => mails.get(id));
+    await timed(() => mails.cancel(id));
+    await timed(() => mails.stats());
+    await pause(20);
+  }
+}
+
+await serve({
+  stats: async () => ({ ...await mails.stats(), paused: 0 }),
+  memory: () => ({
+    memory: memory(),
+    resident: Deno.memoryUsage().rss / 2 ** 20,
+  }),
+  async add(args) {
+    const shape = SHAPES[args.text("shape")];
+    if (!shape) throw new TypeError(`Use one of ${Object.keys(SHAPES)}`);
+    for (let left = args.number("count"); left > 0; left -= BATCH) {
+      await mails.addMany(Array.from({ length: Math.min(left, BATCH) }, () => ({
+        data: mailTo(++added),
+        ...shape(added),
+      })));
+    }
+    return {};
+  },
+  async run(args) {
+    let left = args.number("count");
+    const { promise, resolve } = Promise.withResolvers<void>();
+    await using _: Work = mails.work(() => void (--left === 0 && resolve()), {
+      concurrency: 50,
+    });
+    await promise;
+    return {};
+  },
+  work(args) {
+    const time = args.number("time");
+    mails.work(() => pause(time), { concurrency: 50 });
+    return {};
+  },
+  /** Adds a job with a key of its own, and waits for it behind the backlog. */
+  async pass() {
+    const start = now();
+    await using _: Work = mails.work((_, { key }) =>
+      pause(key === "other" ? 0 : 100)
+    );
+    await mails.result(await mails.add(mailTo(0), { key: "other" }));
+    return { time: now() - start };
+  },
+  async promote() {
+    return { count: await mails.promoteAll() };
+  },
+  async backup(args) {
+    let peak = 0;
+    const timer = setInterval(() => peak = Math.max(peak, memory()), 2_000);
+    await backup(node, args.text("path")).finally(() => clearInterval(timer));
+    return { memory: Math.max(peak, memory()) };
+  },
+  /** Returns the longest call since the last such command. */
+  probe() {
+    const result = { longest };
+    longest = 0;
+    if (!isProbing) {
+      isProbing = true;
+      probe().catch((error) => quiet.error(String(error)));
+    }
+    return result;
+  },
+});
