@@ -14,6 +14,7 @@ export type { NodeInternals } from "./behaviours/node_internals.ts";
 export { internalsOf } from "./behaviours/scope_internals.ts";
 export { hashPair, hashText } from "./common/hash.ts";
 export { outsideRequest } from "./common/async_context.ts";
+export { alarmIn, LANE, NEVER, startAfter } from "./common/lanes.ts";
 export { Fifo } from "./common/fifo.ts";
 export { brand } from "./common/brand.ts";
 export { setBounded } from "./common/bounded.ts";
@@ -48,6 +49,7 @@ export {
 export {
   connectionOf,
   type DatabaseConnection,
+  databasesOf,
   databaseStorage,
   isDatabase,
 } from "./database/connection.ts";

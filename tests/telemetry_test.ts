@@ -111,6 +111,13 @@ Deno.test("telemetry() joins the spans of all nodes, and measures times", async 
   assertEquals([remote.length, new Set(remote).size], [4, 2], paths.join("\n"));
   assertEquals(tracesOf(`${job} < call Cart.pay`).length, 2);
 
+  // The attempts of all steps are in the trace of their start.
+  const steps = [
+    ...tracesOf("request stock < step reserve < start checkout"),
+    ...tracesOf("step charge < start checkout"),
+  ];
+  assertEquals([steps.length, new Set(steps).size], [3, 1], paths.join("\n"));
+
   const ofProtocols = paths.filter((path) => path.includes("/"));
   assertEquals(ofProtocols, [], "features have spans of their own events");
 

@@ -39,9 +39,14 @@ export async function contentsOf(
   const features =
     await (agreed.length > 0 ? client.featuresIfAny() : client.features());
   const { names, isCurrent } = await client.stored();
-  const stored = [...new Set([...names, ...await coordinations.stored()])]
-    .filter((name) => !COUNTS.test(name));
   const running = [...features, ...agreed].map(({ name }) => name);
+  // The outbox names its rows as those of queues, also if they wait for a topic or a workflow.
+  const others = running.map((name) =>
+    name.replace(/\/(?:topic|workflow)$/, "/jobs")
+  )
+    .filter((name) => !running.includes(name));
+  const stored = [...new Set([...names, ...await coordinations.stored()])]
+    .filter((name) => !COUNTS.test(name) && !others.includes(name));
   const check = (names: readonly string[], holder: string): void => {
     const missing = names.filter((name) =>
       !running.includes(name) && !skip.includes(name)

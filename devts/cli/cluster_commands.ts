@@ -27,6 +27,7 @@ import { remove } from "./remove.ts";
 import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
 import { servePage } from "../inspect/server.ts";
 import { readPrivateText, readText } from "../compose/key_files.ts";
+import { WORKFLOW_COMMANDS } from "./workflows.ts";
 
 /** The commands that join a cluster. */
 export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
@@ -66,7 +67,12 @@ export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
     "retires a storage server for good, running or not, and waits until\nevery key has its replicas again; pass the whole ID",
     remove,
   ),
-  ...[...OBJECT_COMMANDS, ...JOB_COMMANDS, ...BACKUP_COMMANDS].map((
+  ...[
+    ...OBJECT_COMMANDS,
+    ...JOB_COMMANDS,
+    ...WORKFLOW_COMMANDS,
+    ...BACKUP_COMMANDS,
+  ].map((
     { name, args, about, run },
   ) => inCluster(name, args, about, run)),
   inCluster("emit", "NAME [DATA]", "sends an event", emit),

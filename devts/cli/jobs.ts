@@ -22,7 +22,15 @@ import type {
 import { hintFor, UsageError } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { freezesOf } from "./freezes.ts";
-import { printJson, printTable, showProgress } from "./output.ts";
+import {
+  cell,
+  printFields,
+  printJson,
+  printTable,
+  report,
+  showProgress,
+  timeOf,
+} from "./output.ts";
 import { dataOf, plainOf, textOf } from "./values.ts";
 
 type AnyJob = Job<unknown, unknown>;
@@ -43,8 +51,6 @@ const STATUSES: readonly JobStatus[] = [
   "done",
   "cancelled",
 ];
-/** Maximum length of data and errors in a table, in characters. */
-const CELL = 50;
 /** Shortest time limit of a command that changes all jobs of a state, in ms. */
 const BULK_TIMEOUT = 600_000;
 const NO_QUEUE =
@@ -233,13 +239,7 @@ async function show(session: Session): Promise<void> {
     result: job.state === "done" ? textOf(job.result) : "",
     error: job.error,
   };
-  for (const [name, text] of Object.entries(fields)) {
-    if (text !== "") {
-      console.log(
-        name.padEnd(10) + printable(text).replaceAll("\n", "\n        "),
-      );
-    }
-  }
+  printFields(fields);
 }
 
 async function add(session: Session): Promise<void> {
@@ -386,11 +386,6 @@ function noJob(queue: string, id: string): Error {
   );
 }
 
-function report({ isJson }: Session, result: object, text: string): void {
-  if (isJson) printJson(result);
-  else console.log(printable(text));
-}
-
 function numberOf({ text }: Session, name: string): number {
   const value = Number(text(name) ?? 0);
   if (Number.isFinite(value)) return value;
@@ -404,15 +399,4 @@ function exported(job: AnyJob): AnyJob {
     result: plainOf(job.result),
     progress: plainOf(job.progress),
   };
-}
-
-function timeOf(time: number): string {
-  return time > 0 ? new Date(time).toISOString().replace(/\.\d+/, "") : "";
-}
-
-function cell(text: string): string {
-  const [line = ""] = text.slice(0, CELL + 1).split("\n");
-  return line.length > CELL
-    ? `${line.slice(0, CELL - 1).toWellFormed()}…`
-    : line;
 }

@@ -3,6 +3,9 @@
 import process from "node:process";
 import { printable } from "@devts/node/internal";
 
+/** Maximum length of data and errors in a table, in characters. */
+const CELL = 50;
+
 /** Prints a value as JSON in one line. */
 export function printJson(value: unknown): void {
   console.log(jsonOf(value));
@@ -46,6 +49,39 @@ export function printTable(
     );
     print(cells.join("  ").trimEnd());
   }
+}
+
+/** Prints each field that is not empty after its name. */
+export function printFields(fields: Readonly<Record<string, string>>): void {
+  for (const [name, text] of Object.entries(fields)) {
+    if (text === "") continue;
+    console.log(
+      name.padEnd(10) + printable(text).replaceAll("\n", "\n        "),
+    );
+  }
+}
+
+/** Prints what a command has done: `result` for scripts, or `text` for people. */
+export function report(
+  { isJson }: { readonly isJson: boolean },
+  result: object,
+  text: string,
+): void {
+  if (isJson) printJson(result);
+  else console.log(printable(text));
+}
+
+/** Returns a time in ms since 1970 to the second, or nothing for 0. */
+export function timeOf(time: number): string {
+  return time > 0 ? new Date(time).toISOString().replace(/\.\d+/, "") : "";
+}
+
+/** Returns the start of a text, for a table. */
+export function cell(text: string): string {
+  const [line = ""] = text.slice(0, CELL + 1).split("\n");
+  return line.length > CELL
+    ? `${line.slice(0, CELL - 1).toWellFormed()}…`
+    : line;
 }
 
 /** The progress on the terminal. */

@@ -4,11 +4,14 @@ import type { Clock } from "@devts/routing";
 import { type Bench, type BenchEvents, benchOf } from "./speed.ts";
 import { ClusterQueues, type QueueView } from "./queues.ts";
 import { hasFailedRecently, type NodeView, readView, viewOf } from "./view.ts";
+import { ClusterWorkflows, type WorkflowView } from "./workflows.ts";
 
 /** Time that other nodes have to send their view, in ms. */
 const TIMEOUT = 2_000;
 /** Time for which all browsers get the same views, in ms. */
 const MAX_AGE = 900;
+/** The same for the counts of runs, unless a database makes them. */
+const MAX_COUNTS_AGE = 5_000;
 
 /** The events between inspected nodes. */
 interface ViewEvents extends BenchEvents {
@@ -40,6 +43,8 @@ export interface ClusterView {
   ])[];
   /** The queues of all nodes. */
   readonly queues?: readonly QueueView[];
+  /** The workflows of all nodes. */
+  readonly workflows?: readonly WorkflowView[];
   /** `true` if the dashboard has a credential, so that it may retry jobs and read rows. */
   readonly canRetry?: boolean;
 }
@@ -51,6 +56,7 @@ export type ClusterReader = () => Promise<ClusterView>;
 interface Inspector {
   readonly read: ClusterReader;
   readonly queues: ClusterQueues;
+  readonly workflows: ClusterWorkflows;
   readonly bench: Bench;
   readonly clock: Clock;
 }
@@ -73,9 +79,14 @@ function inspectorBehaviour<E extends object>(
   return (scope) => {
     scope.on("view", () => JSON.stringify(viewOf(node)));
     const queues = new ClusterQueues(scope);
+    const workflows = new ClusterWorkflows(scope);
     const readNow = async (): Promise<ClusterView> => {
-      const [nodes, all] = await Promise.all([readNodes(), queues.read()]);
-      return { ...nodes, queues: all };
+      const [nodes, all, flows] = await Promise.all([
+        readNodes(),
+        queues.read(),
+        workflows.read(TIMEOUT, MAX_COUNTS_AGE),
+      ]);
+      return { ...nodes, queues: all, workflows: flows };
     };
     const readNodes = async (): Promise<ClusterView> => {
       const views = new Map<string, NodeView>();
@@ -98,7 +109,13 @@ function inspectorBehaviour<E extends object>(
       readAt = now;
       return last = readNow();
     };
-    return { read, queues, bench: benchOf(scope), clock: scope.clock };
+    return {
+      read,
+      queues,
+      workflows,
+      bench: benchOf(scope),
+      clock: scope.clock,
+    };
   };
 }
 

@@ -14,6 +14,7 @@ export interface PageElement {
   onsubmit?: ((event: { preventDefault(): void }) => void) | null;
   onclick?: (() => void) | null;
   readonly clientWidth: number;
+  readonly style: { height: string; left?: string; width?: string };
   append(...nodes: (PageElement | string)[]): void;
   replaceChildren(...nodes: (PageElement | string)[]): void;
   setAttribute(name: string, value: string): void;
@@ -23,7 +24,6 @@ export interface PageElement {
 export interface PageCanvas extends PageElement {
   width: number;
   height: number;
-  readonly style: { height: string };
   onmousemove: ((event: PagePointer) => void) | null;
   getContext(type: "2d"): PageDrawing | null;
 }

@@ -70,7 +70,9 @@ export async function jobMetrics(
       "histogram",
       "devts_job_duration_seconds",
       "Duration of the attempts of the workers of this node.",
-      all.flatMap(([queue, { metrics }]) => durationSamples(queue, metrics)),
+      all.flatMap(([queue, { metrics }]) =>
+        durationSamples({ queue }, metrics)
+      ),
     ),
   ].join("");
 }
@@ -108,15 +110,19 @@ export async function outboxMetrics(
   );
 }
 
-function durationSamples(queue: string, metrics: AttemptMetrics): Sample[] {
+/** Returns the samples of a histogram of attempts. */
+export function durationSamples(
+  labels: Sample[0],
+  metrics: AttemptMetrics,
+): Sample[] {
   let count = 0;
   const buckets = DURATION_BOUNDS.map((bound, at): Sample => {
     const le = bound === Infinity ? "+Inf" : String(bound / 1_000);
-    return [{ queue, le }, count += metrics.durations[at] ?? 0, "_bucket"];
+    return [{ ...labels, le }, count += metrics.durations[at] ?? 0, "_bucket"];
   });
   return [
     ...buckets,
-    [{ queue }, metrics.totalDuration / 1_000, "_sum"],
-    [{ queue }, count, "_count"],
+    [labels, metrics.totalDuration / 1_000, "_sum"],
+    [labels, count, "_count"],
   ];
 }

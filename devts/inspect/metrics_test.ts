@@ -2,6 +2,7 @@
 import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
+import { type Step, workflow } from "@devts/devts/workflows";
 import { databaseStorage } from "@devts/node/internal";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage, type Storage } from "@devts/node/storage";
@@ -11,6 +12,8 @@ import { fileURLToPath } from "node:url";
 import { MemoryDatabase } from "../../node/database/_memory.ts";
 import { pass, passFor } from "../../node/tests/_support.ts";
 import { virtualWorld } from "../../node/tests/_world.ts";
+import { LIMITS, rulesOf } from "../workflows/options.ts";
+import { workflowWith } from "../workflows/workflow.ts";
 import { metricsOf } from "./metrics.ts";
 import { viewOf } from "./view.ts";
 
@@ -114,6 +117,62 @@ Deno.test("the metrics of three servers count each job once, and show a missing 
   ]);
 });
 
+Deno.test("each server with replicas counts all failed, blocked and overdue runs, or says that it cannot", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const voters = ["a", "b", "c"];
+  const nodes = voters.map((id) =>
+    world.add(id, { wallClock: () => clock.now() }).node
+  );
+  let name = "charge";
+  const run = async (step: Step, how: string): Promise<void> => {
+    if (how === "fail") throw new Error("no");
+    if (how === "block") await step.do(name, () => {});
+    if (how === "hang") await step.do("hang", () => new Promise(() => {}));
+    await step.sleep("rest", 20_000);
+  };
+  const options = { voters, idle: 1_000 };
+  const rules = rulesOf(options, { ...LIMITS, maxExecuting: 1 });
+  const flows = [];
+  for (const node of nodes) {
+    await passFor(clock, node.listen(`memory://${node.id}`));
+    if (node.id !== "a") await passFor(clock, node.join("memory://a"));
+    const storage = memoryStorage();
+    flows.push(
+      node.use(
+        "orders",
+        workflowWith<string, void>(run, { ...options, storage }, rules),
+      ),
+    );
+  }
+  const [orders] = flows;
+  assert(orders);
+  const start = (...inputs: string[]): Promise<unknown> =>
+    passFor(
+      clock,
+      Promise.all(inputs.map((how, at) => orders.start(how, { id: how + at }))),
+    );
+  const read = async (metric: string): Promise<number[]> => {
+    const all = await passFor(clock, Promise.all(nodes.map(metricsOf)));
+    return valuesOf(all.join(""), `devts_workflow_${metric}`);
+  };
+  await start("fail", "fail", "block");
+  await pass(clock, 1_000);
+  name = "bill";
+  await pass(clock, 30_000);
+  // Each server executes one of these, which is not overdue however long it takes.
+  await start(...Array.from({ length: 20 }, () => "hang"));
+  await pass(clock, 90_000);
+  assertEquals(await read("runs{"), [2, 1, 17, 2, 1, 17, 2, 1, 17]);
+  assertEquals(await read("executing"), [1, 1, 1]);
+  assert((await read("overdue_seconds")).every((time) => time > 89));
+  const overdue = await passFor(clock, Array.fromAsync(orders.list("overdue")));
+  assertEquals(overdue.length, 17);
+  for (const node of nodes.splice(1)) await passFor(clock, node.close());
+  await pass(clock, 10_000);
+  assertEquals(await read("up"), [0]);
+});
+
 Deno.test("the metrics say whether the database answers", async () => {
   await using world = virtualWorld();
   const { clock } = world;
@@ -137,7 +196,7 @@ Deno.test("the metrics say whether the database answers", async () => {
   assertEquals([await read("up"), await read("outage")], [1, 0]);
 });
 
-/** Returns the response of `/metrics` of a node with a database, objects and a queue. */
+/** Returns the response of `/metrics` of a node with a database, objects, a queue and a workflow. */
 async function allMetrics(): Promise<string> {
   const database = new MemoryDatabase(systemClock());
   await using node = createNode({
@@ -147,6 +206,7 @@ async function allMetrics(): Promise<string> {
   });
   await node.use("rooms", objects(Room)).ready;
   await node.use("mails", jobs()).add(1);
+  await node.use("orders", workflow(() => {})).start();
   await node.emit("order");
   const request = new Request("http://localhost/metrics");
   const info = { remoteAddr: { hostname: "127.0.0.1" } };

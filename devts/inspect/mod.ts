@@ -36,6 +36,7 @@ import { metricsOf } from "./metrics.ts";
 import { pageResponse } from "./page.ts";
 import type { ClusterQueues } from "./queues.ts";
 import { jsonValue, rowsOf } from "./rows.ts";
+import { answerOf } from "./workflow_routes.ts";
 
 export type { ConnectionInfo } from "./access.ts";
 
@@ -64,7 +65,7 @@ export type InspectHandler = (
 
 /**
  * Returns a handler that shows a node and its cluster. With a credential, the dashboard can also retry
- * failed jobs, and shows the rows of objects. Otherwise it changes nothing. Routes may have a prefix, such as
+ * failed jobs and runs, and shows the rows of objects. Otherwise it changes nothing. Routes may have a prefix, such as
  * `/devts/health`:
  *
  * | route | response |
@@ -88,7 +89,7 @@ export function inspect<E extends object>(
 ): InspectHandler {
   warnOfUnknown(loggerOf(node), options, OPTIONS);
   const refusal = guardOf(options.credential);
-  const { read, queues } = inspectorOf(node);
+  const { read, queues, workflows } = inspectorOf(node);
   return async (request, info = {}) => {
     const { pathname, searchParams } = new URL(request.url);
     const [, target] = /\/explain\/([^/]+)$/.exec(pathname) ?? [];
@@ -96,7 +97,13 @@ export function inspect<E extends object>(
     const [, queue, job] = /\/retry\/([^/]+)\/([^/]+)$/.exec(pathname) ?? [];
     if (request.method === "POST" && queue !== undefined && job !== undefined) {
       return await refusal(request, info) ??
-        await retry(queues, request, options, queue, job);
+        retryRefusal(request, options, "jobs") ??
+        await retry(queues, queue, job);
+    }
+    if (request.method === "POST" && route === "retry-run") {
+      return await refusal(request, info) ??
+        retryRefusal(request, options, "runs") ??
+        await runs(workflows, route, searchParams);
     }
     if (request.method !== "GET" && request.method !== "HEAD") {
       const headers = { allow: "GET, HEAD" };
@@ -120,6 +127,9 @@ export function inspect<E extends object>(
         return text(await metricsOf(node), "text/plain; version=0.0.4");
       case "rows":
         return await rows(node, searchParams, options);
+      case "runs":
+      case "run":
+        return await runs(workflows, route, searchParams);
       case "members":
         return json([...node.members.values()]);
       case "topology":
@@ -135,18 +145,41 @@ export function inspect<E extends object>(
   };
 }
 
-/** Retries a failed job. Without a credential, any site in a browser on this machine could do it. */
-async function retry(
-  queues: ClusterQueues,
+/** Returns `null` if a request may retry. Without a credential, any site in a browser on this machine could do it. */
+function retryRefusal(
   { headers }: Request,
   { credential }: InspectOptions,
+  what: string,
+): Response | null {
+  if (credential !== undefined && headers.get("x-devts") === "retry") {
+    return null;
+  }
+  return text(
+    `To retry ${what}, pass a credential to inspect().\n`,
+    "text/plain",
+    403,
+  );
+}
+
+async function runs(...args: Parameters<typeof answerOf>): Promise<Response> {
+  const isRetry = args[1] === "retry-run";
+  try {
+    const answer = await answerOf(...args);
+    const missing = `There is no such ${
+      isRetry ? "failed or blocked " : ""
+    }run.\n`;
+    return answer ? json(answer) : text(missing, "text/plain", 404);
+  } catch (error) {
+    return failure(isRetry ? "retry the run" : "read the runs", error);
+  }
+}
+
+/** Retries a failed job. */
+async function retry(
+  queues: ClusterQueues,
   queue: string,
   job: string,
 ): Promise<Response> {
-  if (credential === undefined || headers.get("x-devts") !== "retry") {
-    const why = "To retry jobs, pass a credential to inspect().\n";
-    return text(why, "text/plain", 403);
-  }
   try {
     return await queues.retry(
         decodeURIComponent(queue),

@@ -1,5 +1,6 @@
 /** The dashboard: one document with its style and its script. */
 import { PAGE_SCRIPT } from "./page_script.generated.ts";
+import { WORKFLOW_SECTION, WORKFLOW_STYLE } from "./workflow_section.ts";
 
 const STYLE = `
 :root {
@@ -116,6 +117,7 @@ const BODY = `<header>
 <main>
 <section class="wide"><h2>Problems</h2><ul id="problems"></ul></section>
 <section class="wide" id="queues-section" hidden><h2>Queues</h2><div id="queues" class="scroll"></div><div id="failed" class="scroll"></div></section>
+${WORKFLOW_SECTION}
 <section class="wide" id="objects-section" hidden><h2>Objects</h2><div id="objects" class="scroll"></div><div id="largest" class="scroll"></div>
 <form id="rows-form" hidden><select id="rows-name" aria-label="Objects"></select><input id="rows-key" aria-label="Key" placeholder="key" required autocomplete="off" autocapitalize="off"><button>Show rows</button></form>
 <p id="rows-hint" class="empty" hidden>To read rows here, give the dashboard a credential.</p>
@@ -149,7 +151,7 @@ export function pageResponse(): Response {
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width">
 <title>devts</title>
-<style nonce="${nonce}">${STYLE}</style>
+<style nonce="${nonce}">${STYLE}${WORKFLOW_STYLE}</style>
 ${BODY}
 <script nonce="${nonce}">${PAGE_SCRIPT}</script>
 </html>

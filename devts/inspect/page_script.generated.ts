@@ -655,6 +655,221 @@ export const PAGE_SCRIPT: string = `(() => {
     };
   }
 
+  // devts/inspect/page_time_scale.ts
+  var MIN_FOLD = 1e4;
+  var FOLD_FACTOR = 4;
+  var FOLD_WIDTH = 0.14;
+  var ALL_FOLDS = 0.6;
+  var BRIEF = 100;
+  function timeScale(events) {
+    const times = [...new Set(events)].sort((a, b) => a - b);
+    const lengths = times.slice(1).map((time, at) => time - (times[at] ?? 0));
+    let [unfolded, limit] = [0, Infinity];
+    for (const length of lengths.toSorted((a, b) => a - b)) {
+      if (length >= MIN_FOLD && length > FOLD_FACTOR * unfolded) {
+        limit = length;
+        break;
+      }
+      unfolded += length;
+    }
+    const folds = lengths.filter((length) => length >= limit).length;
+    const rest = 1 - Math.min(ALL_FOLDS, folds * FOLD_WIDTH);
+    const folded = folds > 0 ? 1 - rest * Math.min(1, unfolded / BRIEF) : 0;
+    const places = /* @__PURE__ */ new Map();
+    let left = 0;
+    const stretches = lengths.map((length, at) => {
+      const [from = 0, isFolded] = [times[at], length >= limit];
+      const width = isFolded ? folded / folds : (1 - folded) * length / unfolded;
+      const stretch = { from, length, left, width, isFolded };
+      places.set(from + length, left += width);
+      return stretch;
+    });
+    return { stretches, placeOf: (time) => places.get(time) ?? 0 };
+  }
+  function duration(ms) {
+    if (ms < 1e3) return \`\${Math.max(0, Math.round(ms))} ms\`;
+    if (ms < 59950) return \`\${Number((ms / 1e3).toFixed(1))} s\`;
+    const [large, small, unit, ratio] = ms < 3599500 ? ["min", "s", 1e3, 60] : ms < 8637e4 ? ["h", "min", 6e4, 60] : ["d", "h", 36e5, 24];
+    const count = Math.round(ms / unit);
+    const rest = count % ratio > 0 ? \` \${count % ratio} \${small}\` : "";
+    return \`\${Math.floor(count / ratio)} \${large}\${rest}\`;
+  }
+
+  // devts/inspect/page_timeline.ts
+  var MIN_LABELLED = 0.07;
+  function timelineOf({ make }, run) {
+    const endOf = ({ ended }) => ended ?? run.ended ?? run.now;
+    const { stretches, placeOf } = timeScale([
+      run.started,
+      ...run.steps.flatMap((step) => [step.started, endOf(step)])
+    ]);
+    const folds = stretches.filter(({ isFolded }) => isFolded);
+    function placed(className, { left, width }, text = "") {
+      const element = make("i", className, text);
+      element.style.left = \`\${100 * left}%\`;
+      element.style.width = \`\${100 * width}%\`;
+      return element;
+    }
+    function labels() {
+      const parts = [];
+      for (const next of stretches) {
+        const last = parts.at(-1);
+        if (!last || last.isFolded || next.isFolded) parts.push(next);
+        else {
+          const length = last.length + next.length;
+          parts.splice(-1, 1, {
+            ...last,
+            length,
+            width: last.width + next.width
+          });
+        }
+      }
+      return parts.map((part) => {
+        const text = duration(part.length);
+        const label = placed(
+          part.isFolded ? "fold" : "span",
+          part,
+          part.width < MIN_LABELLED ? "" : text
+        );
+        label.title = part.isFolded ? \`\${text}, not to scale\` : text;
+        return label;
+      });
+    }
+    function lineOf(step) {
+      const { name, kind, state, started, error } = step;
+      const left = placeOf(started);
+      const width = placeOf(endOf(step)) - left;
+      const isRetried = kind === "do" && state === "waiting";
+      const look = state === "done" && kind !== "do" ? "waited" : state;
+      const bar = placed(\`bar is-\${isRetried ? "retried" : look}\`, {
+        left,
+        width
+      });
+      bar.title = \`Began \${new Date(started).toLocaleString()}\`;
+      const title = make("span", "step", make("b", "", name));
+      if (kind !== "do") title.append(" ", make("small", "", kind));
+      title.title = name;
+      const note = make("span", state === "failed" ? "bad" : "", noteOf(step));
+      note.title = error?.stack ?? error?.message ?? "";
+      const bands = folds.map((fold) => placed("fold", fold));
+      return make("div", "", title, make("span", "track", ...bands, bar), note);
+    }
+    function noteOf(step) {
+      const { kind, state, attempts, due, error, isTimedOut } = step;
+      const time = duration(endOf(step) - step.started);
+      const left = due === null ? "" : due >= run.now ? \`in \${duration(due - run.now)}\` : \`\${duration(run.now - due)} ago\`;
+      if (state === "cancelled") return \`cancelled after \${time}\`;
+      if (kind === "sleep") return left ? \`ends \${left}\` : time;
+      if (kind === "waitFor") {
+        if (state === "waiting") {
+          return left ? \`times out \${left}\` : \`waits for \${time}\`;
+        }
+        return \`\${isTimedOut ? "timed out" : "received"} after \${time}\`;
+      }
+      const why = error ? \`: \${error.message}\` : "";
+      const tries = attempts > 1 ? \`\${attempts} attempts\` : "";
+      if (state === "failed") return \`failed\${tries && \` after \${tries}\`}\${why}\`;
+      if (state === "done") return tries ? \`\${time}, \${tries}\` : time;
+      if (state === "running") {
+        return \`\${tries ? \`attempt \${attempts}, \` : ""}runs for \${time}\`;
+      }
+      return left ? \`attempt \${attempts + 1} \${left}\${why}\` : "interrupted";
+    }
+    if (run.steps.length === 0) return [make("p", "empty", "No step has begun.")];
+    const axis = make("span", "track", ...labels());
+    return [
+      make("div", "axis", make("span", ""), axis, make("span", "")),
+      ...run.steps.map(lineOf)
+    ];
+  }
+
+  // devts/inspect/page_runs.ts
+  function pageRuns(elements, ask) {
+    const { find, make, table, counted } = elements;
+    const last = { runs: 0, run: 0 };
+    let live = null;
+    let canRetry = false;
+    async function read(route, query) {
+      const own = ++last[route];
+      try {
+        const text = await ask(\`\${route}?\${new URLSearchParams(query)}\`);
+        return own === last[route] ? JSON.parse(text) : null;
+      } catch (error) {
+        const text = error instanceof Error ? error.message : String(error);
+        if (own === last[route]) {
+          find(route).replaceChildren(make("p", "bad", text));
+          if (route === "run") find("timeline").replaceChildren();
+        }
+        return null;
+      }
+    }
+    function rowOf(workflow, run) {
+      const button = make("button", "key", run.id);
+      button.onclick = () => open(workflow, run.id);
+      const started = make("span", "", new Date(run.started).toLocaleString());
+      return [button, started, make("span", "brief", run.error?.message ?? "")];
+    }
+    async function list(workflow, state) {
+      find("runs").replaceChildren(make("p", "empty", "Loading\\u2026"));
+      const found = await read("runs", { workflow, state });
+      if (!found) return;
+      const runs = found.runs.sort((a, b) => b.started - a.started);
+      const heads = [\`\${state} run of \${workflow}\`, "started", ""];
+      const rows = runs.map((run) => rowOf(workflow, run));
+      table("runs", heads, rows, \`No run of \${workflow} is \${state}.\`);
+      if (found.hasMore) {
+        const text = \`"devts workflows list \${workflow} \${state} --count N" has more.\`;
+        find("runs").append(make("p", "empty", text));
+      }
+      if (runs[0]) await open(workflow, runs[0].id);
+    }
+    function retryButton(workflow, id) {
+      const button = make("button", "", "Retry");
+      const init = { method: "POST", headers: { "x-devts": "retry" } };
+      button.onclick = () => ask(\`retry-run?\${new URLSearchParams({ workflow, id })}\`, init).then(
+        () => open(workflow, id),
+        (error) => button.textContent = error.message
+      );
+      return button;
+    }
+    async function open(workflow, id) {
+      live = null;
+      const run = await read("run", { workflow, id });
+      if (!run) return;
+      const { state, started, ended, error, omitted } = run;
+      if (ended === null && omitted === 0) live = [workflow, id];
+      const time = \`\${ended === null ? "for" : "after"} \${duration((ended ?? run.now) - started)}\`;
+      const isStuck = state === "failed" || state === "blocked";
+      const title = make(
+        "h3",
+        "",
+        make("span", "name", \`\${workflow} / \${id}\`),
+        make("span", \`state is-\${state}\`, state),
+        make(
+          "small",
+          "",
+          \`started \${new Date(started).toLocaleString()}, \${ended === null ? "open" : "ended"} \${time}\`
+        ),
+        ...isStuck && canRetry ? [retryButton(workflow, id)] : []
+      );
+      const more = \`\${counted(omitted, "more step")}: "devts workflows show" has them.\`;
+      find("run").replaceChildren(
+        title,
+        ...error ? [make("p", "bad", error.message)] : [],
+        ...omitted > 0 ? [make("p", "empty", more)] : []
+      );
+      find("timeline").replaceChildren(...timelineOf(elements, run));
+    }
+    return {
+      list,
+      open,
+      refresh(mayRetry) {
+        canRetry = mayRetry;
+        if (live) open(...live);
+      }
+    };
+  }
+
   // devts/inspect/page_tables.ts
   function pageTables({ make, nodeName, rounded, table, time }, history) {
     const differing = /* @__PURE__ */ new Map();
@@ -773,6 +988,92 @@ export const PAGE_SCRIPT: string = `(() => {
     return { showEvents, showStates, showWarnings };
   }
 
+  // devts/inspect/page_workflows.ts
+  function pageWorkflows({ find, make, counted, rounded, table, time }, runs) {
+    const STUCK = ["blocked", "failed", "overdue"];
+    const shown = { table: "", names: "" };
+    let hasListed = false;
+    function link(name, state, text) {
+      const button = make("button", "key", text);
+      button.onclick = () => {
+        hasListed = true;
+        runs.list(name, state);
+      };
+      return button;
+    }
+    function rowOf({ name, hasServer, health }) {
+      const note = !hasServer ? " no server" : health ? "" : " no answer";
+      const counts = STUCK.map((state) => {
+        const count = health?.[state] ?? 0;
+        const text = health ? rounded(count) : "\\u2013";
+        return count > 0 ? link(name, state, text) : make("span", "", text);
+      });
+      const others = ["running", "done", "cancelled"].map((state) => link(name, state, state));
+      return [
+        make("span", "", make("b", "name", name), make("small", "", note)),
+        ...counts,
+        make("span", "owners", ...others)
+      ];
+    }
+    function problemsOf({ name, hasServer, health }) {
+      const problem = (isSevere, ...parts) => ({
+        isSevere,
+        parts: ["The workflow ", make("b", "name", name), ...parts]
+      });
+      if (!health) return [problem(true, " does not answer")];
+      const advice = {
+        blocked: ": its code no longer matches the stored steps. Roll the deploy back, or fix it",
+        failed: "",
+        overdue: \`, for up to \${time(health.delay)}: \${hasServer ? "start servers that execute runs, or add some" : "no server has it"}\`
+      };
+      return STUCK.filter((state) => health[state] > 0).map(
+        (state) => problem(
+          state !== "failed",
+          \` has \${counted(health[state], \`\${state} run\`)}\${advice[state]}\`
+        )
+      );
+    }
+    find("run-form").onsubmit = (event) => {
+      event.preventDefault();
+      hasListed = true;
+      runs.open(find("run-workflow").value ?? "", find("run-id").value ?? "");
+    };
+    return ({ workflows = [], canRetry = false }) => {
+      find("workflows-section").hidden = workflows.length === 0;
+      runs.refresh(canRetry);
+      const figures = JSON.stringify(
+        workflows.map((one) => [
+          one.name,
+          one.hasServer,
+          STUCK.map((state) => one.health?.[state])
+        ])
+      );
+      if (figures !== shown.table) {
+        table(
+          "workflows",
+          ["workflow", ...STUCK, "other runs"],
+          workflows.map(rowOf),
+          ""
+        );
+      }
+      const names = workflows.map(({ name }) => name);
+      if (names.join() !== shown.names) {
+        find("run-workflow").replaceChildren(
+          ...names.map(
+            (name) => Object.assign(make("option", "", name), { value: name })
+          )
+        );
+      }
+      Object.assign(shown, { table: figures, names: names.join() });
+      for (const { name, hasServer, health } of workflows) {
+        const state = STUCK.find((state2) => hasServer && health?.[state2]);
+        if (state && !hasListed) runs.list(name, state);
+        hasListed ||= state !== void 0;
+      }
+      return workflows.flatMap(problemsOf);
+    };
+  }
+
   // devts/inspect/page_script.ts
   function runPage(document2, window2) {
     const { origin, pathname } = window2.location;
@@ -794,6 +1095,7 @@ export const PAGE_SCRIPT: string = `(() => {
         return ask(\`retry/\${names}\`, { method: "POST", headers });
       }
     );
+    const showWorkflows = pageWorkflows(elements, pageRuns(elements, ask));
     const showObjects = pageObjects(
       elements,
       pageRows(
@@ -819,6 +1121,7 @@ export const PAGE_SCRIPT: string = `(() => {
       const found = [
         ...showObjects(cluster),
         ...showQueues(cluster),
+        ...showWorkflows(cluster),
         ...problems.lost(cluster),
         ...problems.slow(cluster),
         ...tables.showEvents(cluster),

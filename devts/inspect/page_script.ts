@@ -12,7 +12,9 @@ import { pageObjects } from "./page_objects.ts";
 import { pageProblems } from "./page_problems.ts";
 import { pageQueues } from "./page_queues.ts";
 import { pageRows } from "./page_rows.ts";
+import { pageRuns } from "./page_runs.ts";
 import { pageTables } from "./page_tables.ts";
+import { pageWorkflows } from "./page_workflows.ts";
 
 /** The parts of `window` that the page uses. */
 export interface PageWindow extends LinksWindow {
@@ -55,6 +57,7 @@ export function runPage(
       return ask(`retry/${names}`, { method: "POST", headers });
     },
   );
+  const showWorkflows = pageWorkflows(elements, pageRuns(elements, ask));
   const showObjects = pageObjects(
     elements,
     pageRows(
@@ -87,6 +90,7 @@ export function runPage(
     const found = [
       ...showObjects(cluster),
       ...showQueues(cluster),
+      ...showWorkflows(cluster),
       ...problems.lost(cluster),
       ...problems.slow(cluster),
       ...tables.showEvents(cluster),

@@ -156,7 +156,7 @@ export class Mover<T> {
       const id = JSON.stringify(rows.find(({ n }) => n === first.n)?.id);
       const more = others.length > 0 ? `; so do ${others.length} more` : "";
       this.#scope.logger.error(
-        `the job ${id} stays in the table outbox: ${first.error}${more}`,
+        `the row with the id ${id} stays in the table outbox: ${first.error}${more}`,
       );
     }
     return batch;

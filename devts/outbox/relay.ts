@@ -106,7 +106,7 @@ export class OutboxRelay {
   #timedOut(): TimeoutError {
     const { scope: { name }, connection } = this.#context;
     const cause = connection.explain("") ??
-      (this.#failure || "its jobs are still being moved, or nothing answers");
+      (this.#failure || "its rows are still being moved, or nothing answers");
     return new TimeoutError(`Cannot read the outbox of "${name}": ${cause}`);
   }
 
@@ -186,7 +186,7 @@ export class OutboxRelay {
     // The connection reports outages.
     const isKnown = reason === this.#failure || !connection.isUp ||
       scope.draining.aborted || scope.signal.aborted || waiters.length > 0;
-    if (!isKnown) scope.logger.warn(`jobs wait in the outbox: ${reason}`);
+    if (!isKnown) scope.logger.warn(`rows wait in the outbox: ${reason}`);
     this.#failure = reason;
     const final = scope.signal.aborted
       ? new ObjectError(

@@ -130,6 +130,15 @@ export class PostgresBackend implements DatabaseBackend {
     );
   }
 
+  countAlarms(
+    suffix: string,
+    ranges: readonly (readonly [number, number])[],
+  ): Promise<[string, [number, number][]][]> {
+    const args = { prefix: this.#featureOf(""), suffix, ranges };
+    const shape = array(tuple(escaped, array(tuple(integer, number))));
+    return this.#database.once(call("count_alarms", args, shape));
+  }
+
   ips(): readonly string[] {
     return this.#ips ??= this.#findIps();
   }

@@ -61,7 +61,7 @@ export class PostgresOutbox implements Outbox {
     const transaction = transactionOf(given);
     if (!transaction) {
       throw new TypeError(
-        `Cannot add a job to "${queue}": the transaction must be one of ${LIBRARIES}, or have a method query(text, values). ${ADVICE}`,
+        `Cannot add to "${queue}": the transaction must be one of ${LIBRARIES}, or have a method query(text, values). ${ADVICE}`,
       );
     }
     const answer = await transaction.query(
@@ -79,7 +79,7 @@ export class PostgresOutbox implements Outbox {
     if (!this.#hasWarned && transaction.isAutocommit()) {
       this.#hasWarned = true;
       logger.warn(
-        `a job of "${queue}" was committed at once, and no rollback removes it: its \`transaction\` is a pool, or a connection without an open transaction. ${ADVICE}`,
+        `what was added to "${queue}" was committed at once, and no rollback removes it: its \`transaction\` is a pool, or a connection without an open transaction. ${ADVICE}`,
       );
     }
     // A wrapper of the application may return no rows. Then the transaction counts as ended.

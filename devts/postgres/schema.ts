@@ -12,6 +12,7 @@ import { SHARING } from "./migrations/002_sharing.ts";
 import { JOBS } from "./migrations/003_jobs.ts";
 import { SELECT } from "./migrations/003_select.ts";
 import { PUBLISHING_FUNCTIONS, TOPICS } from "./migrations/003_topics.ts";
+import { WORKFLOWS } from "./migrations/003_workflows.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -22,7 +23,7 @@ interface Migration {
 
 // The check of the stamp comes first: it limits how long the statement waits for locks.
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
-const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS];
+const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS, WORKFLOWS];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];

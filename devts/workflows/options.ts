@@ -3,12 +3,7 @@ import type { OptionNames } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
 import { checkNumber } from "../attempts/checks.ts";
 import { checkRetryOptions, type RetryRules } from "../attempts/retries.ts";
-import type {
-  RunFilter,
-  StartOptions,
-  StepOptions,
-  WorkflowOptions,
-} from "./types.ts";
+import type { StartOptions, StepOptions, WorkflowOptions } from "./types.ts";
 
 const DAY = 86_400_000;
 
@@ -58,16 +53,6 @@ export const START_OPTIONS: OptionNames<StartOptions> = {
 export const SEND_OPTIONS = { id: true };
 export const RESULT_OPTIONS = { signal: true };
 export const WAIT_OPTIONS = { timeout: true };
-
-/** The filters of `list`. */
-export const FILTERS: readonly RunFilter[] = [
-  "running",
-  "blocked",
-  "overdue",
-  "done",
-  "failed",
-  "cancelled",
-];
 
 /**
  * Returns the rules of a workflow.

@@ -1,5 +1,6 @@
 /** The stored layout of a run: one key, whose alarm also has its state. Times are in ms since 1970. */
-import type { RunError, RunState, StepRecord } from "./types.ts";
+import { alarmIn, LANE, NEVER } from "@devts/node/internal";
+import type { RunError, RunFilter, RunState, StepRecord } from "./types.ts";
 
 /** Version of the rows, and of the starts in the outbox. */
 export const VERSION = 1;
@@ -34,6 +35,25 @@ export const LANES = {
 
 /** Age from which the alarm of a running run is overdue, in ms. One that executes renews it sooner. */
 export const OVERDUE = 60_000;
+
+/** The filters of `list`. */
+export const FILTERS: readonly RunFilter[] = [
+  "running",
+  "blocked",
+  "overdue",
+  "done",
+  "failed",
+  "cancelled",
+];
+
+/** The alarms after `from`, up to `until`. */
+export type Range = readonly [from: number, until: number];
+
+/** Returns the range of the alarms of some runs. */
+export function rangeOf(filter: RunFilter, now: number): Range {
+  if (filter === "overdue") return [0, alarmIn(LANES.running, now - OVERDUE)];
+  return [LANES[filter] * LANE, alarmIn(LANES[filter], NEVER)];
+}
 
 /** What the owner knows of a run at its start. */
 export interface Origin {

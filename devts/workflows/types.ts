@@ -176,28 +176,26 @@ export interface StartOptions {
   readonly transaction?: PostgresTransaction;
 }
 
-/** The counters of a workflow on one node, since it has started. */
-export interface WorkflowCounters {
+/** The counters of a workflow on one node since it has started, with those of the objects that hold its runs. */
+export interface WorkflowCounters extends ObjectCounters {
   /** Number of runs that have started here. */
-  readonly started: number;
+  readonly startedRuns: number;
   /** Number of runs that have returned. */
-  readonly done: number;
+  readonly doneRuns: number;
   /** Number of runs that have failed. */
-  readonly failed: number;
+  readonly failedRuns: number;
   /** Number of runs that have ended after `cancel`. */
-  readonly cancelled: number;
+  readonly cancelledRuns: number;
   /** Number of runs that have become blocked. */
-  readonly blocked: number;
+  readonly blockedRuns: number;
   /** Number of runs that execute now. At 10,000, further ones wait. */
-  readonly executing: number;
+  readonly executingRuns: number;
   /** Number of times that a function ran again from its start. */
   readonly replays: number;
   /** Number of messages that `send` has refused, as their run had too many unread ones. */
   readonly refusedMessages: number;
   /** Number of messages that were deleted, as their run did not start within `keep`. */
   readonly expiredMessages: number;
-  /** The counters of the objects that hold the runs. */
-  readonly objects: ObjectCounters;
 }
 
 /**

@@ -20,6 +20,8 @@ import { requireBytes } from "../codec.ts";
 import { AttemptMetrics } from "../jobs/worker/metrics.ts";
 import { Mover } from "../outbox/mover.ts";
 import { OutboxRelay } from "../outbox/relay.ts";
+import { serviceOf } from "./admin/commands.ts";
+import { pendingStarts } from "./client/backup.ts";
 import { WorkflowClient } from "./client/client.ts";
 import { RunIndex } from "./client/run_index.ts";
 import { Starts } from "./client/starts.ts";
@@ -93,9 +95,13 @@ export function workflowWith<I, R>(
         super(context);
       }
     }
-    const Class = builtIn(Run, { lanes, idempotent: IDEMPOTENT });
+    const Class = builtIn(Run, {
+      lanes,
+      idempotent: IDEMPOTENT,
+      pendingKeys: pendingStarts(scope, async () => await mover?.all() ?? []),
+    });
     const runners = scope.use(FEATURE, objects(Class, { ...options, idle }));
-    const mover = connection && starts &&
+    const mover: Mover<Start> | null = connection && starts &&
       moverOf(scope, connection, starts, runners);
     const relay = connection && mover && new OutboxRelay({
       scope,
@@ -105,7 +111,16 @@ export function workflowWith<I, R>(
       isOwner: () => lanes.owned.has(0),
     });
     const index = new RunIndex(scope, runners);
-    return new WorkflowClient({ ...context, runners, index, relay, timeout });
+    const parts = { ...context, runners, index, relay, timeout };
+    const client = new WorkflowClient<I, R>(parts);
+    serviceOf(scope).offer(scope, {
+      workflow: client,
+      attempts: context.attempts,
+      count: connection?.backend.countAlarms
+        ? null
+        : (maxAge) => index.count(maxAge),
+    });
+    return client;
   };
 }
 
@@ -124,12 +139,12 @@ function contextOf(
     }),
     attempts: new AttemptMetrics(),
     counts: {
-      started: 0,
-      done: 0,
-      failed: 0,
-      cancelled: 0,
-      blocked: 0,
-      executing: 0,
+      startedRuns: 0,
+      doneRuns: 0,
+      failedRuns: 0,
+      cancelledRuns: 0,
+      blockedRuns: 0,
+      executingRuns: 0,
       replays: 0,
       refusedMessages: 0,
       expiredMessages: 0,

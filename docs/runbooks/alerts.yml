@@ -58,6 +58,35 @@ groups:
         annotations:
           summary: "{{ $labels.queue }} has {{ $value }} failed jobs"
           description: "`devts jobs list {{ $labels.queue }} failed` shows them. Retry or remove each."
+      # Every server reports all runs. With PostgreSQL, so do those that execute none.
+      - alert: DevtsRunsBlocked
+        expr: max by (job, namespace, workflow) (devts_workflow_runs{state="blocked"}) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.workflow }} has {{ $value }} blocked runs"
+          description: "Its code no longer matches their steps. `devts workflows list {{ $labels.workflow }} blocked` shows them. Roll the deploy back, or fix it."
+      - alert: DevtsRunsOverdue
+        expr: max by (job, namespace, workflow) (devts_workflow_runs{state="overdue"}) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} runs of {{ $labels.workflow }} wait for a server"
+          description: Start servers that have this workflow and execute runs, or add some if they are all busy.
+      - alert: DevtsRunsFailed
+        expr: max by (job, namespace, workflow) (devts_workflow_runs{state="failed"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.workflow }} has {{ $value }} failed runs"
+          description: "`devts workflows list {{ $labels.workflow }} failed` shows them. Retry or remove each."
+      - alert: DevtsWorkflowDown
+        expr: max by (job, namespace, workflow) (devts_workflow_up) == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The runs of {{ $labels.workflow }} cannot be read"
+          description: Start the servers that store them, or the database.
       # A failed alarm is retried at least once a minute.
       - alert: DevtsAlarmsFailing
         expr: sum by (job, namespace, behaviour) (increase(devts_alarm_errors_total[5m])) > 0

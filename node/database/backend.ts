@@ -66,6 +66,14 @@ export interface DatabaseBackend {
   stored?(): Promise<
     readonly [features: readonly string[], queues: readonly string[]]
   >;
+  /**
+   * For each feature whose name ends with `suffix`: returns the number of alarms in some ranges, each with the lowest
+   * one. A range includes both its ends.
+   */
+  countAlarms?(
+    suffix: string,
+    ranges: readonly (readonly [number, number])[],
+  ): Promise<[feature: string, counts: [count: number, lowest: number][]][]>;
   /** Returns the IP addresses of this machine. */
   ips(): readonly string[];
   /** Returns the registers of the coordination with a name. */

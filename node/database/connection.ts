@@ -53,6 +53,13 @@ export function connectionOf(
   return internalsOf(scope).node.shared(storage[CONNECT]);
 }
 
+const opened = new WeakMap<object, DatabaseConnection[]>();
+
+/** Returns the connections that the node of a scope has opened. */
+export function databasesOf(scope: object): readonly DatabaseConnection[] {
+  return opened.get(internalsOf(scope).node) ?? [];
+}
+
 /** Counters of the connection of a node to a database. They are in `/metrics`. */
 export interface ConnectionCounters {
   /** 0 during an outage, and otherwise 1. */
@@ -184,6 +191,8 @@ export class DatabaseConnection implements Discoverer {
       await pause(clock, INTERVAL / 4, signal);
     }
     this.#isOpen = true;
+    const { node } = internalsOf(this.#scope);
+    opened.set(node, [...databasesOf(this.#scope), this]);
     this.roster.keepBeating().catch((error) =>
       this.#scope.fault(error, "its heartbeats fail")
     );

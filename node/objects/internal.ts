@@ -8,7 +8,7 @@
 export { nextContext, type ObjectContext, SCANNED } from "./keyed_object.ts";
 export type { Segments } from "./owner/segments.ts";
 export { MovedError } from "./replication/quorum.ts";
-export { alarmIn, AlarmLanes, LANE, NEVER } from "./owner/alarm_lanes.ts";
+export { AlarmLanes } from "./owner/alarm_lanes.ts";
 export { isKey, KeyStore, MAX_DATA } from "./owner/key_store.ts";
 export { type NameOf, newCounts } from "./counters.ts";
 export { checkObjectsOptions, OBJECTS_OPTIONS } from "./options.ts";
@@ -55,6 +55,7 @@ export {
   builtIn,
   type ColdRules,
   type PendingData,
+  type PendingKeys,
   type RestoreRules,
 } from "./traits.ts";
 export {

@@ -1,6 +1,6 @@
 /** What backups and the command line must know about the classes of the built-in features. */
 import type { Codec } from "@devts/protocol";
-import type { Rows } from "./admin/entries.ts";
+import type { KeyEntry, Rows } from "./admin/entries.ts";
 import type { AlarmLanes } from "./owner/alarm_lanes.ts";
 import type { ColdLayout } from "./cold/rules.ts";
 import type { KeyStore } from "./owner/key_store.ts";
@@ -33,6 +33,9 @@ export interface PendingData {
   read(need: (name: string) => void): Promise<(rows: Rows) => Rows>;
 }
 
+/** Keys for which data waits elsewhere, each with the function that adds it to the stored data. */
+export type PendingKeys = ReadonlyMap<string, (stored: KeyEntry) => KeyEntry>;
+
 /** The traits of a built-in class. The command line does not call its methods, as they check no arguments. */
 export interface Traits {
   /** `true` if the data is short-lived, and no part of a backup. */
@@ -47,6 +50,8 @@ export interface Traits {
   readonly lanes?: AlarmLanes;
   readonly restore?: RestoreRules;
   readonly pending?: PendingData;
+  /** Reads the pending data of a class with many keys. */
+  readonly pendingKeys?: () => Promise<PendingKeys>;
 }
 
 const all = new WeakMap<object, Traits>();

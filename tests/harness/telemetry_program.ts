@@ -4,6 +4,7 @@ import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { telemetry } from "@devts/devts/telemetry";
+import { type Step, workflow } from "@devts/devts/workflows";
 import * as api from "@opentelemetry/api";
 
 const options = { cluster: "test", middleware: [telemetry(api)] };
@@ -58,3 +59,15 @@ const ids = await Promise.all([
 ]);
 ids.push(await own.get("eve").pay());
 for (const id of ids) await mails.result(id);
+
+// "till" starts a run, and "shop" executes it.
+const run = async (step: Step): Promise<void> => {
+  await step.do("reserve", () => shop.request("till", "stock"));
+  await step.sleep("rest", 1);
+  await step.do("charge", { backoff: 1 }, ({ attempt }) => {
+    if (attempt === 1) throw new Error("try again");
+  });
+};
+shop.use("checkout", workflow(run, stored));
+const checkout = till.use("checkout", workflow(run, { voters }));
+await checkout.result(await checkout.start());

@@ -15,13 +15,8 @@ import type { OutboxRelay } from "../../outbox/relay.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
 import { WORKFLOW } from "../admin/registry.ts";
 import { WorkflowError } from "../errors.ts";
-import {
-  FILTERS,
-  RESULT_OPTIONS,
-  SEND_OPTIONS,
-  START_OPTIONS,
-} from "../options.ts";
-import { RUN } from "../rows.ts";
+import { RESULT_OPTIONS, SEND_OPTIONS, START_OPTIONS } from "../options.ts";
+import { FILTERS, RUN } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import type { RunEvent, Runner } from "../run/runner.ts";
 import type {
@@ -69,7 +64,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
 
   get counters(): WorkflowCounters {
     const { counts, runners } = this.#context;
-    return { ...counts, objects: runners.counters };
+    return { ...counts, ...runners.counters };
   }
 
   start(input: I, options: StartOptions = {}): Promise<string> {

@@ -1,38 +1,35 @@
 /** Finds the runs in a state. The lane of a run's alarm is its state, so each owner reads a range of its alarms. */
 import type { Scope } from "@devts/node";
+import { startAfter } from "@devts/node/internal";
 import type { Objects } from "@devts/node/objects";
+import { partitionOf } from "@devts/node/objects/internal";
 import {
-  alarmIn,
-  LANE,
-  NEVER,
-  partitionOf,
-} from "@devts/node/objects/internal";
-import { LANES, OVERDUE, RUN } from "../rows.ts";
+  type Count,
+  type Health,
+  healthOf,
+  rangesAt,
+} from "../admin/health.ts";
+import { OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
 import type { Runner } from "../run/runner.ts";
 import type { RunFilter, RunSummary } from "../types.ts";
 
 /** Number of partitions that are asked at the same time, and of runs that are loaded. */
 const AT_ONCE = 32;
+/** Number of runs from which a count stops. */
+const MAX_COUNT = 100_000;
 /** Begins the keys by which calls reach the owner of a partition. They have no data. */
 const INDEX = "index/";
 
 /** A key with its alarm. */
-export type Entry = readonly [key: string, alarm: number];
-
-/** The alarms after `from`, up to `until`. */
-export type Range = readonly [from: number, until: number];
-
-/** Returns the range of the alarms of some runs. */
-export function rangeOf(filter: RunFilter, now: number): Range {
-  if (filter === "overdue") return [0, alarmIn(LANES.running, now - OVERDUE)];
-  return [LANES[filter] * LANE, alarmIn(LANES[filter], NEVER)];
-}
+type Entry = readonly [key: string, alarm: number];
 
 export class RunIndex {
   readonly #scope: Scope;
   readonly #runners: Objects<Runner>;
   /** A key in each partition. */
   #keys: readonly string[] = [];
+  #counted: { readonly at: number; readonly health: Promise<Health> } | null =
+    null;
 
   constructor(scope: Scope, runners: Objects<Runner>) {
     this.#scope = scope;
@@ -46,7 +43,7 @@ export class RunIndex {
       filter === "overdue"
         ? state === "running" && due !== null && due <= now - OVERDUE
         : state === filter;
-    for await (const entries of this.entries(rangeOf(filter, now))) {
+    for await (const entries of this.#entries(rangeOf(filter, now))) {
       for (let at = 0; at < entries.length; at += AT_ONCE) {
         const runs = await Promise.all(
           entries.slice(at, at + AT_ONCE)
@@ -57,8 +54,30 @@ export class RunIndex {
     }
   }
 
+  /** Counts the runs that need attention, unless that was begun in the last `maxAge` ms. */
+  count(maxAge: number): Promise<Health> {
+    const { clock, wallClock } = this.#scope;
+    if (this.#counted && clock.now() - this.#counted.at < maxAge) {
+      return this.#counted.health;
+    }
+    const now = wallClock();
+    const health = Promise.all(rangesAt(now).map((one) => this.#count(one)))
+      .then((counts) => healthOf(counts, now));
+    this.#counted = { at: clock.now(), health };
+    return health;
+  }
+
+  async #count(range: Range): Promise<Count> {
+    let [count, lowest] = [0, Infinity];
+    for await (const entries of this.#entries(range)) {
+      for (const [, alarm] of entries) lowest = Math.min(lowest, alarm);
+      if ((count += entries.length) >= MAX_COUNT) break;
+    }
+    return [count, lowest];
+  }
+
   /** Iterates over pages of the keys whose alarms are in a range. Each key appears once. */
-  async *entries([from, until]: Range): AsyncGenerator<readonly Entry[]> {
+  async *#entries([from, until]: Range): AsyncGenerator<readonly Entry[]> {
     const keys = await this.#partitionKeys();
     const read = (partition: number, after: Entry): Promise<readonly Entry[]> =>
       this.#runners.get(keys[partition] ?? INDEX).index(
@@ -71,7 +90,10 @@ export class RunIndex {
       const isNew = ([key]: Entry): boolean =>
         key.startsWith(RUN) && seen.size < seen.add(key).size;
       let cursors = keys.slice(first, first + AT_ONCE)
-        .map((_, at): readonly [number, Entry] => [first + at, ["", from]]);
+        .map((
+          _,
+          at,
+        ): readonly [number, Entry] => [first + at, startAfter(from)]);
       while (cursors.length > 0) {
         const pages = await Promise.all(cursors.map((at) => read(...at)));
         yield pages.flat().filter(isNew);

@@ -1,6 +1,7 @@
 /** What all runs of a workflow on one node share. */
 import type { Scope } from "@devts/node";
 import type { Tracer } from "@devts/node/internal";
+import type { ObjectCounters } from "@devts/node/objects";
 import type { AlarmLanes } from "@devts/node/objects/internal";
 import type { FailureLog } from "../../attempts/failure_log.ts";
 import type { Payloads } from "../../attempts/payloads.ts";
@@ -12,7 +13,10 @@ import type { Step, WorkflowCounters } from "../types.ts";
 /** The function of a workflow. `workflow()` has checked the type of its input. */
 export type AnyFunction = (step: Step, input: never) => unknown;
 
-export type Counts = Record<Exclude<keyof WorkflowCounters, "objects">, number>;
+export type Counts = Record<
+  Exclude<keyof WorkflowCounters, keyof ObjectCounters>,
+  number
+>;
 
 /** A start that is committed in the outbox. */
 export interface Start {

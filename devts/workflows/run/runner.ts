@@ -10,9 +10,15 @@
  *                  blocked ◄────┘
  * ```
  */
-import { isUnderTestClock, quoted } from "@devts/node/internal";
+import {
+  alarmIn,
+  isUnderTestClock,
+  LANE,
+  NEVER,
+  quoted,
+} from "@devts/node/internal";
 import { KeyedObject } from "@devts/node/objects";
-import { alarmIn, KeyStore, LANE, NEVER } from "@devts/node/objects/internal";
+import { KeyStore } from "@devts/node/objects/internal";
 import {
   checkVersion,
   firstHead,
@@ -218,14 +224,14 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const { counts } = this.#context;
     const head = this.#head;
     if (!head || head.ended !== undefined) return await this.#expire();
-    counts.executing++;
+    counts.executingRuns++;
     try {
       await this.#execute(head);
     } catch (error) {
       this.#stop("the run has met an error of devts");
       throw error;
     } finally {
-      counts.executing--;
+      counts.executingRuns--;
     }
   }
 
@@ -234,7 +240,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     this.#store.set(INPUT, input);
     this.#store.set(HEAD, firstHead(origin, scope.wallClock()));
     this.#begun++;
-    counts.started++;
+    counts.startedRuns++;
     this.#wake();
   }
 
@@ -313,7 +319,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       this.#plan(state, now + keep);
     }
     if (state === before?.state) return;
-    counts[state]++;
+    counts[`${state}Runs`]++;
     this.emit({ state, value, error });
     if (!error) return;
     const is = state === "blocked" ? "is blocked" : "has failed";

@@ -261,7 +261,7 @@ for (const [name, [changed, expected]] of Object.entries(CHANGES)) {
     const message = run?.error?.message ?? "";
     assertStringIncludes(message, 'its history has step.do("charge")');
     assertStringIncludes(message, `but the code ${expected}. If a deploy`);
-    assertEquals(flow.counters.blocked, 1);
+    assertEquals(flow.counters.blockedRuns, 1);
     assertEquals(lab.log.of("warn").length, 1);
     flow = await lab.deploy(old);
     await lab.clock.advance(MINUTE);
@@ -303,7 +303,7 @@ Deno.test("a version in the input adds a step for new runs only", async () => {
   const flow = await lab.deploy(codeOf(true));
   await flow.start(2);
   await lab.clock.advance(DAY);
-  assertEquals([flow.counters.done, lab.seen], [2, ["added"]]);
+  assertEquals([flow.counters.doneRuns, lab.seen], [2, ["added"]]);
 });
 
 Deno.test("runs above the limit of a server wait for their turn", async () => {
@@ -315,7 +315,7 @@ Deno.test("runs above the limit of a server wait for their turn", async () => {
     { maxExecuting: 2 },
   );
   const ids = await Promise.all([1, 2, 3, 4].map(() => flow.start()));
-  await eventually(() => flow.counters.executing === 2);
+  await eventually(() => flow.counters.executingRuns === 2);
   const runs = await Promise.all(ids.map((id) => flow.get(id)));
   assertEquals(runs.filter((run) => run?.steps.length === 0).length, 2);
   gate.resolve();

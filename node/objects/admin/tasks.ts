@@ -13,6 +13,7 @@ import { entryOf, exportKey, rowsInMemory } from "./key_export.ts";
 import { clearColdRows, deriveRows, importPiece } from "./key_import.ts";
 import { nextKeys, PAGE } from "./key_pages.ts";
 import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
+import { withPendingKeys } from "./pending_keys.ts";
 import { applyPiece, type KeyPiece, NO_ROWS, PIECE } from "./pieces.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 
@@ -38,36 +39,17 @@ const TASKS: Record<
   (context: TaskContext, task: ReceivedTask) => Promise<Page>
 > = {
   async export(context, task) {
-    const { own, exports, traits: { pending, restore, cold } } = context;
-    const { after, name, count } = task;
-    const id = `${own.quorum.partition}/${own.quorum.epoch}/${name}`;
-    const next = exports.next(id, count);
-    if (next) return await pageOf(context, await next);
-    exports.end(id);
-    // It names the other keys, so they must not be older.
-    const main = pending?.key ?? restore?.key;
-    const heads = main !== undefined && after === null
-      ? [{ key: main, size: Infinity }]
-      : await nextKeys(own, name, after ?? "", main !== undefined);
-    const [first] = heads;
-    if (first?.key === main && after !== null) {
-      return { entries: [], after: main ?? null };
-    }
-    if (first && (cold || first.size > PIECE)) {
-      const pieces = exportKey(context, first.key);
-      if (name === "") {
-        return await pageOf(context, await joined(context, pieces));
-      }
-      const page = await pageOf(context, await exports.begin(id, pieces));
-      if (!page.piece) exports.end(id);
-      return page;
-    }
-    const entries: KeyEntry[] = [];
-    await inParallel(heads, AT_ONCE, async ({ key }) => {
-      const entry = key === main ? null : await own.access(key, entryOf);
-      if (entry && hasData(entry)) entries.push(entry);
-    });
-    return { entries, after: heads.at(-1)?.key ?? null };
+    const pending = await context.traits.pendingKeys?.();
+    const page = await exportPage(context, task);
+    if (!pending?.size || page.piece) return page;
+    const isFirst = task.after === null;
+    const entries = await withPendingKeys(
+      context,
+      pending,
+      page.entries,
+      isFirst,
+    );
+    return { ...page, entries };
   },
 
   async keys(context, { name, after }) {
@@ -145,6 +127,42 @@ const TASKS: Record<
     return { entries: [], after: count === null ? null : String(count) };
   },
 };
+
+async function exportPage(
+  context: TaskContext,
+  task: ReceivedTask,
+): Promise<Page> {
+  const { own, exports, traits: { pending, restore, cold } } = context;
+  const { after, name, count } = task;
+  const id = `${own.quorum.partition}/${own.quorum.epoch}/${name}`;
+  const next = exports.next(id, count);
+  if (next) return await pageOf(context, await next);
+  exports.end(id);
+  // It names the other keys, so they must not be older.
+  const main = pending?.key ?? restore?.key;
+  const heads = main !== undefined && after === null
+    ? [{ key: main, size: Infinity }]
+    : await nextKeys(own, name, after ?? "", main !== undefined);
+  const [first] = heads;
+  if (first?.key === main && after !== null) {
+    return { entries: [], after: main ?? null };
+  }
+  if (first && (cold || first.size > PIECE)) {
+    const pieces = exportKey(context, first.key);
+    if (name === "") {
+      return await pageOf(context, await joined(context, pieces));
+    }
+    const page = await pageOf(context, await exports.begin(id, pieces));
+    if (!page.piece) exports.end(id);
+    return page;
+  }
+  const entries: KeyEntry[] = [];
+  await inParallel(heads, AT_ONCE, async ({ key }) => {
+    const entry = key === main ? null : await own.access(key, entryOf);
+    if (entry && hasData(entry)) entries.push(entry);
+  });
+  return { entries, after: heads.at(-1)?.key ?? null };
+}
 
 function freezeOf({ freeze }: ReceivedTask, stage: Freeze["stage"]): Freeze {
   return { stage, id: freeze?.id ?? "" };

@@ -11,16 +11,6 @@ interface OwnedPartition {
   alarms(after: Alarm, until: number): Promise<readonly Alarm[]>;
 }
 
-/** Width of a lane, in ms: up to the year 2527. Sixteen fit into an alarm. */
-export const LANE: number = 2 ** 44;
-/** The time of an alarm that never fires. It keeps its key in a lane. */
-export const NEVER: number = LANE - 1;
-
-/** Returns the alarm for a time in a lane. */
-export function alarmIn(lane: number, time: number): number {
-  return lane * LANE + Math.min(Math.max(1, Math.ceil(time)), NEVER);
-}
-
 /**
  * The alarms of a class whose `onAlarm` does the work of the application. They fire without delay, many of them
  * run at once, and none starts while the node drains.

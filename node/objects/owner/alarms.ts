@@ -13,7 +13,8 @@ import { followInTests, isUnderTestClock } from "../../common/timed_work.ts";
 import { OutageError } from "../replication/quorum.ts";
 import type { ExchangeEvents } from "../exchange.ts";
 import type { Alarm } from "../wire/replica.ts";
-import { type AlarmLanes, LANE, NEVER } from "./alarm_lanes.ts";
+import { LANE, NEVER, startAfter } from "../../common/lanes.ts";
+import type { AlarmLanes } from "./alarm_lanes.ts";
 import type { OwnedPartition } from "./partition.ts";
 
 /** Time within which alarms are in memory, in ms. The next ones are read after half of it. */
@@ -199,7 +200,7 @@ export class Alarms {
   /** Reads the next alarms of the lane that begins at `start`. */
   async #readFrom(own: OwnedPartition, start: number): Promise<void> {
     const { clock, signal } = this.#scope;
-    let last: Alarm | null = start === 0 ? null : ["", start];
+    let last: Alarm | null = start === 0 ? null : startAfter(start);
     while (!signal.aborted) {
       const until = start + this.#horizon;
       const page: readonly Alarm[] = await own.alarms(last, until);

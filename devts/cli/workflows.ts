@@ -1,0 +1,272 @@
+// deno-lint-ignore-file no-console -- writes for a person
+
+/** The commands `devts workflows …`, which show and repair runs. */
+import { printable, quoted } from "@devts/node/internal";
+import { ClusterWorkflows } from "../inspect/workflows.ts";
+import type { Commands } from "../workflows/admin/commands.ts";
+import type { RunView } from "../workflows/admin/run_view.ts";
+import { FEATURE, FILTERS } from "../workflows/rows.ts";
+import type { RunFilter, RunSummary } from "../workflows/types.ts";
+import { hintFor, UsageError } from "./arguments.ts";
+import type { Session, SessionCommand } from "./cluster_session.ts";
+import { freezesOf } from "./freezes.ts";
+import {
+  cell,
+  printFields,
+  printJson,
+  printTable,
+  report,
+  timeOf,
+} from "./output.ts";
+import { dataOf } from "./values.ts";
+
+/** The runs that `list` shows unless a state is given. */
+const OPEN: readonly RunFilter[] = ["failed", "blocked", "running"];
+const NO_WORKFLOW =
+  "No node reports a workflow: check that the application uses workflow(), and that this node is no guest";
+
+/** Sends a command to the workflow that the first argument names. */
+type Ask = <K extends keyof Commands>(
+  command: K,
+  request: Omit<Parameters<Commands[K]>[0], "workflow">,
+) => Promise<ReturnType<Commands[K]>>;
+
+/** The commands for workflows. */
+export const WORKFLOW_COMMANDS: readonly SessionCommand[] = [
+  {
+    name: "workflows list",
+    args: "[WORKFLOW] [STATE]",
+    about: `lists the workflows, or --count N runs (20) in a STATE:\n${
+      FILTERS.join(", ")
+    }`,
+    run: (session) =>
+      session.args.length === 0 ? listWorkflows(session) : listRuns(session),
+  },
+  {
+    name: "workflows show",
+    args: "WORKFLOW RUN",
+    about: "prints a run with up to --count N steps (100)",
+    run: show,
+  },
+  {
+    name: "workflows retry",
+    args: "WORKFLOW RUN",
+    about: "continues a failed run, or tries a blocked one again",
+    run: (session) => change(session, "retry", "retried"),
+  },
+  {
+    name: "workflows cancel",
+    args: "WORKFLOW RUN",
+    about: "cancels a run, whose code can then clean up",
+    run: (session) => change(session, "cancel", "cancelled"),
+  },
+  {
+    name: "workflows remove",
+    args: "WORKFLOW RUN",
+    about: "deletes a run in any state",
+    run: (session) => change(session, "remove", "removed"),
+  },
+  {
+    name: "workflows send",
+    args: "WORKFLOW RUN NAME [DATA]",
+    about: "sends a message to a run; takes --id MESSAGE",
+    run: send,
+  },
+];
+
+function workflowsOf({ node }: Session): ClusterWorkflows {
+  return node.use("workflows", (scope) => new ClusterWorkflows(scope));
+}
+
+async function listWorkflows(session: Session): Promise<void> {
+  const all = await workflowsOf(session).read(session.timeout, 0);
+  if (all.length === 0) throw new Error(NO_WORKFLOW);
+  if (session.isJson) {
+    return printJson(
+      all.map(({ name, hasServer, health }) => ({
+        workflow: name,
+        hasServer,
+        ...health,
+      })),
+    );
+  }
+  printTable(
+    ["workflow", "failed", "blocked", "overdue", "longest delay", ""],
+    all.map(({ name, hasServer, health }) => [
+      name,
+      ...[health?.failed, health?.blocked, health?.overdue]
+        .map((count) => String(count ?? "")),
+      health ? `${Math.round(health.delay / 1_000)} s` : "",
+      !hasServer ? "no server" : health ? "" : "no answer",
+    ]),
+  );
+}
+
+async function listRuns(session: Session): Promise<void> {
+  const [, given] = session.args;
+  const filter = FILTERS.find((state) => state === given);
+  if (given !== undefined && !filter) {
+    const hint = hintFor(given, FILTERS) || `: use ${FILTERS.join(", ")}`;
+    throw new UsageError(`Unknown state ${quoted(given)}${hint}`);
+  }
+  const count = Math.ceil(session.number("count", 20));
+  const ask = await findWorkflow(session);
+  const all: RunSummary[] = [];
+  for (const state of filter ? [filter] : OPEN) {
+    const { runs, hasMore } = await ask("list", { filter: state, count });
+    all.push(...runs.sort((a, b) => b.started - a.started));
+    if (!hasMore) continue;
+    const advice = runs.length < count
+      ? "no more fit a reply"
+      : "raise --count";
+    console.error(
+      `There are more than ${runs.length} ${state} runs: ${advice}`,
+    );
+  }
+  if (session.isJson) return printJson(all);
+  printTable(
+    ["id", "state", "started", "ended", "due", "error"],
+    all.map(({ id, state, started, ended, due, error }) => [
+      id,
+      state,
+      ...[started, ended, due].map((time) => timeOf(time ?? 0)),
+      cell(error?.message ?? ""),
+    ]),
+  );
+}
+
+async function show(session: Session): Promise<void> {
+  const count = Math.ceil(session.number("count", 100));
+  const run = await getRun(session, await findWorkflow(session), count);
+  const { input, result, steps, omitted, error, now: _, ...summary } = run;
+  if (omitted > 0) {
+    console.error(`${omitted} more steps are left out: raise --count`);
+  }
+  if (session.isJson) {
+    return printJson({
+      ...summary,
+      error,
+      input: parsed(input),
+      result: parsed(result),
+      steps: steps.map((step) => ({ ...step, result: parsed(step.result) })),
+    });
+  }
+  printFields({
+    id: run.id,
+    state: run.state,
+    started: timeOf(run.started),
+    due: timeOf(run.due ?? 0),
+    ended: timeOf(run.ended ?? 0),
+    input,
+    result,
+    error: error?.stack ?? error?.message ?? "",
+  });
+  if (steps.length === 0) return;
+  console.log("");
+  printTable(
+    [
+      "step",
+      "kind",
+      "state",
+      "attempts",
+      "started",
+      "ended or due",
+      "result or error",
+    ],
+    steps.map((step) => [
+      step.name,
+      step.kind,
+      step.state,
+      step.kind === "do" ? String(step.attempts) : "",
+      timeOf(step.started),
+      timeOf(step.ended ?? step.due ?? 0),
+      cell(step.state === "done" ? step.result : step.error?.message ?? ""),
+    ]),
+  );
+}
+
+async function change(
+  session: Session,
+  command: "retry" | "cancel" | "remove",
+  done: string,
+): Promise<void> {
+  const [, id = ""] = session.args;
+  const ask = await findWorkflow(session);
+  const { state } = await getRun(session, ask, 0);
+  if (!await ask(command, { id })) {
+    const isTwice = command === "cancel" &&
+      ["running", "blocked"].includes(state);
+    const why = isTwice
+      ? 'it was cancelled before, and has not ended yet; "workflows remove" deletes it'
+      : `it is ${state}`;
+    throw new Error(
+      printable(`Cannot ${command} the run ${quoted(id)}: ${why}`),
+    );
+  }
+  const more = command === "cancel" && state === "blocked"
+    ? " It ends once it is no longer blocked."
+    : "";
+  report(
+    session,
+    { id, [done]: true },
+    `The run ${quoted(id)} was ${done}.${more}`,
+  );
+}
+
+async function send(session: Session): Promise<void> {
+  const [, id = "", name = "", text] = session.args;
+  const [data, given] = [dataOf(text), session.text("id")];
+  const ask = await findWorkflow(session);
+  // A message to a mistyped id would wait for a run that never starts.
+  const { state } = await getRun(session, ask, 0);
+  const options = given === undefined ? {} : { id: given };
+  if (!await ask("send", { id, name, data, options })) {
+    throw new Error(
+      printable(`Cannot send to the run ${quoted(id)}: it is ${state}`),
+    );
+  }
+  report(
+    session,
+    { id, sent: true },
+    `Sent ${quoted(name)} to the run ${quoted(id)}.`,
+  );
+}
+
+async function findWorkflow(session: Session): Promise<Ask> {
+  const { node, timeout, args: [workflow = ""] } = session;
+  const workflows = workflowsOf(session);
+  const names = await workflows.names(timeout);
+  if (names.length === 0) throw new Error(NO_WORKFLOW);
+  if (!names.includes(workflow)) {
+    const hint = hintFor(workflow, names) ||
+      `: the workflows are ${names.join(", ")}`;
+    throw new Error(
+      printable(`No server has the workflow ${quoted(workflow)}${hint}`),
+    );
+  }
+  for (const [name, why] of await freezesOf(node)) {
+    if (name === `${workflow}/${FEATURE}`) throw new Error(why);
+  }
+  return (command, request) =>
+    // It has all fields again, which the compiler cannot see for a generic name.
+    workflows.ask(command, { ...request, workflow } as never, timeout);
+}
+
+async function getRun(
+  { args: [workflow = "", id = ""] }: Session,
+  ask: Ask,
+  count: number,
+): Promise<RunView> {
+  const run = await ask("show", { id, count, hasData: count > 0 });
+  if (run) return run;
+  throw new Error(printable(
+    `There is no run ${quoted(id)} of ${
+      quoted(workflow)
+    }: pass its whole id, as "workflows list" prints it`,
+  ));
+}
+
+/** Returns the value in some JSON, or the text if it was cut. */
+function parsed(text: string): unknown {
+  return text === "" ? null : text.endsWith("…") ? text : JSON.parse(text);
+}

@@ -1,0 +1,91 @@
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { createNode } from "@devts/devts";
+import {
+  PermanentError,
+  workflow,
+  WorkflowError,
+} from "@devts/devts/workflows";
+import { memoryStorage } from "@devts/node/storage";
+import { type Result, run } from "./_run.ts";
+
+Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to them", async () => {
+  await using node = createNode({
+    cluster: "shop",
+    logLevel: "none",
+    storage: memoryStorage(),
+  });
+  let isDown = true;
+  const orders = node.use(
+    "orders",
+    workflow(async (step, item: string) => {
+      await step.do("reserve", () => [item, undefined, 7n]);
+      await step.do("charge", () => {
+        if (isDown && item.startsWith("tea")) {
+          throw new PermanentError(`no card for ${item}`);
+        }
+      });
+      return (await step.waitFor("paid"))?.data;
+    }),
+  );
+  const address = await node.listen("tcp://127.0.0.1:0");
+  const cli = (...args: string[]): Promise<Result> =>
+    run("workflows", ...args, "--join", address, "--cluster", "shop");
+  await orders.start("tea\x1b[2J", { id: "007" });
+  for (const id of ["a", "b"]) await orders.start("milk", { id });
+  await assertRejects(() => orders.result("007"), WorkflowError);
+
+  const [all, open, few, shown, json, ...wrong] = await Promise.all([
+    cli("list"),
+    cli("list", "orders"),
+    cli("list", "orders", "running", "--count", "1", "--json"),
+    cli("show", "orders", "007"),
+    cli("show", "orders", "007", "--count", "1", "--json"),
+    cli("list", "order"),
+    cli("list", "orders", "faild"),
+    cli("send", "orders", "008", "paid"),
+    cli("retry", "orders", "a"),
+    cli("cancel", "orders", "007"),
+  ]);
+  assertMatch(
+    all.out,
+    /^workflow +failed +blocked +overdue .*\norders +1 +0 +0 /,
+  );
+  assertMatch(
+    open.out,
+    /\n007 +failed .*no card for tea.*\n(. +running .*\n){2}$/,
+  );
+  assertEquals(JSON.parse(few.out).length, 1);
+  assertMatch(few.errors, /more than 1 running runs: raise --count/);
+  assertMatch(
+    shown.out,
+    /^error +PermanentError: no card.*\n +at .*workflows_test.ts/m,
+  );
+  assertMatch(
+    shown.out,
+    /^reserve +do +done +1 .*null,"7"\]\ncharge +do +failed /m,
+  );
+  assert(!(open.out + shown.out + json.out).includes("\x1b"));
+  const { input, steps } = JSON.parse(json.out);
+  assertEquals([input, steps.length, steps[0].name], [
+    "tea\x1b[2J",
+    1,
+    "charge",
+  ]);
+  assertEquals(wrong.map(({ code }) => code), [1, 2, 1, 1, 1]);
+  assertMatch(
+    wrong.map(({ errors }) => errors).join(""),
+    /"order".*orders.*"faild".*failed.*no run "008".*it is running.*it is failed/s,
+  );
+
+  isDown = false;
+  const changes = await Promise.all([
+    cli("retry", "orders", "007"),
+    cli("send", "orders", "007", "paid", '{"cents":5}'),
+    cli("cancel", "orders", "a"),
+    cli("remove", "orders", "b"),
+  ]);
+  assertEquals(changes.map(({ code }) => code), [0, 0, 0, 0]);
+  assertEquals(await orders.result("007"), { cents: 5 });
+  await assertRejects(() => orders.result("a"), WorkflowError, "was cancelled");
+  assertEquals(await orders.get("b"), null);
+});

@@ -1,0 +1,153 @@
+/** The workflows of a cluster, as the command line and the dashboard see them: those of this node, and through others the rest. */
+import { propertiesOf, quoted } from "@devts/node/internal";
+import {
+  type Commands,
+  type CommandService,
+  serviceOf,
+} from "../workflows/admin/commands.ts";
+import type { Health } from "../workflows/admin/health.ts";
+import { within } from "./within.ts";
+
+/** Maximum number of workflows of other nodes, and the length of their names. */
+const MAX_WORKFLOWS = 500;
+const MAX_NAME = 200;
+/** Time after which a node that hangs is left out, in ms. */
+const IDLE_TIMEOUT = 2_000;
+
+/** A workflow in a list of all. */
+export interface WorkflowView {
+  readonly name: string;
+  /** `false` if it is in the database, but no server has it. */
+  readonly hasServer: boolean;
+  /** `null` if it does not answer. */
+  readonly health: Health | null;
+}
+
+interface Servers {
+  /** A node for each workflow. */
+  readonly byName: ReadonlyMap<string, string>;
+  readonly withDatabase: string | null;
+}
+
+export class ClusterWorkflows {
+  readonly service: CommandService;
+
+  constructor(scope: object) {
+    this.service = serviceOf(scope);
+  }
+
+  /** Returns the names of the workflows that servers have. `timeout` is in ms, here and below. */
+  async names(timeout: number): Promise<string[]> {
+    return [...(await this.#servers(timeout)).byName.keys()].sort();
+  }
+
+  /** Returns all workflows in the order of their names. Counts may be `maxAge` ms old. */
+  async read(timeout: number, maxAge: number): Promise<WorkflowView[]> {
+    const { byName, withDatabase } = await this.#servers(timeout);
+    const stored = await this.#within(
+      timeout,
+      this.#stored(withDatabase, timeout),
+    );
+    const served = Array.from(byName, async ([name, server]) => {
+      const request = { workflow: name, maxAge };
+      const health = stored?.get(name) ??
+        await this.#within(
+          timeout,
+          this.#ask(server, "health", request, timeout),
+        );
+      return { name, hasServer: true, health: health && checked(health) };
+    });
+    // Others have been retired.
+    const orphaned = [...stored ?? []]
+      .filter(([name, { failed, blocked, overdue }]) =>
+        !byName.has(name) && failed + blocked + overdue > 0
+      ).map(([name, health]) => ({ name, hasServer: false, health }));
+    return [...await Promise.all(served), ...orphaned]
+      .sort((a, b) => a.name < b.name ? -1 : 1);
+  }
+
+  /** Sends a command to a node that has its workflow. */
+  async ask<K extends keyof Commands>(
+    command: K,
+    request: Parameters<Commands[K]>[0],
+    timeout: number,
+  ): Promise<ReturnType<Commands[K]>> {
+    const { scope, workflows } = this.service;
+    const server = workflows.has(request.workflow)
+      ? scope.id
+      : (await this.#servers(timeout)).byName.get(request.workflow);
+    if (server) return await this.#ask(server, command, request, timeout);
+    throw new Error(`no server has the workflow ${quoted(request.workflow)}`);
+  }
+
+  async #ask<K extends keyof Commands>(
+    server: string,
+    command: K,
+    request: Parameters<Commands[K]>[0],
+    timeout: number,
+  ): Promise<ReturnType<Commands[K]>> {
+    const { scope, handlers } = this.service;
+    if (server === scope.id) return await handlers[command](request);
+    // The compiler cannot pair a generic name with the types of its event.
+    const untyped = scope as { request(...args: unknown[]): Promise<unknown> };
+    const reply = await untyped.request(server, command, request, { timeout });
+    return reply as ReturnType<Commands[K]>;
+  }
+
+  async #stored(
+    server: string | null,
+    timeout: number,
+  ): Promise<ReadonlyMap<string, Health>> {
+    const { scope } = this.service;
+    if (server === null) return new Map();
+    if (server === scope.id) return await this.service.stored();
+    const all = await scope.request(server, "stored", undefined, { timeout });
+    return new Map(
+      all.slice(0, MAX_WORKFLOWS).map((
+        [name, health],
+      ) => [String(name).slice(0, MAX_NAME), checked(health)]),
+    );
+  }
+
+  async #servers(timeout: number): Promise<Servers> {
+    const { scope, workflows, hasDatabase } = this.service;
+    const byName = new Map(workflows.keys().map((name) => [name, scope.id]));
+    let withDatabase = hasDatabase ? scope.id : null;
+    try {
+      const replies = scope.requestMany("workflows", undefined, {
+        timeout,
+        idleTimeout: Math.min(timeout, IDLE_TIMEOUT),
+      });
+      for await (const { from, data } of replies) {
+        const { names, hasDatabase } = propertiesOf(data);
+        if (hasDatabase === true) withDatabase ??= from;
+        for (const name of Array.isArray(names) ? names : []) {
+          const isNew = typeof name === "string" && name.length <= MAX_NAME &&
+            !byName.has(name);
+          if (isNew && byName.size < MAX_WORKFLOWS) byName.set(name, from);
+        }
+      }
+    } catch {
+      // A guest may have no right to ask.
+    }
+    return { byName, withDatabase };
+  }
+
+  #within<T>(timeout: number, promise: Promise<T>): Promise<T | null> {
+    return within(this.service.scope.clock, timeout, promise);
+  }
+}
+
+/** Returns the counts of another node as numbers. */
+function checked(health: unknown): Health {
+  const numberOf = (name: keyof Health): number => {
+    const value = propertiesOf(health)[name];
+    return typeof value === "number" && Number.isFinite(value) ? value : 0;
+  };
+  return {
+    failed: numberOf("failed"),
+    blocked: numberOf("blocked"),
+    overdue: numberOf("overdue"),
+    delay: numberOf("delay"),
+  };
+}

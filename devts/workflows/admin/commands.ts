@@ -1,0 +1,181 @@
+/**
+ * Lets the command line and the dashboard use the workflows of a cluster. Their node may have neither the storage
+ * nor the code of a workflow, so it asks a node that has.
+ */
+import type { Scope } from "@devts/node";
+import { databasesOf, internalsOf, quoted } from "@devts/node/internal";
+import { checkCount } from "../../attempts/checks.ts";
+import type { AttemptMetrics } from "../../jobs/worker/metrics.ts";
+import type { RunFilter, RunSummary, Workflow } from "../types.ts";
+import { type Health, HEALTHY, storedHealth } from "./health.ts";
+import { type RunView, viewOf } from "./run_view.ts";
+
+/** Name of the behaviour that answers for all workflows of a node. */
+const SERVICE = "devts.workflows";
+/** Room in a reply for all but its runs or steps, in bytes. */
+const ROOM = 16_384;
+
+/** A workflow, and its view for monitoring. */
+export interface Offered {
+  readonly workflow: Omit<Workflow<unknown, unknown>, "start">;
+  readonly attempts: AttemptMetrics;
+  /** Counts its runs through their owners; `null` if it is in a database. The result may be `maxAge` ms old. */
+  readonly count: ((maxAge: number) => Promise<Health>) | null;
+}
+
+/** Some runs, and whether there are others. */
+export interface RunList {
+  readonly runs: RunSummary[];
+  readonly hasMore: boolean;
+}
+
+/** The requests that concern one workflow. Its methods check the arguments. */
+export interface Commands {
+  health(request: { workflow: string; maxAge: number }): Health;
+  /** Returns up to `count` runs: as many as fit into a reply. */
+  list(
+    request: { workflow: string; filter: RunFilter; count: number },
+  ): RunList;
+  show(
+    request: { workflow: string; id: string; count: number; hasData: boolean },
+  ): RunView | null;
+  retry(request: { workflow: string; id: string }): boolean;
+  cancel(request: { workflow: string; id: string }): boolean;
+  remove(request: { workflow: string; id: string }): boolean;
+  send(
+    request: {
+      workflow: string;
+      id: string;
+      name: string;
+      data?: unknown;
+      options: { id?: string };
+    },
+  ): boolean;
+}
+
+export interface CommandEvents extends Commands {
+  /** Returns the workflows of a node, and whether it has a database. */
+  workflows(): { names: string[]; hasDatabase: boolean };
+  /** Returns the workflows in its databases. */
+  stored(): [string, Health][];
+}
+
+type Handlers = {
+  readonly [K in keyof Commands]: (
+    request: Parameters<Commands[K]>[0],
+  ) => Promise<ReturnType<Commands[K]>>;
+};
+
+/** The workflows of a node, and the scope in which it sends and answers requests. */
+export class CommandService {
+  readonly scope: Scope<CommandEvents>;
+  readonly workflows = new Map<string, Offered>();
+  readonly handlers: Handlers = {
+    health: ({ workflow, maxAge }) => this.#health(workflow, maxAge),
+    list: ({ workflow, filter, count }) => this.#list(workflow, filter, count),
+    show: (request) => this.#show(request),
+    retry: ({ workflow, id }) => this.#find(workflow).workflow.retry(id),
+    cancel: ({ workflow, id }) => this.#find(workflow).workflow.cancel(id),
+    remove: ({ workflow, id }) => this.#find(workflow).workflow.remove(id),
+    send: ({ workflow, id, name, data, options }) =>
+      this.#find(workflow).workflow.send(id, name, data, options),
+  };
+  #isServing = false;
+  #stored: Promise<ReadonlyMap<string, Health>> | null = null;
+
+  constructor(scope: Scope<CommandEvents>) {
+    this.scope = scope;
+  }
+
+  get hasDatabase(): boolean {
+    return databasesOf(this.scope).length > 0;
+  }
+
+  /** Lets commands reach a workflow, until its scope ends. */
+  offer(scope: Scope, offered: Offered): void {
+    this.workflows.set(scope.name, offered);
+    scope.defer(() => this.workflows.delete(scope.name));
+    if (!this.#isServing) this.#serve();
+    this.#isServing = true;
+  }
+
+  /** Returns the workflows in the databases of this node. Concurrent calls share a statement. */
+  stored(): Promise<ReadonlyMap<string, Health>> {
+    return this.#stored ??= storedHealth(this.scope)
+      .finally(() => this.#stored = null);
+  }
+
+  #serve(): void {
+    const { scope, handlers } = this;
+    // A right such as `*` must not reach workflows that the other rights of a guest leave out.
+    const guarded =
+      <Q, A>(handle: (request: Q) => A) =>
+      (request: Q, { from }: { readonly from: string }): A => {
+        if (!internalsOf(scope).isGuest(from)) return handle(request);
+        throw new Error("a guest cannot use the commands for workflows");
+      };
+    scope.on(
+      "workflows",
+      guarded(() => ({
+        names: [...this.workflows.keys()],
+        hasDatabase: this.hasDatabase,
+      })),
+    );
+    scope.on("stored", guarded(async () => [...await this.stored()]));
+    scope.on("health", guarded(handlers.health));
+    scope.on("list", guarded(handlers.list));
+    scope.on("show", guarded(handlers.show));
+    scope.on("retry", guarded(handlers.retry));
+    scope.on("cancel", guarded(handlers.cancel));
+    scope.on("remove", guarded(handlers.remove));
+    scope.on("send", guarded(handlers.send));
+  }
+
+  #find(name: string): Offered {
+    const offered = this.workflows.get(name);
+    if (offered) return offered;
+    throw new Error(`this node has no workflow ${quoted(name)}`);
+  }
+
+  async #health(name: string, maxAge: number): Promise<Health> {
+    const { count } = this.#find(name);
+    if (count) return await count(maxAge);
+    return (await this.stored()).get(name) ?? HEALTHY;
+  }
+
+  async #list(
+    name: string,
+    filter: RunFilter,
+    count: number,
+  ): Promise<RunList> {
+    const { codec, maxMessage } = this.scope;
+    checkCount("The number of runs", count, 1);
+    const runs: RunSummary[] = [];
+    let room = maxMessage - ROOM;
+    for await (const run of this.#find(name).workflow.list(filter)) {
+      room -= codec.encode(run).length;
+      if (room < 0 || runs.length >= count) return { runs, hasMore: true };
+      runs.push(run);
+    }
+    return { runs, hasMore: false };
+  }
+
+  async #show(
+    { workflow, id, count, hasData }: Parameters<Commands["show"]>[0],
+  ): Promise<RunView | null> {
+    const { maxMessage, wallClock } = this.scope;
+    checkCount("The number of steps", count, 0);
+    const run = await this.#find(workflow).workflow.get(id);
+    const room = maxMessage - ROOM;
+    return run && viewOf(run, { count, hasData, room, now: wallClock() });
+  }
+}
+
+function createService(scope: Scope<CommandEvents>): CommandService {
+  return new CommandService(scope);
+}
+
+/** Returns the service of the node of a scope. */
+export function serviceOf(scope: object): CommandService {
+  return internalsOf(scope).node.shared(createService, SERVICE);
+}

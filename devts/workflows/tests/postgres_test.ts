@@ -1,0 +1,311 @@
+/** Workflows in PostgreSQL: transactions, web servers that execute nothing, and backups. */
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import pg from "pg";
+import { createNode } from "@devts/devts";
+import { backup, restore } from "@devts/devts/backup";
+import { inspect } from "@devts/devts/inspect";
+import { sqlite } from "@devts/devts/storage/sqlite";
+import { testClock } from "@devts/devts/testing";
+import { eventually, Log } from "../../../node/tests/_support.ts";
+import { run } from "../../cli/_run.ts";
+import { TestDatabase } from "../../postgres/_database.ts";
+import { POSTGRES_BIN } from "../../postgres/_server.ts";
+import { postgres } from "../../postgres/mod.ts";
+import { type Step, workflow, WorkflowError } from "../mod.ts";
+import { DAY, HOUR, idsOf } from "./_lab.ts";
+
+/** A schema, and the servers of an application on it. */
+class Shop extends AsyncDisposableStack {
+  readonly schema: string;
+  readonly pool: pg.Pool;
+  /** The steps that have run, each with its server. */
+  readonly seen: string[] = [];
+  /** Is called before each statement of a server. It can delay that, or throw. */
+  before: (server: string, operation: string, args: string) => unknown =
+    () => {};
+
+  constructor(database: TestDatabase) {
+    super();
+    this.schema = database.newSchema();
+    const pool = new pg.Pool({ connectionString: String(database.source) });
+    this.pool = this.adopt(pool, (pool) => pool.end());
+  }
+
+  codeOf(server: string): (step: Step, input: string) => Promise<string> {
+    return async (step, input) => {
+      await step.do(
+        "first",
+        () => void this.seen.push(`${input} on ${server}`),
+      );
+      if (input === "fail") throw new Error("no");
+      if (input === "sleep") await step.sleep("rest", DAY);
+      if (input === "wait") return `${(await step.waitFor("go"))?.data}`;
+      return input;
+    };
+  }
+
+  /** Starts a server. Those whose id begins with "web" own nothing. */
+  async serve(id: string, name = "orders") {
+    const query = async (
+      text: string,
+      values: string[] = [],
+    ): Promise<unknown> => {
+      await this.before(id, values[0] ?? "", values[1] ?? "");
+      return await this.pool.query(text, values);
+    };
+    const callOnly = id.startsWith("web");
+    const storage = postgres({ query }, { schema: this.schema, callOnly });
+    const log = new Log();
+    const node = this.use(
+      createNode({ cluster: "shop", id, storage, logger: log }),
+    );
+    const orders = node.use(name, workflow(this.codeOf(id)));
+    const address = await node.listen("tcp://127.0.0.1:0");
+    await node.start();
+    return { node, orders, log, address };
+  }
+
+  async transaction<T>(
+    work: (transaction: pg.PoolClient) => Promise<T>,
+    end: "commit" | "rollback" = "commit",
+  ): Promise<T> {
+    const client = await this.pool.connect();
+    try {
+      await client.query("begin");
+      const result = await work(client);
+      await client.query(end);
+      return result;
+    } finally {
+      client.release();
+    }
+  }
+
+  /** Runs a statement, in which `devts.` stands for the schema. */
+  async sql(text: string): Promise<Record<string, unknown>[]> {
+    return (await this.pool.query(text.replaceAll("devts.", `${this.schema}.`)))
+      .rows;
+  }
+
+  async outboxSize(): Promise<number> {
+    return (await this.sql("select from devts.outbox")).length;
+  }
+}
+
+Deno.test({
+  name: "workflows in PostgreSQL",
+  ignore: POSTGRES_BIN === undefined,
+}, async (test) => {
+  await using database = await TestDatabase.start();
+
+  await test.step("a run starts at the commit, on a worker, and all calls see it from then on", async () => {
+    await using shop = new Shop(database);
+    await shop.serve("worker");
+    const { orders } = await shop.serve("web");
+    const start = (input: string, id: string, end?: "rollback") =>
+      shop.transaction(async (transaction) => {
+        await orders.start(input, { id, transaction });
+        assertEquals(await orders.get(id), null);
+      }, end);
+    await start("never", "a", "rollback");
+    await assertRejects(() => orders.result("a"), WorkflowError, "There is no");
+    await start("one", "a");
+    assertEquals(await orders.result("a"), "one");
+    await start("wait", "b");
+    assertEquals((await orders.get("b"))?.input, "wait");
+    await start("wait", "c");
+    await orders.start("late", { id: "c" });
+    await start("wait", "d");
+    assertEquals(await idsOf(orders, "running"), ["b", "c", "d"]);
+    await start("wait", "e");
+    assertEquals(await orders.cancel("e"), true);
+    await start("wait", "f");
+    assertEquals(await orders.remove("f"), true);
+    await orders.send("c", "go", "now");
+    assertEquals(await orders.result("c"), "now");
+    assert(shop.seen.every((one) => /^(one|wait) on worker$/.test(one)));
+  });
+
+  await test.step("many starts of one transaction run once each, also from SQL", async () => {
+    await using shop = new Shop(database);
+    const [{ orders }] = [await shop.serve("a"), await shop.serve("b")];
+    await shop.sql(
+      `select devts.add_job('shop', 'orders', to_jsonb(n::text), 'r' || n % 700)
+       from generate_series(0, 799) n`,
+    );
+    await shop.sql(`select devts.add_job('shop', 'orders', '1', delay => 5)`);
+    await eventually(() => shop.seen.length >= 700);
+    assertEquals(await orders.result("r0"), "0");
+    assertEquals(new Set(shop.seen.map((one) => parseInt(one))).size, 700);
+    await eventually(async () => await shop.outboxSize() === 1);
+    assertEquals(await shop.sql("select error from devts.outbox"), [{
+      error: "a workflow has no option delay",
+    }]);
+    assertEquals(shop.seen.length, 700);
+  });
+
+  await test.step("a relay that is late starts no run again that has come and gone", async () => {
+    await using shop = new Shop(database);
+    const worker = await shop.serve("worker");
+    const web = await shop.serve("web");
+    // The web server reads the row, and then stalls.
+    const [read, resumed] = [0, 1].map(() => Promise.withResolvers<void>());
+    const { query } = shop.pool;
+    shop.before = async (server, operation) => {
+      if (server === "worker" && operation === "look_outbox") {
+        await read?.promise;
+      }
+    };
+    Object.assign(shop.pool, {
+      async query(text: string, values: string[]): Promise<unknown> {
+        const result: unknown = await Reflect.apply(query, shop.pool, [
+          text,
+          values,
+        ]);
+        if (values?.[0] !== "take_outbox") return result;
+        Object.assign(shop.pool, { query });
+        read?.resolve();
+        await resumed?.promise;
+        return result;
+      },
+    });
+    await shop.transaction((transaction) =>
+      web.orders.start("once", { id: "r", transaction })
+    );
+    const late = web.orders.get("r");
+    await read?.promise;
+    await worker.orders.result("r");
+    await worker.orders.remove("r");
+    resumed?.resolve();
+    assertEquals([await late, shop.seen], [null, ["once on worker"]]);
+  });
+
+  await test.step("a run that expires deletes its row, if no relay could", async () => {
+    using clock = testClock();
+    await using shop = new Shop(database);
+    const { orders } = await shop.serve("worker");
+    await shop.transaction((transaction) =>
+      orders.start("once", { id: "r", transaction })
+    );
+    const [row] = await shop.sql("select max(n) as n from devts.outbox");
+    await orders.result("r");
+    const deleted: string[] = [];
+    shop.before = (_, operation, args) =>
+      operation === "take_outbox" && deleted.push(args);
+    await clock.advance(DAY);
+    assertEquals(await orders.get("r"), null);
+    assertMatch(
+      deleted.join(),
+      new RegExp(`"taken":\\[${row?.n ?? "\\d+"}\\]`),
+    );
+  });
+
+  await test.step("a web server reports failed and overdue runs while no worker is up", async () => {
+    using clock = testClock();
+    await using shop = new Shop(database);
+    const worker = await shop.serve("worker");
+    const web = await shop.serve("web");
+    const other = await shop.serve("other", "returns");
+    for (const input of ["fail", "sleep", "sleep", "wait"]) {
+      await web.orders.start(input);
+    }
+    await clock.advance(0);
+    await worker.node.drain();
+    await clock.advance(DAY + HOUR);
+    const read = async (server: typeof web, route: string): Promise<string> => {
+      const request = new Request(`http://localhost/${route}`);
+      const remoteAddr = { hostname: "127.0.0.1" };
+      return await (await inspect(server.node)(request, { remoteAddr })).text();
+    };
+    for (const server of [web, other]) {
+      const metrics = await read(server, "metrics");
+      for (
+        const line of [
+          'runs{workflow="orders",state="failed"} 1',
+          'runs{workflow="orders",state="blocked"} 0',
+          'runs{workflow="orders",state="overdue"} 2',
+          'overdue_seconds{workflow="orders"} 3600',
+        ]
+      ) assertStringIncludes(metrics, `devts_workflow_${line}\n`);
+    }
+    await web.node.drain();
+    assertStringIncludes(
+      await read(other, "cluster"),
+      '{"name":"orders","hasServer":false,"health":{"failed":1,"blocked":0,"overdue":2,',
+    );
+    const { out } = await run(
+      ...["workflows", "list", "--cluster", "shop", "--join", other.address],
+    );
+    assertMatch(out, /^orders +1 +0 +2 +3600 s +no server$/m);
+  });
+
+  await test.step("a backup has all runs, also those in the outbox, and restores into SQLite", async () => {
+    using clock = testClock();
+    await using shop = new Shop(database);
+    const folder = shop.adopt(
+      await Deno.makeTempDir(),
+      (folder) => Deno.remove(folder, { recursive: true }),
+    );
+    const { node, orders } = await shop.serve("old");
+    for (const id of ["fail", "sleep", "done"]) await orders.start(id, { id });
+    await orders.send("pending", "go", "early");
+    await clock.advance(0);
+    // No relay sees the outbox any more.
+    shop.before = (_, operation) => {
+      if (operation === "look_outbox") throw new Error("it is down");
+    };
+    await shop.transaction(async (transaction) => {
+      await orders.start("wait", { id: "pending", transaction });
+      await orders.start("new", { id: "new", transaction });
+      await orders.start("again", { id: "done", transaction });
+    });
+    await backup(node, `${folder}/backup`);
+    assertEquals(await shop.outboxSize(), 3);
+    await node.close();
+    shop.seen.length = 0;
+
+    const storage = sqlite(`${folder}/data`);
+    const next = shop.use(
+      createNode({ cluster: "shop", id: "new", storage, logLevel: "none" }),
+    );
+    const moved = next.use("orders", workflow(shop.codeOf("new")));
+    await next.start();
+    await restore(next, `${folder}/backup`);
+    assertEquals(await idsOf(moved, "failed"), ["fail"]);
+    assertEquals(await moved.result("pending"), "early");
+    assertEquals(await moved.result("done"), "done");
+    await clock.advance(DAY);
+    assertEquals(await moved.result("sleep"), "sleep");
+    assertEquals(shop.seen.sort(), ["new on new", "wait on new"]);
+    assertEquals(await moved.get("new"), null);
+  });
+});
+
+Deno.test("a workflow runs in PGlite, which also counts its runs", async () => {
+  await using database = await TestDatabase.start(true);
+  const storage = postgres(database.source);
+  await using node = createNode({ cluster: "shop", storage, logLevel: "none" });
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      step.do("one", { attempts: 1 }, () => Promise.reject(new Error("no")))
+    ),
+  );
+  await node.start({ listen: "tcp://127.0.0.1:0" });
+  await assertRejects(
+    async () => await orders.result(await orders.start()),
+    WorkflowError,
+  );
+  const response = await inspect(node)(
+    new Request("http://localhost/metrics"),
+    {
+      remoteAddr: { hostname: "127.0.0.1" },
+    },
+  );
+  assertStringIncludes(await response.text(), 'state="failed"} 1\n');
+});

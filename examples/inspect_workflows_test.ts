@@ -1,0 +1,84 @@
+/** The workflows on the dashboard, in a browser. */
+import { assertEquals, assertMatch } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { inspect } from "@devts/devts/inspect";
+import { memoryStorage } from "@devts/devts/storage";
+import { testClock } from "@devts/devts/testing";
+import { memory } from "@devts/devts/transport/memory";
+import { PermanentError, workflow } from "@devts/devts/workflows";
+import { findChromium, openPage } from "./_chromium.ts";
+
+const chromium = findChromium();
+
+Deno.test({
+  name:
+    "the dashboard names failed and blocked runs, draws their steps as text, and retries one",
+  ignore: chromium === null,
+}, async () => {
+  const options = {
+    cluster: "shop",
+    logLevel: "none",
+    transport: memory(),
+  } as const;
+  await using worker = createNode({ ...options, storage: memoryStorage() });
+  await using web = createNode(options);
+  let isFixed = false;
+  const orders = worker.use(
+    "orders",
+    workflow(async (step, input: string) => {
+      const name = input === "changes" ? `${Date.now()}` : "<b>mail</b>";
+      await step.do(name, () => "a secret result");
+      await step.waitFor("paid", { timeout: 3 * 86_400_000 });
+      await step.do("ship", () => {
+        if (!isFixed) throw new PermanentError("<i>no stock</i>");
+      });
+    }),
+  );
+  await web.join(await worker.listen("memory://worker"));
+  await web.ready({ members: 1 });
+  {
+    using clock = testClock(Date.now() - 3 * 86_400_000);
+    await orders.start("a secret input", { id: "<s>7</s>" });
+    await orders.start("changes");
+    await clock.advance(3 * 86_400_000);
+  }
+  const credential = "0123456789abcdef";
+  const page = inspect(web, { credential });
+  await using server = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    page,
+  );
+  const base = `127.0.0.1:${server.addr.port}`;
+  await using browser = await openPage(
+    chromium ?? "",
+    `http://name:${credential}@${base}/`,
+  );
+  const shows = (id: string, pattern: RegExp): Promise<void> =>
+    browser.until(
+      `${pattern}.test(document.getElementById("${id}").innerText)`,
+    );
+  const click = (selector: string): Promise<void> =>
+    browser.until(`(document.querySelector("${selector}").click(), true)`);
+  await shows("problems", /orders has 1 blocked run: its code.*1 failed run/s);
+  await shows("run", /blocked.*its history has step.do/s);
+  await click("#workflows td:nth-child(3) button");
+  await shows("run", /orders \/ <s>7<\/s>\s+failed.*<i>no stock<\/i>/s);
+  await shows("timeline", /3 d.*<b>mail<\/b>.*timed out after 3 d.*ship/s);
+  await browser.until(`document.querySelector(".is-waited").clientWidth > 50`);
+
+  const path = `run?workflow=orders&id=${encodeURIComponent("<s>7</s>")}`;
+  const headers = { authorization: `Bearer ${credential}` };
+  const body =
+    await (await page(new Request(`http://${base}/${path}`, { headers })))
+      .text();
+  assertMatch(body, /^(?!.*secret).*"steps"/);
+  const post = new Request(`http://${base}/retry-${path}`, {
+    method: "POST",
+    headers,
+  });
+  assertEquals((await page(post)).status, 403);
+
+  isFixed = true;
+  await click("#run h3 button");
+  await shows("run", /\sdone\s/);
+});
