@@ -26,6 +26,8 @@ async function residentOf(pid: number): Promise<number> {
 }
 
 async function measure(server: BacklogServer, command: string): Promise<void> {
+  await server.ask("peak");
+  await new Promise((resolve) => setTimeout(resolve, 3_000));
   const before = await server.ask("peak");
   const [program = "", ...args] = await server.commandLine([command, file]);
   const begun = performance.now();

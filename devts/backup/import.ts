@@ -40,7 +40,10 @@ export class FeatureImport {
     { entries, piece, position }: Block & { readonly position: number },
   ): Promise<number> {
     if (!piece) {
-      await this.#addEntries(entries);
+      // A key with pending data may also be here whole, as it was earlier.
+      await this.#addEntries(
+        entries.filter(({ key }) => !this.#large.has(key)),
+      );
       return entries.length;
     }
     const { key, isLast } = piece;

@@ -63,6 +63,8 @@ async function churn(): Promise<void> {
 /** Returns the memory in use after a garbage collection, in MiB. It needs the flag `--expose-gc`. */
 function measure(): number {
   const { gc }: { gc?: () => void } & object = globalThis;
+  // The second one ends the freeing of the buffers that the first has found.
+  gc?.();
   gc?.();
   const { heapUsed, external } = process.memoryUsage();
   return Math.round((heapUsed + external) / 2 ** 20);

@@ -13,6 +13,7 @@ import { withHost } from "../placement/table.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
 import { Cluster } from "../tests/_cluster.ts";
 import { builtIn, type Traits, traitsOf } from "../traits.ts";
+import type { KeyEntry } from "./entries.ts";
 import { Exports } from "./exports.ts";
 import {
   decodeResult,
@@ -347,6 +348,30 @@ const RULES: Readonly<
       code: "size > (cold?.maxWhole ?? 0)",
       fault: "false",
     },
+  },
+  "pending keys are saved although the first key of their partition is large": {
+    async check(parts) {
+      const source = await Owner.of(parts, NAMES);
+      const add = (entry: KeyEntry): KeyEntry => ({ ...entry, alarm: 1 });
+      source.traits = {
+        ...source.traits,
+        pendingKeys: () => Promise.resolve(new Map([["new", add]])),
+      };
+      const { entries, after } = await source.run({
+        kind: "export",
+        name: "tool",
+      });
+      const { piece } = await source.run({
+        kind: "export",
+        name: "tool",
+        after,
+      });
+      assertEquals([entries.map(({ key }) => key), piece?.number], [
+        ["new"],
+        0,
+      ]);
+    },
+    fault: { file: "tasks.ts", code: " && !isFirst", fault: "" },
   },
   "a backup ends although keys are appended as fast as it reads them": {
     async check(parts) {

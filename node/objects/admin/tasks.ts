@@ -41,15 +41,16 @@ const TASKS: Record<
   async export(context, task) {
     const pending = await context.traits.pendingKeys?.();
     const page = await exportPage(context, task);
-    if (!pending?.size || page.piece) return page;
     const isFirst = task.after === null;
+    if (!pending?.size || page.piece && !isFirst) return page;
     const entries = await withPendingKeys(
       context,
       pending,
       page.entries,
       isFirst,
     );
-    return { ...page, entries };
+    // A result has entries or a piece, so a large first key begins again.
+    return { entries, after: page.piece ? "" : page.after };
   },
 
   async keys(context, { name, after }) {
