@@ -6,6 +6,7 @@ import type { Postgres } from "./_server.ts";
 /** A TCP proxy on loopback. */
 export class DatabaseAddress implements AsyncDisposable {
   #target: Postgres;
+  #isOpen = true;
   readonly #sockets = new Set<Socket>();
   /** The connections of clients whose bytes pass. */
   readonly #passing = new Set<Socket>();
@@ -36,9 +37,10 @@ export class DatabaseAddress implements AsyncDisposable {
     return this.#passing.size;
   }
 
-  /** Ends all connections. New ones lead to another server. */
-  moveTo(target: Postgres): void {
-    this.#target = target;
+  /** Ends all connections. New ones lead to another server, or with `null`, are closed. */
+  moveTo(target: Postgres | null): void {
+    this.#isOpen = target !== null;
+    this.#target = target ?? this.#target;
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -53,6 +55,7 @@ export class DatabaseAddress implements AsyncDisposable {
   }
 
   #accept(near: Socket): void {
+    if (!this.#isOpen) return void near.destroy();
     const far = connect(this.#target.port, "127.0.0.1");
     this.#passing.add(near);
     for (const [from, to] of [[near, far], [far, near]] as const) {

@@ -1,0 +1,254 @@
+/** Topics in files and in PostgreSQL: restarts, transactions, SQL, backups and moves. */
+import {
+  assert,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import pg from "pg";
+import { z } from "zod";
+import { backup, restore } from "@devts/devts/backup";
+import { postgres } from "@devts/devts/storage/postgres";
+import { sqlite } from "@devts/devts/storage/sqlite";
+import { createNode } from "@devts/devts";
+import { eventually, Log } from "../../../node/tests/_support.ts";
+import { DatabaseAddress } from "../../postgres/_proxy.ts";
+import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
+import { type Topic, topic, type TopicOptions } from "../mod.ts";
+import {
+  assertRefuses,
+  consumerOf,
+  fill,
+  type Numbered,
+  numbersOf,
+  range,
+  type Started,
+  started,
+} from "./_support.ts";
+
+function tempFolder(): AsyncDisposable & { readonly path: string } {
+  const path = Deno.makeTempDirSync();
+  return {
+    path,
+    [Symbol.asyncDispose]: () => Deno.remove(path, { recursive: true }),
+  };
+}
+
+function dataOf(events: Topic<unknown>): Promise<unknown[]> {
+  return Array.fromAsync(events.read({ follow: false }), ({ data }) => data);
+}
+
+Deno.test("a file keeps messages, ids, cursors and the positions of consumers across a restart", async () => {
+  await using folder = tempFolder();
+  const open = (): Promise<Started<Numbered>> =>
+    started({}, sqlite(`${folder.path}/app.db`));
+  let after: string;
+  {
+    await using one = await open();
+    await fill(one.events, 0, 1_000);
+    await one.events.consumer("index").seek(900);
+    after = await one.events.cursorAt(500);
+  }
+  await using two = await open();
+  await fill(two.events, 0, 1_100);
+  assertEquals(await numbersOf(two.events, { after }), range(500, 1_100));
+  assertEquals((await consumerOf(two.events)).lag, 200);
+});
+
+Deno.test("a backup under load restores a log without gaps, and workers continue", async () => {
+  await using folder = tempFolder();
+  const file = `${folder.path}/backup.devts`;
+  {
+    await using one = await started<Numbered>();
+    await fill(one.events, 0, 2_000);
+    await one.events.consumer("index").seek(1_500);
+    await Promise.all([fill(one.events, 2_000, 8_000), backup(one.node, file)]);
+  }
+  await using two = await started<Numbered>({ maxAge: Infinity });
+  const { events } = two;
+  const handled: number[] = [];
+  await events.consume("index", ([n]) => void handled.push(n)).ready;
+  const first = events.read().next();
+  await restore(two.node, file);
+  const { end, maxAge } = await events.stats();
+  assert(end >= 2_000 && maxAge === Infinity);
+  // The file may have segments after its end, which these replace.
+  await fill(events, end, end + 1_000);
+  assertEquals(await numbersOf(events), range(0, end + 1_000));
+  assertEquals((await first).value.position, 0);
+  await eventually(() => handled.length === end - 500);
+  assertEquals(Math.min(...handled), 1_500);
+  await assertRejects(() => restore(two.node, file), Error, "has data");
+});
+
+/** A schema, and the servers of an application on it. */
+class Shop extends AsyncDisposableStack {
+  readonly #url: string;
+  readonly #schema = `test_${crypto.randomUUID().slice(0, 8)}`;
+
+  constructor(url: string) {
+    super();
+    this.#url = url;
+  }
+
+  async serve<T = unknown>(
+    options: TopicOptions<T> = {},
+    callOnly = false,
+  ): Promise<Omit<Started<T>, typeof Symbol.asyncDispose>> {
+    const storage = postgres(this.#url, { schema: this.#schema, callOnly });
+    const log = new Log();
+    const node = this.use(
+      createNode({ cluster: "test", storage, logger: log }),
+    );
+    const events = node.use("events", topic(options));
+    await node.start({ listen: "tcp://127.0.0.1:0" });
+    return { node, log, events };
+  }
+
+  /** Runs a statement, in which `devts.` stands for the schema. */
+  sql(text: string): Promise<Record<string, unknown>[]> {
+    return sql(this.#url, text.replaceAll("devts.", `${this.#schema}.`));
+  }
+
+  async begin(): Promise<pg.Client> {
+    const client = this.adopt(new pg.Client(this.#url), (one) => one.end());
+    await client.connect();
+    await client.query("begin");
+    return client;
+  }
+}
+
+Deno.test({
+  name: "topics on PostgreSQL",
+  ignore: !POSTGRES_BIN,
+  async fn(test) {
+    await using database = await Postgres.start();
+    const step = (name: string, check: (shop: Shop) => Promise<void>) =>
+      test.step(name, async () => {
+        await using shop = new Shop(database.url);
+        await check(shop);
+      });
+
+    await step(
+      "a message exists from the commit of its transaction on",
+      async (shop) => {
+        await shop.serve();
+        const { events } = await shop.serve({}, true);
+        const [late, early, never] = await Promise.all(
+          [1, 2, 3].map(() => shop.begin()),
+        );
+        await events.publish("late", {
+          transaction: late,
+          key: "ada",
+          id: "1",
+        });
+        await events.publishMany([{ data: "a" }, { data: "b" }], {
+          transaction: early,
+        });
+        await events.publish("never", { transaction: never });
+        await never?.query("rollback");
+        assertEquals(await dataOf(events), []);
+        await early?.query("commit");
+        assertEquals(await dataOf(events), ["a", "b"]);
+        await late?.query("commit");
+        assertEquals(await events.publish("again", { id: "1" }), 2);
+        assertEquals(await dataOf(events), ["a", "b", "late"]);
+        assertEquals(events.counters.ownedPartitions, 0);
+      },
+    );
+
+    await step(
+      "SQL publishes, and no later message of its key overtakes that",
+      async (shop) => {
+        const { events } = await shop.serve();
+        const handled: unknown[] = [];
+        events.consume(
+          "index",
+          (data, { key, id }) => void handled.push([data, key, id]),
+        );
+        await shop.sql(
+          `select devts.publish('test', 'events', '{"n":1}', key => 'ada', id => 'x')`,
+        );
+        await events.publish({ n: 2 }, { key: "ada" });
+        await shop.sql(
+          "select devts.publish('test', 'events', json_build_object('n', 3), 'ada')",
+        );
+        await eventually(() => handled.length === 3);
+        assertEquals(handled, [[{ n: 1 }, "ada", "x"], [{ n: 2 }, "ada", ""], [
+          { n: 3 },
+          "ada",
+          "",
+        ]]);
+        await assertRejects(
+          () => shop.sql("select devts.publish('test', '', '1')"),
+          Error,
+          "its topic",
+        );
+      },
+    );
+
+    await step(
+      "a row that does not fit the schema stays, and blocks no other",
+      async (shop) => {
+        const { events, log } = await shop.serve({ schema: z.number() });
+        await shop.sql(
+          `select devts.publish('test', 'events', '"one"'), devts.add_job('test', 'events', '2'),
+        devts.publish('test', 'events', '3')`,
+        );
+        assertEquals(await dataOf(events), [3]);
+        const rows = await shop.sql(
+          "select error from devts.jobs where state = 'refused' order by error",
+        );
+        assertStringIncludes(String(rows[0]?.error), "it is a job");
+        assertStringIncludes(String(rows[1]?.error), "its data is invalid");
+        assertStringIncludes(
+          log.of("error").join(),
+          "stays in the table outbox",
+        );
+      },
+    );
+
+    await step(
+      "a move takes along what waits for room in the outbox, and cursors stay valid",
+      async (shop) => {
+        await using folder = tempFolder();
+        const file = `${folder.path}/backup.devts`;
+        const { events, node } = await shop.serve<Numbered>({
+          maxBytes: 2 ** 20,
+        });
+        await events.consumer("late").seek("start");
+        await assertRefuses("full", fill(events, 0, 2_000));
+        const { end } = await events.stats();
+        const after = await events.cursorAt(end - 1);
+        await shop.sql(
+          `select devts.publish('test', 'events', '[${end}, ""]')`,
+        );
+        await assertRefuses("full", events.publish([0, ""], { key: "ada" }));
+        await backup(node, file, { freeze: true });
+        await using target = await started<Numbered>(
+          {},
+          sqlite(`${folder.path}/app.db`),
+        );
+        await restore(target.node, file);
+        assertEquals(await numbersOf(target.events, { after }), [end - 1, end]);
+        assertEquals(await numbersOf(target.events), range(0, end + 1));
+      },
+    );
+
+    await test.step("a reader learns that a failover has lost what it has read", async () => {
+      await using address = await DatabaseAddress.of(database);
+      await using shop = new Shop(address.url);
+      const { events } = await shop.serve({ timeout: 120_000 });
+      await events.publish("kept");
+      await using standby = await database.copy("standby");
+      await events.publish("lost");
+      const reader = events.read({ from: 1 });
+      const { cursor: after } = (await reader.next()).value;
+      address.moveTo(standby);
+      assertEquals(await events.publish("new"), 1);
+      await assertRefuses("diverged", reader.next());
+      await assertRefuses("diverged", events.cursorAt({ after }));
+      await shop.disposeAsync();
+    });
+  },
+});
