@@ -16,7 +16,8 @@ function rangeOf(order: "asc" | "desc"): string {
 export const SELECT: Part = {
   sql: `
 -- Returns the first selected rows of a key, and whether they are all: by "names", or by a range.
-create function select_rows(a jsonb) returns json language plpgsql as $$
+-- A plan from the time when the table was small must not read and sort a range of millions.
+create function select_rows(a jsonb) returns json language plpgsql set enable_sort = off set enable_bitmapscan = off as $$
 declare
   _id uuid = key_id(a->>'feature', a->>'key'); _max bigint = a->>'maxBytes'; _limit int = a->>'limit';
   _from text = slot_of(a->>'from'); _to text = slot_of(a->>'to'); _after text = coalesce(slot_of(a->>'after'), '');
