@@ -104,7 +104,7 @@ export async function restoreWith<E extends object>(
       }
       features = await mapAll(
         features,
-        (one) => prepare(client, one, contents),
+        (one) => prepare(client, one, contents, options),
       );
       await load(client, features, coordinations, { source, stored }, options);
       await coordinations.finish();
@@ -268,20 +268,22 @@ async function prepare(
   client: AdminClient,
   feature: Feature,
   { id, epoch }: Contents,
+  { onProgress }: RestoreOptions,
 ): Promise<Feature> {
   if (isAt(feature, { stage: "loading", id })) return feature;
   // The source may have given out further tokens since the backup.
   const minEpoch = Math.max(epoch, epochAt(client.scope.wallClock()));
   const freeze = { stage: "clearing", id } as const;
   const clearing = await client.setFreeze(feature, freeze, minEpoch);
-  await mapAll(
-    partitionsOf([clearing]),
-    ([, partition]) =>
-      Array.fromAsync(
-        client.pages(clearing, partition, { kind: "clear", freeze }),
-        () => null,
-      ),
-  );
+  await mapAll(partitionsOf([clearing]), async ([, partition]) => {
+    const pages = client.pages(clearing, partition, { kind: "clear", freeze });
+    for await (const { after } of pages) {
+      // To delete a long queue takes minutes.
+      if (after !== null) {
+        onProgress?.({ phase: "copying", part: 0, keys: 0, bytes: 0 });
+      }
+    }
+  });
   return await client.setFreeze(clearing, { stage: "loading", id });
 }
 

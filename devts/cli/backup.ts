@@ -1,6 +1,7 @@
 // deno-lint-ignore-file no-console -- writes for a person
 
 /** The commands `devts backup`, `devts restore` and `devts unfreeze`. */
+import process from "node:process";
 import type { Node } from "@devts/node";
 import { printable } from "@devts/node/internal";
 import {
@@ -15,6 +16,7 @@ import { exitOnSignal } from "../compose/shutdown.ts";
 import { namesIn } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
+import { transferProgress } from "./transfer_progress.ts";
 
 /** The commands for backups. */
 export const BACKUP_COMMANDS: readonly SessionCommand[] = [
@@ -109,13 +111,11 @@ async function transfer(
   const abort = new AbortController();
   const running = work({
     signal: abort.signal,
-    onProgress: ({ phase, part, keys, bytes = 0 }) =>
-      showProgress(
-        `${phase === "checking" ? "Checking" : verb}, ${keys} keys, ${
-          Math.floor(bytes / 1e6)
-        } MB`,
-        Math.min(part, 0.99),
-      ),
+    onProgress: transferProgress(verb, {
+      isTerminal: process.stderr.isTTY,
+      now: () => performance.now(),
+      write: console.error,
+    }),
   }).finally(() => showProgress(verb, 1));
   using _ = exitOnSignal(node, {
     async before() {

@@ -506,14 +506,18 @@ export class Ownership implements HostFollower {
     return "";
   }
 
-  /** Returns the hosts that can own a partition, the preferred one first. Outdated ones would load a long key whole. */
+  /** Returns the hosts that should own a partition, the preferred one first. Outdated ones would load a long key whole. */
   #candidates(n: number, entry: PartitionEntry): readonly string[] {
-    const { owned, outdated } = this.#context;
+    const { owned, outdated, hosts } = this.#context;
     const all = this.#placement.candidates(n, entry);
     if (!owned.get(n)?.hasPartialKey) return all;
-    return all.toSorted((a, b) =>
-      Number(outdated.has(a)) - Number(outdated.has(b))
+    const current = all.filter((host) => !outdated.has(host));
+    const hasOne = current.some((host) =>
+      host === this.#placement.self
+        ? this.#phase === "serving"
+        : hosts.stays(host)
     );
+    return hasOne ? current : all;
   }
 
   /** Gives a partition that takes no more calls to a successor, or to the first host that claims it. */
