@@ -69,6 +69,7 @@ Deno.test("beside servers of 0.4.0, a key must not grow long, and they do not ge
   await clock.pass(20_000);
   assertEquals(first.shelves.counters.ownedPartitions, 1);
   const next = await world.start("next");
+  await clock.pass(3_000);
   await clock.settle(first.node.drain());
   const why = async (): Promise<unknown> =>
     (await clock.settle(next.shelf.state())).whyNotLong;
