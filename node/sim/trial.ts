@@ -280,18 +280,21 @@ export class Trial<S> {
     for (const id of this.#ids) {
       const store = this.#programs.get(id)?.store;
       if (store === undefined || store === null) return false;
-      texts.add(
-        this.#scenario.hash?.(store) ?? JSON.stringify(
-          await Promise.all(
-            this.#keys.map(async (key) =>
-              await this.#scenario.read(store, key) ?? null
-            ),
-          ),
-        ),
-      );
+      const text = this.#scenario.hash?.(store) ?? await this.#valuesOf(store);
+      if (text === null) return false;
+      texts.add(text);
       if (texts.size > 1) return false;
     }
     return true;
+  }
+
+  /** Returns the values of all keys as a string; `null` if a read fails. A read may ask other nodes, so time passes. */
+  async #valuesOf(store: S): Promise<string | null> {
+    const reads = this.#keys.map((key) => this.#scenario.read(store, key));
+    const values = await this.#network.clock.settle(
+      Promise.all(reads).catch(() => null),
+    );
+    return values && JSON.stringify(values);
   }
 
   /** Returns true if a client waits for a program that runs. */
