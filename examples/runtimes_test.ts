@@ -11,7 +11,13 @@ const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 const PORTABLE = [
   ...["chat.ts", "combined.ts", "history.ts", "kv.ts", "leader.ts", "nats.ts"],
   ...["nightly_report.ts", "own_plugin.ts", "own_router.ts", "tickets.ts"],
-  ...["transfer.ts", "value_node.ts", "value_writer.ts", "web.ts"],
+  ...[
+    "topic_store.ts",
+    "transfer.ts",
+    "value_node.ts",
+    "value_writer.ts",
+    "web.ts",
+  ],
 ];
 
 /** Makes a project as users do, with copies of the examples. */
