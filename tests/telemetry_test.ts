@@ -118,6 +118,9 @@ Deno.test("telemetry() joins the spans of all nodes, and measures times", async 
   ];
   assertEquals([steps.length, new Set(steps).size], [3, 1], paths.join("\n"));
 
+  const sale = "request order < process billing of sales < publish sales";
+  assert(paths.includes(sale), paths.join("\n"));
+
   const ofProtocols = paths.filter((path) => path.includes("/"));
   assertEquals(ofProtocols, [], "features have spans of their own events");
 

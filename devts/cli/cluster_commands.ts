@@ -4,8 +4,6 @@
  * The commands of the command line that join a cluster: they create a node, wait until it knows
  * the members, do their work, and leave.
  */
-import process from "node:process";
-import { printable } from "@devts/node/internal";
 import { explanationText, type Node, nodeReport } from "@devts/node";
 import { map } from "@devts/node/state";
 import { eventDataOf } from "./values.ts";
@@ -23,10 +21,12 @@ import { JOB_COMMANDS } from "./jobs.ts";
 import { readValue, writeMap } from "./map_file.ts";
 import { OBJECT_COMMANDS } from "./objects.ts";
 import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
+import { printEach } from "./print_each.ts";
 import { remove } from "./remove.ts";
 import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
 import { servePage } from "../inspect/server.ts";
 import { readPrivateText, readText } from "../compose/key_files.ts";
+import { TOPIC_COMMANDS } from "./topics.ts";
 import { WORKFLOW_COMMANDS } from "./workflows.ts";
 
 /** The commands that join a cluster. */
@@ -70,6 +70,7 @@ export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
   ...[
     ...OBJECT_COMMANDS,
     ...JOB_COMMANDS,
+    ...TOPIC_COMMANDS,
     ...WORKFLOW_COMMANDS,
     ...BACKUP_COMMANDS,
   ].map((
@@ -340,26 +341,6 @@ async function tail(session: Session): Promise<void> {
  * Prints what `start` reports, as JSON or as text, until Ctrl-C, --count times, or until nobody
  * reads the output, as after `| head`.
  */
-async function printEach(
-  { node, number, isJson }: Session,
-  start: (print: (fields: object, text: string) => void) => void,
-): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  let left = number("count", Infinity);
-  const end = (): void => {
-    left = 0;
-    resolve();
-  };
-  const { stdout } = process; // `console` ignores that a pipe has been closed
-  stdout.on("error", end);
-  start((fields, text) => {
-    if (left-- <= 0) return;
-    stdout.write(`${isJson ? jsonOf(fields) : printable(text)}\n`);
-    if (left <= 0) resolve();
-  });
-  await Promise.race([promise, node.closed]);
-}
-
 async function stateGet(session: Session): Promise<void> {
   const { args: [name = "", key], isJson } = session;
   const entries = await mapOf(session);

@@ -31,6 +31,7 @@ import {
   showProgress,
   timeOf,
 } from "./output.ts";
+import { topicsOf } from "./topics.ts";
 import { dataOf, plainOf, textOf } from "./values.ts";
 
 type AnyJob = Job<unknown, unknown>;
@@ -157,8 +158,13 @@ async function listQueues(session: Session): Promise<void> {
 }
 
 /** Returns the backlogs in the outbox of the database, or none if no server has a database. */
-function readBacklogs({ node, timeout }: Session): Promise<readonly Backlog[]> {
-  return node.use("outbox", backlogReader).any(timeout);
+async function readBacklogs(session: Session): Promise<readonly Backlog[]> {
+  const { node, timeout } = session;
+  const all = await node.use("outbox", backlogReader).any(timeout);
+  if (all.length === 0) return all;
+  // "topics list" reports the others.
+  const topics = await topicsOf(session).servers(timeout);
+  return all.filter((one) => !topics.has(titleOfBacklog(one, node.cluster)));
 }
 
 async function listJobs(session: Session): Promise<void> {

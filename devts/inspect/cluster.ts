@@ -3,6 +3,7 @@ import type { Behaviour, Node } from "@devts/node";
 import type { Clock } from "@devts/routing";
 import { type Bench, type BenchEvents, benchOf } from "./speed.ts";
 import { ClusterQueues, type QueueView } from "./queues.ts";
+import { ClusterTopics, type TopicView } from "./topics.ts";
 import { hasFailedRecently, type NodeView, readView, viewOf } from "./view.ts";
 import { ClusterWorkflows, type WorkflowView } from "./workflows.ts";
 
@@ -43,6 +44,8 @@ export interface ClusterView {
   ])[];
   /** The queues of all nodes. */
   readonly queues?: readonly QueueView[];
+  /** The topics of all nodes. */
+  readonly topics?: readonly TopicView[];
   /** The workflows of all nodes. */
   readonly workflows?: readonly WorkflowView[];
   /** `true` if the dashboard has a credential, so that it may retry jobs and read rows. */
@@ -56,6 +59,7 @@ export type ClusterReader = () => Promise<ClusterView>;
 interface Inspector {
   readonly read: ClusterReader;
   readonly queues: ClusterQueues;
+  readonly topics: ClusterTopics;
   readonly workflows: ClusterWorkflows;
   readonly bench: Bench;
   readonly clock: Clock;
@@ -79,14 +83,24 @@ function inspectorBehaviour<E extends object>(
   return (scope) => {
     scope.on("view", () => JSON.stringify(viewOf(node)));
     const queues = new ClusterQueues(scope);
+    const topics = new ClusterTopics(scope);
     const workflows = new ClusterWorkflows(scope);
     const readNow = async (): Promise<ClusterView> => {
-      const [nodes, all, flows] = await Promise.all([
+      const [nodes, all, logs, flows] = await Promise.all([
         readNodes(),
         queues.read(),
+        topics.read(TIMEOUT),
         workflows.read(TIMEOUT, MAX_COUNTS_AGE),
       ]);
-      return { ...nodes, queues: all, workflows: flows };
+      // The outbox does not tell the rows of a topic from those of a queue that no server has.
+      const isQueue = ({ name }: QueueView): boolean =>
+        !logs.some((topic) => topic.name === name);
+      return {
+        ...nodes,
+        queues: all.filter(isQueue),
+        topics: logs,
+        workflows: flows,
+      };
     };
     const readNodes = async (): Promise<ClusterView> => {
       const views = new Map<string, NodeView>();
@@ -112,6 +126,7 @@ function inspectorBehaviour<E extends object>(
     return {
       read,
       queues,
+      topics,
       workflows,
       bench: benchOf(scope),
       clock: scope.clock,

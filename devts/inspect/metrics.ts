@@ -7,6 +7,7 @@ import { queuesOf } from "../jobs/admin/registry.ts";
 import { inspectorOf } from "./cluster.ts";
 import { jobMetrics, outboxMetrics } from "./job_metrics.ts";
 import { counter, family, gauge, type Sample } from "./prometheus.ts";
+import { topicMetrics } from "./topic_metrics.ts";
 import { workflowMetrics } from "./workflow_metrics.ts";
 
 /** Maximum number of event names with a series of their own. */
@@ -23,10 +24,14 @@ const LINK_STATES: readonly LinkReport["state"][] = [
 export async function metricsOf<E extends object>(
   node: Node<E>,
 ): Promise<string> {
-  const { clock, queues: { backlogs }, workflows } = inspectorOf(node);
+  const { clock, queues: { backlogs }, topics, workflows } = inspectorOf(node);
   const jobs = await Promise.all([
     jobMetrics(queuesOf(node), clock),
-    outboxMetrics(backlogs, node.cluster, queuesOf(node).keys(), clock),
+    outboxMetrics(backlogs, node.cluster, [
+      ...queuesOf(node).keys(),
+      ...topics.service.topics.keys(),
+    ], clock),
+    topicMetrics(topics.service),
     workflowMetrics(workflows.service),
   ]);
   const report = nodeReport(node);

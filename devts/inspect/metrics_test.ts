@@ -2,6 +2,7 @@
 import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
+import { topic } from "@devts/devts/topics";
 import { type Step, workflow } from "@devts/devts/workflows";
 import { databaseStorage } from "@devts/node/internal";
 import { KeyedObject, objects } from "@devts/node/objects";
@@ -196,7 +197,7 @@ Deno.test("the metrics say whether the database answers", async () => {
   assertEquals([await read("up"), await read("outage")], [1, 0]);
 });
 
-/** Returns the response of `/metrics` of a node with a database, objects, a queue and a workflow. */
+/** Returns the response of `/metrics` of a node with a database, objects, a queue, a topic and a workflow. */
 async function allMetrics(): Promise<string> {
   const database = new MemoryDatabase(systemClock());
   await using node = createNode({
@@ -206,6 +207,8 @@ async function allMetrics(): Promise<string> {
   });
   await node.use("rooms", objects(Room)).ready;
   await node.use("mails", jobs()).add(1);
+  const sales = node.use("sales", topic());
+  await Promise.all([sales.consume("index", () => {}).ready, sales.publish(1)]);
   await node.use("orders", workflow(() => {})).start();
   await node.emit("order");
   const request = new Request("http://localhost/metrics");

@@ -36,6 +36,7 @@ import { metricsOf } from "./metrics.ts";
 import { pageResponse } from "./page.ts";
 import type { ClusterQueues } from "./queues.ts";
 import { jsonValue, rowsOf } from "./rows.ts";
+import type { ClusterTopics } from "./topics.ts";
 import { answerOf } from "./workflow_routes.ts";
 
 export type { ConnectionInfo } from "./access.ts";
@@ -65,7 +66,7 @@ export type InspectHandler = (
 
 /**
  * Returns a handler that shows a node and its cluster. With a credential, the dashboard can also retry
- * failed jobs and runs, and shows the rows of objects. Otherwise it changes nothing. Routes may have a prefix, such as
+ * failed jobs, messages and runs, and shows the rows of objects. Otherwise it changes nothing. Routes may have a prefix, such as
  * `/devts/health`:
  *
  * | route | response |
@@ -89,7 +90,7 @@ export function inspect<E extends object>(
 ): InspectHandler {
   warnOfUnknown(loggerOf(node), options, OPTIONS);
   const refusal = guardOf(options.credential);
-  const { read, queues, workflows } = inspectorOf(node);
+  const { read, queues, topics, workflows } = inspectorOf(node);
   return async (request, info = {}) => {
     const { pathname, searchParams } = new URL(request.url);
     const [, target] = /\/explain\/([^/]+)$/.exec(pathname) ?? [];
@@ -99,6 +100,11 @@ export function inspect<E extends object>(
       return await refusal(request, info) ??
         retryRefusal(request, options, "jobs") ??
         await retry(queues, queue, job);
+    }
+    if (request.method === "POST" && route === "retry-messages") {
+      return await refusal(request, info) ??
+        retryRefusal(request, options, "messages") ??
+        await retryMessages(topics, searchParams);
     }
     if (request.method === "POST" && route === "retry-run") {
       return await refusal(request, info) ??
@@ -171,6 +177,21 @@ async function runs(...args: Parameters<typeof answerOf>): Promise<Response> {
     return answer ? json(answer) : text(missing, "text/plain", 404);
   } catch (error) {
     return failure(isRetry ? "retry the run" : "read the runs", error);
+  }
+}
+
+/** Retries the dead letters of a consumer. */
+async function retryMessages(
+  topics: ClusterTopics,
+  query: URLSearchParams,
+): Promise<Response> {
+  try {
+    const [topic, consumer] = [query.get("topic"), query.get("consumer")];
+    return await topics.retry(topic ?? "", consumer ?? "") > 0
+      ? text("Retried.\n")
+      : text("There are no such dead letters.\n", "text/plain", 404);
+  } catch (error) {
+    return failure("retry the dead letters", error);
   }
 }
 

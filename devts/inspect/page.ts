@@ -75,12 +75,14 @@ th, td { padding: 4px 12px 4px 0; border-bottom: 1px solid var(--line); vertical
 .lost { background: var(--bad); }
 .other { background: var(--soft); }
 td:first-child { white-space: nowrap; }
-#failed, #largest, #rows-form, #rows-hint, #rows-more { margin-top: 12px; }
+#failed, #consumers, #dead-letters, #largest, #rows-form, #rows-hint, #rows-more { margin-top: 12px; }
 #rows-form, .owners { display: flex; flex-wrap: wrap; gap: 4px 12px; }
 .owners span { white-space: nowrap; }
 #rows-note { margin: 4px 0; }
 #rows td:first-child { white-space: normal; width: 30%; }
 #failed td { min-width: 9ch; }
+#consumers td:last-child { width: 40%; min-width: 24ch; }
+#consumers :is(th, td):last-child { padding-left: 12px; }
 #failed td:last-child { text-align: right; }
 #failed button { overflow-wrap: normal; }
 input, select {
@@ -90,7 +92,7 @@ input, select {
 button.key { border: 0; padding: 0; text-align: left; }
 [hidden] { display: none !important; }
 #warnings td:last-child { white-space: pre-wrap; }
-#failed:empty, #largest:empty { display: none; }
+#failed:empty, #consumers:empty, #dead-letters:empty, #largest:empty { display: none; }
 button {
   font: inherit; color: var(--accent); background: none;
   border: 1px solid var(--line); border-radius: 4px; padding: 2px 8px; cursor: pointer;
@@ -117,6 +119,7 @@ const BODY = `<header>
 <main>
 <section class="wide"><h2>Problems</h2><ul id="problems"></ul></section>
 <section class="wide" id="queues-section" hidden><h2>Queues</h2><div id="queues" class="scroll"></div><div id="failed" class="scroll"></div></section>
+<section class="wide" id="topics-section" hidden><h2>Topics</h2><div id="topics" class="scroll"></div><div id="consumers" class="scroll"></div><div id="dead-letters" class="owners"></div></section>
 ${WORKFLOW_SECTION}
 <section class="wide" id="objects-section" hidden><h2>Objects</h2><div id="objects" class="scroll"></div><div id="largest" class="scroll"></div>
 <form id="rows-form" hidden><select id="rows-name" aria-label="Objects"></select><input id="rows-key" aria-label="Key" placeholder="key" required autocomplete="off" autocapitalize="off"><button>Show rows</button></form>

@@ -69,7 +69,8 @@ export function pageElements(
   function size(bytes: number): string {
     if (bytes < 1_024) return `${bytes} B`;
     if (bytes < 1_048_576) return `${rounded(bytes / 1_024)} KB`;
-    return `${rounded(bytes / 1_048_576)} MB`;
+    if (bytes < 2 ** 30) return `${rounded(bytes / 1_048_576)} MB`;
+    return `${rounded(bytes / 2 ** 30)} GB`;
   }
 
   function time(ms: number): string {

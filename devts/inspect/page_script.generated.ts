@@ -33,7 +33,8 @@ export const PAGE_SCRIPT: string = `(() => {
     function size(bytes) {
       if (bytes < 1024) return \`\${bytes} B\`;
       if (bytes < 1048576) return \`\${rounded(bytes / 1024)} KB\`;
-      return \`\${rounded(bytes / 1048576)} MB\`;
+      if (bytes < 2 ** 30) return \`\${rounded(bytes / 1048576)} MB\`;
+      return \`\${rounded(bytes / 2 ** 30)} GB\`;
     }
     function time(ms) {
       const seconds = Math.floor(ms / 1e3);
@@ -988,6 +989,125 @@ export const PAGE_SCRIPT: string = `(() => {
     return { showEvents, showStates, showWarnings };
   }
 
+  // devts/inspect/page_topics.ts
+  function pageTopics({ find, make, counted, rounded, size, table, time }, now, retry) {
+    const LATE = 6e5;
+    const before = /* @__PURE__ */ new Map();
+    let shown = "";
+    function rateOf(name, end) {
+      const last = before.get(name);
+      const at = now();
+      before.set(name, { end, at });
+      if (last === void 0) return "\\u2013";
+      return rounded(Math.max(0, end - last.end) / ((at - last.at) / 1e3));
+    }
+    function topicRow({ name, stats }) {
+      const note = make("small", "", stats ? "" : " no answer");
+      const title = make("span", "", make("b", "name", name), note);
+      if (!stats) return [title, "\\u2013", "\\u2013", "\\u2013", "\\u2013"];
+      const { start, end, bytes, maxAge, maxBytes } = stats;
+      return [
+        title,
+        rounded(end - start),
+        \`\${size(bytes)} of \${size(maxBytes)}\`,
+        Number.isFinite(maxAge) ? time(maxAge) : "\\u2013",
+        rateOf(name, end)
+      ];
+    }
+    function consumerRow(topic, one) {
+      const [message = ""] = one.error.split("\\n");
+      const error = make("span", "", message);
+      error.title = one.error;
+      return [
+        make(
+          "span",
+          "",
+          make("b", "name", one.name),
+          make("small", "", \` of \${topic}\`)
+        ),
+        rounded(one.lag),
+        one.lag > 0 ? time(one.oldestWait) : "\\u2013",
+        rounded(one.retrying),
+        rounded(one.failed),
+        error
+      ];
+    }
+    function retryButton(topic, { name, failed }) {
+      const text = \`Retry \${counted(failed, "dead letter")} of \${name} (\${topic})\`;
+      const button = make("button", "", text);
+      button.onclick = () => retry(topic, name).then(
+        () => {
+          button.textContent = "Retried";
+          shown = "";
+        },
+        (error) => button.textContent = error.message
+      );
+      return button;
+    }
+    function problemsOf({ name, stats, outboxProblem }) {
+      const topic = make("b", "name", name);
+      if (!stats) {
+        return [{
+          isSevere: true,
+          parts: ["The topic ", topic, " does not answer"]
+        }];
+      }
+      const problems = outboxProblem ? [{ isSevere: true, parts: [outboxProblem.replace(/^t/, "T")] }] : [];
+      for (const one of stats.consumers) {
+        const add = (isSevere, text) => problems.push({
+          isSevere,
+          parts: [
+            ...["The consumer ", make("b", "name", one.name)],
+            ...[" of ", make("b", "name", name), text]
+          ]
+        });
+        const share = Math.floor(100 * one.bytes / stats.maxBytes);
+        const advice = one.error ? "" : "; start or add workers, or remove it";
+        if (share >= 50) {
+          add(
+            true,
+            \` needs \${share} % of maxBytes, and publishing fails at 100 %\${advice}\`
+          );
+        } else if (one.oldestWait >= LATE) {
+          add(false, \` is \${time(one.oldestWait)} behind\${advice}\`);
+        }
+        if (one.failed > 0) {
+          const command = \`devts topics failed \${name} \${one.name}\`;
+          add(
+            false,
+            \` has \${counted(one.failed, "dead letter")}, which "\${command}" shows\`
+          );
+        }
+      }
+      return problems;
+    }
+    return ({ topics = [], canRetry = false }) => {
+      find("topics-section").hidden = topics.length === 0;
+      const heads = ["topic", "messages", "size", "kept for", "messages/s"];
+      table("topics", heads, topics.map(topicRow), "");
+      const consumers = topics.flatMap(
+        ({ name, stats }) => (stats?.consumers ?? []).map((one) => [name, one])
+      );
+      table(
+        "consumers",
+        ["consumer", "lag", "oldest", "retrying", "dead letters", "last error"],
+        consumers.map((pair) => consumerRow(...pair)),
+        ""
+      );
+      const dead = consumers.filter(([, { failed }]) => canRetry && failed > 0);
+      const counts = JSON.stringify(
+        dead.map(([topic, { name, failed }]) => [topic, name, failed])
+      );
+      if (counts !== shown) {
+        find("dead-letters").replaceChildren(
+          ...dead.map((pair) => retryButton(...pair))
+        );
+      }
+      shown = counts;
+      return topics.flatMap(problemsOf);
+    };
+  }
+
   // devts/inspect/page_workflows.ts
   function pageWorkflows({ find, make, counted, rounded, table, time }, runs) {
     const STUCK = ["blocked", "failed", "overdue"];
@@ -1095,6 +1215,14 @@ export const PAGE_SCRIPT: string = `(() => {
         return ask(\`retry/\${names}\`, { method: "POST", headers });
       }
     );
+    const showTopics = pageTopics(
+      elements,
+      () => window2.performance.now(),
+      (topic, consumer) => ask(\`retry-messages?\${new URLSearchParams({ topic, consumer })}\`, {
+        method: "POST",
+        headers: { "x-devts": "retry" }
+      })
+    );
     const showWorkflows = pageWorkflows(elements, pageRuns(elements, ask));
     const showObjects = pageObjects(
       elements,
@@ -1121,6 +1249,7 @@ export const PAGE_SCRIPT: string = `(() => {
       const found = [
         ...showObjects(cluster),
         ...showQueues(cluster),
+        ...showTopics(cluster),
         ...showWorkflows(cluster),
         ...problems.lost(cluster),
         ...problems.slow(cluster),

@@ -14,6 +14,7 @@ import { pageQueues } from "./page_queues.ts";
 import { pageRows } from "./page_rows.ts";
 import { pageRuns } from "./page_runs.ts";
 import { pageTables } from "./page_tables.ts";
+import { pageTopics } from "./page_topics.ts";
 import { pageWorkflows } from "./page_workflows.ts";
 
 /** The parts of `window` that the page uses. */
@@ -57,6 +58,15 @@ export function runPage(
       return ask(`retry/${names}`, { method: "POST", headers });
     },
   );
+  const showTopics = pageTopics(
+    elements,
+    () => window.performance.now(),
+    (topic, consumer) =>
+      ask(`retry-messages?${new URLSearchParams({ topic, consumer })}`, {
+        method: "POST",
+        headers: { "x-devts": "retry" },
+      }),
+  );
   const showWorkflows = pageWorkflows(elements, pageRuns(elements, ask));
   const showObjects = pageObjects(
     elements,
@@ -90,6 +100,7 @@ export function runPage(
     const found = [
       ...showObjects(cluster),
       ...showQueues(cluster),
+      ...showTopics(cluster),
       ...showWorkflows(cluster),
       ...problems.lost(cluster),
       ...problems.slow(cluster),

@@ -316,6 +316,63 @@ class Element implements PageCanvas {
 }
 
 /** Runs the program of the page, and answers its requests. */
+Deno.test("the dashboard shows topics, and consumers that are behind", async () => {
+  const page = new Page();
+  const idle = {
+    position: 0,
+    lag: 0,
+    oldestWait: 0,
+    bytes: 0,
+    retrying: 0,
+    error: "",
+    failed: 0,
+  };
+  const consumers = [
+    { ...idle, name: "audit", lag: 900, oldestWait: 7_200_000, bytes: 600 },
+    {
+      ...idle,
+      name: "billing",
+      lag: 3,
+      retrying: 1,
+      error: "no card\n at x",
+      failed: 2,
+    },
+    { ...idle, name: "index", lag: 1, oldestWait: 600_000 },
+  ];
+  const view = (end: number): PageView => ({
+    nodes: [node("ada", {})],
+    links: [],
+    topics: [{
+      name: "orders",
+      stats: {
+        start: 10,
+        end,
+        bytes: 700,
+        maxAge: 86_400_000,
+        maxBytes: 1_000,
+        consumers,
+      },
+      outboxProblem: null,
+    }],
+    canRetry: true,
+  });
+  await page.show(view(1_000));
+  await page.show(view(1_010));
+  assertStringIncludes(page.text("topics"), "orders 1,000 700 B of 1000 B 1 d");
+  assertStringIncludes(
+    page.text("consumers"),
+    "billing of orders 3 0 s 1 2 no card",
+  );
+  assertEquals(page.list("dead-letters"), [
+    "Retry 2 dead letters of billing (orders)",
+  ]);
+  assertEquals(page.list("problems").map((text) => text.replace(/ +/g, " ")), [
+    "The consumer audit of orders needs 60 % of maxBytes, and publishing fails at 100 %; start or add workers, or remove it",
+    'The consumer billing of orders has 2 dead letters, which "devts topics failed orders billing" shows',
+    "The consumer index of orders is 10 min behind; start or add workers, or remove it",
+  ]);
+});
+
 class Page {
   readonly #elements = new Map<string, Element>();
   #response = Promise.withResolvers<PageResponse>();

@@ -29,6 +29,7 @@ import { Payloads } from "../attempts/payloads.ts";
 import { requireBytes } from "../codec.ts";
 import { type HeartbeatEvents, Heartbeats } from "../jobs/heartbeats.ts";
 import { AttemptMetrics } from "../jobs/worker/metrics.ts";
+import { serviceOf } from "./admin/commands.ts";
 import { type Encoded, encodeRecords } from "./batch.ts";
 import { ConsumerControl } from "./client/consumer_control.ts";
 import { configure } from "./client/configure.ts";
@@ -221,6 +222,12 @@ class NodeTopic<T, I> implements Topic<T, I> {
     this.name = scope.name;
     this.ready = configure(scope, objects, rules.retention);
     this.#offerTarget();
+    serviceOf(scope).offer(scope, {
+      // The encoder checks what commands publish.
+      topic: this as Topic<unknown>,
+      attempts: this.#metrics,
+      stats: () => this.#stats(),
+    });
     scope.defer(
       () => Promise.all(Array.from(this.#workers, (one) => one.leave())),
       { isFirst: true },

@@ -84,7 +84,7 @@ export type From = "start" | "end" | number | Date;
 /** Options of {@linkcode Topic.read}. */
 export interface ReadOptions {
   /**
-   * Where to begin.
+   * The place at which the reader begins.
    *
    * @default {"start"}
    */
@@ -107,7 +107,7 @@ export interface ReadOptions {
 /** Options of {@linkcode Topic.consume}. */
 export interface ConsumeOptions {
   /**
-   * Where the consumer begins if it does not exist yet.
+   * The place at which a new consumer begins.
    *
    * @default {"start"}
    */
@@ -149,7 +149,7 @@ export interface BatchOptions extends ConsumeOptions {
   readonly batchSize?: number;
 }
 
-/** What the handler of a batch gets besides the messages. */
+/** The second argument of the handler of a batch. */
 export interface BatchContext {
   /**
    * Aborts after `runTimeout`, if another worker has got the messages, or if the node closes. A handler that reads
@@ -164,7 +164,7 @@ export interface ConsumedMessage<T> extends Message<T> {
   readonly attempt: number;
 }
 
-/** What the handler of a message gets besides its data. */
+/** The second argument of the handler of a message. */
 export interface MessageContext
   extends Omit<ConsumedMessage<unknown>, "data">, BatchContext {}
 

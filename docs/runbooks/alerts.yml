@@ -87,6 +87,27 @@ groups:
         annotations:
           summary: "The runs of {{ $labels.workflow }} cannot be read"
           description: Start the servers that store them, or the database.
+      - alert: DevtsConsumerBehind
+        expr: max by (job, namespace, topic, consumer) (devts_consumer_oldest_wait_seconds) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.consumer }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}"
+          description: "`devts topics list` shows whether a message keeps failing. Otherwise start or add workers, or remove the consumer."
+      - alert: DevtsTopicFilling
+        expr: max by (job, namespace, topic, consumer) (devts_consumer_retention_ratio) > 0.5
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.consumer }} needs {{ $value | humanizePercentage }} of maxBytes of {{ $labels.topic }}"
+          description: Publishing fails at 100 %. Repair, move or remove the consumer, or raise `maxBytes`.
+      - alert: DevtsDeadLetters
+        expr: max by (job, namespace, topic, consumer) (devts_consumer_dead_letters) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.consumer }} has given up {{ $value }} messages of {{ $labels.topic }}"
+          description: "`devts topics failed {{ $labels.topic }} {{ $labels.consumer }}` shows them. Retry or discard each."
       # A failed alarm is retried at least once a minute.
       - alert: DevtsAlarmsFailing
         expr: sum by (job, namespace, behaviour) (increase(devts_alarm_errors_total[5m])) > 0

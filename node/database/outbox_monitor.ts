@@ -153,11 +153,12 @@ export function titleOfBacklog(
 export function describeBacklog(
   { cluster, name, waiting, oldestWait, refused }: Backlog,
   own: string,
+  [item, target] = ["job", "queue"],
 ): string | null {
   const jobs = (count: number): string =>
-    `${count} ${count === 1 ? "job" : "jobs"} of ${quoted(name)}`;
+    `${count} ${item}${count === 1 ? "" : "s"} of ${quoted(name)}`;
   const cause = cluster === own
-    ? "start a server that has this queue, make room in it, or correct the name"
+    ? `start a server that has this ${target}, make room in it, or correct the name`
     : `no server has ever used the cluster ${
       quoted(cluster)
     }; correct its name`;
@@ -169,7 +170,7 @@ export function describeBacklog(
     refused > 0 &&
     `the outbox has ${
       jobs(refused)
-    } that the queue has refused: their errors are in the SQL view \`jobs\``,
+    } that the ${target} has refused: their errors are in the SQL view \`jobs\``,
   ].filter((problem) => problem !== false);
   return problems.length > 0 ? printable(problems.join("; ")) : null;
 }

@@ -5,6 +5,7 @@ import { KeyedObject, objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { telemetry } from "@devts/devts/telemetry";
 import { type Step, workflow } from "@devts/devts/workflows";
+import { topic } from "@devts/devts/topics";
 import * as api from "@opentelemetry/api";
 
 const options = { cluster: "test", middleware: [telemetry(api)] };
@@ -71,3 +72,11 @@ const run = async (step: Step): Promise<void> => {
 shop.use("checkout", workflow(run, stored));
 const checkout = till.use("checkout", workflow(run, { voters }));
 await checkout.result(await checkout.start());
+
+await shop.use("sales", topic(stored)).publish("tea");
+await new Promise((resolve) =>
+  till.use("sales", topic({ voters })).consume(
+    "billing",
+    () => till.request("shop", "order").then(resolve),
+  )
+);

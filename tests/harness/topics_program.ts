@@ -15,7 +15,8 @@ import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { topic } from "@devts/devts/topics";
 
-const [run = "", journal = "", secret = "", place = "", id, ...seeds] = process.argv
+const [run = "", journal = "", secret = "", place = "", id, ...seeds] = process
+  .argv
   .slice(2);
 const network = faults();
 const node = createNode({

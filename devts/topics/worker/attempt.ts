@@ -42,7 +42,7 @@ export function invokeOne<T>(
   { scope, consumer, payloads, tracer }: AttemptContext,
   handler: MessageHandler<T>,
 ): Invoke {
-  const span = `${scope.name}/${consumer}`;
+  const span = `${consumer} of ${scope.name}`;
   return ([task], call) => {
     if (!task) return;
     const { position, time, attempts, record: { key, id, data, trace } } = task;
@@ -68,7 +68,7 @@ export function invokeBatch<T>(
   { scope, consumer, payloads, tracer }: AttemptContext,
   handler: BatchHandler<T>,
 ): Invoke {
-  const span = `${scope.name}/${consumer}`;
+  const span = `${consumer} of ${scope.name}`;
   return (tasks, call) => {
     const messages = tasks.map(({ position, time, attempts, record }) => ({
       position,

@@ -1,0 +1,122 @@
+/** What an operator sees of topics, and does to them: the command line, the metrics and the dashboard's routes. */
+import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { z } from "zod";
+import { createNode, type Node } from "@devts/devts";
+import { inspect } from "@devts/devts/inspect";
+import { memoryStorage } from "@devts/devts/storage";
+import { type Topic, topic } from "@devts/devts/topics";
+import { eventually } from "../../node/tests/_support.ts";
+import { type Result, run } from "./_run.ts";
+
+interface Shop extends AsyncDisposable {
+  readonly node: Node;
+  readonly address: string;
+  readonly orders: Topic<string>;
+  /** What the consumer "billing" has handled. It refuses the items in `broken`. */
+  readonly billed: string[];
+  readonly broken: Set<string>;
+  cli(...args: string[]): Promise<Result>;
+}
+
+/** Starts a shop whose consumer has two dead letters, at the positions 1 and 2. */
+async function startShop(): Promise<Shop> {
+  const storage = memoryStorage();
+  const node = createNode({
+    cluster: "shop",
+    id: "app-0",
+    logLevel: "none",
+    storage,
+  });
+  const orders = node.use("orders", topic({ schema: z.string() }));
+  const [billed, broken] = [[] as string[], new Set(["gold", "silver"])];
+  orders.consume("billing", (item) => {
+    if (broken.has(item)) throw new Error(`no ${item}\x1b[2J`);
+    billed.push(item);
+  }, { attempts: 1 });
+  const address = await node.listen("tcp://127.0.0.1:0");
+  await orders.consumer("audit").seek("start");
+  const items = ["tea", "gold", "silver", "milk"];
+  await orders.publishMany(items.map((data) => ({ data, key: "ada" })));
+  await eventually(async () => (await orders.stats()).consumers[1]?.lag === 0);
+  return {
+    ...{ node, address, orders, billed, broken },
+    cli: (...args) =>
+      run("topics", ...args, "--join", address, "--cluster", "shop"),
+    [Symbol.asyncDispose]: () => node.close(),
+  };
+}
+
+Deno.test("`topics` shows lag and dead letters, and repairs a consumer", async () => {
+  await using shop = await startShop();
+  const { cli, billed, broken, orders } = shop;
+  const [list, failed, misspelled] = await Promise.all([
+    cli("list"),
+    cli("failed", "orders", "billing"),
+    cli("seek", "orders", "biling", "start"),
+  ]);
+  assertMatch(list.out, /orders +0 +4 +\d+ B +10 GiB +7 d/);
+  assertMatch(list.out, /orders +audit +0 +4 .*\norders +billing +4 +0 .* 2\n/);
+  assertMatch(failed.out, /\n +1 .* ada +1 +"gold" +no gold/);
+  assertEquals(failed.out.includes("\x1b"), false);
+  assertStringIncludes(misspelled.errors, "did you mean billing?");
+  broken.clear();
+  const discarded = await cli("discard", "orders", "billing", "2");
+  assertEquals(discarded.out, 'Discarded 1 dead letter of "billing".\n');
+  const [retried, moved] = await Promise.all([
+    cli("retry", "orders", "billing", "--json"),
+    cli("seek", "orders", "audit", "3"),
+  ]);
+  assertEquals(JSON.parse(retried.out), { consumer: "billing", retried: 1 });
+  assertEquals(moved.out, 'Moved "audit" from position 0 to 3.\n');
+  await eventually(() => billed.includes("gold"));
+  await cli("remove", "orders", "audit");
+  assertEquals((await orders.stats()).consumers.length, 1);
+});
+
+Deno.test("`topics tail` prints old messages and new ones, and `publish` checks the schema", async () => {
+  await using shop = await startShop();
+  const { cli } = shop;
+  const [tail, recent, published, invalid, wrong] = await Promise.all([
+    cli("tail", "orders", "3", "--count", "2"),
+    cli("tail", "orders", "1h", "--count", "1", "--json"),
+    cli("publish", "orders", "cake", "--key", "bob"),
+    cli("publish", "orders", "7"),
+    cli("tail", "orders", "yesterday"),
+  ]);
+  assertMatch(tail.out, /^3 \S+ ada "milk"\n4 \S+ bob "cake"\n$/);
+  assertEquals(JSON.parse(recent.out).data, "tea");
+  assertEquals([published.out, invalid.code, wrong.code], ["4\n", 1, 2]);
+  assertStringIncludes(invalid.errors, "its data is invalid");
+});
+
+Deno.test("the owner reports consumers in its metrics, and the dashboard of any node retries dead letters", async () => {
+  await using shop = await startShop();
+  const credential = "0123456789abcdef";
+  const ask = (node: Node, route: string, init = {}): Promise<Response> =>
+    inspect(node, { credential })(
+      new Request(`http://localhost/${route}`, {
+        headers: { authorization: `Bearer ${credential}`, ...init },
+        method: route.startsWith("retry") ? "POST" : "GET",
+      }),
+    );
+  const metrics = await (await ask(shop.node, "metrics")).text();
+  for (
+    const line of [
+      'topic_published_total{topic="orders"} 4',
+      'consumer_lag{topic="orders",consumer="audit"} 4',
+      'consumer_dead_letters{topic="orders",consumer="billing"} 2',
+      'consumer_attempts_total{topic="orders",consumer="billing",outcome="done"} 2',
+    ]
+  ) assertStringIncludes(metrics, `devts_${line}\n`);
+  await using other = createNode({ cluster: "shop", logLevel: "none" });
+  await other.join(shop.address);
+  await eventually(async () => {
+    const { topics } = await (await ask(other, "cluster")).json();
+    return topics[0]?.stats?.consumers[1].failed === 2;
+  });
+  shop.broken.clear();
+  const route = "retry-messages?topic=orders&consumer=billing";
+  assertEquals((await ask(other, route)).status, 403);
+  assertEquals((await ask(other, route, { "x-devts": "retry" })).status, 200);
+  await eventually(() => shop.billed.length === 4);
+});

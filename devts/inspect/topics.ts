@@ -1,0 +1,115 @@
+/** The topics of a cluster, as the command line and the dashboard see them: those of this node, and through others the rest. */
+import {
+  type Backlog,
+  backlogReader,
+  describeBacklog,
+} from "@devts/node/internal";
+import { type CommandService, serviceOf } from "../topics/admin/commands.ts";
+import type { TopicStats } from "../topics/types.ts";
+import { fieldsOf, listIn, numberIn, textIn } from "./fields.ts";
+import { within } from "./within.ts";
+
+/** Maximum number of topics of other nodes, and of the consumers of one. */
+const MAX_LISTED = 500;
+/** Time after which a node that hangs is left out, in ms. */
+const IDLE_TIMEOUT = 2_000;
+
+/** A topic in a list of all. */
+export interface TopicView {
+  readonly name: string;
+  /** `null` if it does not answer. JSON has `null` for a `maxAge` of `Infinity`. */
+  readonly stats: TopicStats | null;
+  /** The problem of its messages in the outbox of the database, with the remedy; `null` if there is none. */
+  readonly outboxProblem: string | null;
+}
+
+/** Finds the topics of a cluster. `timeout` is in ms. */
+export class ClusterTopics {
+  readonly service: CommandService;
+
+  constructor(scope: object) {
+    this.service = serviceOf(scope);
+  }
+
+  /** Returns a node for each topic: this one, or the one that has answered first. */
+  async servers(timeout: number): Promise<ReadonlyMap<string, string>> {
+    const { scope, topics } = this.service;
+    const servers = new Map(topics.keys().map((name) => [name, scope.id]));
+    try {
+      const replies = scope.requestMany("topics", undefined, {
+        timeout,
+        idleTimeout: Math.min(timeout, IDLE_TIMEOUT),
+      });
+      for await (const { from, data } of replies) {
+        for (const name of listIn(data, MAX_LISTED).map((one) => textIn(one))) {
+          const isNew = !servers.has(name) && servers.size < MAX_LISTED;
+          if (isNew) servers.set(name, from);
+        }
+      }
+    } catch {
+      // A guest may have no right to ask.
+    }
+    return servers;
+  }
+
+  /** Returns all topics in the order of their names. */
+  async read(timeout: number): Promise<TopicView[]> {
+    const { scope, topics } = this.service;
+    const servers = await this.servers(timeout);
+    if (servers.size === 0) return [];
+    const backlogs = within(
+      scope.clock,
+      timeout,
+      backlogReader(scope).any(timeout),
+    );
+    const views = Array.from(servers, async ([name, server]) => {
+      const reading = topics.get(name)?.stats() ??
+        scope.request(server, "stats", { topic: name }, { timeout }).then(
+          checked,
+        );
+      const stats = await within(scope.clock, timeout, reading);
+      const isOwn = (one: Backlog): boolean =>
+        one.cluster === scope.cluster && one.name === name;
+      const backlog = (await backlogs)?.find(isOwn);
+      const outboxProblem = backlog
+        ? describeBacklog(backlog, scope.cluster, ["message", "topic"])
+        : null;
+      return { name, stats, outboxProblem };
+    });
+    return (await Promise.all(views)).sort((a, b) => a.name < b.name ? -1 : 1);
+  }
+
+  /** Retries all dead letters of a consumer. Resolves to their number. */
+  async retry(topic: string, consumer: string): Promise<number> {
+    const { scope, topics } = this.service;
+    const own = topics.get(topic);
+    if (own) return await own.topic.consumer(consumer).retry();
+    const server = (await this.servers(IDLE_TIMEOUT)).get(topic);
+    if (server === undefined) return 0;
+    return numberIn(
+      await scope.request(server, "retry", { topic, consumer, only: [] }),
+    );
+  }
+}
+
+/** Returns the answer of another node with the right types. */
+function checked(reply: unknown): TopicStats {
+  const { start, end, bytes, maxAge, maxBytes, consumers } = fieldsOf(reply);
+  return {
+    start: numberIn(start),
+    end: numberIn(end),
+    bytes: numberIn(bytes),
+    maxAge: numberIn(maxAge) || Infinity,
+    maxBytes: numberIn(maxBytes),
+    consumers: listIn(consumers, MAX_LISTED).map(fieldsOf).map((one) => ({
+      name: textIn(one.name),
+      position: numberIn(one.position),
+      lag: numberIn(one.lag),
+      oldestWait: numberIn(one.oldestWait),
+      bytes: numberIn(one.bytes),
+      retrying: numberIn(one.retrying),
+      error: textIn(one.error),
+      failed: numberIn(one.failed),
+    })),
+  };
+}

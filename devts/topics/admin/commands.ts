@@ -1,0 +1,171 @@
+/**
+ * Lets the command line and the dashboard use the topics of a cluster. Their node may have neither the storage nor
+ * the schema of a topic, so it asks a node that has.
+ */
+import type { Scope } from "@devts/node";
+import { internalsOf, quoted } from "@devts/node/internal";
+import { checkCount } from "../../attempts/checks.ts";
+import type { AttemptMetrics } from "../../jobs/worker/metrics.ts";
+import type { Place } from "../messages.ts";
+import type {
+  DeadLetter,
+  From,
+  PublishOptions,
+  ReadMessage,
+  Topic,
+  TopicStats,
+} from "../types.ts";
+
+/** Name of the behaviour that answers for all topics of a node. */
+const SERVICE = "devts.topics";
+/** Room in a reply for all but its messages, in bytes. */
+const ROOM = 8_192;
+/** Maximum number of messages in a reply. */
+const MAX_COUNT = 1_000;
+/** Time for which `read` waits for a message, in ms. */
+export const READ_WAIT = 2_000;
+
+/** A topic, and its view for monitoring. */
+export interface Offered {
+  readonly topic: Topic<unknown>;
+  /** The attempts of the workers of this node, by consumer. */
+  readonly attempts: ReadonlyMap<string, AttemptMetrics>;
+  /** Unlike that of the topic, it does not wait for a backlog in the outbox. */
+  stats(): Promise<TopicStats>;
+}
+
+interface OfTopic {
+  readonly topic: string;
+}
+
+interface OfConsumer extends OfTopic {
+  readonly consumer: string;
+}
+
+/** The requests of the command line and the dashboard. The methods of the topic check the arguments. */
+export interface CommandEvents {
+  topics(): string[];
+  stats(request: OfTopic): TopicStats;
+  cursor(request: OfTopic & { from: Place }): string;
+  /** Returns the next messages that fit into a reply; none if there are none within {@linkcode READ_WAIT}. */
+  read(request: OfTopic & { after: string }): ReadMessage<unknown>[];
+  publish(
+    request: OfTopic & { data: unknown; options: PublishOptions },
+  ): number;
+  seek(request: OfConsumer & { to: Place }): null;
+  /** Returns up to `count` dead letters: as many as fit into a reply. */
+  failed(request: OfConsumer & { count: number }): DeadLetter<unknown>[];
+  retry(request: OfConsumer & { only: [position?: number] }): number;
+  discard(request: OfConsumer & { only: [position?: number] }): number;
+  remove(request: OfConsumer): boolean;
+}
+
+/** The topics of a node, and the scope in which it sends and answers requests. */
+export class CommandService {
+  readonly scope: Scope<CommandEvents>;
+  readonly topics = new Map<string, Offered>();
+  #isServing = false;
+
+  constructor(scope: Scope<CommandEvents>) {
+    this.scope = scope;
+  }
+
+  /** Lets commands reach a topic, until its scope ends. */
+  offer(scope: Pick<Scope, "name" | "defer">, offered: Offered): void {
+    this.topics.set(scope.name, offered);
+    scope.defer(() => this.topics.delete(scope.name));
+    if (!this.#isServing) this.#serve();
+    this.#isServing = true;
+  }
+
+  #serve(): void {
+    const { scope } = this;
+    const using = <Q extends OfTopic, A>(
+      handle: (topic: Topic<unknown>, request: Q, offered: Offered) => A,
+    ) =>
+    (request: Q, { from }: { readonly from: string }): A => {
+      const offered = this.#topicsFor(from).get(request.topic);
+      if (offered) return handle(offered.topic, request, offered);
+      throw new Error(`this node has no topic ${quoted(request.topic)}`);
+    };
+    scope.on("topics", (_, { from }) => [...this.#topicsFor(from).keys()]);
+    scope.on("stats", using((_, __, offered) => offered.stats()));
+    scope.on(
+      "cursor",
+      using((topic, { from }) => topic.cursorAt(fromOf(from))),
+    );
+    scope.on("read", using((topic, { after }) => this.#read(topic, after)));
+    scope.on(
+      "publish",
+      using((topic, { data, options: { key, id } }) =>
+        topic.publish(data, { key, id })
+      ),
+    );
+    scope.on(
+      "seek",
+      using((topic, { consumer, to }) =>
+        topic.consumer(consumer).seek(fromOf(to)).then(() => null)
+      ),
+    );
+    scope.on(
+      "failed",
+      using((topic, { consumer, count }) =>
+        this.#fitting(topic.consumer(consumer).failed(), count)
+      ),
+    );
+    for (const method of ["retry", "discard"] as const) {
+      scope.on(
+        method,
+        using((topic, { consumer, only }) =>
+          topic.consumer(consumer)[method](...only)
+        ),
+      );
+    }
+    scope.on(
+      "remove",
+      using((topic, { consumer }) => topic.consumer(consumer).remove()),
+    );
+  }
+
+  #topicsFor(node: string): ReadonlyMap<string, Offered> {
+    // A right such as `*` must not reach topics that the other rights of a guest leave out.
+    if (!internalsOf(this.scope).isGuest(node)) return this.topics;
+    throw new Error("a guest cannot use the commands for topics");
+  }
+
+  async #read(
+    topic: Topic<unknown>,
+    after: string,
+  ): Promise<ReadMessage<unknown>[]> {
+    const live = topic.read({ after });
+    const cancel = this.scope.clock.after(READ_WAIT, () => live.return?.());
+    const { done } = await live.next().finally(cancel);
+    if (done) return [];
+    return await this.#fitting(topic.read({ after, follow: false }), MAX_COUNT);
+  }
+
+  async #fitting<M>(messages: AsyncIterable<M>, count: number): Promise<M[]> {
+    const { codec, maxMessage } = this.scope;
+    checkCount("The number of messages", count, 1);
+    const all: M[] = [];
+    let room = maxMessage - ROOM;
+    for await (const message of messages) {
+      room -= codec.encode(message).length;
+      if (room < 0 && all.length > 0 || all.push(message) >= count) break;
+    }
+    return all;
+  }
+}
+
+function fromOf(place: Place): From {
+  return typeof place === "object" ? new Date(place.time) : place;
+}
+
+function createService(scope: Scope<CommandEvents>): CommandService {
+  return new CommandService(scope);
+}
+
+/** Returns the service of the node of a scope. */
+export function serviceOf(scope: object): CommandService {
+  return internalsOf(scope).node.shared(createService, SERVICE);
+}
