@@ -100,9 +100,11 @@ export class AdminService {
     scope.defer(() => this.#exports.close());
   }
 
-  /** Returns the members that run devts 0.4.0 or earlier, or have no features. */
+  /** Returns the members that run devts 0.4.0, the first release that shares a storage. One that closes handles nothing. */
   outdated(): ReadonlySet<string> {
-    return internalsOf(this.scope).nodesWithout("stored");
+    const internals = internalsOf(this.scope);
+    return internals.nodesWithout("stored")
+      .difference(internals.nodesWithout("features"));
   }
 
   add(feature: AdminFeature): void {

@@ -75,7 +75,7 @@ Deno.test("beside servers of 0.4.0, a key must not grow long, and they do not ge
     (await clock.settle(next.shelf.state())).whyNotLong;
   assertEquals(
     await why(),
-    `devts 0.4.0 or earlier runs on ${
+    `devts 0.4.0 runs on ${
       OUTDATED.map((id) => `"${id}"`).join(", ")
     }; upgrade all servers`,
   );

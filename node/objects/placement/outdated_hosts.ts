@@ -1,4 +1,4 @@
-/** Finds the hosts that run devts 0.4.0 or earlier. As owners, they load each key whole. */
+/** Finds the hosts that run devts 0.4.0. As owners, they load each key whole. */
 import type { Scope } from "../../behaviours/scope.ts";
 import { listed } from "../../common/options.ts";
 import type { ExchangeEvents } from "../exchange.ts";
@@ -37,7 +37,7 @@ export class OutdatedHosts {
     const nodes = this.#current();
     return nodes.length === 0
       ? null
-      : `devts 0.4.0 or earlier runs on ${listed(nodes)}; upgrade all servers`;
+      : `devts 0.4.0 runs on ${listed(nodes)}; upgrade all servers`;
   }
 
   #current(): readonly string[] {
