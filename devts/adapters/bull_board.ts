@@ -32,6 +32,9 @@ const STATUSES: ReadonlyMap<Board.JobStatus, JobStatus> = new Map([
   ["failed", "failed"],
 ]);
 
+/** Offset from which it pays to ask for the length of a list. */
+const FAR = 1_000;
+
 /** A queue for the option `queues` of `createBullBoard`. */
 export class JobsAdapter extends BaseAdapter {
   readonly #queue: AnyJobs;
@@ -92,18 +95,33 @@ export class JobsAdapter extends BaseAdapter {
     start: number,
     end: number,
   ): Promise<Board.QueueJob[]> {
-    const options = {
-      newestFirst: true,
-      offset: start,
-      limit: end < 0 ? Infinity : end + 1 - start,
-    };
+    const limit = end < 0 ? Infinity : end + 1 - start;
     const statuses = tabs.flatMap((tab) => STATUSES.get(tab) ?? []);
     const lists = await Promise.all(
-      statuses.map((status) =>
-        Array.fromAsync(this.#queue.list(status, options))
-      ),
+      statuses.map((status) => this.#page(status, start, limit)),
     );
     return lists.flat().map((job) => boardJob(this.#queue, job));
+  }
+
+  /** Reads jobs from the nearer end of their list: an offset of millions takes seconds, and the board links to the last page. */
+  async #page(
+    status: JobStatus,
+    offset: number,
+    limit: number,
+  ): Promise<AnyJob[]> {
+    const queue = this.#queue;
+    const total = offset < FAR ? Infinity : (await queue.stats())[status];
+    if (2 * offset < total) {
+      return await Array.fromAsync(
+        queue.list(status, { newestFirst: true, offset, limit }),
+      );
+    }
+    const left = Math.max(0, total - offset);
+    const range = {
+      offset: Math.max(0, left - limit),
+      limit: Math.min(left, limit),
+    };
+    return (await Array.fromAsync(queue.list(status, range))).reverse();
   }
 
   /** Returns a job. */

@@ -8,6 +8,9 @@
 import type * as Board from "@bull-board/api/dist/types.js";
 import type { Jobs } from "../jobs/types.ts";
 
+/** Maximum number of stand-ins. The board keeps each in memory, and reports the further jobs as skipped. */
+const MAX_COUNTED = 500_000;
+
 /** The pages of failed jobs of one queue. */
 export class RetryAll {
   readonly #queue: Pick<Jobs<unknown, unknown>, "retryAll">;
@@ -40,7 +43,10 @@ export class RetryAll {
   }
 
   async #retryAll(job: Board.QueueJob, counted: number): Promise<void> {
-    const length = Math.max(0, await this.#queue.retryAll() - counted);
+    const length = Math.max(
+      0,
+      Math.min(await this.#queue.retryAll(), MAX_COUNTED) - counted,
+    );
     const json = job.toJSON();
     let last = 0;
     const standIn: Board.QueueJob = {

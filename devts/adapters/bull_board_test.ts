@@ -3,7 +3,7 @@ import { createBullBoard } from "@bull-board/api";
 import { ExpressAdapter } from "@bull-board/express";
 import { createNode } from "@devts/devts";
 import { JobsAdapter } from "@devts/devts/adapters/bull-board";
-import { type Jobs, jobs } from "@devts/devts/jobs";
+import type { Jobs } from "@devts/devts/jobs";
 import { memoryStorage } from "@devts/node/storage";
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 // @ts-types="@types/express"
@@ -13,6 +13,8 @@ import {
   findChromium,
   openPage,
 } from "../../examples/_chromium.ts";
+import { jobsWith } from "../jobs/jobs.ts";
+import { SIZES } from "../jobs/owner/sizes.ts";
 
 interface Mail {
   readonly to: string;
@@ -23,14 +25,21 @@ const chromium = findChromium();
 const HOUR = 3_600_000;
 
 /** Serves a board with a queue whose handler fails without `@`, and never returns for `slow@`. */
-async function serve(stack: AsyncDisposableStack, readOnlyMode = false) {
+async function serve(
+  stack: AsyncDisposableStack,
+  readOnlyMode = false,
+  sizes = SIZES,
+) {
   const node = stack.use(createNode({
     cluster: "shop",
     id: "app-0",
     logLevel: "none",
     storage: memoryStorage(),
   }));
-  const mails = node.use("mails", jobs<Mail, string>({ attempts: 1 }));
+  const mails = node.use(
+    "mails",
+    jobsWith<Mail, string>({ attempts: 1 }, sizes),
+  );
   const attempts: string[] = [];
   mails.work(({ to }, { signal, progress }) => {
     attempts.push(to);
@@ -372,6 +381,51 @@ Deno.test('"Retry all" retries each job once, also if it fails again at once', a
   assertEquals(await response.json(), { retried: 1_250, skipped: 0 });
   await until(async () => (await mails.counts()).failed === 1_250);
   assertEquals(attempts.length, 2_500);
+});
+
+Deno.test("Bull Board shows each page of a long queue, and retries, promotes and empties it", async () => {
+  await using stack = new AsyncDisposableStack();
+  const sizes = {
+    ...SIZES,
+    longOpen: 100,
+    shortWeight: 0,
+    page: 50,
+    window: 50_000,
+    spare: 50_000,
+  };
+  const { mails, url } = await serve(stack, false, sizes);
+  const api = async (method: string, path: string): Promise<string> => {
+    const response = await fetch(`${url}/api/queues${path}`, { method });
+    assert(response.ok);
+    return await response.text();
+  };
+  const ids = Array.from({ length: 2_505 }, (_, n) => `${n}`);
+  await addFailed(mails, ...ids);
+  await mails.pause();
+  await mails.addMany(ids.map((to) => ({ data: { to }, delay: HOUR })));
+  const failed = await Array.fromAsync(
+    mails.list("failed", { newestFirst: true }),
+    ({ id }) => id,
+  );
+  for (const page of [1, 110, 200, 251, 252]) {
+    const text = await api(
+      "GET",
+      `?activeQueue=mails&status=failed&page=${page}&jobsPerPage=10`,
+    );
+    const shown: { id: string }[] = JSON.parse(text).queues[0].jobs;
+    assertEquals(
+      shown.map(({ id }) => id),
+      failed.slice(10 * page - 10, 10 * page),
+    );
+  }
+  assertEquals(JSON.parse(await api("PUT", "/mails/retry/failed")), {
+    retried: ids.length,
+    skipped: 0,
+  });
+  await api("PUT", "/mails/promote");
+  assertEquals((await mails.stats()).ready, 2 * ids.length);
+  await api("PUT", "/mails/empty");
+  assertEquals((await mails.counts()).waiting, 0);
 });
 
 Deno.test("a board in readOnlyMode changes nothing", async () => {

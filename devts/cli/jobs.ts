@@ -53,7 +53,7 @@ const STATUSES: readonly JobStatus[] = [
   "cancelled",
 ];
 /** Shortest time limit of a command that changes all jobs of a state, in ms. */
-const BULK_TIMEOUT = 600_000;
+const BULK_TIMEOUT = 3_600_000;
 const NO_QUEUE =
   "No node reports a queue: check that the application uses jobs() with this version of devts, and that this node is no guest";
 
