@@ -1,5 +1,3 @@
-import { propertiesOf } from "@devts/node/internal";
-
 /** Numbers and texts by name, as processes exchange them. */
 export type Named = Readonly<Record<string, string | number>>;
 
@@ -12,7 +10,10 @@ export class Values {
   constructor(what: string, values: unknown) {
     this.#what = what;
     this.#values = new Map<string, unknown>(
-      Object.entries(propertiesOf(values)),
+      // Without `propertiesOf`, which released versions lack: programs also run on those.
+      typeof values === "object" && values !== null
+        ? Object.entries(values)
+        : [],
     );
   }
 

@@ -11,7 +11,7 @@
  */
 import { parseArgs } from "@std/cli/parse-args";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
-import { Postgres } from "../../tests/harness/_postgres.ts";
+import { Postgres, sql } from "../../tests/harness/_postgres.ts";
 import { checkoutOf } from "../../tests/harness/released.ts";
 import { ROOT } from "../../tools/members.ts";
 import { Child } from "../child.ts";
@@ -159,6 +159,13 @@ async function long(count: number, shape: string): Promise<void> {
     "µs",
   );
   await memory("after adding");
+  if (site.database) {
+    const [row] = await sql(
+      site.place,
+      "select pg_database_size('postgres') as size",
+    );
+    print("storage for a job", Number(row?.size) / count, "bytes");
+  }
   [server, time] = await site.failOvers(server);
   print("failover", time, "ms");
   await memory("after a failover");
