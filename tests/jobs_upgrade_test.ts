@@ -14,6 +14,7 @@ import {
   RetryLater,
 } from "@devts/devts/jobs";
 import { sqlite } from "@devts/node/storage/sqlite";
+import { tinyJobs } from "../devts/jobs/tests/_database_cluster.ts";
 import { eventually, Log } from "../node/tests/_support.ts";
 import { ObjectsProcess } from "./harness/objects_process.ts";
 import { checkoutOf } from "./harness/released.ts";
@@ -198,5 +199,67 @@ Deno.test({
     await queue.addMany(inputs);
     assertEquals([await queue.retryAll(), await queue.promoteAll()], [0, 3]);
     assertEquals(await queue.result("c"), 2);
+  },
+});
+
+Deno.test({
+  name:
+    "a long queue survives a rollback to 0.4.0, whose owner does not get the workers of a ratePerKey",
+  ignore: newer === null,
+  async fn() {
+    assert(newer !== null);
+    await using stack = new AsyncDisposableStack();
+    const file = await fileOf(stack);
+    const options = { ratePerKey: { limit: 100, window: 1_000 } };
+    const upgraded = async (at: string) => {
+      const node = stack.use(
+        createNode({ cluster: "test", id: "server", logLevel: "none" }),
+      );
+      node.use(
+        "doubles",
+        tinyJobs({ voters, storage: sqlite(file), ...options }),
+      );
+      return { node, address: await node.listen(at) };
+    };
+    const { node, address } = await upgraded("tcp://127.0.0.1:0");
+    const { queue, logger } = await client(stack, address, options);
+    const inputs = Array.from({ length: 60 }, (_, n) => ({
+      id: `${n}`,
+      data: n,
+      key: `${n % 2}`,
+      delay: n < 30 ? 0 : 1e7,
+    }));
+    for (const input of inputs) await queue.addMany([input]);
+    await node.close();
+
+    const old = stack.use(
+      new ObjectsProcess(
+        { id: "server", voters, file, hasJobs: true },
+        [],
+        newer,
+      ),
+    );
+    await old.order("listen", address);
+    await eventually(() =>
+      logger.of("warn").join().includes("does not enforce its ratePerKey")
+    );
+    const started: number[] = [];
+    queue.work((n) => (started.push(n), 2 * n));
+    // The worker of 0.4.0 runs the jobs, and knows no indexes.
+    assertEquals([await queue.result("28"), await queue.result("29")], [
+      56,
+      58,
+    ]);
+    assert(await queue.cancel("30"));
+    await queue.add(60, { id: "60", key: "0", delay: 1e7 });
+    assertEquals(started, []);
+    await old.kill();
+
+    await upgraded(address);
+    await queue.counts();
+    await eventually(() => queue.stats().then(({ delayed }) => delayed === 30));
+    assertEquals(await queue.promoteAll(), 30);
+    await Promise.all([queue.result("59"), queue.result("60")]);
+    assertEquals(started.sort(), Array.from({ length: 30 }, (_, n) => 31 + n));
   },
 });

@@ -12,7 +12,7 @@ import { memory } from "@devts/transport/memory";
 import { eventually } from "../../node/tests/_support.ts";
 import { jobs } from "../jobs/mod.ts";
 import { jobsWith } from "../jobs/jobs.ts";
-import { TINY } from "../jobs/tests/_simulation.ts";
+import { TINY } from "../jobs/tests/_database_cluster.ts";
 import { TestDatabase } from "../postgres/_database.ts";
 import { postgres } from "../postgres/mod.ts";
 import { rateLimit } from "../rate_limit/mod.ts";

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Disk } from "../../node/objects/tests/_small.ts";
 import { jobsWith } from "../jobs/jobs.ts";
-import { TINY } from "../jobs/tests/_simulation.ts";
+import { TINY } from "../jobs/tests/_database_cluster.ts";
 import { Cluster } from "./_clusters.ts";
 import { MemoryFile } from "./_memory_file.ts";
 import type { BackupProgress } from "./types.ts";

@@ -15,6 +15,9 @@ export function maxInMemory({ maxJobs }: QueueRules): number {
   return maxJobs ?? IN_MEMORY;
 }
 
+/** Tells whether the queue may keep rows out of memory. */
+type Storage = Pick<ColdRows, "isPartial" | "whyNotLong">;
+
 /** Options of {@linkcode Limits}. */
 export interface LimitsContext {
   readonly rules: QueueRules;
@@ -23,14 +26,14 @@ export interface LimitsContext {
 
 /** The limits of a queue. Those of memory are checked first, so that a short queue never asks for the others. */
 export class Limits {
-  readonly #cold: ColdRows | null;
+  readonly #cold: Storage | null;
   readonly #context: LimitsContext;
   /** Maximum numbers of jobs. */
   readonly #inMemory: number;
   readonly #inStorage: number;
   #hasWarned = false;
 
-  constructor(cold: ColdRows | null, context: LimitsContext) {
+  constructor(cold: Storage | null, context: LimitsContext) {
     this.#cold = cold;
     this.#context = context;
     this.#inMemory = maxInMemory(context.rules);

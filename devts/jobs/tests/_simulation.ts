@@ -1,43 +1,20 @@
 /**
  * Runs random calls on a queue and on its model, and compares each answer and each start of a job. The server
- * crashes meanwhile, and the queue grows and shrinks. Contains no tests.
+ * crashes meanwhile, a backup is restored, and the queue grows and shrinks. Contains no tests.
  *
  * The time of day moves in whole seconds, and stands still between them, so that the model knows it exactly.
  */
 import { assert, assertEquals } from "@std/assert";
-import { Node } from "@devts/node";
-import { databaseStorage } from "@devts/node/internal";
-import { simulatedParts } from "@devts/node/testing";
-import { seededRandom, VirtualNetwork } from "@devts/routing/testing";
-import { MemoryDatabase } from "../../../node/database/_memory.ts";
-import { Log } from "../../../node/tests/_support.ts";
-import type { jobsWith } from "../jobs.ts";
+import { seededRandom } from "@devts/routing/testing";
+import { DatabaseCluster, type QueueParts } from "./_database_cluster.ts";
 import { FILTERS } from "../options.ts";
-import type { Sizes } from "../owner/sizes.ts";
 import type { AddOptions, Jobs } from "../types.ts";
 import { Model, type ModelJob, type ModelRules } from "./_model.ts";
-
-/** Sizes with which a dozen jobs are a long queue, of which three in each order stay in memory. */
-export const TINY: Sizes = {
-  longOpen: 12,
-  longWeight: 30_000,
-  shortWeight: 12_000,
-  page: 3,
-  window: 2_500,
-  spare: 3_000,
-  crowd: 3,
-};
 
 const STEPS = 220;
 /** Time in which the queue ends its reads, in ms. */
 const QUIET = 400;
 const KEYS = ["", "", "a", "a", "a", "a/0", "\u{1F600}", "\uFFFD", "b", "c"];
-
-/** The code under test. */
-export interface SimulatedParts {
-  readonly jobsWith: typeof jobsWith;
-  readonly sizes: Sizes;
-}
 
 /** What a run has gone through. */
 export interface Coverage {
@@ -49,7 +26,7 @@ export interface Coverage {
 
 /** Runs a seed. Rejects with the steps so far if the queue differs from the model. */
 export async function runQueue(
-  parts: SimulatedParts,
+  parts: QueueParts,
   seed: number,
 ): Promise<Coverage> {
   const world = new World(parts, seed);
@@ -67,24 +44,16 @@ export async function runQueue(
 class World {
   readonly steps: string[] = [];
   readonly model: Model;
-  readonly #parts: SimulatedParts;
   readonly #random: () => number;
-  readonly #network: VirtualNetwork;
-  readonly #database: MemoryDatabase;
-  readonly #log = new Log();
+  readonly #cluster: DatabaseCluster;
   readonly #coverage: Coverage = { long: 0, shrunk: 0, starts: 0 };
   /** Ends each running attempt, with a result or an error. */
   readonly #attempts = new Map<string, (isDone: boolean) => Promise<void>>();
   #queue!: Jobs<string, string>;
-  #crashServer = (): void => {};
-  #nodes = 0;
   #wasLong = false;
 
-  constructor(parts: SimulatedParts, seed: number) {
-    this.#parts = parts;
+  constructor(parts: QueueParts, seed: number) {
     this.#random = seededRandom(seed);
-    this.#network = new VirtualNetwork({ seed, latency: 1 });
-    this.#database = new MemoryDatabase(this.#network.clock, 1);
     const rules: ModelRules = {
       perKey: this.#pick([1, 1, 2]),
       ...this.#pick([{}, { ratePerKey: { limit: 2, window: 4_500 } }]),
@@ -94,11 +63,15 @@ class World {
       keepFailed: 19_500,
     };
     this.model = new Model(rules, Date.UTC(2030, 0, 1));
+    this.#cluster = new DatabaseCluster(parts, rules, {
+      seed,
+      wallClock: () => this.model.now,
+    });
   }
 
   async run(): Promise<Coverage> {
-    await this.#startServer();
-    this.#queue = (await this.#startNode(true)).queue;
+    await this.#cluster.startServer();
+    this.#queue = await this.#cluster.startClient();
     const steps = Object.entries({
       add: 6,
       take: 14,
@@ -124,15 +97,16 @@ class World {
     for (let step = 0; step < STEPS; step++) {
       await actions[this.#pick(steps)]?.();
       this.#checkStorage();
+      if (step === STEPS / 4 && this.#random() < 0.3) await this.#restore();
       if (step === STEPS / 2 && this.#random() < 0.5) await this.#empty();
     }
     await this.#empty();
     assertEquals(
-      [...this.#stored().rows.keys()].filter((name) => name[0] === "d"),
+      [...this.#cluster.stored().rows.keys()],
       [],
     );
     assertEquals(
-      this.#log.of("warn").filter((line) =>
+      this.#cluster.log.of("warn").filter((line) =>
         /index|cannot read|failed:.*Cannot/.test(line)
       ),
       [],
@@ -140,50 +114,22 @@ class World {
     return this.#coverage;
   }
 
-  async #startNode(
-    isCallOnly: boolean,
-  ): Promise<{ queue: Jobs<string, string>; crash(): void }> {
-    const id = `n${++this.#nodes}`;
-    const storage = databaseStorage(
-      "test",
-      (context) => this.#database.connect(context),
-      isCallOnly,
-    );
-    const made = Promise.withResolvers<Node>();
-    const machine = this.#network.machine(id, {
-      start: (machine) =>
-        made.resolve(
-          new Node({
-            ...simulatedParts(machine),
-            wallClock: () => this.model.now,
-            insecure: true,
-            logger: this.#log,
-            storage,
-          }),
-        ),
-    });
-    const node = await this.#settle(made.promise);
-    const { jobsWith, sizes } = this.#parts;
-    const queue = node.use(
-      "queue",
-      jobsWith<string, string>(this.model.rules, sizes),
-    );
-    await this.#settle(node.start({ listen: `virtual://${id}` }));
-    await this.#settle(queue.counts());
-    return { queue, crash: () => machine.crash() };
-  }
-
-  async #startServer(): Promise<void> {
-    this.#crashServer = (await this.#startNode(false)).crash;
-  }
-
   async #crash(): Promise<void> {
     this.steps.push("crash");
-    this.#crashServer();
     this.model.failOver();
-    await this.#startServer();
+    await this.#cluster.failOver();
     await this.#settle(this.#queue.counts());
     // A key that waited for a read wakes after a second.
+    await this.#pass(1_000);
+  }
+
+  /** Moves the queue to an empty database. Its workers are gone, so their jobs wait again. */
+  async #restore(): Promise<void> {
+    this.steps.push("restore");
+    await this.#cluster.moveByBackup();
+    this.#queue = await this.#cluster.startClient();
+    this.#attempts.clear();
+    this.model.running.clear();
     await this.#pass(1_000);
   }
 
@@ -231,7 +177,7 @@ class World {
   }
 
   async #take(): Promise<void> {
-    const { clock } = this.#network;
+    const { clock } = this.#cluster;
     const [next] = this.model.startable();
     this.steps.push(`take ${next?.id}`);
     const worker = this.#work();
@@ -378,22 +324,18 @@ class World {
   async #pass(ms: number): Promise<void> {
     this.steps.push(`pass ${ms}`);
     this.model.pass(ms);
-    await this.#network.clock.pass(ms + QUIET);
-  }
-
-  #stored(): { size: number; rows: ReadonlyMap<string, Uint8Array> } {
-    const { keys } = this.#database.contents.partition("queue/jobs 0");
-    const { head, rows = new Map() } = keys.get("queue") ?? {};
-    return { size: head?.size ?? 0, rows };
+    await this.#cluster.clock.pass(ms + QUIET);
   }
 
   /** The size of a long queue relies on the lengths that it gives for rows that it has not read. */
   #checkStorage(): void {
-    const { size, rows } = this.#stored();
-    const sum = rows.entries().filter(([name]) => name[0] === "d")
-      .reduce((sum, [name, { length }]) => sum + name.length + length, 0);
+    const { size, rows } = this.#cluster.stored();
+    const sum = rows.entries().reduce(
+      (sum, [name, { length }]) => sum + 1 + name.length + length,
+      0,
+    );
     assertEquals(size, sum, "the size of the key");
-    const isLong = rows.has("dcold");
+    const { isLong } = this.#cluster;
     if (isLong) this.#coverage.long++;
     else if (this.#wasLong) this.#coverage.shrunk++;
     this.#wasLong = isLong;
@@ -412,6 +354,6 @@ class World {
   }
 
   #settle<T>(promise: Promise<T>): Promise<T> {
-    return this.#network.clock.settle(promise);
+    return this.#cluster.clock.settle(promise);
   }
 }

@@ -7,7 +7,8 @@ import {
 import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { jobsWith } from "../jobs.ts";
 import { SIZES } from "../owner/sizes.ts";
-import { runQueue, TINY } from "./_simulation.ts";
+import { TINY } from "./_database_cluster.ts";
+import { runQueue } from "./_simulation.ts";
 
 /** Maximum number of seeds that may miss a planted fault. */
 const MISSES = 150;
@@ -39,7 +40,7 @@ const FAULTS: Readonly<Record<string, readonly [number, Mutation]>> = {
     code: "this.through = [rank, number - 1];",
     fault: "",
   }],
-  "an eviction during a read": [29, {
+  "an eviction during a read": [68, {
     file: "cache.ts",
     code: "if (this.#reads === 0) this.#evictIfFull();",
     fault: "this.#evictIfFull();",
@@ -79,22 +80,25 @@ const FAULTS: Readonly<Record<string, readonly [number, Mutation]>> = {
     code: "wakes.needsRead &&",
     fault: "false &&",
   }],
-  "a key that waits for an attempt that the next owner counts elsewhere": [87, {
-    file: "keys.ts",
-    code: "key.hasStrayAttempt = true;",
-    fault: "",
-  }],
+  "a key that waits for an attempt that the next owner counts elsewhere": [
+    108,
+    {
+      file: "keys.ts",
+      code: "key.hasStrayAttempt = true;",
+      fault: "",
+    },
+  ],
   "a read of one lane that evicts the other": [30, {
     file: "eviction.ts",
     code: "!jobs.keys.unread.has(key)",
     fault: "true",
   }],
-  "an offset that counts running jobs": [2, {
+  "an offset that counts running jobs": [10, {
     file: "lists.ts",
     code: "page.rows.filter(([, id]) => !jobs.workers.of(id))",
     fault: "page.rows",
   }],
-  "a key that the new indexes leave out": [8, {
+  "a key that the new indexes leave out": [9, {
     file: "conversion.ts",
     code: "if (key) jobs.keys.touch(key);",
     fault: "",

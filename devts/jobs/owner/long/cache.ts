@@ -205,6 +205,7 @@ export class JobCache {
   #inTurn<T>(read: () => Promise<T>): Promise<T> {
     this.#reads++;
     const result = this.#turns.then(() => {
+      if (this.#queue.signal.aborted) throw new MovedError();
       // Reads may follow each other without a gap.
       this.#evictIfFull();
       return read();

@@ -68,6 +68,7 @@ export async function readOldest(
   jobs: JobTable,
   pageSize: number,
 ): Promise<Found> {
+  if (jobs.counts.ready === 0) return { ids: [], next: null };
   const limit = jobs.counts.running + 1;
   const { rows } = await reader.page({ prefix: SINCE, limit });
   const delayed = rows.map(([, id]) => id)

@@ -1,0 +1,29 @@
+import { assertEquals } from "@std/assert";
+import { rulesOf } from "../options.ts";
+import { Limits } from "./limits.ts";
+
+Deno.test("the default of maxJobs rises only where no owner must load the whole queue", () => {
+  const allowed = (
+    isPartial: boolean,
+    whyNotLong: string | null,
+  ): boolean[] => {
+    const limits = new Limits({ isPartial, whyNotLong }, {
+      rules: rulesOf({}),
+      warn: () => {},
+    });
+    return [
+      ...[100_000, 100_001, 20_000_001].map((count) =>
+        limits.allowOpen(count, 0)
+      ),
+      limits.allowFinished("failed", 100_001, 0),
+    ];
+  };
+  assertEquals(allowed(false, null), [true, true, false, true]);
+  assertEquals(allowed(false, "it has three replicas"), [
+    true,
+    false,
+    false,
+    false,
+  ]);
+  assertEquals(allowed(true, "an old server runs"), [true, false, false, true]);
+});

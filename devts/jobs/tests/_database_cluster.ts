@@ -1,0 +1,161 @@
+/** Nodes with a queue on one database, in virtual time. Contains no tests. */
+import { type Behaviour, Node } from "@devts/node";
+import { databaseStorage } from "@devts/node/internal";
+import { simulatedParts } from "@devts/node/testing";
+import { VirtualNetwork } from "@devts/routing/testing";
+import { MemoryDatabase } from "../../../node/database/_memory.ts";
+import { Log } from "../../../node/tests/_support.ts";
+import { MemoryFile } from "../../backup/_memory_file.ts";
+import { backupWith } from "../../backup/backup.ts";
+import { restoreWith } from "../../backup/restore.ts";
+import { jobsWith } from "../jobs.ts";
+import type { Sizes } from "../owner/sizes.ts";
+import type { Jobs, JobsOptions } from "../types.ts";
+
+/** Sizes with which a dozen jobs are a long queue, of which three in each order stay in memory. */
+export const TINY: Sizes = {
+  longOpen: 12,
+  longWeight: 30_000,
+  shortWeight: 12_000,
+  page: 3,
+  window: 2_500,
+  spare: 3_000,
+  crowd: 3,
+};
+
+/** Returns a queue with these sizes. */
+export function tinyJobs<T, R>(
+  options: JobsOptions = {},
+): Behaviour<Jobs<T, R>> {
+  return jobsWith(options, TINY);
+}
+
+/** The code under test. */
+export interface QueueParts {
+  readonly jobsWith: typeof jobsWith;
+  readonly sizes: Sizes;
+}
+
+/** A node that runs. */
+interface Member {
+  readonly node: Node;
+  readonly queue: Jobs<string, string>;
+  crash(): void;
+}
+
+/** Servers, which own the queue, and clients, which only call it. */
+export class DatabaseCluster {
+  readonly log = new Log();
+  database: MemoryDatabase;
+  readonly servers: Member[] = [];
+  readonly #clients: Member[] = [];
+  readonly #parts: QueueParts;
+  readonly #options: JobsOptions;
+  readonly #network: VirtualNetwork;
+  readonly #wallClock: (() => number) | undefined;
+  #started = 0;
+
+  constructor(
+    parts: QueueParts,
+    options: JobsOptions,
+    { seed = 1, wallClock }: { seed?: number; wallClock?: () => number } = {},
+  ) {
+    this.#parts = parts;
+    this.#options = options;
+    this.#wallClock = wallClock;
+    this.#network = new VirtualNetwork({ seed, latency: 1 });
+    this.database = new MemoryDatabase(this.clock, 1);
+  }
+
+  get clock(): VirtualNetwork["clock"] {
+    return this.#network.clock;
+  }
+
+  async startServer(options = this.#options): Promise<Member> {
+    const server = await this.#start(false, options);
+    this.servers.push(server);
+    return server;
+  }
+
+  async startClient(options = this.#options): Promise<Jobs<string, string>> {
+    const client = await this.#start(true, options);
+    this.#clients.push(client);
+    return client.queue;
+  }
+
+  /** Kills the servers, and starts another. */
+  async failOver(): Promise<void> {
+    for (const server of this.servers.splice(0)) server.crash();
+    await this.startServer();
+  }
+
+  /** Saves a backup, kills all nodes, and restores it on a new server with an empty database. */
+  async moveByBackup(): Promise<void> {
+    const file = new MemoryFile();
+    const [{ node: old } = await this.startServer()] = this.servers;
+    await this.clock.settle(backupWith(file, old, "backup", {}));
+    for (
+      const member of [...this.servers.splice(0), ...this.#clients.splice(0)]
+    ) member.crash();
+    this.database = new MemoryDatabase(this.clock, 1);
+    const { node } = await this.startServer();
+    await this.clock.settle(restoreWith(file, node, "backup", {}));
+  }
+
+  /** Returns the committed rows of the queue, without results of calls, and the size that its head gives. */
+  stored(): { size: number; rows: ReadonlyMap<string, Uint8Array> } {
+    const { keys } = this.database.contents.partition("queue/jobs 0");
+    const { head, rows = [] } = keys.get("queue") ?? {};
+    const data = [...rows].filter(([name]) => name[0] === "d");
+    return {
+      size: head?.size ?? 0,
+      rows: new Map(data.map(([name, value]) => [name.slice(1), value])),
+    };
+  }
+
+  /** `true` if the next owner would load only a part of the queue. */
+  get isLong(): boolean {
+    return this.stored().rows.has("cold");
+  }
+
+  async #start(isCallOnly: boolean, options: JobsOptions): Promise<Member> {
+    const { jobsWith, sizes } = this.#parts;
+    const { feature: queue, ...member } = await this.startWith(
+      isCallOnly,
+      jobsWith<string, string>(options, sizes),
+    );
+    await this.clock.settle(queue.counts());
+    return { ...member, queue };
+  }
+
+  /** Starts a node with any behaviour under the name of the queue. */
+  async startWith<T>(
+    isCallOnly: boolean,
+    behaviour: Behaviour<T>,
+  ): Promise<Omit<Member, "queue"> & { readonly feature: T }> {
+    const id = `n${++this.#started}`;
+    const { clock, database } = this;
+    const storage = databaseStorage(
+      "test",
+      (context) => database.connect(context),
+      isCallOnly,
+    );
+    const made = Promise.withResolvers<Node>();
+    const machine = this.#network.machine(id, {
+      start: (machine) =>
+        made.resolve(
+          new Node({
+            ...simulatedParts(machine),
+            ...this.#wallClock && { wallClock: this.#wallClock },
+            insecure: true,
+            logger: this.log,
+            storage,
+          }),
+        ),
+    });
+    const node = await clock.settle(made.promise);
+    const feature = node.use("queue", behaviour);
+    await clock.settle(node.start({ listen: `virtual://${id}` }));
+    return { node, feature, crash: () => machine.crash() };
+  }
+}

@@ -1,0 +1,248 @@
+/** The rules of long queues that the simulation cannot see, such as those about cost. Each check finds a planted fault. */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import type { Scope } from "@devts/node";
+import { KeyedObject } from "@devts/node/objects";
+import { singleObject } from "@devts/node/objects/factories/internal";
+import {
+  importMutant,
+  type Mutation,
+} from "../../../node/coordination/tests/_mutant.ts";
+import { jobsWith } from "../jobs.ts";
+import type { AddOptions, Jobs, JobsOptions } from "../types.ts";
+import { DatabaseCluster, TINY } from "./_database_cluster.ts";
+
+const HOUR = 3_600_000;
+
+/** A method of a queue, for a caller that checks nothing. */
+class Careless extends KeyedObject {
+  addBatches(_batches: object[][]): void {}
+}
+
+/** A server with tiny sizes, and a client. */
+interface Scene {
+  readonly cluster: DatabaseCluster;
+  readonly queue: Jobs<string, string>;
+  wait<T>(promise: Promise<T>): Promise<T>;
+  /** Adds jobs whose ids are a prefix and a number. */
+  add(prefix: string, count: number, options?: AddOptions): Promise<unknown>;
+}
+
+type Start = (options?: JobsOptions) => Promise<Scene>;
+
+async function start(
+  create: typeof jobsWith,
+  options: JobsOptions = {},
+): Promise<Scene> {
+  const cluster = new DatabaseCluster(
+    { jobsWith: create, sizes: TINY },
+    options,
+  );
+  await cluster.startServer();
+  const queue = await cluster.startClient();
+  const wait = <T>(promise: Promise<T>): Promise<T> =>
+    cluster.clock.settle(promise);
+  const add: Scene["add"] = async (prefix, length, options) => {
+    await wait(
+      queue.addMany(
+        Array.from(
+          { length },
+          (_, n) => ({ ...options, id: prefix + n, data: "" }),
+        ),
+      ),
+    );
+    await cluster.clock.pass(1_000);
+  };
+  return { cluster, queue, wait, add };
+}
+
+/** Resolves to the virtual time that a call takes, in ms. A statement takes 2. */
+async function timeOf(
+  { cluster: { clock }, wait }: Scene,
+  call: Promise<unknown>,
+): Promise<number> {
+  const start = clock.now();
+  await wait(call);
+  return clock.now() - start;
+}
+
+/** Adds cold jobs, and resolves just after all have become due. */
+async function addDue({ cluster, add }: Scene): Promise<void> {
+  const due = cluster.clock.now() + 10_000;
+  await add("due", 300, { delay: 10_000 });
+  await cluster.failOver();
+  await cluster.clock.pass(due + 50 - cluster.clock.now());
+}
+
+const RULES: Readonly<
+  Record<string, readonly [(start: Start) => Promise<void>, Mutation]>
+> = {
+  "a long queue evicts the jobs that do not start soon": [
+    async (start) => {
+      const scene = await start();
+      await scene.add("a", 200);
+      const first = await timeOf(scene, scene.queue.get("a0"));
+      assert(await timeOf(scene, scene.queue.get("a150")) > first);
+    },
+    {
+      file: "eviction.ts",
+      code: "room -= JOB_WEIGHT + entry.size;",
+      fault: "",
+    },
+  ],
+  "a job passes those of a busy key without reading them": [
+    async (start) => {
+      const scene = await start();
+      const { queue, cluster, add } = scene;
+      await add("busy", 300, { key: "busy" });
+      await add("other", 1, { key: "other" });
+      await cluster.failOver();
+      queue.work((_, { key }) => key === "busy" ? new Promise(() => {}) : "");
+      assert(await timeOf(scene, queue.result("other0")) < 100);
+    },
+    {
+      file: "ready_queue.ts",
+      code: "this.#keys.blocksAtOnce(entry)",
+      fault: "false",
+    },
+  ],
+  "ready jobs start while many others become due": [
+    async (start) => {
+      const scene = await start();
+      const { queue, add } = scene;
+      await add("ready", 20);
+      await addDue(scene);
+
+      queue.work(() => "");
+      await scene.wait(queue.result("ready19"));
+      assert((await scene.wait(queue.stats())).delayed > 0);
+    },
+    {
+      file: "cache.ts",
+      code: "turns.needsRead &&",
+      fault: "!delays.needsRead && turns.needsRead &&",
+    },
+  ],
+  "a job whose delay is ended does not wait for those that become due": [
+    async (start) => {
+      const scene = await start();
+      const { queue, add, wait } = scene;
+      await add("late", 1, { delay: HOUR, priority: 1 });
+      await addDue(scene);
+      await wait(queue.update("late0", { delay: 0 }));
+      const { promise, resolve } = Promise.withResolvers<string>();
+      queue.work((_, { id }) => (resolve(id), ""), { concurrency: 1 });
+      assertEquals(await wait(promise), "late0");
+    },
+    { file: "table.ts", code: "this.#isDue(entry)", fault: "false" },
+  ],
+  "a queue that becomes short keeps the rates of its cold keys": [
+    async (start) => {
+      const { queue, cluster, add, wait } = await start({
+        ratePerKey: { limit: 1, window: HOUR },
+      });
+      await add("far", 40, { delay: HOUR });
+      const work = queue.work(() => "");
+      const keys = [..."abcdefgh"];
+      for (const key of keys) await add(key, 1, { key });
+      await wait(Promise.resolve(work[Symbol.asyncDispose]()));
+      await wait(queue.removeAll("done"));
+      await cluster.failOver();
+      await wait(queue.removeAll("delayed"));
+      await cluster.clock.passUntil(() => !cluster.isLong);
+      queue.work(() => "");
+      for (const key of keys) await add(key, 1, { key });
+      assertEquals((await wait(queue.counts())).waiting, keys.length);
+    },
+    { file: "conversion.ts", code: "[KEY, JOB]", fault: "[JOB]" },
+  ],
+  "after a restore, a key whose jobs are all blocked wakes": [
+    async (start) => {
+      const ratePerKey = { limit: 1, window: 20_000 };
+      const { queue, cluster, add, wait } = await start({ ratePerKey });
+      queue.work(() => "");
+      await add("a", 40, { key: "a" });
+      await cluster.moveByBackup();
+      const restored = await cluster.startClient();
+      restored.work(() => "");
+      await cluster.clock.pass(ratePerKey.window);
+      assertEquals((await wait(restored.counts())).done, 2);
+    },
+    {
+      file: "cold_rules.ts",
+      code: "before?.wake ?? [0, ++lastWake]",
+      fault: "null",
+    },
+  ],
+  "a schedule knows its cold jobs": [
+    async (start) => {
+      const { queue, cluster, add, wait } = await start();
+      await add("first", 40, { priority: 1 });
+      await wait(
+        queue.schedule("tick", "*/5 * * * * *", { data: "", overlap: "skip" }),
+      );
+      await cluster.clock.pass(6_000);
+      await cluster.failOver();
+      await cluster.clock.pass(11_000);
+      assertEquals((await wait(queue.counts())).waiting, 41);
+      assertEquals(
+        cluster.log.of("warn").filter((line) => /onAlarm/.test(line)),
+        [],
+      );
+    },
+    { file: "schedule.ts", code: "...last ? [last] : []", fault: "" },
+  ],
+  "a call that throws commits the indexes of the jobs that it has added": [
+    async (start) => {
+      const { queue, cluster, add, wait } = await start();
+      await add("a", 40);
+      // No client of ours sends a job without data.
+      const job = {
+        id: "good",
+        data: new Uint8Array(),
+        priority: 0,
+        key: "",
+        delay: 0,
+      };
+      const caller = await cluster.startWith(
+        true,
+        (scope: Scope) =>
+          scope.use("jobs", singleObject(Careless, {}, scope.name)),
+      );
+      await assertRejects(() =>
+        wait(caller.feature.get("queue").addBatches([[job], [{ id: "bad" }]]))
+      );
+      const jobs = cluster.stored().rows.keys().filter((name) =>
+        name.startsWith("job/")
+      ).toArray();
+      await cluster.failOver();
+      assertEquals((await wait(queue.counts())).waiting, jobs.length);
+    },
+    { file: "cache.ts", code: "jobs.indexes && jobs.flush()", fault: "{}" },
+  ],
+  "a large offset is skipped in steps, between which other calls run": [
+    async (start) => {
+      const scene = await start();
+      const { queue, add, wait } = scene;
+      await add("a", 900);
+      const page = Array.fromAsync(
+        queue.list("ready", { offset: 850, limit: 2 }),
+        ({ id }) => id,
+      );
+      await scene.cluster.clock.pass(10);
+      assert(await timeOf(scene, queue.counts()) < 15);
+      assertEquals(await wait(page), ["a850", "a851"]);
+    },
+    { file: "lists.ts", code: "scan.isStepwise &&", fault: "false &&" },
+  ],
+};
+
+for (const [name, [check, fault]] of Object.entries(RULES)) {
+  Deno.test(`${name}, and the test finds it if not`, async () => {
+    await check((options) => start(jobsWith, options));
+    const folder = "../../../devts/jobs/";
+    const mutant = await importMutant({ ...fault, folder }, "jobs.ts");
+    // The same module, with one change.
+    const create = mutant.jobsWith as typeof jobsWith;
+    await assertRejects(() => check((options) => start(create, options)));
+  });
+}
