@@ -1,0 +1,172 @@
+/**
+ * A server of `bench/workflows.ts`, with the built package of devts or with DBOS. Its arguments are the system, the
+ * URL of the database, and the secret.
+ *
+ * @module
+ */
+import { appendFileSync } from "node:fs";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import {
+  answer,
+  collectGarbage,
+  type Command,
+  now,
+  pause,
+  quiet,
+} from "../../serve.ts";
+
+/** Number of steps of a short run. */
+const STEPS = 10;
+
+/** The workflows that both systems have. Each resolves to the number of its steps. */
+interface System {
+  short(): Promise<number>;
+  wide(steps: number): Promise<number>;
+  readonly commands?: Readonly<Record<string, Command>>;
+}
+
+const [system = "", url = "", secret = ""] = process.argv.slice(2);
+
+/** Loads the package that `npm run prepare` builds, from beside the packages of the other systems. */
+function load<T>(entry: string): Promise<T> {
+  return import(`../node_modules/@devts/devts/dist/${entry}.js`);
+}
+
+async function devts(): Promise<System> {
+  const { createNode, exitOnSignal } = await load<
+    typeof import("@devts/devts")
+  >("mod");
+  const { postgres } = await load<
+    typeof import("@devts/devts/storage/postgres")
+  >("storage/postgres");
+  const { workflow } = await load<typeof import("@devts/devts/workflows")>(
+    "workflows",
+  );
+  const node = createNode({
+    cluster: "bench",
+    secret,
+    logger: quiet,
+    storage: postgres(url),
+  });
+  const short = node.use(
+    "short",
+    workflow(async (step) => {
+      let n = 0;
+      while (n < STEPS) n = await step.do(`step ${n}`, () => n + 1);
+      return n;
+    }),
+  );
+  const wide = node.use(
+    "wide",
+    workflow(async (step, length: number) => {
+      const all = Array.from(
+        { length },
+        (_, n) => step.do(`part ${n}`, () => n),
+      );
+      return (await Promise.all(all)).length;
+    }, { concurrency: 100 }),
+  );
+  // With a file, it notes when its step begins, and that never ends.
+  const long = node.use(
+    "long",
+    workflow(async (step, file: string | null) => {
+      await step.do("first", () => {
+        if (file === null) return;
+        appendFileSync(file, `${process.pid} ${now()}\n`);
+        return new Promise(() => {});
+      });
+      await step.sleep("rest", 3 * 86_400_000);
+    }),
+  );
+  exitOnSignal(node);
+  await node.start({ listen: "tcp://127.0.0.1:0" });
+  return {
+    short: async () => await short.result(await short.start()),
+    wide: async (steps) => await wide.result(await wide.start(steps)),
+    commands: {
+      async long(args) {
+        const file = args.has("file") ? args.text("file") : null;
+        await inLoops(args.number("runs"), 500, () => long.start(file));
+        while (file === null && long.counters.executingRuns > 0) {
+          await pause(10);
+        }
+        return {};
+      },
+      stats() {
+        collectGarbage();
+        const { ownedPartitions: owned, objects } = long.counters;
+        return {
+          owned,
+          objects,
+          heap: process.memoryUsage().heapUsed / 2 ** 20,
+        };
+      },
+    },
+  };
+}
+
+async function dbos(): Promise<System> {
+  // @ts-ignore -- installed when it is first needed
+  const { DBOS } = await import("@dbos-inc/dbos-sdk");
+  const short = DBOS.registerWorkflow(async () => {
+    let n = 0;
+    while (n < STEPS) {
+      n = await DBOS.runStep(() => Promise.resolve(n + 1), {
+        name: `step ${n}`,
+      });
+    }
+    return n;
+  }, { name: "short" });
+  const wide = DBOS.registerWorkflow(async (length: number) => {
+    const all = Array.from(
+      { length },
+      (_, n) => DBOS.runStep(() => Promise.resolve(n), { name: `part ${n}` }),
+    );
+    return (await Promise.allSettled(all)).filter(({ status }) =>
+      status === "fulfilled"
+    ).length;
+  }, { name: "wide" });
+  DBOS.setConfig({
+    name: "bench",
+    systemDatabaseUrl: url,
+    runAdminServer: false,
+    logLevel: "error",
+  });
+  await DBOS.launch();
+  return { short, wide };
+}
+
+/** Calls a function `count` times, in `width` loops. */
+async function inLoops(
+  count: number,
+  width: number,
+  work: () => Promise<unknown>,
+): Promise<void> {
+  await Promise.all(Array.from({ length: width }, async () => {
+    while (count-- > 0) await work();
+  }));
+}
+
+const flows = await (system === "devts" ? devts() : dbos());
+const commands: Readonly<Record<string, Command>> = {
+  stats: () => ({}),
+  async run(args) {
+    const steps = args.number("steps");
+    const times: number[] = [];
+    await inLoops(args.number("runs"), args.number("width"), async () => {
+      const start = now();
+      const result =
+        await (steps === STEPS ? flows.short() : flows.wide(steps));
+      if (result !== steps) throw new Error(`A run has returned ${result}`);
+      times.push(now() - start);
+    });
+    return { median: times.sort((a, b) => a - b)[times.length >> 1] ?? NaN };
+  },
+  ...flows.commands,
+};
+for await (const line of createInterface(process.stdin)) {
+  // deno-lint-ignore no-console -- the answer
+  console.log(JSON.stringify(await answer(commands, line)));
+}
+process.exit(0);
