@@ -20,16 +20,22 @@ export interface WorkflowRules extends RetryRules {
   readonly maxBytes: number;
   /** Maximum number of runs that execute on one node. */
   readonly maxExecuting: number;
+  /** Number of partitions of the runs, at the first start. */
+  readonly partitions: number;
 }
 
 /** The limits that are no options. */
-export type Limits = Pick<WorkflowRules, `max${string}` & keyof WorkflowRules>;
+export type Limits = Pick<
+  WorkflowRules,
+  `max${string}` & keyof WorkflowRules | "partitions"
+>;
 
 export const LIMITS: Limits = {
   maxSteps: 50_000,
   maxMessages: 10_000,
   maxBytes: 256 * 2 ** 20,
   maxExecuting: 10_000,
+  partitions: 256,
 };
 
 export const STEP_OPTIONS: OptionNames<StepOptions> = {

@@ -15,7 +15,7 @@ export const HEAD = "head";
 /** The rows with the bytes of the input, and with the {@linkcode StoredValue} that the function has returned. */
 export const INPUT = "input";
 export const RESULT = "result";
-/** The row with the number of servers that have begun to execute the run, and were lost before a step ended. */
+/** The row with the {@linkcode Losses}. It exists while the run executes, and so stays if the server is lost. */
 export const LOSSES = "losses";
 /** Begins the name of a {@linkcode StepRow}. The name of the step and its count follow, as in `step/poll#1`. */
 export const STEP = "step/";
@@ -76,6 +76,13 @@ export interface Head extends Origin {
   readonly cancel?: "asked" | "told" | undefined;
   /** Of a failed run: it asked for no step after the failures with a higher `order`, so it has not handled them. */
   readonly handled?: number | undefined;
+}
+
+export interface Losses {
+  /** Number of servers that have begun to execute the run since its last step has ended. */
+  readonly count: number;
+  /** Time before which the next one does not begin. */
+  readonly pausedUntil?: number;
 }
 
 /** An encoded result. */

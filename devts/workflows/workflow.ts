@@ -8,7 +8,8 @@ import {
   storageOf,
   warnOfOptions,
 } from "@devts/node/internal";
-import { type Objects, objects } from "@devts/node/objects";
+import type { Objects } from "@devts/node/objects";
+import { internalObjects } from "@devts/node/objects/factories/internal";
 import {
   AlarmLanes,
   builtIn,
@@ -100,7 +101,12 @@ export function workflowWith<I, R>(
       idempotent: IDEMPOTENT,
       pendingKeys: pendingStarts(scope, async () => await mover?.all() ?? []),
     });
-    const runners = scope.use(FEATURE, objects(Class, { ...options, idle }));
+    const runners = scope.use(
+      FEATURE,
+      internalObjects(Class, { ...options, idle }, {
+        partitions: rules.partitions,
+      }),
+    );
     const mover: Mover<Start> | null = connection && starts &&
       moverOf(scope, connection, starts, runners);
     const relay = connection && mover && new OutboxRelay({

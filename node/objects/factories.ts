@@ -4,4 +4,4 @@
  *
  * @module
  */
-export { secretObjects, singleObject } from "./objects.ts";
+export { internalObjects, secretObjects, singleObject } from "./objects.ts";

@@ -19,6 +19,8 @@ export interface ObjectContext {
   readonly segments: Segments;
   /** Resolves once all changes so far are committed, or to false if the object has ended before. */
   committed(): Promise<boolean>;
+  /** Does the same, and then waits for a valid lease: an owner that was paused meanwhile may have a successor. */
+  confirmed(): Promise<boolean>;
 }
 
 /** The context of the object that is being created. */

@@ -68,6 +68,8 @@ export interface ExecutedRun {
   readonly origin: Origin;
   readonly store: KeyStore;
   readonly inbox: Inbox;
+  /** Resolves once all rows are committed, and to false unless this node still owns the run. */
+  confirmed(): Promise<boolean>;
   /** Returns how far `cancel` has got. */
   cancellation(): "asked" | "told" | undefined;
   /** Stores that the open steps were rejected. */
@@ -404,9 +406,9 @@ export class Execution {
   }
 
   async #attemptAll(attempts: readonly [DoCall, Attempt][]): Promise<void> {
-    // No effect may rest on a result that a crash can still lose.
-    const isCommitted = await this.#run.store.committed();
-    if (!isCommitted) return this.stop(new Error("the run has moved"));
+    // No effect may rest on a result that a crash can still lose, or repeat what a successor has completed.
+    const isOwner = await this.#run.confirmed();
+    if (!isOwner) return this.stop(new Error("the run has moved"));
     for (const [call, attempt] of attempts) this.#attempt(call, attempt);
   }
 

@@ -18,7 +18,11 @@ import {
   quoted,
 } from "@devts/node/internal";
 import { KeyedObject } from "@devts/node/objects";
-import { KeyStore } from "@devts/node/objects/internal";
+import {
+  KeyStore,
+  nextContext,
+  type ObjectContext,
+} from "@devts/node/objects/internal";
 import {
   checkVersion,
   firstHead,
@@ -27,6 +31,7 @@ import {
   INPUT,
   LANES,
   LOSSES,
+  type Losses,
   type Origin,
   OVERDUE,
   RESULT,
@@ -42,6 +47,12 @@ import { Inbox } from "./inbox.ts";
 
 /** Number of servers that a run may lose without progress. */
 const MAX_LOSSES = 10;
+/**
+ * Number of losses from which a run pauses for a random time, and the longest first pause, in ms. Otherwise the runs of
+ * a server would resume together, and all fail with the one that crashes it.
+ */
+const FREE_LOSSES = 3;
+const LOSS_PAUSE = 2_000;
 /** Interval at which a blocked run tries again, in ms. */
 const BLOCKED_RETRY = 60_000;
 
@@ -65,6 +76,7 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set(["receive", "index"]);
 
 export abstract class Runner extends KeyedObject<RunEvent> {
   readonly #context: WorkflowContext;
+  readonly #object: ObjectContext;
   readonly #store: KeyStore;
   readonly #inbox: Inbox;
   #execution: Execution | null = null;
@@ -76,7 +88,9 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   #isWoken = false;
 
   constructor(context: WorkflowContext) {
+    const object = nextContext();
     super();
+    this.#object = object;
     if (!(this.store instanceof KeyStore)) throw new TypeError("No KeyStore");
     this.#context = context;
     this.#store = this.store;
@@ -246,17 +260,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   async #execute(head: Head): Promise<void> {
     const { scope } = this.#context;
-    const losses = this.#store.get<number>(LOSSES) ?? 0;
-    if (losses >= MAX_LOSSES) {
-      const message =
-        `it has lost ${MAX_LOSSES} servers while no step ended. Its code may crash them, or a step takes longer than deploys allow`;
-      return this.#finish({
-        state: "failed",
-        error: { name: "Error", message },
-      });
-    }
-    // The row stays if this process dies, so it is committed before code runs that has not run here.
-    this.#store.set(LOSSES, losses + 1);
+    if (!this.#countServer(head)) return;
     this.#plan(head.state, scope.wallClock());
     // A replay after each wait shows whether the function is deterministic.
     if (isUnderTestClock() && !this.#execution?.hasFailed) {
@@ -265,6 +269,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const isCold = !this.#execution && !this.#isNew;
     const execution = this.#execution ??= this.#newExecution(head);
     this.#isNew = false;
+    // The count of losses is committed before code runs that has not run here.
     if (isCold && !await this.#store.committed()) {
       this.#stop("the run has moved to another server");
     }
@@ -279,6 +284,29 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     this.#plan("running", outcome);
   }
 
+  /** Counts this server as lost, until it shows otherwise. Returns false if the run may not execute now. */
+  #countServer({ state }: Head): boolean {
+    const { wallClock, random } = this.#context.scope;
+    const { count = 0, pausedUntil } = this.#store.get<Losses>(LOSSES) ?? {};
+    if (count >= MAX_LOSSES) {
+      const message =
+        `it has lost ${MAX_LOSSES} servers while no step ended. Its code may crash them, or a step takes longer than deploys allow`;
+      this.#finish({ state: "failed", error: { name: "Error", message } });
+      return false;
+    }
+    const pause = count < FREE_LOSSES
+      ? 0
+      : random() * LOSS_PAUSE * 2 ** (count - FREE_LOSSES);
+    const until = pausedUntil ?? Math.floor(wallClock() + pause);
+    const isPaused = until > wallClock();
+    this.#store.set(
+      LOSSES,
+      isPaused ? { count, pausedUntil: until } : { count: count + 1 },
+    );
+    if (isPaused) this.#plan(state, until);
+    return !isPaused;
+  }
+
   #newExecution(origin: Origin): Execution {
     const { wallClock } = this.#context.scope;
     return new Execution(this.#context, {
@@ -286,11 +314,12 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       origin,
       store: this.#store,
       inbox: this.#inbox,
+      confirmed: () => this.#object.confirmed(),
       cancellation: () => this.#head?.cancel,
       told: () => this.#update({ cancel: "told" }),
       working: (hasProgressed) => {
-        if (hasProgressed && this.#store.get(LOSSES) !== 1) {
-          this.#store.set(LOSSES, 1);
+        if (hasProgressed && this.#store.get<Losses>(LOSSES)?.count !== 1) {
+          this.#store.set(LOSSES, { count: 1 });
         }
         const wasBlocked = this.#head?.state === "blocked";
         if (wasBlocked) this.#update({ state: "running", error: undefined });

@@ -651,6 +651,12 @@ export class LiveObject
     return await new Promise((resolve) => this.replicas.whenCommitted(resolve));
   }
 
+  async confirmed(): Promise<boolean> {
+    if (!await this.committed()) return false;
+    // The reply is only a token: it comes back unless the partition has moved.
+    return await this.#whenCurrent("late") === "late";
+  }
+
   /** Sends missing writes. */
   repair(): void {
     const isOld = this.replicas.head.version[0] !== this.#context.quorum.epoch;

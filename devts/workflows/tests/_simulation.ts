@@ -1,0 +1,295 @@
+/**
+ * Three servers and a client in virtual time. Runs of each kind start while servers crash, pause, lose their links
+ * and are deployed, some with code that has renamed a step. Then all is healed, and each run must end as it should.
+ */
+import { Node } from "@devts/node";
+import { memoryRegisters } from "@devts/node/coordination";
+import { databaseStorage } from "@devts/node/internal";
+import { simulatedParts } from "@devts/node/testing";
+import {
+  seededRandom,
+  type VirtualMachine,
+  VirtualNetwork,
+} from "@devts/routing/testing";
+import { MemoryDatabase } from "../../../node/database/_memory.ts";
+import { Disk } from "../../../node/objects/tests/_small.ts";
+import type { RunState, Workflow } from "../mod.ts";
+import { LIMITS, rulesOf } from "../options.ts";
+import type { workflowWith } from "../workflow.ts";
+import { KINDS, Ledger, MESSAGES, type Server } from "./_ledger.ts";
+
+const HOSTS = ["a", "b", "c"];
+/** Number of faults, and the time between two, in ms. */
+const FAULTS = 8;
+const INTERVAL = 5_000;
+/** Number of runs that start between two faults. */
+const RUNS = 10;
+/** Time of a message, in ms. Commits are slow, so that faults hit them. */
+const LATENCY = 15;
+
+const ENDS: Readonly<Record<string, RunState>> = {
+  cancel: "cancelled",
+  poison: "failed",
+  stray: "failed",
+};
+
+interface Process {
+  readonly machine: VirtualMachine;
+  readonly node: Node;
+  readonly server: Server;
+  readonly flow: Workflow<string, unknown>;
+}
+
+class Simulation {
+  readonly #random: () => number;
+  readonly #network: VirtualNetwork;
+  readonly #database: MemoryDatabase;
+  readonly #ledger: Ledger;
+  readonly #processes = new Map<string, Process>();
+  readonly #ids: string[] = [];
+  /** Number of calls of the client that have not succeeded yet. */
+  #calls = 0;
+  #isChanged = false;
+
+  /** Odd seeds have three replicas, and even ones a database. */
+  constructor(create: typeof workflowWith, seed: number) {
+    const random = this.#random = seededRandom(seed);
+    const network = this.#network = new VirtualNetwork({
+      seed,
+      latency: LATENCY,
+    });
+    const ledger = this.#ledger = new Ledger(random);
+    const database = this.#database = new MemoryDatabase(
+      network.clock,
+      LATENCY,
+    );
+    const registers = memoryRegisters();
+    for (const id of [...HOSTS, "client"]) {
+      const isHost = HOSTS.includes(id);
+      const disk = new Disk();
+      const rules = rulesOf({}, { ...LIMITS, partitions: 4 });
+      const start = async (machine: VirtualMachine): Promise<void> => {
+        const options = seed % 2 === 0
+          ? {
+            storage: databaseStorage("test", (one) =>
+              database.connect(one), !isHost),
+          }
+          : {
+            registers,
+            copies: 3,
+            ...isHost && { storage: disk.attach(machine) },
+          };
+        const node = new Node(simulatedParts(machine));
+        const server: Server = {
+          clock: machine.clock,
+          isChanged: this.#isChanged,
+          isDraining: false,
+          crash: () =>
+            void network.clock.after(0, () => this.#restart(machine, 1_000)),
+        };
+        const code = ledger.codeOn(server);
+        const flow = node.use(
+          "flow",
+          create<string, unknown>(code, {
+            ...options,
+            idle: 1_000,
+            timeout: 5_000,
+          }, rules),
+        );
+        flow.ready.catch(() => {});
+        this.#processes.set(id, { machine, node, server, flow });
+        await node.listen(`virtual://${id}`);
+        await node.join(...HOSTS.map((id) => `virtual://${id}`)).catch(
+          () => {},
+        );
+      };
+      network.machine(id, { start });
+    }
+  }
+
+  get #flow(): Workflow<string, unknown> {
+    return this.#process("client").flow;
+  }
+
+  async run(): Promise<void> {
+    await this.#until(() => this.#processes.has("client"));
+    await this.#settle(this.#flow.ready);
+    for (let round = 0; round < FAULTS; round++) {
+      for (let n = 0; n < RUNS; n++) {
+        const id = `${KINDS[n % KINDS.length]} ${round}.${n}`;
+        this.#after(INTERVAL * this.#random(), () => this.#start(id));
+      }
+      await this.#pass(INTERVAL);
+      this.#isChanged = round === 3;
+      await this.#fault(round);
+    }
+    await this.#pass(INTERVAL);
+    for (const id of HOSTS) {
+      if (this.#process(id).server.isChanged) await this.#deploy(id);
+    }
+    await this.#until(() => this.#calls === 0);
+    await this.#repair();
+    for (
+      const id of ["poison", "stray", "slow 1", "slow 2", "slow 3", "slow 4"]
+    ) this.#start(id);
+    await this.#check();
+  }
+
+  async #fault(round: number): Promise<void> {
+    const id = HOSTS[Math.floor(this.#random() * HOSTS.length)] ?? "";
+    const { machine, server } = this.#process(id);
+    const time = 500 + 3_000 * this.#random();
+    const chance = this.#random();
+    if (round === 3 || chance < 0.2) await this.#deploy(id);
+    else if (chance < 0.5) this.#restart(machine, time);
+    else if (chance < 0.7) {
+      // The worst moment: a commit is under way, and a step waits for it.
+      const end = this.#network.clock.now() + INTERVAL;
+      server.lastEnded = "";
+      await this.#until(() =>
+        /^link [1-3]$/.test(server.lastEnded ?? "") ||
+        this.#network.clock.now() > end
+      );
+      await this.#pass(LATENCY);
+      machine.stall(8_000 + time);
+      await this.#pass(8_000 + time);
+    } else {
+      // It goes on as the owner, while another one takes its place.
+      const others = [...HOSTS, "client"].filter((other) => other !== id);
+      this.#network.partition([id], others);
+      this.#database.cutOff.add(id);
+      await this.#pass(3 * time);
+      this.#network.healAll();
+      this.#database.cutOff.clear();
+    }
+  }
+
+  #restart(machine: VirtualMachine, downtime: number): void {
+    if (!machine.running) return;
+    machine.crash();
+    this.#after(downtime, () => machine.restart());
+  }
+
+  async #deploy(id: string): Promise<void> {
+    const { machine, node, server } = this.#process(id);
+    server.isDraining = true;
+    await this.#settle(node.drain({ timeout: 8_000 }));
+    machine.crash();
+    machine.restart();
+    await this.#pass(1_000);
+  }
+
+  /** Starts a run, and plays its part of the world. */
+  #start(id: string): void {
+    const flow = this.#flow;
+    this.#ids.push(id);
+    this.#call(async () => {
+      if (id.startsWith("mail")) await flow.send(id, "m", 1, { id: "1" });
+      await flow.start(id, { id });
+      // Webhooks come twice.
+      for (const n of id.startsWith("mail") ? MESSAGES : []) {
+        await flow.send(id, "m", n, { id: `${n}` });
+      }
+      if (!id.startsWith("cancel")) return;
+      await new Promise<void>((done) =>
+        this.#after(2_000 * this.#random(), done)
+      );
+      await flow.cancel(id);
+    });
+  }
+
+  /** Repeats calls until they succeed. */
+  async #call(calls: () => Promise<void>): Promise<void> {
+    this.#calls++;
+    while (await calls().then(() => false, () => true)) {
+      await new Promise<void>((done) => this.#after(100, done));
+    }
+    this.#calls--;
+  }
+
+  /** Does what an operator does: finds the runs that are stuck in the lists, and retries them. */
+  async #repair(): Promise<void> {
+    await this.#pass(20_000);
+    this.#ledger.areRefundsDown = false;
+    await this.#pass(1_000);
+    for (const state of ["failed", "blocked"] as const) {
+      const runs = await this.#settle(Array.fromAsync(this.#flow.list(state)));
+      await this.#settle(
+        Promise.all(runs.map(({ id }) => this.#flow.retry(id))),
+      );
+    }
+  }
+
+  async #check(): Promise<void> {
+    const [flow, ledger] = [this.#flow, this.#ledger];
+    await this.#until(() => this.#calls === 0);
+    const open = new Set(this.#ids);
+    const ends = Promise.allSettled(
+      this.#ids.map((id) => flow.result(id).finally(() => open.delete(id))),
+    );
+    await this.#until(() => open.size === 0, () => [...open].join(", "));
+    const results = await ends;
+    await this.#pass(INTERVAL);
+    const listed = new Map<string, RunState>();
+    for (const state of ["done", "failed", "cancelled"] as const) {
+      const runs = await this.#settle(Array.fromAsync(flow.list(state)));
+      for (const { id } of runs) listed.set(id, state);
+    }
+    for (const [at, id] of this.#ids.entries()) {
+      const [kind = "", result] = [id.split(" ")[0], results[at]];
+      const text = result?.status === "fulfilled"
+        ? result.value
+        : result?.reason;
+      const isRight = listed.get(id) === (ENDS[kind] ?? "done") &&
+        (kind !== "mail" || `${text}` === `${MESSAGES}`);
+      ledger.check(isRight, `${id} is listed as ${listed.get(id)}: ${text}`);
+    }
+    await this.#pass(0);
+  }
+
+  #process(id: string): Process {
+    const process = this.#processes.get(id);
+    if (process) return process;
+    throw new TypeError(`"${id}" has not started`);
+  }
+
+  #after(time: number, callback: () => void): void {
+    this.#network.clock.after(time, callback);
+  }
+
+  /** Lets time pass until a condition holds. Rejects as soon as a rule is broken. */
+  async #until(
+    isMet: () => boolean,
+    what = (): string => "a call",
+  ): Promise<void> {
+    const { violations } = this.#ledger;
+    await this.#network.clock.passUntil(
+      () => violations.length > 0 || isMet(),
+      600_000,
+    ).catch(() => violations.push(`${what()} has not ended`));
+    if (violations[0]) throw new Error(violations[0]);
+  }
+
+  #pass(time: number): Promise<void> {
+    return this.#settle(new Promise((done) => this.#after(time, done)));
+  }
+
+  async #settle<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    promise.finally(() => isSettled = true).catch(() => {});
+    await this.#until(() => isSettled);
+    return await promise;
+  }
+}
+
+/** Runs the simulation of a seed. Rejects with the first rule that is broken. */
+export async function simulate(
+  create: typeof workflowWith,
+  seed: number,
+): Promise<void> {
+  try {
+    await new Simulation(create, seed).run();
+  } catch (cause) {
+    throw new Error(`${cause}; repeat it with SEEDS=1 FROM=${seed}`, { cause });
+  }
+}

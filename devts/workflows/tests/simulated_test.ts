@@ -1,0 +1,138 @@
+/** Workflows in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
+import { assertMatch } from "@std/assert";
+import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { FROM, rounds } from "../../../tests/harness/seeds.ts";
+import { workflowWith } from "../workflow.ts";
+import { simulate } from "./_simulation.ts";
+
+/** Number of seeds in which a planted fault must show. */
+const SEARCH = 20;
+
+Deno.test("runs end as they should, and repeat no completed step, whatever fails", async () => {
+  for (let seed = FROM; seed < FROM + rounds(2); seed++) {
+    await simulate(workflowWith, seed);
+  }
+});
+
+/** For each rule of the README: a file, the code that keeps the rule, a fault in its place, and what that causes. */
+const RULES: Readonly<
+  Record<string, readonly [string, string, string, RegExp]>
+> = {
+  "1: a step starts after all earlier results are committed": [
+    "execution.ts",
+    "await this.#run.confirmed()",
+    "true",
+    /sees was|its state was|was repeated/,
+  ],
+  "1: and only under a valid lease": [
+    "runner.ts",
+    "this.#object.confirmed()",
+    "this.#object.committed()",
+    /was repeated after it had completed|after its refund/,
+  ],
+  "2: a step is identified by its name and a count": [
+    "execution.ts",
+    "${name}#${count}",
+    "${name}#1",
+    /has the key of another/,
+  ],
+  "3: promises settle in their recorded order": [
+    "execution.ts",
+    "([, { order: a = 0 }], [, { order: b = 0 }]) => a - b",
+    "([{ n: a }], [{ n: b }]) => a - b",
+    /its state was|has two keys|has the key of another/,
+  ],
+  "4: a suspension throws nothing": [
+    "execution.ts",
+    "    this.#isStopped = true;\n",
+    "    this.#isStopped = true;\nfor (const call of this.#open) call.reject(reason);",
+    /has caught its suspension/,
+  ],
+  "5: the first execution also gets stored results": [
+    "execution.ts",
+    "if (delay === undefined) return this.#end(call, result);",
+    `if (call.name === "value") { const { resolve } = call; call.resolve = () => resolve(call.request.work()); }
+     if (delay === undefined) return this.#end(call, result);`,
+    /its state was/,
+  ],
+  "6: a run starts nothing while its history has an unasked step": [
+    "execution.ts",
+    "if (this.#unasked.size > 0) return this.#blocked();",
+    "",
+    /charge has two keys/,
+  ],
+  "7: messages are deduplicated": [
+    "runner.ts",
+    "id !== null && this.#inbox.has(id)",
+    "false",
+    /mail .* is listed as done: 1,1/,
+  ],
+  "7: messages are stored before the start": [
+    "runner.ts",
+    'if (state === undefined) this.#plan("unstarted", at + rules.keep);',
+    "if (state === undefined) this.#store.delete(this.#inbox.next(name)[0]);",
+    /has not ended/,
+  ],
+  "8: cancel awaits the steps that run": [
+    "execution.ts",
+    "isCancelling && this.#running.size === 0",
+    "isCancelling",
+    /refunds while it charges/,
+  ],
+  "9: retry reopens only failures that nothing has handled": [
+    "runner.ts",
+    "hasFailed && (row.order ?? 0) > handled",
+    "hasFailed",
+    /was provisioned after its refund/,
+  ],
+  "10: a draining server starts no step": [
+    "execution.ts",
+    " && !scope.draining.aborted",
+    "",
+    /began during a drain/,
+  ],
+  "11: a run fails if it awaits something that is not a step": [
+    "execution.ts",
+    'else this.#fail("TypeError", ONLY_STEPS);\n    }\n  }',
+    "else return Infinity;\n    }\n  }",
+    /stray has not ended/,
+  ],
+  "11: a run fails after it has lost ten servers": [
+    "runner.ts",
+    "count >= MAX_LOSSES",
+    "false",
+    /poison.* has not ended/,
+  ],
+  "11: the runs of a crashed server resume at different times": [
+    "runner.ts",
+    "count < FREE_LOSSES",
+    "true",
+    /(?<!poison) is listed as failed.*lost 10 servers/,
+  ],
+  "12: the alarm of a run has its state": [
+    "runner.ts",
+    "this.#plan(state, now + keep);",
+    'this.#plan("done", now + keep);',
+    /is listed as undefined/,
+  ],
+};
+
+for (const [rule, [file, code, fault, expected]] of Object.entries(RULES)) {
+  Deno.test(`the simulation finds a fault in rule ${rule}`, async () => {
+    const folder = "../../../devts/workflows/";
+    const mutant = await importMutant(
+      { file, code, fault, folder },
+      "workflow.ts",
+    );
+    // It is a copy of that module.
+    const create = mutant.workflowWith as typeof workflowWith;
+    const found: string[] = [];
+    // A fault can also have other symptoms.
+    while (found.length < SEARCH && !expected.test(found.at(-1) ?? "")) {
+      found.push(
+        await simulate(create, found.length + 1).then(() => "", String),
+      );
+    }
+    assertMatch(found.join("\n"), expected);
+  });
+}
