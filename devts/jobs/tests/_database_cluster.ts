@@ -12,6 +12,8 @@ import { jobsWith } from "../jobs.ts";
 import type { Sizes } from "../owner/sizes.ts";
 import type { Jobs, JobsOptions } from "../types.ts";
 
+const PARTITION = "queue/jobs 0";
+
 /** Sizes with which a dozen jobs are a long queue, of which three in each order stay in memory. */
 export const TINY: Sizes = {
   longOpen: 12,
@@ -28,6 +30,12 @@ export function tinyJobs<T, R>(
   options: JobsOptions = {},
 ): Behaviour<Jobs<T, R>> {
   return jobsWith(options, TINY);
+}
+
+/** Returns true if the next owner would load only a part of the queue in a database. */
+export function isLong({ contents }: MemoryDatabase): boolean {
+  return contents.partition(PARTITION).keys.get("queue")?.rows.has("dcold") ===
+    true;
 }
 
 /** The code under test. */
@@ -104,7 +112,7 @@ export class DatabaseCluster {
 
   /** Returns the committed rows of the queue, without results of calls, and the size that its head gives. */
   stored(): { size: number; rows: ReadonlyMap<string, Uint8Array> } {
-    const { keys } = this.database.contents.partition("queue/jobs 0");
+    const { keys } = this.database.contents.partition(PARTITION);
     const { head, rows = [] } = keys.get("queue") ?? {};
     const data = [...rows].filter(([name]) => name[0] === "d");
     return {
@@ -113,9 +121,8 @@ export class DatabaseCluster {
     };
   }
 
-  /** `true` if the next owner would load only a part of the queue. */
   get isLong(): boolean {
-    return this.stored().rows.has("cold");
+    return isLong(this.database);
   }
 
   async #start(isCallOnly: boolean, options: JobsOptions): Promise<Member> {

@@ -1,64 +1,82 @@
 /** Queues in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assert } from "@std/assert";
 import { memoryRegisters } from "@devts/node/coordination";
+import { databaseStorage } from "@devts/node/internal";
 import { simulateStore } from "@devts/node/testing";
+import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { type Jobs, jobs } from "../mod.ts";
+import { jobsWith } from "../jobs.ts";
+import { isLong, TINY } from "./_database_cluster.ts";
+
+/** Runs a seed on three replicas, or on a database with a tiny cache. Resolves to true if the queue has been long. */
+async function run(seed: number, isOnDatabase: boolean): Promise<boolean> {
+  const registers = memoryRegisters();
+  /** Jobs that were added and not done. */
+  const open = new Set<string>();
+  const done = new Set<string>();
+  /** Number of jobs that a node is adding. */
+  const adding = new WeakMap<object, number>();
+  let looks = 0;
+  let database: MemoryDatabase | undefined;
+  let wasLong = false;
+  const report = await simulateStore<Jobs<string, string>>({
+    nodes: 5,
+    seed,
+    operations: 80,
+    shrinkRuns: 0,
+    settle: 120_000,
+  }, {
+    start({ createNode, storage, parts: { clock, random } }) {
+      const options = { perKey: 2, lease: 10_000, attempts: 20 };
+      const shared = database ??= new MemoryDatabase(clock, 2);
+      const queue = createNode().use(
+        "queue",
+        isOnDatabase
+          ? jobsWith<string, string>({
+            ...options,
+            ratePerKey: { limit: 2, window: 3_000 },
+            storage: databaseStorage("test", (context) =>
+              shared.connect(context)),
+          }, { ...TINY, longOpen: 3, crowd: 1 })
+          : jobs<string, string>({ ...options, registers, storage, copies: 3 }),
+      );
+      queue.work(async (name) => {
+        const time = 2_000 * random();
+        await new Promise<void>((resolve) => clock.after(time, resolve));
+        if (random() < 0.2) throw new Error("chance");
+        wasLong ||= isLong(shared);
+        done.add(name);
+        open.delete(name);
+        return name;
+      }, { concurrency: 3 });
+      return queue;
+    },
+    async write(queue, key, name) {
+      adding.set(queue, (adding.get(queue) ?? 0) + 1);
+      try {
+        await queue.add(name, { id: name, key });
+      } finally {
+        adding.set(queue, (adding.get(queue) ?? 0) - 1);
+      }
+      if (!done.has(name)) open.add(name);
+    },
+    read: () => undefined,
+    // All nodes have the same once no job is left.
+    hash: (queue) => open.size === 0 && !adding.get(queue) ? "" : `${++looks}`,
+    check: () => assert(open.size === 0),
+  });
+  assert(report.failure === null, `${report}`);
+  assert(report.acknowledged > 0);
+  return wasLong;
+}
 
 Deno.test("jobs() does all jobs that were added, whatever fails", async () => {
-  for (let seed = FROM; seed < FROM + rounds(2); seed++) {
-    const registers = memoryRegisters();
-    /** Jobs that were added and not done. */
-    const open = new Set<string>();
-    const done = new Set<string>();
-    /** Number of jobs that a node is adding. */
-    const adding = new WeakMap<object, number>();
-    let looks = 0;
-    const report = await simulateStore<Jobs<string, string>>({
-      nodes: 5,
-      seed,
-      operations: 80,
-      shrinkRuns: 0,
-      settle: 120_000,
-    }, {
-      start({ createNode, storage, parts: { clock, random } }) {
-        const queue = createNode().use(
-          "queue",
-          jobs<string, string>({
-            registers,
-            storage,
-            copies: 3,
-            perKey: 2,
-            lease: 10_000,
-            attempts: 20,
-          }),
-        );
-        queue.work(async (name) => {
-          const time = 2_000 * random();
-          await new Promise<void>((resolve) => clock.after(time, resolve));
-          if (random() < 0.2) throw new Error("chance");
-          done.add(name);
-          open.delete(name);
-          return name;
-        }, { concurrency: 3 });
-        return queue;
-      },
-      async write(queue, key, name) {
-        adding.set(queue, (adding.get(queue) ?? 0) + 1);
-        try {
-          await queue.add(name, { id: name, key });
-        } finally {
-          adding.set(queue, (adding.get(queue) ?? 0) - 1);
-        }
-        if (!done.has(name)) open.add(name);
-      },
-      read: () => undefined,
-      // All nodes have the same once no job is left.
-      hash: (queue) =>
-        open.size === 0 && !adding.get(queue) ? "" : `${++looks}`,
-      check: () => assert(open.size === 0),
-    });
-    assert(report.failure === null, `${report}`);
-    assert(report.acknowledged > 0);
+  for (let seed = FROM; seed < FROM + rounds(2); seed++) await run(seed, false);
+});
+
+Deno.test("so does a long queue with a tiny cache", async () => {
+  for (let seed = FROM; seed < FROM + rounds(3); seed++) {
+    assert(await run(seed, true), `with seed ${seed}, the queue stays short`);
   }
 });
