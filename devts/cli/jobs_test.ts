@@ -8,6 +8,7 @@ import {
 import { createNode } from "@devts/devts";
 import { JobError, type Jobs, jobs } from "@devts/devts/jobs";
 import { memoryStorage } from "@devts/node/storage";
+import { tinyJobs } from "../jobs/tests/_database_cluster.ts";
 import { type Result, run } from "./_run.ts";
 
 interface Mail {
@@ -21,6 +22,7 @@ async function withMails(
     cli: (...args: string[]) => Promise<Result>,
     mails: Jobs<Mail, Mail>,
   ) => Promise<void>,
+  create = jobs,
 ): Promise<void> {
   await using node = createNode({
     cluster: "shop",
@@ -28,7 +30,7 @@ async function withMails(
     logLevel: "none",
     storage: memoryStorage(),
   });
-  const mails = node.use("mails", jobs<Mail, Mail>({ attempts: 1 }));
+  const mails = node.use("mails", create<Mail, Mail>({ attempts: 1 }));
   node.use("reports", jobs());
   mails.work((mail) => {
     if (!mail.to.includes("@")) throw new Error(`no such address: ${mail.to}`);
@@ -80,6 +82,24 @@ Deno.test("`jobs retry-all` retries all failed jobs", () =>
     );
     assertEquals((await mails.counts()).waiting, 2);
   }));
+
+Deno.test("`jobs` lists, shows, removes and retries the jobs of a long queue", () =>
+  withMails(async (cli, mails) => {
+    const ids = Array.from({ length: 90 }, (_, n) => `j${n}`);
+    for (const id of ids) await mails.add({ to: id }, { id, key: "one" });
+    await Promise.allSettled(ids.map((id) => mails.result(id)));
+    await mails.pause();
+    const listed: { id: string }[] = JSON.parse(
+      (await cli("list", "mails", "--count", "70", "--json")).out,
+    );
+    assertEquals(listed.map(({ id }) => id), ids.slice(20).reverse());
+    assertStringIncludes(
+      (await cli("show", "mails", "j10")).out,
+      "no such address: j10",
+    );
+    assertEquals((await cli("remove", "mails", "j11")).code, 0);
+    assertStringIncludes((await cli("retry-all", "mails")).out, "Retried 89");
+  }, tinyJobs));
 
 Deno.test("`jobs` pauses, adds, lists, removes and resumes", () =>
   withMails(async (cli, mails) => {
