@@ -26,7 +26,8 @@ const MIB = 2 ** 20;
 /** The sizes for applications. */
 export const SIZES: Sizes = {
   longOpen: 20_000,
-  longWeight: 64 * MIB,
+  // About 100,000 small jobs. A busy queue with few open ones pays for no index until it must keep more than that.
+  longWeight: 128 * MIB,
   shortWeight: 6 * MIB,
   page: 1_000,
   window: 2 * MIB,
