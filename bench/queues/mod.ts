@@ -22,7 +22,9 @@ import { now, pause } from "../serve.ts";
 
 /** Number of jobs in a turn of a short queue, and the number of turns. */
 const SHORT = 10_000;
-const TURNS = 12;
+const TURNS = 30;
+/** Time after which its finished jobs are deleted, in ms. */
+const EXPIRY = 1_200;
 /** Maximum number of jobs of a backlog that are run. */
 const RUN = 200_000;
 
@@ -58,6 +60,12 @@ class Site {
     return child;
   }
 
+  /** Returns the CPU time of a server and of the database so far, in ms. */
+  cpu(server: Child): number {
+    return cpuOf(server.pid) +
+      (this.database ? cpuOfTree(this.database.pid) : 0);
+  }
+
   /** Sends a command for some jobs, and resolves to the CPU time for each, in µs. */
   async cost(
     server: Child,
@@ -65,11 +73,9 @@ class Site {
     count: number,
     shape = "plain",
   ): Promise<number> {
-    const cpu = (): number =>
-      cpuOf(server.pid) + (this.database ? cpuOfTree(this.database.pid) : 0);
-    const before = cpu();
+    const before = this.cpu(server);
     await server.ask(verb, { count, shape });
-    return 1_000 * (cpu() - before) / count;
+    return 1_000 * (this.cpu(server) - before) / count;
   }
 
   /** Kills a server. Resolves to its successor, and to the time until that has run a job, in ms. */
@@ -108,14 +114,20 @@ async function short(): Promise<void> {
     const costs: number[][] = [];
     // The first turns warm up.
     for (let turn = -3; turn < TURNS; turn++) {
-      const cost = [0, 0];
-      for (const at of turn % 2 ? [0, 1] : [1, 0]) {
-        const { site, server } = sides[at] ?? {};
-        if (!site || !server) continue;
-        cost[at] = await site.cost(server, "add", SHORT, shape) +
-          await site.cost(server, "run", SHORT);
+      const cpu = (): number[] =>
+        sides.map(({ site, server }) => site.cpu(server));
+      const before = cpu();
+      // At the same time, so that both have the same load.
+      await Promise.all(sides.map(async ({ server }) => {
+        await server.ask("add", { count: SHORT, shape });
+        await server.ask("run", { count: SHORT });
+        await pause(EXPIRY);
+      }));
+      if (turn >= 0) {
+        costs.push(
+          cpu().map((after, at) => 1_000 * (after - (before[at] ?? 0)) / SHORT),
+        );
       }
-      if (turn >= 0) costs.push(cost);
     }
     const { mean, low, high } = estimate(costs.map(([a = 0, b = 0]) => b / a));
     print(
