@@ -11,11 +11,7 @@ import type { ClientSocket } from "@devts/devts/documents";
 import { quiet } from "../../serve.ts";
 import { HISTORY } from "./apps_chat.ts";
 import { type Backend, portOf, serveApps } from "./apps_server.ts";
-
-/** Loads the package that `npm run prepare` builds, from beside the packages of the other systems. */
-function load<T>(entry: string): Promise<T> {
-  return import(`../node_modules/@devts/devts/dist/${entry}.js`);
-}
+import { load } from "./built.ts";
 
 type Main = typeof import("@devts/devts");
 type Objects = typeof import("@devts/devts/objects");
