@@ -16,6 +16,9 @@ export const HEAD = "head";
 /** Records that are appended as a whole, and the position in their `expect`. */
 export type Part = readonly [records: Uint8Array, expect: number | null];
 
+/** Names a call that publishes: the process, and a rising number. */
+export type CallName = readonly [publisher: string, call: number];
+
 /** The position of the first record, those of all if some were duplicates, or why nothing was appended. */
 export type Appended = number | readonly number[] | "conflict" | "full";
 

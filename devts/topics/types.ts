@@ -84,7 +84,7 @@ export type From = "start" | "end" | number | Date;
 /** Options of {@linkcode Topic.read}. */
 export interface ReadOptions {
   /**
-   * The place at which the reader begins.
+   * The place at which the reader begins. It is resolved when the loop starts.
    *
    * @default {"start"}
    */

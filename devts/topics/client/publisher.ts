@@ -16,8 +16,6 @@ const MAX_MESSAGES = 10_000;
 /** Maximum size of the messages that wait on this node, in bytes, and what each call counts for besides. */
 const MAX_WAITING = 256 * 2 ** 20;
 const OVERHEAD = 1_000;
-/** Length from which a batch goes straight into a segment, in bytes. */
-const LARGE = 131_072;
 /** Pause while the owner catches up with its segments, in ms. */
 const BUSY = 25;
 
@@ -147,12 +145,12 @@ export class Publisher {
     ]);
     const followsOutbox = outbox &&
       (outbox.expectsMessages || groups.some((all) => all.some(isOrdered)));
-    const call = ++this.#calls;
+    const call = [this.#context.process, ++this.#calls] as const;
     for (let end = Infinity;;) {
       if (followsOutbox && !await outbox.flush()) {
         if (await head.isFull()) return parts.map(() => "full");
       } else {
-        const results = await this.#append(parts, call);
+        const results = await head.append(call, parts);
         if (results) return results;
       }
       end = Math.min(end, clock.now() + timeout);
@@ -163,17 +161,6 @@ export class Publisher {
       }
       await pause(clock, BUSY, signal);
     }
-  }
-
-  #append(parts: readonly Part[], call: number): Promise<Appended[] | null> {
-    const { head, process, maxLength } = this.#context;
-    const [part] = parts;
-    const large = Math.min(LARGE, maxLength / 2);
-    if (!part || parts.length > 1 || part[0].length < large) {
-      return head.append(parts);
-    }
-    return head.appendLarge(process, call, part)
-      .then((result) => result === null ? null : [result]);
   }
 
   #settle(group: readonly Pending[], result: Appended): void {

@@ -171,10 +171,11 @@ export class TopicReader<T> implements AsyncIterableIterator<ReadMessage<T>> {
 
   async #failed(error: unknown): Promise<void> {
     const { scope: { clock }, warnOfOutage } = this.#context;
+    const reason = this.#rules.follow && error instanceof ObjectError &&
+      error.reason;
+    if (reason === "closed") this.#isDone = true;
     if (this.#isOver) return;
-    const isOutage = error instanceof ObjectError &&
-      (error.reason === "timeout" || error.reason === "full");
-    if (!this.#rules.follow || !isOutage) throw error;
+    if (reason !== "timeout" && reason !== "full") throw error;
     warnOfOutage(reasonOf(error));
     await this.#interruptible<null>((done) =>
       clock.after(RETRY, () => done(null))

@@ -5,30 +5,25 @@ import {
   encodeRecords,
   readRecords,
 } from "../batch.ts";
-import type { Appended, Part } from "../messages.ts";
+import type { Appended, CallName, Part } from "../messages.ts";
+import type { LastCalls } from "./last_calls.ts";
 import type { Log } from "./log.ts";
 import type { RecentIds } from "./recent_ids.ts";
-import { type HeadStore, PUBLISHER } from "./rows.ts";
 
-/** Maximum number of publishers whose last large batch is remembered. */
-const MAX_PUBLISHERS = 1_000;
+/** Length from which a batch goes straight into a segment, in bytes. */
+const LARGE = 131_072;
 /** Number of large batches that take the way through the tail after one has met another publisher. */
 const CONTENDED = 16;
 
 /** The dependencies of an {@linkcode Appender}. */
 export interface AppenderContext {
-  readonly store: HeadStore;
   readonly log: Log;
   readonly ids: RecentIds;
+  readonly calls: LastCalls;
+  readonly maxLength: number;
   readonly counters: { published: number; duplicates: number };
   wallClock(): number;
   isFull(): boolean;
-}
-
-interface PublisherRow {
-  readonly call: number;
-  readonly time: number;
-  readonly result: Appended;
 }
 
 /** What becomes of some records, unless the log changes first. */
@@ -49,42 +44,54 @@ export class Appender {
     this.#context = context;
   }
 
-  /** Appends all records or none. With `isForced`, it ignores `maxBytes`. */
-  append(part: Part, isForced = false): Appended {
-    return this.#toTail(this.#decide(part, isForced));
+  /** Appends records that must not be refused, as others have committed them. */
+  force(records: Uint8Array): void {
+    this.#toTail(this.#decide([records, null], true), null);
   }
 
-  /**
-   * Does the same, but writes straight into a segment if it can. It stores its result under the name of the
-   * publisher and the number of its call, as objects do that only for a method without `await`. It must not run
-   * beside another seal.
-   *
-   * @returns `null` if the publisher has to try again.
-   */
-  async appendLarge(
-    publisher: string,
-    call: number,
-    part: Part,
-  ): Promise<Appended | null> {
-    const { store, log, wallClock } = this.#context;
-    const row = PUBLISHER + publisher;
-    const last = store.get<PublisherRow>(row);
-    if (last && last.call >= call) return last.result;
-    if (log.isBusy) return null;
-    const decision = this.#decide(part, false);
-    let { result } = decision;
-    if (!decision.batch || this.#contended-- > 0) this.#toTail(decision);
-    else {
-      const append = await log.sealWith(decision.batch);
-      if (!append(() => this.#note(decision))) {
-        this.#contended = CONTENDED;
-        result = this.append(part);
-      }
+  /** Appends each part as a whole, in order, and once. Returns `null` if the publisher has to wait, and try again. */
+  append(call: CallName, parts: readonly Part[]): readonly Appended[] | null {
+    const { log, calls, wallClock } = this.#context;
+    const known = calls.resultsOf(call);
+    if (known || log.isBusy) return known ?? null;
+    const results: Appended[] = [];
+    for (const part of parts) {
+      const decision = this.#decide(part, false);
+      const { batch, duplicates, result } = decision;
+      const isAll = batch && parts.length === 1 && duplicates === 0;
+      this.#toTail(decision, isAll ? call : null);
+      results.push(result);
+      if (!isAll) continue;
+      calls.appended(call, batch.first, batch.time);
+      return results;
     }
-    if (!last) this.#makeRoom();
-    const stored: PublisherRow = { call, time: wallClock(), result };
-    store.set(row, stored);
-    return result;
+    calls.store(call, results, wallClock());
+    return results;
+  }
+
+  /** Returns the only part of a call if {@linkcode Appender.appendLarge} should take it. */
+  largeOf(parts: readonly Part[]): Part | undefined {
+    const [part] = parts;
+    const large = Math.min(LARGE, this.#context.maxLength / 2);
+    const isLarge = part && parts.length === 1 && part[0].length >= large;
+    return isLarge && this.#contended-- <= 0 ? part : undefined;
+  }
+
+  /** Does the same as {@linkcode Appender.append}, but writes straight into a segment. No other seal may run. */
+  async appendLarge(
+    call: CallName,
+    part: Part,
+  ): Promise<readonly Appended[] | null> {
+    const { log, calls, wallClock } = this.#context;
+    const isNew = (): boolean => !calls.resultsOf(call);
+    const decision = isNew() && !log.isBusy && this.#decide(part, false);
+    if (decision && decision.batch) {
+      const append = await log.sealWith(decision.batch);
+      if (isNew() && append(() => this.#note(decision))) {
+        calls.store(call, [decision.result], wallClock());
+      } else this.#contended = CONTENDED;
+    }
+    return this.append(call, [part]);
   }
 
   #decide([body, expect]: Part, isForced: boolean): Decision {
@@ -128,10 +135,9 @@ export class Appender {
     });
   }
 
-  #toTail(decision: Decision): Appended {
-    if (decision.batch) this.#context.log.append(decision.batch);
+  #toTail(decision: Decision, call: CallName | null): void {
+    if (decision.batch) this.#context.log.append(decision.batch, call);
     this.#note(decision);
-    return decision.result;
   }
 
   #note({ batch, records, duplicates }: Decision): void {
@@ -139,14 +145,5 @@ export class Appender {
     if (batch) ids.add(batch, records);
     counters.published += records.length;
     counters.duplicates += duplicates;
-  }
-
-  /** Forgets the publisher that has been silent for longest, if there are too many. */
-  #makeRoom(): void {
-    const { store } = this.#context;
-    const rows = store.entries<PublisherRow>(PUBLISHER);
-    if (rows.length < MAX_PUBLISHERS) return;
-    const [oldest] = rows.reduce((a, b) => b[1].time < a[1].time ? b : a);
-    store.delete(oldest);
   }
 }

@@ -22,6 +22,7 @@ import {
 import type {
   Announcement,
   Appended,
+  CallName,
   DeadTask,
   Grant,
   Page,
@@ -35,10 +36,11 @@ import type { TopicStats } from "../types.ts";
 import { Appender } from "./appender.ts";
 import { Consumers } from "./consumers.ts";
 import type { Group } from "./group.ts";
+import { LastCalls } from "./last_calls.ts";
 import { Log } from "./log.ts";
 import { RecentIds } from "./recent_ids.ts";
 import { Retention } from "./retention.ts";
-import { PENDING, REFUSED } from "./rows.ts";
+import { PENDING } from "./rows.ts";
 import { Wakes } from "./wakes.ts";
 
 /** Pause before maintenance continues during a handoff, in ms. */
@@ -46,7 +48,7 @@ const HANDOFF = 100;
 
 /** The methods that a retry may run again. They await, so their results would otherwise be stored. */
 export const IDEMPOTENT: ReadonlySet<string> = new Set<keyof Head>([
-  "appendLarge",
+  "append",
   "read",
   "locate",
   "exchange",
@@ -111,9 +113,13 @@ export class Head extends KeyedObject<Announcement> {
       segments,
       generation: 1 + Math.floor(random() * (2 ** 48 - 1)),
       committed: () => own.committed(),
-      onSealed: (end) => ids.seal(end),
+      onSealed(end) {
+        ids.seal(end);
+        calls.seal(end);
+      },
     });
     const ids = new RecentIds(store, log.tail);
+    const calls = new LastCalls(store);
     const consumers = this.#consumers = new Consumers(store, {
       ...common,
       log,
@@ -122,39 +128,29 @@ export class Head extends KeyedObject<Announcement> {
     });
     this.#retention = new Retention({ ...common, log, consumers });
     const isFull = (): boolean => this.#retention.isFull;
-    this.#appender = new Appender({ ...common, log, ids, isFull });
+    this.#appender = new Appender({ ...common, log, ids, calls, isFull });
     const onSilence = (): void => this.#changed();
     this.#wakes = new Wakes({ consumers, clock, signal, onSilence });
     heartbeats.onExit(() => this.#tick(), signal);
     this.#announced = log.end;
     for (const [row, records] of store.entries<Uint8Array>(PENDING)) {
-      this.#appender.append([records, null], true);
+      this.#appender.force(records);
       store.delete(row);
     }
   }
 
-  /** Appends each part as a whole, in order. Returns `null` if the publisher has to wait, and try again. */
-  append(parts: readonly Part[]): Appended[] | null {
-    const results = this.#log.isBusy
-      ? null
-      : parts.map((part) => this.#appender.append(part));
-    // Only a call that writes has its result stored. A late copy of this one must not find room.
-    if (!results || results.includes("full")) this.store.set(REFUSED, true);
+  /** Appends each part as a whole, in order. Returns `null` if the publisher has to wait, and repeat the call. */
+  async append(
+    call: CallName,
+    parts: readonly Part[],
+  ): Promise<readonly Appended[] | null> {
+    const appender = this.#appender;
+    const large = appender.largeOf(parts);
+    const results = large
+      ? await this.#inTurn(() => appender.appendLarge(call, large))
+      : appender.append(call, parts);
     this.#changed();
     return results;
-  }
-
-  /** Does the same for one large part: see {@linkcode Appender.appendLarge}. */
-  async appendLarge(
-    publisher: string,
-    call: number,
-    part: Part,
-  ): Promise<Appended | null> {
-    const result = await this.#inTurn(() =>
-      this.#appender.appendLarge(publisher, call, part)
-    );
-    this.#changed();
-    return result;
   }
 
   /** Takes messages from the outbox of the database. */
@@ -305,7 +301,7 @@ export class Head extends KeyedObject<Announcement> {
     const hasRoom = !this.#log.isBusy && !this.#retention.isFull;
     const records: Encoded[] = [];
     const result = take((record) => hasRoom && records.push(record) > 0);
-    this.#appender.append([encodeRecords(records), null], true);
+    this.#appender.force(encodeRecords(records));
     this.#changed();
     return result;
   }

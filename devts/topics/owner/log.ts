@@ -13,6 +13,7 @@ import {
   readBatches,
   recordsOf,
 } from "../batch.ts";
+import type { CallName } from "../messages.ts";
 import { type HeadStore, lowerBound, padded, TAIL } from "./rows.ts";
 import { type Segment, SegmentIndex } from "./segment_index.ts";
 
@@ -40,6 +41,9 @@ export interface LogContext {
   warn(message: string): void;
 }
 
+/** A row of the tail: a batch, and the call that has appended nothing else. */
+export type TailRow = readonly [batch: Uint8Array, call: CallName | null];
+
 /** The batches from the one with a position on. */
 export interface Found {
   readonly batches: readonly Batch[];
@@ -61,7 +65,9 @@ export class Log {
     this.#context = context;
     this.#index = new SegmentIndex(context.store);
     this.#segmentBytes = Math.min(SEGMENT.bytes, context.maxLength);
-    this.#tail = context.store.list<Uint8Array>(TAIL).flatMap(readBatches);
+    this.#tail = context.store.list<TailRow>(TAIL).flatMap(([bytes]) =>
+      readBatches(bytes)
+    );
     this.#tailSize = lengthOf(this.#tail);
   }
 
@@ -127,10 +133,10 @@ export class Log {
   }
 
   /** Appends the result of {@linkcode Log.next} to the tail. */
-  append(batch: Batch): void {
+  append(batch: Batch, call: CallName | null): void {
     // The row has the format.
     if (batch.first === 0) this.#index.save({});
-    this.#context.store.set(TAIL + padded(batch.first), batch.bytes);
+    this.#context.store.set(TAIL + padded(batch.first), [batch.bytes, call]);
     this.#tail.push(batch);
     this.#tailSize += batch.bytes.length;
   }

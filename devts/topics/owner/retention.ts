@@ -1,6 +1,5 @@
 /** Decides what a topic deletes, and reports the consumers that keep it from doing so. */
 import { MAX_DELAY } from "../../attempts/checks.ts";
-import { endOf } from "../batch.ts";
 import type { RetentionRules } from "../messages.ts";
 import type { ConsumerStats } from "../types.ts";
 import type { Consumers, StoredConsumer } from "./consumers.ts";
@@ -30,6 +29,10 @@ export class Retention {
   readonly #context: RetentionContext;
   /** The times of the last warnings, in ms since 1970. */
   readonly #warned = new WeakMap<StoredConsumer, number>();
+  readonly #times = new WeakMap<
+    StoredConsumer,
+    readonly [position: number, time: number]
+  >();
 
   constructor(context: RetentionContext) {
     this.#context = context;
@@ -95,9 +98,8 @@ export class Retention {
       error: row.error,
       failed: dead.count,
     };
-    const found = stats.lag > 0 ? await log.read(position) : null;
-    const oldest = found?.batches.find((batch) => endOf(batch) > position);
-    return { ...stats, oldestWait: Math.max(0, now - (oldest?.time ?? now)) };
+    const time = stats.lag > 0 ? await this.#timeAt(consumer, position) : now;
+    return { ...stats, oldestWait: Math.max(0, now - time) };
   }
 
   /** Warns of each consumer that has stood still for an hour, or that needs half of `maxBytes`. */
@@ -124,6 +126,16 @@ export class Retention {
         `the consumer "${name}" is ${lag} messages and ${minutes} minutes behind. Retention keeps ${share} % of maxBytes for it, and publish() rejects at 100 %; ${advice}`,
       );
     }
+  }
+
+  /** Returns the time of a message. That of a consumer which stands still is read once. */
+  async #timeAt(consumer: StoredConsumer, position: number): Promise<number> {
+    const [known, time = 0] = this.#times.get(consumer) ?? [];
+    if (known === position) return time;
+    const found = await this.#context.log.read(position);
+    const first = found?.batches[0]?.time ?? Infinity;
+    this.#times.set(consumer, [position, first]);
+    return first;
   }
 
   #apply(): void {

@@ -5,11 +5,10 @@
  * | --------------------- | ---------------------------------------------- | ------------------ |
  * | `log`                 | the format, and the ends of the sealed log     | `segment_index.ts` |
  * | `index/PAGE`          | four numbers for each of 128 segments          | `segment_index.ts` |
- * | `tail/POSITION`       | a batch                                        | `log.ts`           |
+ * | `tail/POSITION`       | a batch, and its call                          | `log.ts`           |
  * | `ids/POSITION`        | the recent ids of sealed batches               | `recent_ids.ts`    |
- * | `publisher/NAME`      | the result of a node's last large batch        | `appender.ts`      |
+ * | `publisher/NAME`      | the results of a node's last call              | `last_calls.ts`    |
  * | `pending/NUMBER`      | records that a backup has found in the outbox  | `backup.ts`        |
- * | `refused`             | `true`, to make a refusal a write              | `head.ts`          |
  * | `retention`           | `maxAge` and `maxBytes`                        | `retention.ts`     |
  * | `consumer/NAME`       | its cursor, open messages and leases           | `group_rows.ts`    |
  * | `tries/NAME/POSITION` | the attempts of an open message                | `group_rows.ts`    |
@@ -25,7 +24,6 @@ export const IDS = "ids/";
 export const PUBLISHER = "publisher/";
 export const PENDING = "pending/";
 export const RETENTION = "retention";
-export const REFUSED = "refused";
 export const CONSUMER = "consumer/";
 export const TRIES = "tries/";
 export const PARKED = "parked/";

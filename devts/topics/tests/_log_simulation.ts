@@ -49,6 +49,7 @@ export class HeadWorld {
   life: Life;
   readonly #parts: HeadParts;
   readonly #rows = new Map<string, Uint8Array>();
+  #calls = 0;
 
   constructor(parts: HeadParts, seed: number) {
     this.#parts = parts;
@@ -75,6 +76,11 @@ export class HeadWorld {
     } catch (error) {
       if (!abort.signal.aborted) throw error;
     }
+  }
+
+  /** Appends a part in a call of its own. */
+  append(part: Part): Promise<readonly Appended[] | null> {
+    return this.head.append(["test", ++this.#calls], [part]);
   }
 
   sleep(time: number): Promise<void> {
@@ -191,22 +197,20 @@ export async function runLog(parts: HeadParts, seed: number): Promise<void> {
   const acknowledged = new Map<number, string>();
   let isOver = false;
 
-  /** Publishes until it is over. Small batches have ids, and large ones a number, so both can be repeated. */
+  /** Publishes until it is over. It repeats a call after each crash. */
   async function publish(publisher: string, isLarge: boolean): Promise<void> {
     for (let call = 1; !isOver; call++) {
       const name = `${publisher}${call}`;
       const length = isLarge ? 6_000 : Math.floor(2_000 * random());
-      const part = partOf([name], { length, hasIds: !isLarge });
-      let result: Appended | null | undefined;
+      const part = partOf([name], { length, hasIds: call % 2 === 1 });
+      let result: readonly Appended[] | null | undefined;
       while (result === null || result === undefined) {
         await world.sleep(random() * (isLarge ? 40 : 120));
         result = await world.call((head) =>
-          isLarge
-            ? head.appendLarge(publisher, call, part)
-            : head.append([part])?.[0]
+          head.append([publisher, call], [part])
         );
       }
-      acknowledged.set(Number(result), name);
+      acknowledged.set(Number(result[0]), name);
     }
   }
 
@@ -240,7 +244,7 @@ export async function runLog(parts: HeadParts, seed: number): Promise<void> {
     const { end } = await clock.settle(world.head.stats());
     assert(before.every(([position]) => position < end), "a message is lost");
     const [position, name] = before.find(([, one]) => one === "small1") ?? [];
-    const again = name && world.head.append([partOf([name], { hasIds: true })]);
+    const again = name && await world.append(partOf([name], { hasIds: true }));
     if (again) assertEquals(again, [[position ?? -1]], "an id is forgotten");
     if (round % 3 === 2) await clock.settle(check());
   }

@@ -59,7 +59,9 @@ async function report(
 /** Returns a head with a message for each of some keys. */
 function headWith(parts: Parts, ...keys: string[]): HeadWorld {
   const world = new HeadWorld(parts, 1);
-  world.head.append([partOf(keys)]);
+  for (let at = 0; at < keys.length; at += 500) {
+    world.append(partOf(keys.slice(at, at + 500)));
+  }
   return world;
 }
 
@@ -127,7 +129,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     crashingLog,
     { file: "log.ts", code: "this.end === batch.first && ", fault: "" },
   ],
-  "6: a large batch is appended once": [
+  "6: a retried call appends nothing": [
     async (parts) => {
       const world = await World.start(parts.topic);
       const w = world.at("w");
@@ -138,7 +140,22 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       );
       await world.checkLog();
     },
-    { file: "appender.ts", code: "last && last.call >= call", fault: "false" },
+    { file: "last_calls.ts", code: "last.call >= call", fault: "false" },
+  ],
+  "6: that also holds once its batch is sealed": [
+    async (parts) => {
+      const world = new HeadWorld(parts, 1);
+      const append = (): unknown =>
+        world.head.append(["a", 1], [partOf(["ada"])]);
+      append();
+      await world.clock.settle(
+        world.append(partOf(["bob"], { length: 6_000 })),
+      );
+      await world.clock.pass(1_000);
+      world.crash();
+      assertEquals(await append(), [0]);
+    },
+    { file: "head.ts", code: "calls.seal(end);", fault: "" },
   ],
   "7: times never fall": [crashingLog, {
     file: "log.ts",
@@ -147,32 +164,32 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
   }],
   "8: ids outlast a seal and a failover": [crashingLog, {
     file: "head.ts",
-    code: "ids.seal(end)",
-    fault: "end",
+    code: "ids.seal(end);",
+    fault: "",
   }],
   "9: publishers wait while the tail is long": [
     async (parts) => {
       const world = new HeadWorld(parts, 1);
       world.stalledUntil = 1_000;
       const append = (): unknown =>
-        world.head.append([partOf(["ada"], { length: 8_000 })]);
-      assertEquals(range(0, 100).map(append).at(-1), null);
+        world.append(partOf(["ada"], { length: 4_000 }));
+      assertEquals(await range(0, 200).map(append).at(-1), null);
       await world.clock.pass(5_000);
-      assert(append());
+      assert(await append());
     },
     { file: "log.ts", code: "MAX_TAIL = 64", fault: "MAX_TAIL = Infinity" },
   ],
   "10: a missing segment trims the log up to it": [
     async (parts) => {
       const world = new HeadWorld(parts, 1);
-      for (const n of range(0, 5)) {
-        world.head.append([partOf([`${n}`], { length: 8_000 })]);
+      for (const n of range(0, 10)) {
+        world.append(partOf([`${n}`], { length: 4_000 }));
       }
       await world.clock.pass(2_000);
       world.crash();
       assert(world.segments.delete("segment/000000000001"));
-      const { before, start } = await world.clock.settle(world.head.read(1));
-      assertEquals([before, start, world.log.of("warn").length], [null, 2, 1]);
+      const { before, start } = await world.clock.settle(world.head.read(2));
+      assertEquals([before, start, world.log.of("warn").length], [null, 4, 1]);
     },
     { file: "log.ts", code: "index.dropThrough(segment.number);", fault: "" },
   ],
@@ -191,10 +208,10 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     async (parts) => {
       const world = headWith(parts, "ada");
       for (const _ of range(0, 5)) {
-        world.head.append([partOf(["bob"], { length: 8_000 })]);
+        world.append(partOf(["bob"], { length: 4_000 }));
       }
       await world.clock.pass(2_000);
-      assertEquals(world.head.append([[partOf(["ada"])[0], 0]]), ["conflict"]);
+      assertEquals(await world.append([partOf(["ada"])[0], 0]), ["conflict"]);
     },
     { file: "log.ts", code: "from < this.#index.end || ", fault: "" },
   ],
@@ -445,6 +462,25 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     { file: "backup.ts", code: "{ ...row, workers: [] }", fault: "row" },
   ],
 };
+
+Deno.test("few segments stay in memory, and a head that has been evicted is loaded once", async () => {
+  const world = await World.start(topic, {
+    ids: "Aw",
+    options: () => ({ idle: 2_000 }),
+  });
+  const { owner, clock } = world;
+  const count = (): number => owner.events.counters.objects;
+  for (const _ of range(0, 40)) {
+    await world.settle(world.publish(owner, ["ada"], { length: 60_000 }));
+    assert(count() < 6, `${count()} keys are in memory`);
+  }
+  await clock.passUntil(() => count() === 0, 120_000);
+  const { loaded } = owner.events.counters;
+  let most = 0;
+  world.consume(world.at("w"), () => void (most = Math.max(most, count())));
+  await clock.passUntil(() => world.attempts.length === 40);
+  assertEquals([most < 6, owner.events.counters.loaded - loaded], [true, 41]);
+});
 
 const REAL: Parts = { topic, headClass, segmentsOf };
 

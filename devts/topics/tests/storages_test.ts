@@ -14,6 +14,7 @@ import { createNode } from "@devts/devts";
 import { eventually, Log } from "../../../node/tests/_support.ts";
 import { DatabaseAddress } from "../../postgres/_proxy.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
+import { grantAddingSql } from "../../postgres/schema.ts";
 import { type Topic, topic, type TopicOptions } from "../mod.ts";
 import {
   assertRefuses,
@@ -105,6 +106,13 @@ class Shop extends AsyncDisposableStack {
     return { node, log, events };
   }
 
+  /** Creates a role that may only add jobs and publish. */
+  async createRole(role: string): Promise<void> {
+    await this.sql(
+      `create role ${role}; ${grantAddingSql(this.#schema, role)}`,
+    );
+  }
+
   /** Runs a statement, in which `devts.` stands for the schema. */
   sql(text: string): Promise<Record<string, unknown>[]> {
     return sql(this.#url, text.replaceAll("devts.", `${this.#schema}.`));
@@ -161,6 +169,7 @@ Deno.test({
       "SQL publishes, and no later message of its key overtakes that",
       async (shop) => {
         const { events } = await shop.serve();
+        await shop.createRole("till");
         const handled: unknown[] = [];
         events.consume(
           "index",
@@ -171,7 +180,7 @@ Deno.test({
         );
         await events.publish({ n: 2 }, { key: "ada" });
         await shop.sql(
-          "select devts.publish('test', 'events', json_build_object('n', 3), 'ada')",
+          "set role till; select devts.publish('test', 'events', json_build_object('n', 3), 'ada')",
         );
         await eventually(() => handled.length === 3);
         assertEquals(handled, [[{ n: 1 }, "ada", "x"], [{ n: 2 }, "ada", ""], [

@@ -37,6 +37,29 @@ function callHandler<A, B>(
   return handler(first, second);
 }
 
+/** The context of a message. A literal with a getter would cost more than a short handler. */
+class Context implements MessageContext {
+  readonly position: number;
+  readonly time: number;
+  readonly key: string;
+  readonly id: string;
+  readonly attempt: number;
+  readonly #call: TimedCall;
+
+  constructor({ position, time, attempts, record }: Task, call: TimedCall) {
+    this.position = position;
+    this.time = time;
+    this.key = record.key;
+    this.id = record.id;
+    this.attempt = attempts + 1;
+    this.#call = call;
+  }
+
+  get signal(): AbortSignal {
+    return this.#call.signal;
+  }
+}
+
 /** Returns the function that calls the handler of single messages. */
 export function invokeOne<T>(
   { scope, consumer, payloads, tracer }: AttemptContext,
@@ -45,17 +68,8 @@ export function invokeOne<T>(
   const span = `${consumer} of ${scope.name}`;
   return ([task], call) => {
     if (!task) return;
-    const { position, time, attempts, record: { key, id, data, trace } } = task;
-    const context: MessageContext = {
-      position,
-      time,
-      key,
-      id,
-      attempt: attempts + 1,
-      get signal() {
-        return call.signal;
-      },
-    };
+    const { position, record: { id, data, trace } } = task;
+    const context = new Context(task, call);
     const value = decode<T>(payloads, data);
     if (!tracer) return callHandler(handler, value, context);
     const run = (): unknown => callHandler(handler, value, context);

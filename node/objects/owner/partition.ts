@@ -539,7 +539,10 @@ export class OwnedPartition {
     const object = new LiveObject(this.#live, key, loaded);
     this.#objects.set(key, object);
     this.#evicted.delete(key);
-    if (SCANNED in this.#context.Class) this.#admitOnProbation(object);
+    const { Class } = this.#context;
+    // The segments that an object loads must not evict it, nor wait for it.
+    const isMain = traitsOf(Class)?.restore?.key === key;
+    if (SCANNED in Class && !isMain) this.#admitOnProbation(object);
     return object;
   }
 
