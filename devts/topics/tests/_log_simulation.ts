@@ -123,6 +123,7 @@ export class HeadWorld {
       exclusive: () => Promise.reject(new Error("unused")),
       segments: this.#parts.segmentsOf({ clock, access }, signal),
       committed,
+      confirmed: committed,
     };
     const head = createObject(Class, context);
     const fire = async (): Promise<void> => {

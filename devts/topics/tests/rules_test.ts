@@ -18,6 +18,7 @@ import {
   runLog,
 } from "./_log_simulation.ts";
 import { assertRefuses, range } from "./_support.ts";
+import { runWindow } from "./_window_simulation.ts";
 import { type Create, type Server, World } from "./_world.ts";
 
 /** The code under test. */
@@ -390,6 +391,14 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       code: "window.setParked(row.slice(prefix.length), parked);",
       fault: "",
     },
+  ],
+  "24: its messages come back once, and in order": [
+    async (parts) => {
+      for (let seed = 1; seed <= (parts === REAL ? 1 : 20); seed++) {
+        await runWindow(parts, seed);
+      }
+    },
+    { file: "window.ts", code: " || position < from", fault: "" },
   ],
   "25: no message is dropped if the dead letters are full": [
     async (parts) => {

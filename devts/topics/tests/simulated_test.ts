@@ -4,6 +4,7 @@ import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { topic } from "../mod.ts";
 import { headClass } from "../owner/head.ts";
 import { runLog } from "./_log_simulation.ts";
+import { runWindow } from "./_window_simulation.ts";
 import { runFaults } from "./_world.ts";
 
 async function eachSeed(
@@ -22,3 +23,6 @@ Deno.test("a cluster loses, doubles and reorders nothing, whatever fails", () =>
 
 Deno.test("the log survives a crash between any two commits", () =>
   eachSeed(10, (seed) => runLog({ headClass, segmentsOf }, seed)));
+
+Deno.test("a small window keeps the order of blocked keys through crashes", () =>
+  eachSeed(5, (seed) => runWindow({ headClass, segmentsOf }, seed)));
