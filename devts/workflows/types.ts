@@ -253,6 +253,6 @@ export interface Workflow<I, R> extends AsyncDisposable {
   retry(id: string): Promise<boolean>;
   /** Deletes a run in any state, without running any more of its code. Resolves to false if there is none. */
   remove(id: string): Promise<boolean>;
-  /** Lets running steps finish, hands the runs of this node over to others, and ends the feature. */
+  /** Hands the runs of this node over to others, and ends the feature. Unlike at a drain, steps that run get only a second. */
   close(): Promise<void>;
 }

@@ -21,6 +21,8 @@ export interface ObjectContext {
   committed(): Promise<boolean>;
   /** Does the same, and then waits for a valid lease: an owner that was paused meanwhile may have a successor. */
   confirmed(): Promise<boolean>;
+  /** `true` while the partition waits for its methods, to move to another node. Long work should not begin. */
+  readonly isLeaving: boolean;
 }
 
 /** The context of the object that is being created. */

@@ -45,6 +45,8 @@ import { Waits } from "./waits.ts";
 const MAX_TURNS = 100;
 /** Longest time between two calls of {@linkcode ExecutedRun.working}, in ms. */
 const RENEWAL = OVERDUE / 6;
+/** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
+const LEAVING_CHECK = 1_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
 
@@ -70,6 +72,8 @@ export interface ExecutedRun {
   readonly inbox: Inbox;
   /** Resolves once all rows are committed, and to false unless this node still owns the run. */
   confirmed(): Promise<boolean>;
+  /** Returns true while the run should move to another server, or this one drains. */
+  isLeaving(): boolean;
   /** Returns how far `cancel` has got. */
   cancellation(): "asked" | "told" | undefined;
   /** Stores that the open steps were rejected. */
@@ -390,7 +394,7 @@ export class Execution {
       if (message) this.#taken.push(message[0]);
     }
     const attempts: [DoCall, Attempt][] = [];
-    while (this.#running.size < rules.concurrency && !scope.draining.aborted) {
+    while (this.#running.size < rules.concurrency && !this.#run.isLeaving()) {
       const call = this.#ready.shift();
       if (!call) break;
       const { id, origin } = this.#run;
@@ -439,7 +443,8 @@ export class Execution {
   async #pause(time: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const { clock } = this.#context.scope;
-    const cancel = clock.after(Math.max(0, Math.min(time, RENEWAL)), resolve);
+    const limit = this.#run.isLeaving() ? LEAVING_CHECK : RENEWAL;
+    const cancel = clock.after(Math.max(0, Math.min(time, limit)), resolve);
     this.#continue = resolve;
     await promise;
     this.#continue = null;

@@ -315,6 +315,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       store: this.#store,
       inbox: this.#inbox,
       confirmed: () => this.#object.confirmed(),
+      isLeaving: () => this.#object.isLeaving,
       cancellation: () => this.#head?.cancel,
       told: () => this.#update({ cancel: "told" }),
       working: (hasProgressed) => {

@@ -87,7 +87,7 @@ const RULES: Readonly<
   ],
   "10: a draining server starts no step": [
     "execution.ts",
-    " && !scope.draining.aborted",
+    " && !this.#run.isLeaving()",
     "",
     /began during a drain/,
   ],

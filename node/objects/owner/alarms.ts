@@ -53,6 +53,8 @@ export class Alarms {
   readonly #partitions = new Map<number, Map<string, PendingAlarm>>();
   /** All of them and some that were replaced, by their next attempt. */
   readonly #queue = new TinyQueue<PendingAlarm>([], (a, b) => a.due - b.due);
+  /** The due alarms of each partition that yields. */
+  readonly #held = new Map<number, PendingAlarm[]>();
   /** Partitions whose alarms are being read. */
   readonly #reading = new Set<OwnedPartition>();
   /** The alarms that fire, each with the function that cancels its time limit. */
@@ -139,6 +141,16 @@ export class Alarms {
   /** Forgets the alarms of a partition. */
   delete(partition: number): void {
     this.#partitions.delete(partition);
+    this.#held.delete(partition);
+  }
+
+  /** Fires the alarms that came due while a partition yielded. */
+  resume(partition: number): void {
+    for (const alarm of this.#held.get(partition) ?? []) {
+      this.#queue.push(alarm);
+    }
+    this.#held.delete(partition);
+    this.#wait();
   }
 
   /** Cancels all timers. */
@@ -255,7 +267,14 @@ export class Alarms {
       const next = this.#next();
       if (!next || next.due > now) break;
       this.#queue.pop();
-      this.#partitions.get(next.partition)?.delete(next.key);
+      const { partition, key } = next;
+      if (this.#owned.get(partition)?.isYielding) {
+        const held = this.#held.get(partition) ?? [];
+        this.#held.set(partition, held);
+        held.push(next);
+        continue;
+      }
+      this.#partitions.get(partition)?.delete(key);
       this.#fire(next);
     }
     this.#wait();

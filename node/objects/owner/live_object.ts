@@ -77,6 +77,8 @@ export interface LiveObjectContext
   /** Maximum length of rows and results, in bytes. */
   readonly maxRow: number;
   readonly numbers: WriteNumbers;
+  /** Returns true while the partition waits for long alarms, to move for balance. */
+  isYielding(): boolean;
   readonly access: SegmentsContext["access"];
   /** Returns true once the node has begun to shut down. */
   isDraining(): boolean;
@@ -220,6 +222,10 @@ export class LiveObject
 
   get signal(): AbortSignal {
     return this.#abort.signal;
+  }
+
+  get isLeaving(): boolean {
+    return this.#context.isDraining() || this.#context.isYielding();
   }
 
   get drainSignal(): AbortSignal {

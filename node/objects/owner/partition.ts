@@ -62,8 +62,11 @@ const EVICTIONS = 4;
 const OVERDUE = 10_000;
 
 /** What all partitions of a node have in common. */
-export interface PartitionContext
-  extends Omit<LiveObjectContext, "quorum" | "numbers" | "missing" | "access"> {
+export interface PartitionContext extends
+  Omit<
+    LiveObjectContext,
+    "quorum" | "numbers" | "missing" | "access" | "isYielding"
+  > {
   readonly hosts: QuorumContext;
   readonly counters: { loaded: number; alarmErrors: number; repaired: number };
   readonly readOwn: AntiEntropyContext["readOwn"];
@@ -84,6 +87,8 @@ export class OwnedPartition {
   isBusy = false;
   /** `true` if no code of the application runs in this epoch: see `freeze.ts`. */
   isFrozen = false;
+  /** `true` while no alarm fires, so that the partition can move. */
+  isYielding = false;
   readonly #context: PartitionContext;
   readonly #live: LiveObjectContext & AntiEntropyContext;
   readonly #antiEntropy: AntiEntropy;
@@ -124,6 +129,7 @@ export class OwnedPartition {
       quorum,
       numbers,
       missing,
+      isYielding: () => this.isYielding,
       access: (key, use) => this.access(key, ({ store }) => use(store)),
     };
     this.#antiEntropy = new AntiEntropy(this.#live, {

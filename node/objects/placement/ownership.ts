@@ -49,6 +49,12 @@ const FULL_CHECK = 10_000;
 const RECLAIM_DELAY = 60_000;
 /** Number of busy partitions from which on none is moved for balance, as repairs are more urgent. */
 const MAX_MOVING = 8;
+/**
+ * Time for which a partition with long alarms starts none, so that it can move for balance, and the time until it
+ * tries that again, in ms. Under load, one of them always runs.
+ */
+const YIELD = 15_000;
+const YIELD_INTERVAL = 120_000;
 /** Time in which the table must record what a closing node has handed off, in ms. */
 const RELEASE_TIME = 400;
 
@@ -85,6 +91,8 @@ interface Slot {
   epoch: number;
   /** When another host last took it from this one, in ms. */
   takenAt: number;
+  /** Time before which it does not hold back its alarms, in ms. */
+  yieldsAt: number;
 }
 
 /**
@@ -114,6 +122,10 @@ export interface PartitionHost {
     hosts: Hosts,
     isFree: boolean,
   ): OwnedPartition;
+  /** `true` if the alarms of the class do the long work of the application. */
+  readonly hasLongAlarms: boolean;
+  /** A partition has held back its alarms, and stays here. */
+  stayed(own: OwnedPartition): void;
   /** The partition is among those that this node serves. */
   opened(): void;
   /** This node has lost a partition, or handed it off. */
@@ -261,6 +273,7 @@ export class Ownership implements HostFollower {
       state: { name: "foreign" },
       epoch: 0,
       takenAt: -Infinity,
+      yieldsAt: -Infinity,
     };
   }
 
@@ -599,7 +612,10 @@ export class Ownership implements HostFollower {
     const entry = this.#context.table.current?.partitions[n];
     const [first = ""] = entry ? this.#candidates(n, entry) : [];
     if (first === placement.self || !placement.isAlive(first)) return "";
-    const isBusy = own.isBusy || own.isRunning || placement.needsWork(own);
+    const mayYield = this.#host.hasLongAlarms &&
+      this.#context.scope.clock.now() >= this.#slot(n).yieldsAt;
+    const isBusy = own.isBusy || own.isRunning && !mayYield ||
+      placement.needsWork(own);
     const canMove = own.quorum.hasMajority && !own.quorum.failing.has(first);
     return canMove && !isBusy ? first : "";
   }
@@ -612,15 +628,35 @@ export class Ownership implements HostFollower {
     try {
       const isReady = await hosts.liveness.isReady(nodeOf(successor)) &&
         await table.read() !== null;
-      if (isReady && !own.isRunning) {
+      // The successor may have begun to drain meanwhile.
+      const mayMove = isReady && await this.#hasReturned(n, own) &&
+        (!own.isYielding || hosts.stays(successor));
+      if (mayMove) {
         const isDone = await own.close(times.handoff);
         if (isDone) await this.#handOff(n, held, successor);
         else own.reopen();
+      }
+      if (own.isYielding && !own.quorum.isLost) {
+        own.isYielding = false;
+        this.#host.stayed(own);
       }
       if (!own.quorum.isLost) await pause(scope.clock, RETRY, scope.signal);
     } finally {
       own.isBusy = false;
     }
+  }
+
+  /** Resolves to true if no method of a partition runs. Long alarms get some time to return. */
+  async #hasReturned(n: number, own: OwnedPartition): Promise<boolean> {
+    const { clock } = this.#context.scope;
+    const [slot, end] = [this.#slot(n), clock.now() + YIELD];
+    if (!own.isRunning) return true;
+    if (!this.#host.hasLongAlarms || clock.now() < slot.yieldsAt) return false;
+    slot.yieldsAt = end + YIELD_INTERVAL;
+    own.isYielding = true;
+    const isServing = (): boolean => this.#phase === "serving";
+    await own.returned(() => clock.now() >= end || !isServing());
+    return !own.isRunning && isServing();
   }
 
   /** Reports the failure of background work. */
