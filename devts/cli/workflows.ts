@@ -81,6 +81,7 @@ function workflowsOf({ node }: Session): ClusterWorkflows {
 async function listWorkflows(session: Session): Promise<void> {
   const all = await workflowsOf(session).read(session.timeout, 0);
   if (all.length === 0) throw new Error(NO_WORKFLOW);
+  for (const { outbox } of all) if (outbox) console.error(`Warning: ${outbox}`);
   if (session.isJson) {
     return printJson(
       all.map(({ name, hasServer, health }) => ({

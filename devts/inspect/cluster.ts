@@ -92,9 +92,10 @@ function inspectorBehaviour<E extends object>(
         topics.read(TIMEOUT),
         workflows.read(TIMEOUT, MAX_COUNTS_AGE),
       ]);
-      // The outbox does not tell the rows of a topic from those of a queue that no server has.
+      // The outbox does not tell the rows of a topic or a workflow from those of a queue that no server has.
       const isQueue = ({ name }: QueueView): boolean =>
-        !logs.some((topic) => topic.name === name);
+        !logs.some((topic) => topic.name === name) &&
+        !flows.some((one) => one.hasServer && one.name === name);
       return {
         ...nodes,
         queues: all.filter(isQueue),

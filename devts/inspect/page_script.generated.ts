@@ -1190,7 +1190,10 @@ export const PAGE_SCRIPT: string = `(() => {
         if (state && !hasListed) runs.list(name, state);
         hasListed ||= state !== void 0;
       }
-      return workflows.flatMap(problemsOf);
+      const inOutbox = workflows.flatMap(
+        ({ outbox }) => outbox ? [{ isSevere: true, parts: [outbox.replace(/^t/, "T")] }] : []
+      );
+      return [...inOutbox, ...workflows.flatMap(problemsOf)];
     };
   }
 

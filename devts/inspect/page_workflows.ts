@@ -104,6 +104,9 @@ export function pageWorkflows(
       if (state && !hasListed) runs.list(name, state);
       hasListed ||= state !== undefined;
     }
-    return workflows.flatMap(problemsOf);
+    const inOutbox = workflows.flatMap(({ outbox }): Problem[] =>
+      outbox ? [{ isSevere: true, parts: [outbox.replace(/^t/, "T")] }] : []
+    );
+    return [...inOutbox, ...workflows.flatMap(problemsOf)];
   };
 }

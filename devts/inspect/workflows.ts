@@ -1,5 +1,10 @@
 /** The workflows of a cluster, as the command line and the dashboard see them: those of this node, and through others the rest. */
-import { propertiesOf, quoted } from "@devts/node/internal";
+import {
+  backlogReader,
+  describeBacklog,
+  propertiesOf,
+  quoted,
+} from "@devts/node/internal";
 import {
   type Commands,
   type CommandService,
@@ -21,6 +26,8 @@ export interface WorkflowView {
   readonly hasServer: boolean;
   /** `null` if it does not answer. */
   readonly health: Health | null;
+  /** The problem with its starts in the outbox, if there is one. */
+  readonly outbox?: string;
 }
 
 interface Servers {
@@ -48,6 +55,9 @@ export class ClusterWorkflows {
       timeout,
       this.#stored(withDatabase, timeout),
     );
+    const { scope } = this.service;
+    const backlogs = byName.size > 0 && withDatabase !== null &&
+      await this.#within(timeout, backlogReader(scope).any(timeout));
     const served = Array.from(byName, async ([name, server]) => {
       const request = { workflow: name, maxAge };
       const health = stored?.get(name) ??
@@ -55,7 +65,17 @@ export class ClusterWorkflows {
           timeout,
           this.#ask(server, "health", request, timeout),
         );
-      return { name, hasServer: true, health: health && checked(health) };
+      const backlog = (backlogs || []).find((one) =>
+        one.name === name && one.cluster === scope.cluster
+      );
+      const outbox = backlog &&
+        describeBacklog(backlog, scope.cluster, ["start", "workflow"]);
+      return {
+        name,
+        hasServer: true,
+        health: health && checked(health),
+        ...outbox && { outbox },
+      };
     });
     // Others have been retired.
     const orphaned = [...stored ?? []]

@@ -140,6 +140,7 @@ export class CommandService {
   async #health(name: string, maxAge: number): Promise<Health> {
     const { count } = this.#find(name);
     if (count) return await count(maxAge);
+    if (!this.hasDatabase) throw new Error("the database has not answered yet");
     return (await this.stored()).get(name) ?? HEALTHY;
   }
 
