@@ -86,6 +86,21 @@ Deno.test("a long queue is saved and restored although its server restarts, and 
   assertEquals(await processed(target), NAMES);
 });
 
+Deno.test("a backup of a long queue whose jobs are being processed has each job once, in one state", async () => {
+  const file = new MemoryFile();
+  const [source, target] = [await withJobs(), await start(["solo"])];
+  const first: string[] = [];
+  await source.backup(file, {
+    onProgress: () =>
+      void (first.length === 0 &&
+        source.server.mails.work((name) => void first.push(name.trim()))),
+  });
+  await target.restore(file);
+  const { done } = await target.settle(target.server.mails.counts());
+  assert(done > 0 && done < NAMES.length, `${done} jobs are done`);
+  assertEquals(await processed(target), NAMES.slice(done));
+});
+
 Deno.test("an interrupted restore of a long queue is repeated, and its progress rises to the end", async () => {
   const file = new MemoryFile();
   await (await withJobs()).backup(file);
