@@ -11,6 +11,7 @@
 import { parseArgs } from "@std/cli/parse-args";
 import { install } from "../apps/install.ts";
 import { median } from "../figures.ts";
+import { newFolder } from "../folder.ts";
 import { cpuOfTree } from "../processes.ts";
 import { now, pause } from "../serve.ts";
 import type { Named } from "../values.ts";
@@ -151,6 +152,8 @@ async function grow(place: Place, total: number): Promise<void> {
     await client.ask(verb, { count: total });
     await report(`after ${verb}`);
   }
+  await client.ask("backup", { path: `${await newFolder(stack)}/backup` });
+  await report("after a backup");
   const full = await failover(cluster);
   console.log(
     `\nfailover: ${empty.toFixed(0)} ms empty, ${full.toFixed(0)} ms full\n`,

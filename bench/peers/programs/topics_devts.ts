@@ -22,6 +22,8 @@ const { postgres } = await load<typeof import("@devts/devts/storage/postgres")>(
   "storage/postgres",
 );
 
+const { backup } = await load<typeof import("@devts/devts/backup")>("backup");
+
 class Cart extends KeyedObject {
   set(order: Order): void {
     this.store.set("order", order);
@@ -31,6 +33,7 @@ class Cart extends KeyedObject {
 const MIB = 2 ** 20;
 let orders: Topic<Order>;
 let write: () => Promise<void>;
+let save: (path: string) => Promise<unknown>;
 let from = 0;
 
 await serveLog(async (args) => {
@@ -46,6 +49,7 @@ await serveLog(async (args) => {
       : { id, voters, ...place && { storage: sqlite(place) } },
   });
   orders = node.use("orders", topic<Order>());
+  save = (path) => backup(node, path);
   if (args.has("hasObjects")) {
     const cart = node.use("carts", objects(Cart)).get("ada");
     write = () => cart.set(nextOrder());
@@ -77,6 +81,7 @@ await serveLog(async (args) => {
   };
 }, {
   write: (args) => repeat(args, write),
+  backup: (args) => save(args.text("path")).then(() => ({})),
   owns: () => ({ partitions: orders.counters.ownedPartitions }),
   memory() {
     collectGarbage();

@@ -2,7 +2,7 @@
  * The open messages of a consumer: those before its cursor that it has not handled. They form a chain for each key,
  * and only the front of a chain is ever leased.
  *
- * The window is bounded. So that a blocked key cannot fill it, such a key is parked: the window drops its further
+ * The window is bounded. So that a blocked or slow key cannot fill it, such a key is parked: the window drops its further
  * messages, only counts new ones, and reads them from the log again once the key moves.
  */
 import { type Batch, type Encoded, endOf, recordsOf } from "../batch.ts";
@@ -13,6 +13,8 @@ import type { Log } from "./log.ts";
 const WINDOW = { count: 10_000, bytes: 16 * 2 ** 20 };
 /** Time without progress after which a leased key counts as blocked, and the interval of parking, in ms. */
 const STUCK = 1_000;
+/** Time that the open messages of a key must take for it to count as slow, in ms. */
+const SLOW = 10_000;
 /** Number of lost workers from which on a message is suspected of crashing them. */
 export const SUSPECT = 2;
 /** Number of reads of the log for one call of a worker, and between two checks for long-lived entries. */
@@ -56,6 +58,9 @@ export interface Chain {
   leased: number;
   /** Time at which a worker has last got or finished one, in ms. */
   movedAt: number;
+  /** Number of messages that were finished since a time. */
+  finished: number;
+  since: number;
 }
 
 /** The dependencies of a {@linkcode Window}. */
@@ -131,7 +136,14 @@ export class Window {
     const { key } = record;
     let chain = key === "" ? undefined : this.#chains.get(key);
     if (!chain) {
-      chain = { key, entries: [], leased: 0, movedAt: 0 };
+      chain = {
+        key,
+        entries: [],
+        leased: 0,
+        movedAt: 0,
+        finished: 0,
+        since: 0,
+      };
       if (key !== "") this.#chains.set(key, chain);
       this.#drained.delete(key);
     }
@@ -170,6 +182,7 @@ export class Window {
     entry.worker = worker;
     if (chain.leased++ > 0) return;
     chain.movedAt = now;
+    chain.since ||= now;
     this.ready.delete(chain);
     this.suspects.delete(chain);
     this.#delayed.delete(chain);
@@ -188,6 +201,7 @@ export class Window {
     if (entries[0] === entry) entries.shift();
     else entries.splice(entries.indexOf(entry), 1);
     chain.movedAt = now;
+    chain.finished++;
     this.#remove(entry);
     this.release(entry);
     if (entries.length > 0 || key === "") return;
@@ -207,7 +221,7 @@ export class Window {
     }
   }
 
-  /** Makes room in a full window, by dropping the messages that wait behind blocked ones. */
+  /** Makes room in a full window, by dropping the messages that wait behind blocked or slow ones. */
   park(): void {
     const now = this.#context.now();
     if (
@@ -218,7 +232,8 @@ export class Window {
     this.#parkedAt = now;
     for (const chain of this.#chains.values()) {
       const { key, entries, leased } = chain;
-      if (entries.length < 2 || !this.#isBlocked(chain, now)) continue;
+      if (entries.length < 2) continue;
+      if (!this.#isBlocked(chain, now) && !isSlow(chain, now)) continue;
       const before = this.parked.get(key);
       if (!before && this.parked.size >= this.#maxCount) continue;
       const { kept = [], dropped = [] } = Object.groupBy(
@@ -330,6 +345,14 @@ export class Window {
       entry.read = Infinity;
     }
   }
+}
+
+/** Returns true if a chain would take long at its recent pace, which it then measures anew. */
+function isSlow(chain: Chain, now: number): boolean {
+  const { entries, finished, since } = chain;
+  if (finished === 0 || now - since < STUCK) return false;
+  [chain.finished, chain.since] = [0, now];
+  return entries.length * (now - since) > SLOW * finished;
 }
 
 /** Returns a record that shares no bytes with its batch. */

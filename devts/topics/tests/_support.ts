@@ -86,3 +86,12 @@ export async function assertRefuses(
   const error = await assertRejects(() => call, TopicError);
   assertEquals(error.reason, reason, error.message);
 }
+
+export function repeated(key: string, count: number): string[] {
+  return range(0, count).map(() => key);
+}
+
+/** A handler that hangs. */
+export function never(): Promise<never> {
+  return new Promise(() => {});
+}

@@ -10,6 +10,9 @@ import { pause } from "@devts/routing/clock";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import { Disk } from "../../../node/objects/tests/_small.ts";
 import { Log } from "../../../node/tests/_support.ts";
+import { MemoryFile } from "../../backup/_memory_file.ts";
+import { backupWith } from "../../backup/backup.ts";
+import { restoreWith } from "../../backup/restore.ts";
 import type {
   ConsumeOptions,
   ConsumerStats,
@@ -167,6 +170,15 @@ export class World {
     server.isHit = true;
     const others = this.ids.filter((id) => id !== server.id);
     this.network.partition([server.id], others, how);
+  }
+
+  /** Makes a backup. Resolves to a function that restores it over the present data. */
+  async backUp(): Promise<() => Promise<unknown>> {
+    const file = new MemoryFile();
+    const { node } = this.at("A");
+    await this.settle(backupWith(file, node, "file", {}));
+    return () =>
+      this.settle(restoreWith(file, node, "file", { overwrite: true }));
   }
 
   /** Publishes messages with some keys in one commit. `publisher` names a caller that awaits no order of others. */

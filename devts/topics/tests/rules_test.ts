@@ -5,9 +5,6 @@ import {
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
-import { backupWith } from "../../backup/backup.ts";
-import { MemoryFile } from "../../backup/_memory_file.ts";
-import { restoreWith } from "../../backup/restore.ts";
 import { readTasks, type Report } from "../messages.ts";
 import { topic } from "../mod.ts";
 import { headClass } from "../owner/head.ts";
@@ -17,7 +14,7 @@ import {
   partOf,
   runLog,
 } from "./_log_simulation.ts";
-import { assertRefuses, range } from "./_support.ts";
+import { assertRefuses, never, range, repeated } from "./_support.ts";
 import { runWindow } from "./_window_simulation.ts";
 import { type Create, type Server, World } from "./_world.ts";
 
@@ -27,10 +24,6 @@ interface Parts extends HeadParts {
 }
 
 type Check = (parts: Parts) => Promise<void>;
-
-const never = (): Promise<never> => new Promise(() => {});
-const repeated = (key: string, count: number): string[] =>
-  range(0, count).map(() => key);
 
 /** Runs seeds of the log. A fault must show in one of them. */
 const crashingLog: Check = async (parts) => {
@@ -95,14 +88,6 @@ async function loseReply(
   await clock.pass(200);
   world.crash(owner);
   await clock.pass(10_000);
-}
-
-async function backedUp(world: World): Promise<() => Promise<unknown>> {
-  const file = new MemoryFile();
-  const { node } = world.at("A");
-  await world.settle(backupWith(file, node, "file", {}));
-  return () =>
-    world.settle(restoreWith(file, node, "file", { overwrite: true }));
 }
 
 const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
@@ -225,7 +210,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
           events.publish(["", ""]).then(() => events.cursorAt("end")),
         );
       const kept = await publish();
-      const restore = await backedUp(world);
+      const restore = await world.backUp();
       const replaced = await publish();
       await restore();
       await publish();
@@ -461,7 +446,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       world.consume(w, () => w.sleep(1_000));
       await world.settle(world.publish(w, ["ada"]));
       await world.clock.passUntil(() => world.attempts.length > 0);
-      const restore = await backedUp(world);
+      const restore = await world.backUp();
       await world.until(({ lag }) => lag === 0);
       world.cut(w);
       world.consume(world.at("x"));
@@ -471,25 +456,6 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     { file: "backup.ts", code: "{ ...row, workers: [] }", fault: "row" },
   ],
 };
-
-Deno.test("few segments stay in memory, and a head that has been evicted is loaded once", async () => {
-  const world = await World.start(topic, {
-    ids: "Aw",
-    options: () => ({ idle: 2_000 }),
-  });
-  const { owner, clock } = world;
-  const count = (): number => owner.events.counters.objects;
-  for (const _ of range(0, 40)) {
-    await world.settle(world.publish(owner, ["ada"], { length: 60_000 }));
-    assert(count() < 6, `${count()} keys are in memory`);
-  }
-  await clock.passUntil(() => count() === 0, 120_000);
-  const { loaded } = owner.events.counters;
-  let most = 0;
-  world.consume(world.at("w"), () => void (most = Math.max(most, count())));
-  await clock.passUntil(() => world.attempts.length === 40);
-  assertEquals([most < 6, owner.events.counters.loaded - loaded], [true, 41]);
-});
 
 const REAL: Parts = { topic, headClass, segmentsOf };
 

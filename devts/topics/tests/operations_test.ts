@@ -1,0 +1,103 @@
+/** Topics in virtual time, through deploys, shutdowns and backlogs. */
+import { assert, assertEquals } from "@std/assert";
+import { topic } from "../mod.ts";
+import { never, range, repeated } from "./_support.ts";
+import { World } from "./_world.ts";
+
+Deno.test("few segments stay in memory, and a head that has been evicted is loaded once", async () => {
+  const world = await World.start(topic, {
+    ids: "Aw",
+    options: () => ({ idle: 2_000 }),
+  });
+  const { owner, clock } = world;
+  const count = (): number => owner.events.counters.objects;
+  for (const _ of range(0, 40)) {
+    await world.settle(world.publish(owner, ["ada"], { length: 60_000 }));
+    assert(count() < 6, `${count()} keys are in memory`);
+  }
+  await clock.passUntil(() => count() === 0, 120_000);
+  const { loaded } = owner.events.counters;
+  let most = 0;
+  world.consume(world.at("w"), () => void (most = Math.max(most, count())));
+  await clock.passUntil(() => world.attempts.length === 40);
+  assertEquals([most < 6, owner.events.counters.loaded - loaded], [true, 41]);
+});
+
+Deno.test("a long backlog of one slow key delays no other", async () => {
+  const world = await World.start(topic, { ids: "Aw" });
+  const w = world.at("w");
+  for (const _ of range(0, 8)) {
+    await world.settle(world.publish(w, repeated("import", 1_000)));
+  }
+  await world.settle(world.publish(w, ["ada"]));
+  let isSlow = true;
+  world.consume(w, () => isSlow && w.sleep(100));
+  const isServed = (): boolean =>
+    world.attempts.some(({ key }) => key === "ada");
+  await world.clock.passUntil(isServed, 5_000);
+  await world.clock.pass(10_000);
+  assert(world.attempts.length > 80, `${world.attempts.length} have begun`);
+  isSlow = false;
+  await world.check();
+});
+
+Deno.test("a rolling deploy repeats no message, and loses no worker", async () => {
+  let isLoaded = true;
+  const world = await World.start(topic, {
+    ids: "ABCw",
+    onStart(server, world) {
+      if (server.id !== "w") world.consume(server, () => server.sleep(20));
+    },
+  });
+  const w = world.at("w");
+  const load = (async () => {
+    while (isLoaded) {
+      await world.publish(w, [..."abc"]).then(() => w.sleep(100));
+    }
+  })();
+  for (const id of "ABC") {
+    const { node, machine, events } = world.at(id);
+    assert(await world.settle(node.drain()));
+    assertEquals(events.counters.lostWorkers, 0);
+    machine.crash();
+    machine.restart();
+    await world.clock.pass(3_000);
+  }
+  isLoaded = false;
+  await world.settle(load);
+  await world.check();
+});
+
+Deno.test("a node that closes hands a hanging message to another worker at once", async () => {
+  const world = await World.start(topic, { ids: "Awx" });
+  const w = world.at("w");
+  world.consume(w, never);
+  await world.settle(world.publish(w, ["ada"]));
+  await world.clock.passUntil(() => world.attempts.length > 0);
+  world.consume(world.at("x"));
+  await world.settle(w.node.close());
+  await world.until(({ lag }) => lag === 0, 500);
+  assertEquals(world.owner.events.counters.lostWorkers, 0);
+});
+
+Deno.test("three replicas restore a topic over later messages, and keep it through a failover", async () => {
+  const world = await World.start(topic, { ids: "ABCw" });
+  const w = world.at("w");
+  const fill = async (): Promise<void> => {
+    for (const _ of range(0, 20)) {
+      await world.settle(world.publish(w, ["ada"], { length: 20_000 }));
+    }
+  };
+  await fill();
+  const restore = await world.backUp();
+  for (const _ of range(0, 5)) {
+    await world.settle(w.events.publish(["undone", "x".repeat(50_000)]));
+  }
+  await restore();
+  await fill();
+  world.crash(world.owner);
+  await world.clock.pass(5_000);
+  world.consume(w);
+  await world.check();
+  assertEquals(world.attempts.length, 40);
+});
