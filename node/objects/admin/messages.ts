@@ -24,7 +24,7 @@ import { type KeyPiece, readPiece, writePiece } from "./pieces.ts";
 const WITH_PIECE = 2;
 
 /** Maximum length of a chunk, and room in its message for the rest, in bytes. */
-export const CHUNK = { max: 262_144, overhead: 2_048 } as const;
+export const CHUNK = { max: 262_144, overhead: 8_192 } as const;
 
 /** The requests. A reply of `null` means that the server cannot do it now. */
 export interface AdminEvents {
