@@ -233,6 +233,13 @@ Deno.test({
         ]
       ) assertStringIncludes(metrics, `devts_workflow_${line}\n`);
     }
+    await shop.sql(`select devts.add_job('shop', 'orders', '"late"')`);
+    await shop.sql("update devts.outbox set added = added - interval '1 hour'");
+    await eventually(async () =>
+      /"queues":\[\].*"outbox":"the outbox has held 1 start of /.test(
+        await read(web, "cluster"),
+      )
+    );
     await web.node.drain();
     assertStringIncludes(
       await read(other, "cluster"),
