@@ -115,6 +115,7 @@ export class Execution {
   #lastSettled = 0;
   #hasProgressed = false;
   #hasStarted = false;
+  #prepared: Promise<void> | null = null;
   #isInTurn = false;
   #isStopped = false;
   #outcome: Outcome | null = null;
@@ -138,12 +139,18 @@ export class Execution {
     return this.#outcome?.state === "failed";
   }
 
+  /** Lets the function ask for its first steps ahead of `advance`. None begins yet. */
+  prepare(): void {
+    this.#prepared = this.#takeTurns().then(() => void (this.#prepared = null));
+  }
+
   /**
    * Runs until no step does. Resolves to the outcome, to the time at which there is work again, or to `null`
    * after `stop`.
    */
   async advance(): Promise<Outcome | number | null> {
     const { scope } = this.#context;
+    if (this.#prepared) await this.#prepared;
     for (;;) {
       while (this.#hasTurn && !this.#isStopped) await this.#takeTurns();
       if (this.#isStopped) return null;

@@ -82,8 +82,6 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   #execution: Execution | null = null;
   /** Number of runs that this object has begun. */
   #begun = 0;
-  /** `true` from a call of `start` until the run executes. */
-  #isNew = false;
   /** `true` if something has happened since `advance` was called. */
   #isWoken = false;
 
@@ -117,7 +115,10 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   start(input: Uint8Array, origin: Origin): void {
     if (this.#head) return;
     this.#begin(input, origin);
-    this.#isNew = true;
+    // So its first steps share the commit of the start. A test clock would replay it anyway.
+    if (isUnderTestClock()) return;
+    this.#execution = this.#newExecution(origin);
+    this.#execution.prepare();
   }
 
   /**
@@ -266,9 +267,8 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     if (isUnderTestClock() && !this.#execution?.hasFailed) {
       this.#stop("the run is replayed");
     }
-    const isCold = !this.#execution && !this.#isNew;
+    const isCold = !this.#execution;
     const execution = this.#execution ??= this.#newExecution(head);
-    this.#isNew = false;
     // The count of losses is committed before code runs that has not run here.
     if (isCold && !await this.#store.committed()) {
       this.#stop("the run has moved to another server");

@@ -131,6 +131,18 @@ Deno.test({
     assert(shop.seen.every((one) => /^(one|wait) on worker$/.test(one)));
   });
 
+  await test.step("a run takes one commit for each step, and one for its end", async () => {
+    await using shop = new Shop(database);
+    const { orders } = await shop.serve("worker");
+    await orders.result(await orders.start("warm-up"));
+    let writes = 0;
+    shop.before = (_, operation, args) =>
+      operation === "write" && args.includes('run/r"') && writes++;
+    await orders.start("one", { id: "r" });
+    await orders.result("r");
+    assertEquals(writes, 2);
+  });
+
   await test.step("many starts of one transaction run once each, also from SQL", async () => {
     await using shop = new Shop(database);
     const [{ orders }] = [await shop.serve("a"), await shop.serve("b")];

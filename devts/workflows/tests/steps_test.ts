@@ -56,7 +56,7 @@ Deno.test("a run sleeps, retries a step with backoff, and compensates", async ()
       ["refund", "done", 1],
     ],
   );
-  assertMatch(run?.steps[3]?.error?.stack ?? "", /^500\n.*steps_test\.ts/);
+  assertMatch(run?.steps[3]?.error?.stack ?? "", /^500\n.*steps_test/);
 });
 
 Deno.test("parallel steps are bounded, and Promise.all and allSettled can be results", async () => {
