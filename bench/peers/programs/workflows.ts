@@ -134,7 +134,8 @@ async function dbos(): Promise<System> {
     logLevel: "error",
   });
   await DBOS.launch();
-  return { short, wide };
+  // DBOS refuses calls that have a `this`.
+  return { short: () => short(), wide: (steps) => wide(steps) };
 }
 
 /** Calls a function `count` times, in `width` loops. */

@@ -310,12 +310,12 @@ Deno.test("runs above the limit of a server wait for their turn", async () => {
   await using lab = new Lab();
   const gate = Promise.withResolvers<void>();
   const flow = await lab.deploy(
-    (step) => step.do("work", () => gate.promise),
+    (step) => step.do("work", () => (lab.seen.push("work"), gate.promise)),
     {},
     { maxExecuting: 2 },
   );
   const ids = await Promise.all([1, 2, 3, 4].map(() => flow.start()));
-  await eventually(() => flow.counters.executingRuns === 2);
+  await eventually(() => lab.seen.length === 2);
   const runs = await Promise.all(ids.map((id) => flow.get(id)));
   assertEquals(runs.filter((run) => run?.steps.length === 0).length, 2);
   gate.resolve();
