@@ -41,6 +41,8 @@ export class Key {
   wake: Wake | null = null;
   /** Its row in the stored indexes. */
   stored: KeyRow | null = null;
+  /** `true` from a change to the end of that step. */
+  isChanged = false;
 
   constructor(name: string) {
     this.name = name;

@@ -51,9 +51,12 @@ export class Keys {
   readonly unread = new Set<Key>();
   /** Those of them that admit a job. No other job may start, as theirs may come first. */
   readonly #stalled = new Set<Key>();
+  /** Keys that `review` must look at. Only those with lanes, a rate or a wake can need that. */
   readonly #unreviewed = new Set<Key>();
-  /** Keys whose rows may be out of date. */
-  readonly #changed = new Set<Key>();
+  /** Keys whose rows may be out of date, or that may hold nothing any more. */
+  #changed: Key[] = [];
+  /** The key that `get` has returned last. Each change of a job asks for its key several times. */
+  #last: Key | null = null;
   readonly #store: KeyStore;
   readonly #owner: KeysOwner;
   readonly #context: KeysContext;
@@ -66,16 +69,20 @@ export class Keys {
 
   /** Returns a key. In a long queue, its rows must be known. */
   get(name: string): Key {
-    const known = this.all.get(name);
-    if (known) return known;
+    if (this.#last?.name === name) return this.#last;
+    return this.#last = this.all.get(name) ?? this.#add(name);
+  }
+
+  #add(name: string): Key {
     const key = new Key(name);
     this.all.set(name, key);
-    this.touch(key);
     const row = this.#owner.readKey(name);
-    if (!row) return key;
-    key.restore(row);
-    if (key.wake) this.wakes.admit(key.wake);
-    this.restoreRate(name);
+    if (row) {
+      key.restore(row);
+      if (key.wake) this.wakes.admit(key.wake);
+      this.restoreRate(name);
+    }
+    this.touch(key);
     return key;
   }
 
@@ -86,11 +93,15 @@ export class Keys {
     const key = this.get(name);
     key.starts = this.#newWindow(key, row);
     if (!key.starts) this.#store.delete(KEY_RATE + name);
+    this.touch(key);
   }
 
   /** Notes a change of a key, which the next `review` acts on. */
   touch(key: Key): void {
-    this.#unreviewed.add(key);
+    if (key.lanes || key.starts || key.wake) this.#unreviewed.add(key);
+    if (key.isChanged) return;
+    key.isChanged = true;
+    this.#changed.push(key);
   }
 
   /** Counts an open job that comes into memory, with `change` 1, or leaves it, with -1. */
@@ -153,9 +164,9 @@ export class Keys {
   block(entry: Entry): void {
     const key = this.get(entry.key);
     if (key.isBeforeFront(entry)) key.front = null;
-    this.leaveReady(entry);
     entry.place = "blocked";
     key.lane(entry.isRetry).add(entry);
+    this.leaveReady(entry);
   }
 
   /** Notes that a job is no longer among the ready ones of the queue. */
@@ -169,8 +180,8 @@ export class Keys {
   advance(now: number): void {
     const { wakes } = this;
     for (let wake = wakes.first; wake && wake.at <= now; wake = wakes.first) {
-      this.#setWake(wake.key, Infinity);
       this.touch(wake.key);
+      this.#setWake(wake.key, Infinity);
     }
   }
 
@@ -188,10 +199,7 @@ export class Keys {
   review(): boolean {
     if (this.#unreviewed.size > 0) {
       const now = this.#context.wallClock();
-      for (const key of this.#unreviewed) {
-        this.#review(key, now);
-        this.#changed.add(key);
-      }
+      for (const key of this.#unreviewed) this.#review(key, now);
       this.#unreviewed.clear();
     }
     return this.#stalled.size === 0;
@@ -233,14 +241,15 @@ export class Keys {
   /** Ends a step: passes each changed key to `save`, and drops those that hold nothing. */
   flush(save: ((key: Key) => void) | null): void {
     this.review();
-    if (this.#changed.size === 0) return;
-    for (const key of this.#changed) {
+    const changed = this.#changed;
+    if (changed.length > 0) this.#changed = [];
+    for (const key of changed) {
+      key.isChanged = false;
       save?.(key);
       if (key.cached + key.running === 0 && !key.hasState) {
-        this.all.delete(key.name);
+        this.#delete(key);
       }
     }
-    this.#changed.clear();
   }
 
   /** Drops a key from memory. It has no job there, and its rows are up to date. */
@@ -248,7 +257,12 @@ export class Keys {
     const { wake } = key;
     key.wake = key.starts = null;
     if (wake) this.wakes.evict(wake);
+    this.#delete(key);
+  }
+
+  #delete(key: Key): void {
     this.all.delete(key.name);
+    this.#last = null;
   }
 
   #isReserved({ retries }: Key): boolean {
