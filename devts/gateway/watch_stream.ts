@@ -345,7 +345,9 @@ export class WatchStream implements OpenStream {
   #giveUp(): void {
     for (const watch of this.#watches) {
       if (watch.hasBegun) continue;
-      const what = watch.follower
+      const what = watch.follower instanceof TopicFollower
+        ? "The topic has not answered"
+        : watch.follower
         ? "The state has not arrived"
         : "Your rights could not be checked";
       this.#end(watch, new Refusal(503, `${what} in time: connect again`));

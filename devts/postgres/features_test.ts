@@ -158,6 +158,13 @@ Deno.test("postgres()", async (test) => {
       ),
       [],
     );
+    await server.node.drain();
+    await eventually(() => script.node.members.size === 0);
+    await assertRejects(
+      () => script.rooms.get("lobby", { timeout: 100 }).lines(),
+      Error,
+      "no running server can own the key",
+    );
   });
 
   await test.step("jobs from SQL run once, also if they were added while no server ran", async () => {

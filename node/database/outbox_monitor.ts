@@ -129,7 +129,10 @@ export class OutboxMonitor {
   #warn(backlogs: readonly Backlog[], now: number): void {
     const warned = new Map<string, number>();
     for (const backlog of backlogs) {
-      const problem = describeBacklog(backlog, this.#scope.cluster);
+      const problem = describeBacklog(backlog, this.#scope.cluster, [
+        "item",
+        "queue, topic or workflow",
+      ]);
       if (problem === null) continue;
       const key = JSON.stringify([backlog.cluster, backlog.name]);
       const last = this.#warned.get(key) ?? -Infinity;

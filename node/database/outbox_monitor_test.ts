@@ -42,7 +42,7 @@ Deno.test("a server without queues warns of jobs that stay in the outbox, every 
   assertEquals(log.of("warn").length, 3);
   assertMatch(
     log.of("warn").join("\n"),
-    /500 jobs of "down" for up to 60 s: start a server.*\n.*1 job of "mails".*cluster "shpo".*\n.*2 jobs of "strict" that the queue has refused/,
+    /500 items of "down" for up to 60 s: start a server.*\n.*1 item of "mails".*cluster "shpo".*\n.*2 items of "strict" that the queue.* has refused/,
   );
   await pass(clock, 600_000);
   assertEquals(log.of("warn").length, 6);

@@ -124,6 +124,7 @@ export class HeadWorld {
       segments: this.#parts.segmentsOf({ clock, access }, signal),
       committed,
       confirmed: committed,
+      isLeaving: false,
     };
     const head = createObject(Class, context);
     const fire = async (): Promise<void> => {

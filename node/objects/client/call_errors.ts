@@ -59,6 +59,8 @@ interface Situation {
   /** The cause, if the database is the cause or shows it. */
   readonly known: string | null;
   readonly hasTable: boolean;
+  /** `true` if the keys are in a database, and no server that stores them is a member. */
+  readonly lacksServer: boolean;
   readonly freeze: Freeze | undefined;
   /** The partition of the key, if this node knows a table. */
   readonly entry: PartitionEntry | undefined;
@@ -117,9 +119,12 @@ function whyNoTable(
 /** Says why no owner of the key has answered. */
 function whyNoAnswer(
   { node, isMissing, isKeyed }: WaitingCall,
-  { entry, others, lack, absent, freeze }: Situation,
+  { entry, others, lack, absent, freeze, lacksServer }: Situation,
 ): string {
   if (freeze) return describeFreeze(freeze);
+  if (lacksServer) {
+    return "no running server can own the key; start one that has this feature, without `callOnly`";
+  }
   const start = absent.length > 0 ? `; start ${listed(absent)}` : "";
   const hint = `and have not lost their disks${start}`;
   if (others !== "") return withoutObjects(others);

@@ -644,6 +644,10 @@ export class Calls implements CallTarget {
       others,
       voters,
       hasTable: table.current !== null,
+      lacksServer: Boolean(this.#context.database) &&
+        (table.current?.hosts ?? []).map(nodeOf).every((id) =>
+          id !== scope.id && !scope.members.has(id)
+        ),
       freeze: table.current?.freeze,
       lack: this.#lackOf(call),
       absent: voters.filter((id) => isAway(scope, id)),
