@@ -25,6 +25,8 @@ import {
 } from "./setups.ts";
 
 const BULK = 60_000;
+/** Number of failovers in a measurement. Each publishes a message. */
+const FAILOVERS = 5;
 /** The commands of a turn, by the title of their column. Those without a title prepare the next ones. */
 const WORKS: readonly (readonly [title: string, verb: string, args: Named])[] =
   [
@@ -106,7 +108,7 @@ async function ownerOf({ servers }: Cluster): Promise<number> {
 /** Resolves to the median time from `kill -9` of the owner to the next commit, in ms. A single server restarts. */
 async function failover(cluster: Cluster): Promise<number> {
   const times: number[] = [];
-  while (times.length < 5) {
+  while (times.length < FAILOVERS) {
     const at = await ownerOf(cluster);
     const start = now();
     await cluster.servers[at]?.kill();
@@ -148,16 +150,16 @@ async function grow(place: Place, total: number): Promise<void> {
     await client.ask("batches", { count, callers: 2, size: 500 });
     await report(`${published += count} messages`);
   }
+  const full = await failover(cluster);
+  await report(
+    `a new owner, in ${full.toFixed(0)} ms; empty: ${empty.toFixed(0)} ms`,
+  );
   for (const verb of ["replay", "consume"]) {
-    await client.ask(verb, { count: total });
+    await client.ask(verb, { count: total + FAILOVERS });
     await report(`after ${verb}`);
   }
   await client.ask("backup", { path: `${await newFolder(stack)}/backup` });
   await report("after a backup");
-  const full = await failover(cluster);
-  console.log(
-    `\nfailover: ${empty.toFixed(0)} ms empty, ${full.toFixed(0)} ms full\n`,
-  );
 }
 
 if (scenario !== "cpu" && scenario !== "large") {
