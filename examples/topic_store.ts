@@ -50,7 +50,7 @@ class Snapshot extends KeyedObject {
   }
 }
 
-/** Adds the store to a node. Every `interval` writes, it saves a snapshot, which lets the topic drop old messages. */
+/** Adds the store to a node. Every `interval` writes, it saves a snapshot, from which a new server starts. */
 export function keyValues(
   scope: Scope,
   options: ObjectsOptions = {},
@@ -75,6 +75,7 @@ export function keyValues(
         }
       }
     } catch (error) {
+      // Above `maxBytes`, the topic deletes its oldest messages.
       if (needsSnapshot || !is(error, "trimmed")) throw error;
       await catchUp(true);
     }
