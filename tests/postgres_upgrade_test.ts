@@ -1,7 +1,14 @@
 /** Servers of 0.4.0 and of this version on one PostgreSQL. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { jobs } from "@devts/devts/jobs";
+import { KeyedObject, objects } from "@devts/devts/objects";
+import { postgres } from "@devts/devts/storage/postgres";
+import { topic } from "@devts/devts/topics";
+import { workflow } from "@devts/devts/workflows";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
+import { eventually, Log } from "../node/tests/_support.ts";
 import { commandOf, Fleet } from "./harness/postgres_fleet.ts";
 import { checkoutOf } from "./harness/released.ts";
 
@@ -119,5 +126,58 @@ Deno.test({
     );
     const rotated = await fleet.start({ secret: `${next},${secret}` });
     assertEquals(await rotated.ask("lines", "hall"), ["first"]);
+  },
+});
+
+Deno.test({
+  name:
+    "topics and workflows work beside a server of 0.4.0, and what objects publish to its queue waits for the upgrade",
+  ignore,
+  async fn() {
+    await using database = await Postgres.start();
+    const { url } = database;
+    await using fleet = new Fleet(url);
+    const secret = encodeSecret(createSecret());
+    const old = await fleet.start({ ...OLD, secret });
+    await old.ask("add", "first");
+    const logger = new Log();
+    await using node = createNode({
+      cluster: "shop",
+      secret,
+      storage: postgres(url),
+      logger,
+    });
+    const mails = node.use("mails", jobs<string, string>({ lease: 5_000 }));
+    const orders = node.use("orders", topic<string>());
+    const flows = node.use(
+      "flows",
+      workflow((step, name: string) => step.do("greet", () => `hello ${name}`)),
+    );
+    class Concert extends KeyedObject {
+      buy(): void {
+        this.publish(mails, "seat", { id: "seat" });
+        this.publish(orders, "from an object");
+      }
+    }
+    const concerts = node.use("concerts", objects(Concert));
+    await node.start({ listen: "tcp://127.0.0.1:0" });
+    const handled: string[] = [];
+    orders.consume("billing", (text) => void handled.push(text));
+    await concerts.get("opera").buy();
+    await sql(
+      url,
+      `select devts.publish('shop', 'orders', '"from SQL"'), devts.add_job('shop', 'flows', '"ada"', 'ada')`,
+    );
+    assertEquals(await flows.result("ada"), "hello ada");
+    await eventually(() => handled.length === 2);
+    assertEquals(handled.sort(), ["from SQL", "from an object"]);
+    await eventually(() =>
+      logger.of("warn").some((line) =>
+        line.includes("0.4.0 or older owns the queue")
+      )
+    );
+    await fleet.signal(old, "SIGTERM");
+    mails.work((text) => `sent ${text}`);
+    await eventually(async () => (await mails.get("seat"))?.state === "done");
   },
 });
