@@ -16,6 +16,10 @@ export class Servers implements AsyncDisposable {
   readonly #folder = Deno.makeTempDirSync({ prefix: "devts_servers_" });
   readonly #ports = freePorts();
   readonly #processes = new Map<number, Process>();
+  /** The servers that a test has ended. */
+  readonly #ended = new WeakSet<Process>();
+  /** The last output of those that have exited by themselves. */
+  readonly #crashes: string[] = [];
   #next = 0;
 
   /** Starts them, with further environment variables. */
@@ -33,13 +37,22 @@ export class Servers implements AsyncDisposable {
       env: this.#env,
     });
     this.#processes.set(id, process);
+    process.status.then(({ code, signal }) => {
+      if (this.#ended.has(process)) return;
+      const output = process.lines.slice(-30).join("\n");
+      this.#crashes.push(
+        `Server ${id} has exited with ${signal ?? code}:\n${output}`,
+      );
+    });
   }
 
   /** Sends a signal to a server. With one that ends it, resolves to its exit code. */
   async signal(id: number, signal: Deno.Signal): Promise<number | undefined> {
     const process = this.#processes.get(id);
     process?.kill(signal);
-    if (!/STOP|CONT/.test(signal)) return (await process?.status)?.code;
+    if (!process || /STOP|CONT/.test(signal)) return;
+    this.#ended.add(process);
+    return (await process.status).code;
   }
 
   /** Address of a path at a server. */
@@ -135,11 +148,14 @@ export class Servers implements AsyncDisposable {
     await this.#processes.get(id)?.line(pattern);
   }
 
+  /** Ends the servers. Rejects if one has exited by itself. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const process of this.#processes.values()) {
+      this.#ended.add(process);
       await process[Symbol.asyncDispose]();
     }
     await Deno.remove(this.#folder, { recursive: true });
+    if (this.#crashes.length > 0) throw new Error(this.#crashes.join("\n"));
   }
 }
 

@@ -167,10 +167,13 @@ const limit = limiter({
   keyGenerator: ({ body }) => String(body?.user),
 });
 app.post("/login", limit, (request, response, next) => {
+  // A request that was aborted has no body. An error in the callback below would end the process.
+  const user: unknown = request.body?.user;
+  if (typeof user !== "string") return void response.sendStatus(400);
   // First check a password.
   request.session.regenerate((error) => {
     if (error) return next(error);
-    request.session.user = String(request.body.user);
+    request.session.user = user;
     response.sendStatus(204);
   });
 });

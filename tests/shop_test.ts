@@ -130,6 +130,8 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
     const status = async (path: string, headers = {}): Promise<number> =>
       (await servers.fetch(path, { headers })).status;
     assertEquals(await status("/devts/ready"), 200);
+    const empty = await fetch(servers.url(1, "/login"), { method: "POST" });
+    assertEquals([empty.status, await empty.text()], [400, "Bad Request"]);
     assertEquals(await status("/devts/"), 401);
     const authorization = `Bearer ${PASSWORD}`;
     assertEquals(await status("/devts/", { authorization }), 200);
