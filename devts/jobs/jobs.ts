@@ -103,7 +103,12 @@ const FIRST_JOB = 5_000;
 export function jobs<T, R = void>(
   options: JobsOptions = {},
 ): Behaviour<Jobs<T, R>> {
-  return jobsWith(options, SIZES);
+  // Caught here: after a tail call, Bun has forgotten where this function was called.
+  try {
+    return jobsWith(options, SIZES);
+  } catch (error) {
+    throw optionsError(error, jobs, options, OPTIONS);
+  }
 }
 
 /** Does the same with other sizes, for simulations. */
@@ -111,13 +116,8 @@ export function jobsWith<T, R>(
   options: JobsOptions,
   sizes: Sizes,
 ): Behaviour<Jobs<T, R>> {
-  let rules: QueueRules;
-  try {
-    rules = rulesOf(options);
-    checkObjectsOptions(options, "jobs");
-  } catch (error) {
-    throw optionsError(error, jobs, options, OPTIONS);
-  }
+  const rules = rulesOf(options);
+  checkObjectsOptions(options, "jobs");
   return (scope: Scope<JobEvents>) => {
     requireBytes(scope, "jobs()");
     warnOfOptions(scope, options, OPTIONS);
