@@ -70,7 +70,8 @@ print("job:", job["state"], job["result"])
 events = follow("/objects/rooms/guido/events")
 print(*next(events))
 request("/objects/rooms/guido/say", ["Where is my tea?"])
-print(*next(events))
+# If the room has moved to another server meanwhile, its state arrives again.
+print(*next(news for news in events if news[1]))
 
 review = {"user": "guido", "text": "Fine tea"}
 position = request("/topics/reviews", {"data": review, "key": "tea"})["position"]

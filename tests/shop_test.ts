@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { Servers } from "../examples/_servers.ts";
 
@@ -119,10 +119,10 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
         ],
         env: { no_proxy: "127.0.0.1" },
       }).output();
-      assertEquals(
+      assertMatch(
         new TextDecoder().decode(stdout),
-        "job: done sent to guido\nstart []\nevent guido: Where is my tea?\nreview of tea: Fine tea\n",
-        new TextDecoder().decode(stderr),
+        /^job: done sent to guido\nstart \[\]\n(?:event guido: Where is my tea\?|start \['guido: Where is my tea\?'\])\nreview of tea: Fine tea\n$/,
+        new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr),
       );
     },
   });
