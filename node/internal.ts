@@ -64,3 +64,4 @@ export {
 export { Reader, Writer } from "./wire/bytes.ts";
 export { parsed } from "./contracts/schema.ts";
 export { LeaseClock } from "./common/lease_clock.ts";
+export { nextTurn } from "./common/turns.ts";

@@ -1,5 +1,5 @@
 /** Takes jobs from a queue, processes them, and reports their outcomes. */
-import { followInTests, reasonOf } from "@devts/node/internal";
+import { followInTests, nextTurn, reasonOf } from "@devts/node/internal";
 import { type Remote, TimeoutError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { Attempt, type AttemptContext } from "./attempt.ts";
@@ -202,7 +202,7 @@ export class Worker implements Work {
         if (this.#isWoken || this.#outcomes.length > 0) await this.#exchange();
         this.#warnAt = null;
         // The jobs that have just started are about to finish, and share the next call.
-        if (this.#isBatching) await this.#nextTurn();
+        if (this.#isBatching) await nextTurn(this.#context.scope.clock);
       }
       this.#share.stop();
       if (this.#isClosing && this.#running.size === 0) await this.#finish();
@@ -217,10 +217,6 @@ export class Worker implements Work {
 
   get #isBatching(): boolean {
     return this.#duration <= SHORT && this.#running.size + this.#next.size > 0;
-  }
-
-  #nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.#context.scope.clock.soon(resolve));
   }
 
   #callFailed(error: unknown): void {
@@ -367,7 +363,7 @@ export class Worker implements Work {
 
   async #syncSoon(): Promise<void> {
     this.#isPlanned = true;
-    await this.#nextTurn();
+    await nextTurn(this.#context.scope.clock);
     this.#isPlanned = false;
     this.#sync();
   }

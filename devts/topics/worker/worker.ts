@@ -3,6 +3,7 @@ import type { Scope } from "@devts/node";
 import {
   followInTests,
   LeaseClock,
+  nextTurn,
   outsideRequest,
   reasonOf,
 } from "@devts/node/internal";
@@ -170,7 +171,7 @@ export class Worker implements ConsumerWorker {
     try {
       while (this.#isDue && !this.#hasLeft) {
         // Handlers that end in this turn of the event loop share the call, and other work gets its turn.
-        await new Promise<void>((resolve) => clock.soon(resolve));
+        await nextTurn(clock);
         if (!this.#hasLeft) await this.#exchange();
         this.#warnAt = null;
       }

@@ -4,6 +4,7 @@ import {
   type DatabaseConnection,
   MAX_TRACE,
   type NewOutboxRow,
+  nextTurn,
   type OutboxRow,
   type OutboxStep,
 } from "@devts/node/internal";
@@ -99,7 +100,7 @@ export class Starts implements StartRows {
 
   async #readAll(): Promise<void> {
     this.#isReading = true;
-    await new Promise<void>((resolve) => this.#scope.clock.soon(resolve));
+    await nextTurn(this.#scope.clock);
     while (this.#reads.length > 0) {
       const reads = this.#reads.sort((a, b) => a.n - b.n);
       this.#reads = [];

@@ -3,6 +3,7 @@ import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { Fifo } from "../../common/fifo.ts";
+import { nextTurn } from "../../common/turns.ts";
 import type { Delivery, DeliveryResult } from "./inbox.ts";
 
 /** Maximum number of entries in a delivery. */
@@ -111,7 +112,7 @@ export class Sender {
     if (this.#isRunning) return;
     this.#isRunning = true;
     // Objects whose changes shared a commit share a delivery.
-    await new Promise<void>((resolve) => this.#scope.clock.soon(resolve));
+    await nextTurn(this.#scope.clock);
     do {
       const batch = this.#nextBatch();
       try {
