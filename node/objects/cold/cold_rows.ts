@@ -183,6 +183,20 @@ export class ColdRows {
     return this.#rows.byRange(range, use);
   }
 
+  /** Does the same for each page of a range, and yields the results. A page is read only when it is asked for. */
+  async *pages<T>(
+    range: ColdRange,
+    use: (page: ColdPage) => T,
+  ): AsyncGenerator<T, void> {
+    let { after = null } = range;
+    do {
+      yield await this.select({ ...range, after }, (page) => {
+        after = page.next;
+        return use(page);
+      });
+    } while (after !== null);
+  }
+
   // For the owner
 
   /** Makes the key whole, as no cold row is missing in memory any more. */
@@ -289,17 +303,14 @@ export class ColdRows {
   }
 
   async #loadAll(prefix: string): Promise<void> {
-    let after: string | null = null;
-    do {
-      const range: ColdRange = { prefix, after, limit: MAX_SELECTED };
-      after = await this.select(range, ({ rows, next }) => {
+    await Array.fromAsync(
+      this.pages({ prefix, limit: MAX_SELECTED }, ({ rows }) => {
         for (const [name, bytes] of rows) {
           if (isDerived(this.rules, name)) this.#store.cache(name, bytes);
           else this.#cache.add([name, bytes]);
         }
-        return next;
-      });
-    } while (after !== null);
+      }),
+    );
   }
 
   #deleteDerived(): void {
