@@ -5,6 +5,7 @@ import {
   assertNotEquals,
   assertRejects,
 } from "@std/assert";
+import { setImmediate } from "node:timers/promises";
 import { tcp } from "./tcp.ts";
 import { testTransport } from "./testing.ts";
 import { ConnectionError } from "./types.ts";
@@ -76,28 +77,25 @@ Deno.test("tcp() closes the socket if the signal aborts just as it connects", as
       accepted.receive().catch(() => {}).then(() => accepted.close());
     }
   })();
-  let late = 0;
-  // Enough dials for some to connect first. A socket that stays open fails the test.
+  let aborted = 0;
+  // The aborts come from before the socket exists until after it has connected. A socket that stays open fails the test.
   for (let round = 0; round < 40; round++) {
-    await Promise.all(Array.from({ length: 25 }, async (_, delay) => {
+    await Promise.all(Array.from({ length: 25 }, async (_, index) => {
       const controller = new AbortController();
       const { signal } = controller;
-      const timer = setTimeout(
-        () => controller.abort(new Error("given up")),
-        delay % 4,
+      const dial = tcp().connect(listener.address, { signal }).then(
+        (connection) => connection.close(new Error("done")),
+        (error) => {
+          assertEquals(error, signal.reason);
+          aborted++;
+        },
       );
-      try {
-        const connection = await tcp().connect(listener.address, { signal });
-        await connection.close(new Error("done"));
-      } catch (error) {
-        assertEquals(error, signal.reason);
-        late++;
-      } finally {
-        clearTimeout(timer);
-      }
+      for (let turn = 0; turn < index % 5; turn++) await setImmediate();
+      controller.abort(new Error("given up"));
+      await dial;
     }));
   }
-  assertNotEquals(late, 0, "no dial was aborted in time");
+  assertNotEquals(aborted, 0, "no dial was aborted in time");
   await listener.close();
   await serving;
 });
