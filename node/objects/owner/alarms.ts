@@ -3,7 +3,8 @@
  * the replicas as their time comes near.
  *
  * After downtime, any number of alarms may be due. They are read a page at a time and fired a few at a time, so
- * the backlog stays on the disk.
+ * the backlog stays on the disk. Any number may also be due soon. Then the later ones stay on the disk until a
+ * **cutoff**, at which they are read again.
  */
 import { pause } from "@devts/routing/clock";
 import TinyQueue from "tinyqueue";
@@ -29,6 +30,10 @@ const MAX_FIRING = 256;
 const SLOW = 1_000;
 /** The same for a class with lanes, whose handlers are slow by design. */
 const SLOW_IN_LANES = 50;
+/** Shortest time until a cutoff, in ms. */
+const MIN_CUTOFF = 1_000;
+/** Delay from which an alarm is part of a backlog, in ms. Its object does not stay in memory. */
+const BACKLOG_DELAY = 10_000;
 /** Interval at which a partition with more due alarms checks whether the backlog has cleared, in ms. */
 const BACKLOG_CHECK = 100;
 
@@ -44,6 +49,10 @@ interface PendingAlarm {
   readonly due: number;
 }
 
+function byDue(a: PendingAlarm, b: PendingAlarm): number {
+  return a.due - b.due;
+}
+
 /** Calls `onAlarm` of objects when their alarms are due. */
 export class Alarms {
   readonly #scope: Scope<ExchangeEvents>;
@@ -52,11 +61,16 @@ export class Alarms {
   /** The alarms of each partition by key. */
   readonly #partitions = new Map<number, Map<string, PendingAlarm>>();
   /** All of them and some that were replaced, by their next attempt. */
-  readonly #queue = new TinyQueue<PendingAlarm>([], (a, b) => a.due - b.due);
+  #queue = new TinyQueue<PendingAlarm>([], byDue);
+  readonly #capacity: number;
+  /** Length of the queue at which it is cut. */
+  #maxLength: number;
+  /** Alarms from this time on may be only in the storage, unless their object is in memory. */
+  #cutoff = Infinity;
   /** The due alarms of each partition that yields. */
   readonly #held = new Map<number, PendingAlarm[]>();
-  /** Partitions whose alarms are being read. */
-  readonly #reading = new Set<OwnedPartition>();
+  /** Partitions whose alarms are being read, each with `true` if they must be read once more. */
+  readonly #reading = new Map<OwnedPartition, boolean>();
   /** The alarms that fire, each with the function that cancels its time limit. */
   readonly #firing = new Map<PendingAlarm, () => void>();
   /** The same, including the slow ones. */
@@ -68,12 +82,14 @@ export class Alarms {
   #isSoon = false;
   #isClosed = false;
 
-  /** `owned` has the partitions of this node. */
+  /** `owned` has the partitions of this node. `capacity` is the number of alarms in memory at which some are dropped. */
   constructor(
     scope: Scope<ExchangeEvents>,
     owned: ReadonlyMap<number, OwnedPartition>,
+    capacity: number,
     lanes?: AlarmLanes,
   ) {
+    this.#capacity = this.#maxLength = capacity;
     this.#scope = scope;
     this.#owned = owned;
     this.#lanes = lanes;
@@ -102,13 +118,13 @@ export class Alarms {
 
   /** Reads the next alarms of a partition, once a majority of its replicas answers. */
   async read(own: OwnedPartition): Promise<void> {
-    if (this.#reading.has(own)) return;
-    this.#reading.add(own);
+    if (this.#reading.has(own)) return void this.#reading.set(own, true);
     let isIncomplete = true;
     while (isIncomplete) {
+      this.#reading.set(own, false);
       const wasTest = isUnderTestClock();
       isIncomplete = await this.#read(own).then(
-        () => !wasTest && isUnderTestClock(),
+        () => this.#reading.get(own) || !wasTest && isUnderTestClock(),
         (error) => error instanceof OutageError,
       );
     }
@@ -135,7 +151,8 @@ export class Alarms {
     const alarm = { partition, key, at, failures, due };
     alarms.set(key, alarm);
     this.#queue.push(alarm);
-    if (this.#queue.peek() === alarm) this.#wait();
+    if (this.#queue.length > this.#maxLength) this.#cut();
+    else if (this.#queue.peek() === alarm) this.#wait();
   }
 
   /** Forgets the alarms of a partition. */
@@ -175,15 +192,48 @@ export class Alarms {
       this.#running.size < lanes.maxRunning && !this.#scope.draining.aborted;
   }
 
+  /** An alarm at the time 0 is stored as 1, as 0 stands for none. */
   #timeOf(at: number): number {
-    return this.#lanes ? at % LANE : at;
+    const time = this.#lanes ? at % LANE : at;
+    return time === 1 ? 0 : time;
+  }
+
+  /** Drops the replaced alarms from the queue, and then those beyond half its capacity that the storage has. */
+  #cut(): void {
+    const alarms = this.#queue.data.filter((alarm) => this.#isCurrent(alarm))
+      .sort(byDue);
+    const firstExcess = alarms[this.#capacity >> 1];
+    if (firstExcess && !isUnderTestClock()) {
+      const earliest = this.#scope.wallClock() + MIN_CUTOFF;
+      const cutoff = Math.max(firstExcess.due, earliest);
+      this.#cutoff = Math.min(this.#cutoff, cutoff);
+    }
+    const kept = alarms.filter(({ partition, key, at }) => {
+      // An object in memory may not have committed its alarm yet.
+      const stays = this.#timeOf(at) < this.#cutoff ||
+        this.#owned.get(partition)?.alarmOf(key) !== undefined;
+      if (!stays) this.#partitions.get(partition)?.delete(key);
+      return stays;
+    });
+    this.#queue = new TinyQueue(kept, byDue);
+    this.#maxLength = Math.max(this.#capacity, 2 * kept.length);
+    this.#wait();
+  }
+
+  #isCurrent(alarm: PendingAlarm): boolean {
+    return this.#partitions.get(alarm.partition)?.get(alarm.key) === alarm;
+  }
+
+  #readAgain(): void {
+    this.#cutoff = Infinity;
+    for (const own of this.#owned.values()) this.read(own);
   }
 
   /** Reads the later alarms, if the test clock has started after this node. */
   #readAll(): void {
-    if (this.#hasAll) return;
+    if (this.#hasAll && this.#cutoff === Infinity) return;
     this.#hasAll = true;
-    for (const own of this.#owned.values()) this.read(own);
+    this.#readAgain();
   }
 
   #busyWith(): string | null {
@@ -197,8 +247,7 @@ export class Alarms {
   /** Returns the alarm that is due next, and drops those before it that were replaced. */
   #next(): PendingAlarm | undefined {
     for (let next; (next = this.#queue.peek()); this.#queue.pop()) {
-      const alarms = this.#partitions.get(next.partition);
-      if (alarms?.get(next.key) === next) return next;
+      if (this.#isCurrent(next)) return next;
     }
   }
 
@@ -214,7 +263,8 @@ export class Alarms {
     const { clock, signal } = this.#scope;
     let last: Alarm | null = start === 0 ? null : startAfter(start);
     while (!signal.aborted) {
-      const until = start + this.#horizon;
+      const until = start +
+        Math.min(this.#horizon, Math.ceil(this.#cutoff) - 1);
       const page: readonly Alarm[] = await own.alarms(last, until);
       for (const alarm of page) this.#add(own, alarm);
       last = page.at(-1) ?? null;
@@ -247,9 +297,9 @@ export class Alarms {
     const { clock, wallClock } = this.#scope;
     this.#cancelWait?.();
     this.#cancelWait = null;
-    const first = this.#queue.peek();
-    if (!first || !this.#mayFire) return;
-    const delay = Math.min(Math.max(0, first.due - wallClock()), MAX_DELAY);
+    const next = Math.min(this.#queue.peek()?.due ?? Infinity, this.#cutoff);
+    if (next === Infinity || !this.#mayFire) return;
+    const delay = Math.min(Math.max(0, next - wallClock()), MAX_DELAY);
     if (delay > 0 || !this.#lanes) {
       this.#cancelWait = clock.after(delay, () => this.#fireDue());
     } else if (!this.#isSoon) {
@@ -263,6 +313,7 @@ export class Alarms {
 
   #fireDue(): void {
     const now = this.#scope.wallClock();
+    if (now >= this.#cutoff) this.#readAgain();
     while (this.#mayFire) {
       const next = this.#next();
       if (!next || next.due > now) break;
@@ -294,7 +345,9 @@ export class Alarms {
     );
     this.#running.add(alarm);
     try {
-      if (await own.fire(key, at) || this.#owned.get(partition) !== own) return;
+      const isLate = scope.wallClock() - this.#timeOf(at) >= BACKLOG_DELAY;
+      const hasFired = await own.fire(key, at, isLate);
+      if (hasFired || this.#owned.get(partition) !== own) return;
       const wait = backoff(failures, 1_000, MAX_PAUSE);
       this.set(partition, key, at, failures + 1, scope.wallClock() + wait);
     } catch (error) {

@@ -6,6 +6,7 @@ import { memoryRegisters } from "../../coordination/mod.ts";
 import { memoryStorage, type Storage } from "../../storage/mod.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import { internalObjects, objects } from "../objects.ts";
+import { alarmPrefix } from "../replica/rows.ts";
 
 const MINUTE = 60_000;
 
@@ -126,6 +127,64 @@ Deno.test("alarms that came due during downtime fire a few at a time, and their 
   assertEquals(mostRunning, 256);
   assertLess(mostInMemory, count / 2);
 });
+
+for (const spacing of [0, 50]) {
+  Deno.test(`many alarms that are due soon, ${spacing} ms apart, stay in the storage, and fire on time`, async () => {
+    await using world = virtualWorld();
+    const { clock } = world;
+    const count = 2_000;
+    const delays = new Map<string, number>();
+    class Timer extends Bell {
+      override set(at: number): void {
+        this.store.set("at", at);
+        super.set(at);
+      }
+      override onAlarm(): void {
+        const delay = clock.now() - (this.store.get<number>("at") ?? 0);
+        delays.set(this.key, delays.has(this.key) ? Infinity : delay);
+      }
+    }
+    const disk = memoryStorage();
+    let reads = 0;
+    const storage: Storage = {
+      async open(identity) {
+        const table = await disk.open(identity);
+        const list = table.list?.bind(table);
+        return Object.assign(table, {
+          list(prefix: string, after?: string) {
+            if (prefix === alarmPrefix(0)) reads++;
+            return list?.(prefix, after);
+          },
+        });
+      },
+    };
+    const options = { registers: memoryRegisters(), storage };
+    const start = () => {
+      const { node } = world.add("a", { wallClock: () => clock.now() });
+      const times = { partitions: 1, maxAlarms: 100 };
+      const feature = internalObjects(Timer, options, times);
+      return { node, timers: node.use("timers", feature) };
+    };
+    const first = start();
+    await passFor(clock, first.timers.ready);
+    const sets = Array.from(
+      { length: count },
+      (_, n) => first.timers.get(`${n}`).set(5 * MINUTE + n * spacing),
+    );
+    await passFor(clock, Promise.all(sets));
+    await passFor(clock, first.node.close());
+    reads = 0;
+    const { timers } = start();
+    await pass(clock, 4 * MINUTE);
+    assertLess(reads, 5, "all alarms take 16 pages");
+    await passFor(clock, timers.get("new").set(6 * MINUTE + 1));
+    await pass(clock, 3 * MINUTE);
+    assertEquals(delays.size, count + 1);
+    // A backlog of one partition is read at a page in 100 ms.
+    const limit = spacing === 0 ? 2_000 : 50;
+    assertEquals([...delays].filter(([, one]) => one < 0 || one > limit), []);
+  });
+}
 
 for (const ahead of [5, 60, 7 * 24 * 60]) {
   Deno.test(`an alarm in ${ahead} minutes fires soon after the time of day has jumped past it`, async () => {

@@ -792,7 +792,8 @@ export class LiveObject
   }
 
   setAlarm(at: number | null): void {
-    const time = at === null ? 0 : Math.ceil(at);
+    // 0 stands for no alarm.
+    const time = at === null ? 0 : Math.ceil(at === 0 ? 1 : at);
     if (!(time >= 0 && time < 2 ** 48)) {
       throw new RangeError(
         `Cannot set the alarm of ${this.title} to ${at}: it is a time in ms since 1970`,

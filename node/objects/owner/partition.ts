@@ -58,8 +58,6 @@ const RETRY = 50;
 const PROBATION = 2;
 /** Number of keys that are evicted at the same time. */
 const EVICTIONS = 4;
-/** Delay from which an alarm is part of a backlog, in ms. Its object does not stay in memory. */
-const OVERDUE = 10_000;
 
 /** What all partitions of a node have in common. */
 export interface PartitionContext extends
@@ -197,17 +195,16 @@ export class OwnedPartition {
     return this.#with(key, use, WATCH_TIMEOUT, false);
   }
 
-  /** Calls `onAlarm` of a key. Resolves to false if it has to be called again. */
-  async fire(key: string, at: number): Promise<boolean> {
+  /** Calls `onAlarm` of a key. Resolves to false if it has to be called again. `evicts` frees its object afterwards. */
+  async fire(key: string, at: number, evicts = false): Promise<boolean> {
     if (this.isFrozen) return true;
     if (!this.#admits(null, false)) return this.quorum.isLost;
     for (;;) {
       try {
         const object = await this.#loadWithLease(key);
         if (!object || this.#objects.get(key) !== object) continue;
-        const isOverdue = this.#context.wallClock() - at >= OVERDUE;
         const hasFired = await object.fire(at);
-        if (isOverdue) object.evictSoon();
+        if (evicts) object.evictSoon();
         return hasFired;
       } catch (error) {
         if (error instanceof MovedError) return true;

@@ -30,6 +30,8 @@ export interface HostTimes {
   readonly away: number;
   /** Time for which a closing node waits for running calls, in ms. */
   readonly handoff: number;
+  /** Number of alarms in memory at which the later ones are left to the storage. */
+  readonly maxAlarms: number;
 }
 
 /** What every placement needs. */
