@@ -59,6 +59,7 @@ export {
   isUnderTestClock,
   skippedTime,
   TEST_TIME,
+  type TimedScope,
   timeOfDay,
 } from "./common/timed_work.ts";
 export { Reader, Writer } from "./wire/bytes.ts";

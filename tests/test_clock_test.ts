@@ -1,4 +1,10 @@
-import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
 import { coordination } from "@devts/devts/coordination";
 import { jobs, RetryLater } from "@devts/devts/jobs";
@@ -7,7 +13,9 @@ import { rateLimit } from "@devts/devts/rate-limit";
 import { sessions } from "@devts/devts/sessions";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
+import { topic } from "@devts/devts/topics";
 import { memory } from "@devts/devts/transport/memory";
+import { workflow } from "@devts/devts/workflows";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -144,6 +152,49 @@ Deno.test("sessions and rate limits expire, and a lock stays", async () => {
   assertEquals(await all.get("7f3a"), null);
   assert(!lock.signal.aborted);
   assertEquals(warnings, []);
+});
+
+Deno.test("a clock can start at 0", async () => {
+  using clock = testClock(0);
+  await using node = nodeOf();
+  const times: number[] = [];
+  const note = (): void => void times.push(Date.now());
+  const timer = node.use("timers", objects(Timer)).get("a");
+  const mails = node.use("mails", jobs<null>());
+  const orders = node.use("orders", topic<null>());
+  const naps = node.use(
+    "naps",
+    workflow(async (step, time: number) => {
+      await step.do("before", note);
+      await step.sleep("nap", time);
+      await step.do("after", note);
+    }),
+  );
+  mails.work(note);
+  orders.consume("notes", note);
+  await timer.set(0);
+  await Promise.all([mails.add(null), orders.publish(null), naps.start(HOUR)]);
+  await clock.advance(0);
+  assertEquals([times, await timer.fired()], [[0, 0, 0], [new Date(0)]]);
+  await clock.advance(DAY);
+  assertEquals(times, [0, 0, 0, HOUR]);
+});
+
+Deno.test("a handler that waits for a later time is named before a test runner gives up", async () => {
+  using clock = testClock(START);
+  const warned = Promise.withResolvers<string>();
+  const { resolve: warn } = warned;
+  await using node = nodeOf([], {
+    logger: { debug() {}, info() {}, warn, error: warn },
+  });
+  const mails = node.use("mails", jobs<null>());
+  mails.work(async () => void await warned.promise);
+  await mails.add(null, { id: "welcome" });
+  await clock.advance(DAY);
+  assertMatch(
+    await warned.promise,
+    /"welcome" of "mails" has not finished in 3 s/,
+  );
 });
 
 Deno.test("three servers pass a month without a failover or a warning", async () => {

@@ -3,13 +3,15 @@
  * and leases stay real: to simulate those costs a second for each hour.
  */
 import { systemClock } from "@devts/routing/clock";
-import { quoted, TEST_TIME } from "@devts/node/internal";
+import { quoted, TEST_TIME, type TimedScope } from "@devts/node/internal";
 
 /** Number of turns of the event loop without work after which no message is under way in `memory()`. */
 const QUIET_TURNS = 8;
 /** Real time for which `advance` polls without a pause, and for which it waits for the same work, in ms. */
 const EAGER = 20;
 const PATIENCE = 10_000;
+/** Real time after which it warns of that work, in ms. Vitest and Bun end a test after 5 s. */
+const WARNING = 3_000;
 /** Latest time of an alarm, in ms since 1970. */
 const MAX_TIME = 2 ** 48;
 
@@ -127,33 +129,39 @@ class StoppedClock implements TestClock {
     const real = this.#real;
     let last = "";
     let since = real.now();
+    let hasWarned = false;
     for (let quiet = 0; quiet < QUIET_TURNS;) {
       const isSlow = quiet === 0 && real.now() - since > EAGER;
       await new Promise<void>((resolve) =>
         isSlow ? real.after(1, resolve) : real.soon(resolve)
       );
       this.#now();
-      const busy = busyWith();
-      quiet = busy === "" ? quiet + 1 : 0;
-      if (busy !== last) [last, since] = [busy, real.now()];
-      else if (busy !== "" && real.now() - since > PATIENCE) {
-        throw new Error(
-          `Cannot advance the clock: ${busy} has not finished in ${
-            PATIENCE / 1_000
-          } s. The clock stands still while a handler runs, so a handler must not wait for a later time, or for the test`,
-        );
+      const { what, scope } = busyWith() ?? { what: "" };
+      quiet = scope ? 0 : quiet + 1;
+      if (what !== last) [last, since, hasWarned] = [what, real.now(), false];
+      const waited = scope ? real.now() - since : 0;
+      if (waited > PATIENCE) {
+        throw new Error(`Cannot advance the clock: ${stuck(what, PATIENCE)}`);
       }
+      if (waited <= WARNING || hasWarned) continue;
+      hasWarned = true;
+      scope?.logger.warn(`the test clock waits: ${stuck(what, WARNING)}`);
     }
   }
 }
 
-/** Describes the first work that is under way; "" if there is none. */
-function busyWith(): string {
-  for (const [work, name] of TEST_TIME.work) {
+/** Describes the first work that is under way, if there is any. */
+function busyWith(): { what: string; scope: TimedScope } | undefined {
+  for (const [work, scope] of TEST_TIME.work) {
     const what = work.busyWith?.();
-    if (what) return `${what} of "${name}"`;
+    if (what) return { what: `${what} of "${scope.name}"`, scope };
   }
-  return "";
+}
+
+function stuck(what: string, time: number): string {
+  return `${what} has not finished in ${
+    time / 1_000
+  } s. The clock stands still while a handler runs, so a handler must not wait for a later time, or for the test`;
 }
 
 /** @throws {RangeError} If a value is no time in ms. */

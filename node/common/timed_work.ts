@@ -16,6 +16,7 @@ export interface TimedScope {
   readonly name: string;
   readonly signal: AbortSignal;
   readonly wallClock: () => number;
+  readonly logger: { warn(message: string): void };
 }
 
 /** What the test clock and the nodes of a process share. */
@@ -24,8 +25,8 @@ export interface TestTime {
   now: number | null;
   /** Time that all test clocks so far have let pass, in ms. */
   skipped: number;
-  /** All work, each with the name of its feature. A test may start its clock after its nodes. */
-  readonly work: Map<TimedWork, string>;
+  /** All work, each with its feature. A test may start its clock after its nodes. */
+  readonly work: Map<TimedWork, TimedScope>;
 }
 
 // A test runner or a bundler may load this module twice.
@@ -61,13 +62,13 @@ export function skippedTime(): number {
 
 /** Lets test clocks follow work until its feature closes. Simulated nodes have their own time, and are left out. */
 export function followInTests(scope: TimedScope, work: TimedWork): Disposable {
-  const { name, signal, wallClock } = scope;
+  const { signal, wallClock } = scope;
   const end = (): void => {
     TEST_TIME.work.delete(work);
     signal.removeEventListener("abort", end);
   };
   if (clocks.has(wallClock) && !signal.aborted) {
-    TEST_TIME.work.set(work, name);
+    TEST_TIME.work.set(work, scope);
     signal.addEventListener("abort", end);
   }
   return { [Symbol.dispose]: end };
