@@ -4,8 +4,9 @@ import type { ReadOptions } from "./types.ts";
 import { fieldsOf } from "./values.ts";
 import type { Watches } from "./watches.ts";
 
-/** Number of unread messages at which the watch stops. It continues once the loop has read them. */
+/** Number and length of unread messages at which the watch stops. It continues once the loop has read them. */
 const MAX_UNREAD = 10_000;
+const MAX_LENGTH = 2 ** 23;
 
 /** Returns the messages of a topic. Leaving the loop ends the watch, also while it waits. */
 export function readTopic(
@@ -24,6 +25,7 @@ export function readTopic(
     ? from.toISOString()
     : `${from ?? "end"}`;
   let unread: unknown[] = [];
+  let unreadLength = 0;
   let stop: (() => void) | null = null;
   let failure: unknown;
   let hasReturned = false;
@@ -38,9 +40,11 @@ export function readTopic(
     watches.add(TOPIC + name, start, {
       start() {},
       event() {},
-      message(value, cursor) {
+      message(value, cursor, length) {
         start = AFTER + cursor;
-        if (unread.push({ ...fieldsOf(value), cursor }) >= MAX_UNREAD) pause();
+        unread.push({ ...fieldsOf(value), cursor });
+        unreadLength += length;
+        if (unread.length >= MAX_UNREAD || unreadLength >= MAX_LENGTH) pause();
         else wake();
       },
       status(now, error) {
@@ -57,6 +61,7 @@ export function readTopic(
         signal?.throwIfAborted();
         const messages = unread;
         unread = [];
+        unreadLength = 0;
         for (const message of messages) {
           signal?.throwIfAborted();
           yield message;

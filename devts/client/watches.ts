@@ -29,8 +29,8 @@ const LINGER = 5_000;
 
 /** The handler of a watch, or of a reader of a topic. */
 export interface Handler extends Watcher<unknown, unknown> {
-  /** Gets the events in place of `event`, each with its cursor. */
-  message?(value: unknown, cursor: string): void;
+  /** Gets the events in place of `event`, each with its cursor and its length as JSON. */
+  message?(value: unknown, cursor: string, length: number): void;
 }
 
 /** A watch of this client. */
@@ -229,7 +229,8 @@ export class Watches {
     const { handler } = entry;
     const decoded = isTyped ? this.#transport.decode(value) : value;
     if (name === "event" && entry.name.startsWith(TOPIC)) {
-      return handler.message?.(decoded, String(ticket));
+      const { length } = JSON.stringify([value]);
+      return handler.message?.(decoded, String(ticket), length);
     }
     if (name === "event") return guarded(() => handler.event(decoded));
     if (name === "start") guarded(() => handler.start(decoded));

@@ -311,6 +311,25 @@ Deno.test("the client publishes with types, and a slow loop gets a backlog far b
   await until(() => shop.handler.counters.watches === 0);
 });
 
+Deno.test("long messages neither fill a slow client nor overflow the buffer of its other readers", async () => {
+  await using app = await startApp();
+  const shop = shopOf(app, { ...LONG, buffer: 100_000 });
+  const { orders } = clientOf(() => shop);
+  const data = { user: "ada", item: "x".repeat(500_000) };
+  const count = 24;
+  const loops = [orders.read({ from: 0 }), orders.read({ from: 0 })];
+  const firsts = Promise.all(loops.map((loop) => loop.next()));
+  await until(() => shop.handler.counters.watches === 2);
+  for (let at = 0; at < count; at++) await shop.orders.publish(data);
+  await firsts;
+  await until(() => shop.handler.counters.watches === 0);
+  for (const loop of loops) {
+    assertEquals((await take(loop, count - 1)).at(-1)?.position, count - 1);
+  }
+  assertEquals(shop.handler.counters.errors, {});
+  await until(() => shop.handler.counters.watches === 0);
+});
+
 Deno.test("live readers share one read of the topic, and only tabs of equal users a connection", async () => {
   await using app = await startApp();
   const shop = shopOf(app);

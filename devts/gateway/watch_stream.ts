@@ -55,7 +55,7 @@ interface Watch {
   /** It has one while it counts for the limits. */
   follower?: Follower | TopicFollower;
   hasBegun: boolean;
-  /** Length of its last state and missed events, for which the buffer has extra room. */
+  /** Length of its last state and missed events, or of its last message, for which the buffer has extra room. */
   extra: number;
 }
 
@@ -269,8 +269,7 @@ export class WatchStream implements OpenStream {
     } catch (error) {
       return this.#end(watch, error);
     }
-    this.#room += text.length - watch.extra;
-    watch.extra = text.length;
+    this.#makeRoom(watch, text);
     watch.hasBegun = true;
     this.#feed.add(text);
     this.#settle?.(null);
@@ -283,13 +282,19 @@ export class WatchStream implements OpenStream {
     if (performance.now() > this.#leaseEnd) return this.#lapse();
     if (this.#feed.length > this.#room) return this.#overflow();
     try {
-      this.#feed.add(
-        this.#format.event(watch.index, this.#textOf(event), cursor),
-      );
+      const text = this.#format.event(watch.index, this.#textOf(event), cursor);
+      // The next message of a topic waits for the reader, so this one must not count against the other watches.
+      if (cursor !== undefined) this.#makeRoom(watch, text);
+      this.#feed.add(text);
     } catch (error) {
       return this.#end(watch, error);
     }
     this.#noteNews();
+  }
+
+  #makeRoom(watch: Watch, { length }: string): void {
+    this.#room += length - watch.extra;
+    watch.extra = length;
   }
 
   #textOf({ typed, plain }: Texts): string {
