@@ -7,7 +7,7 @@ import { type Properties, propertiesOf } from "@devts/node/internal";
 import type { CallOptions, WatchHandler } from "@devts/node/objects";
 import type { Jobs } from "../jobs/types.ts";
 import type { Topic } from "../topics/types.ts";
-import type { Workflow } from "../workflows/types.ts";
+import { isWorkflow, type KnownWorkflow } from "../workflows/admin/registry.ts";
 import { MAX_OWN_ID } from "./input.ts";
 import type { GatewayLimits, GatewayOptions, JobOptions } from "./types.ts";
 
@@ -50,7 +50,7 @@ export interface ListedMessage {
 }
 
 export interface ListedWorkflow {
-  readonly workflow: Workflow<unknown, unknown>;
+  readonly workflow: KnownWorkflow;
   readonly start: Rule | undefined;
   readonly get: Rule | undefined;
   readonly data: StandardSchema | undefined;
@@ -242,8 +242,7 @@ function listedWorkflow(path: string, route: unknown): ListedWorkflow {
     data: "schema?",
     messages: "object?",
   });
-  const { start, send } = propertiesOf(workflow);
-  if (typeof start !== "function" || typeof send !== "function") {
+  if (!isWorkflow(workflow)) {
     refuse(
       `${path}.workflow must be the result of node.use(name, workflow(…))`,
     );
@@ -254,12 +253,7 @@ function listedWorkflow(path: string, route: unknown): ListedWorkflow {
       `${path}.messages need start or get, which say whose runs a user can reach`,
     );
   }
-  // The types of the options describe the rest of it.
-  return {
-    ...rules,
-    workflow: workflow as ListedWorkflow["workflow"],
-    messages: listed,
-  };
+  return { ...rules, workflow, messages: listed };
 }
 
 function listedMessage(path: string, route: unknown): ListedMessage {

@@ -1,5 +1,6 @@
 /** The routes that start a run of a workflow, send to it, and read its result. */
 import { propertiesOf } from "@devts/node/internal";
+import { OUTCOME } from "../workflows/admin/registry.ts";
 import { demand } from "./access.ts";
 import type { ListedWorkflow } from "./definition.ts";
 import { BusyError, Refusal } from "./errors.ts";
@@ -38,7 +39,7 @@ export async function getRun(
   if (mayRead && wait > 0) {
     await request.wait(wait, (signal) => workflow.result(id, { signal }));
   }
-  const run = mayRead ? await workflow.get(id) : null;
+  const run = mayRead ? await workflow[OUTCOME](id) : null;
   if (!run) throw new Refusal(404, NO_RUN);
   // Its steps and its error are the application's own.
   return request.json({
@@ -72,7 +73,7 @@ export async function sendToRun(
     id,
   );
   // A workflow keeps messages for runs that have not started, so a client could fill the storage.
-  if (!await workflow.get(id)) throw new Refusal(404, NO_RUN);
+  if (!await workflow[OUTCOME](id)) throw new Refusal(404, NO_RUN);
   const send = (): Promise<boolean> =>
     workflow.send(id, name, data, own === undefined ? {} : { id: own }).catch(
       (error) => {

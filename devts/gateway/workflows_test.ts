@@ -20,6 +20,7 @@ function officeOf({ node }: App) {
       }`;
     }),
   );
+  expenses.get = () => Promise.reject(new Error("it reads the whole history"));
   const handler = gateway({
     authorize: ({ headers }) => headers.get("authorization"),
     workflows: {

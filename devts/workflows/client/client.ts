@@ -13,7 +13,7 @@ import {
 } from "../../attempts/checks.ts";
 import type { OutboxRelay } from "../../outbox/relay.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
-import { WORKFLOW } from "../admin/registry.ts";
+import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
 import { WorkflowError } from "../errors.ts";
 import { RESULT_OPTIONS, SEND_OPTIONS, START_OPTIONS } from "../options.ts";
 import { FILTERS, RUN } from "../rows.ts";
@@ -190,6 +190,15 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
       this.#found(() => readRun(runner, payloads));
     // The application names the types of the input and the result.
     return this.#call("read", id, [], read) as Promise<Run<I, R> | null>;
+  }
+
+  [OUTCOME](id: string): Promise<RunOutcome | null> {
+    return this.#call("read", id, [], async (runner) => {
+      const run = await this.#found(() => runner.outcome());
+      if (!run) return null;
+      const result = run.value && readValue(this.#context.payloads, run.value);
+      return { state: run.state, result };
+    });
   }
 
   async *list(filter: RunFilter): AsyncIterable<RunSummary> {

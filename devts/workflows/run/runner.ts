@@ -229,6 +229,10 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   }
 
   override onWatch(): RunEvent {
+    return this.outcome();
+  }
+
+  outcome(): RunEvent {
     const head = this.#head;
     if (!head) return null;
     const value = this.#store.get<StoredValue>(RESULT);
