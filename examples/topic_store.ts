@@ -41,69 +41,53 @@ type State = [next: number, entries: Map<string, string>];
 
 /** Keeps the latest state, of up to 1 MiB. A larger one belongs into a file. */
 class Snapshot extends KeyedObject {
-  load(): State {
-    const [next, entries] = this.store.get<State>("state") ?? [0, []];
-    return [next, new Map(entries)];
+  after(position: number): State | null {
+    const state = this.store.get<State>("state");
+    return state && state[0] > position ? state : null;
   }
   save(state: State): void {
-    if (state[0] > this.load()[0]) this.store.set("state", state);
+    if (!this.after(state[0])) this.store.set("state", state);
   }
 }
 
-/** Adds the store to a node. Every `interval` writes, it saves a snapshot, from which a new server starts. */
+/** Adds the store to a node. Every `interval` writes, it saves a snapshot, at which new and slow servers continue. */
 export function keyValues(
   scope: Scope,
   options: ObjectsOptions = {},
   interval = 100,
 ): KeyValues {
   const log = scope.use("log", topic<string>({ ...options, maxAge: Infinity }));
-  const snapshot = scope.use("snapshots", objects(Snapshot, options)).get(
-    "last",
-  );
+  const snapshot = scope.use("states", objects(Snapshot, options)).get("last");
   let [next, entries]: State = [0, new Map()];
 
-  async function catchUp(needsSnapshot = next === 0): Promise<void> {
-    const saved = needsSnapshot && await snapshot.load();
-    if (saved && saved[0] > next) [next, entries] = saved;
-    try {
-      for await (
-        const { position, key, data } of log.read({ from: next, follow: false })
-      ) {
-        // Another call may have applied it.
-        if (position === next) {
-          [next, entries] = [next + 1, entries.set(key, data)];
-        }
-      }
-    } catch (error) {
-      // Above `maxBytes`, the topic deletes its oldest messages.
-      if (needsSnapshot || !is(error, "trimmed")) throw error;
-      await catchUp(true);
+  const get: KeyValues["get"] = async (key) => {
+    const saved = await snapshot.after(next + interval);
+    if (saved && saved[0] > next) [next, entries] = structuredClone(saved);
+    for await (const one of log.read({ from: next, follow: false })) {
+      // Another call may have applied it.
+      if (one.position !== next) continue;
+      entries.set(one.key, one.data);
+      next++;
     }
-  }
+    return entries.get(key);
+  };
 
-  async function update(
-    key: string,
-    change: (old?: string) => string,
-  ): Promise<string> {
-    await catchUp();
+  const update: KeyValues["update"] = async (key, change) => {
+    await get(key);
     const value = change(entries.get(key));
     try {
-      const position = await log.publish(value, { key, expect: next });
-      if (position % interval === 0) {
-        snapshot.save([next, entries]).catch(() => {});
-      }
+      const at = await log.publish(value, { key, expect: next });
+      if (at % interval === 0) snapshot.save([next, entries]).catch(() => {});
       return value;
     } catch (error) {
-      if (is(error, "conflict")) return await update(key, change);
-      throw error;
+      if (!(error instanceof TopicError && error.reason === "conflict")) {
+        throw error;
+      }
+      return await update(key, change);
     }
-  }
+  };
 
-  return { update, get: (key) => catchUp().then(() => entries.get(key)) };
-}
-
-function is(error: unknown, reason: string): boolean {
-  return error instanceof TopicError && error.reason === reason;
+  return { get, update };
 }
 
 const VOTERS = ["a", "b", "c"];
