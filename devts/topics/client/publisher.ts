@@ -37,7 +37,7 @@ export interface PublisherContext {
 interface Pending extends PromiseWithResolvers<readonly number[]> {
   readonly records: readonly Encoded[];
   readonly size: number;
-  readonly expect: number | null;
+  readonly expect: Part[1];
 }
 
 /** Publishes the messages of this node. */
@@ -69,7 +69,7 @@ export class Publisher {
    */
   publish(
     records: readonly Encoded[],
-    expect: number | null,
+    expect: Part[1],
   ): Promise<readonly number[]> {
     const { maxLength } = this.#context;
     const size = records.reduce((sum, record) => sum + sizeOf(record), 0);
@@ -102,7 +102,10 @@ export class Publisher {
       const groups = this.#take();
       try {
         const results = await this.#send(groups);
-        groups.forEach((group, i) => this.#settle(group, results[i] ?? "full"));
+        if (results.length !== groups.length) {
+          throw new Error(`${this.what}the answer of its owner is malformed`);
+        }
+        results.forEach((result, i) => this.#settle(groups[i] ?? [], result));
       } catch (error) {
         // The call may still take effect, so the messages that were published behind it must not overtake it.
         const failed = [...groups.flat(), ...this.#waiting.splice(0)];
