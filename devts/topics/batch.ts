@@ -44,6 +44,11 @@ export function checkFormat(format: unknown): void {
   );
 }
 
+/** Returns a random number for a generation or a session. It is never 0. */
+export function randomId(random: () => number): number {
+  return 1 + Math.floor(random() * (2 ** 48 - 1));
+}
+
 /** Returns a reader whose errors speak of a topic. */
 export function readerOf(bytes: Uint8Array, start = 0): Reader {
   return new Reader(bytes, start, "the messages of a topic");

@@ -11,7 +11,7 @@ export type TopicFailure =
   | "conflict"
   /** A limit is reached, such as `maxBytes` while a consumer still needs the oldest messages. */
   | "full"
-  /** Retention has deleted messages that were to be read. */
+  /** Retention has deleted messages that were to be read, or they are lost. */
   | "trimmed"
   /** The cursor or position belongs to another history of the topic, as after a restore. */
   | "diverged"

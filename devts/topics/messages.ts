@@ -13,8 +13,11 @@ import {
 /** The key of the object that owns a topic. All other keys are its segments. */
 export const HEAD = "head";
 
-/** Records that are appended as a whole, and the position in their `expect`. */
-export type Part = readonly [records: Uint8Array, expect: number | null];
+/** An `expect`: a position, and if it is a cursor, the generation of the message before it. */
+export type Expected = readonly [position: number, before: number | null];
+
+/** Records that are appended as a whole. */
+export type Part = readonly [records: Uint8Array, expect: Expected | null];
 
 /** Names a call that publishes: the process, and a rising number. */
 export type CallName = readonly [publisher: string, call: number];
@@ -33,6 +36,8 @@ export interface Page {
   readonly before: number | null;
   /** The next batches. The first may begin earlier. */
   readonly bytes: Uint8Array;
+  /** If the message at `from` is lost, the position after its gap; otherwise `null`. */
+  readonly gapEnd: number | null;
   readonly start: number;
   readonly end: number;
 }
@@ -70,6 +75,8 @@ export interface Report {
   readonly worker: string;
   /** Rises with each report. */
   readonly turn: number;
+  /** The session in the last answer, to which `done`, `failed` and `held` belong; 0 before the first. */
+  readonly session: number;
   /** `true` if the worker has never had an answer. */
   readonly isNew: boolean;
   readonly done: readonly number[];
@@ -91,6 +98,8 @@ export interface Report {
 export interface Grant {
   /** The messages that the worker gets: see {@linkcode encodeTasks}. */
   readonly tasks: Uint8Array;
+  /** A random number, which changes whenever the owner has forgotten the worker, as after a seek. */
+  readonly session: number;
   /** `true` if the worker has lost all its messages. */
   readonly isLost: boolean;
   /** `true` if it should ask again at once. Otherwise, an announcement wakes it. */

@@ -22,6 +22,8 @@ import type {
 
 /** Maximum `concurrency` and `batchSize`. */
 const MAX_AT_ONCE = 1_000;
+/** Factor by which handlers that seem to hang may exceed the default `concurrency`. */
+const SPARE = 10;
 /** Maximum length of a lease, in ms: a day. */
 const MAX_LEASE = 86_400_000;
 
@@ -81,6 +83,8 @@ export interface TopicRules {
 export interface WorkerRules extends RetryRules {
   readonly from: Place;
   readonly concurrency: number;
+  /** Maximum number of handlers, with those that seem to hang. */
+  readonly maxRunning: number;
   readonly batchSize: number;
 }
 
@@ -116,7 +120,9 @@ export function workerRulesOf(
   options: BatchOptions,
   isBatched: boolean,
 ): WorkerRules {
-  const { attempts = 10, backoff = 1_000, runTimeout = Infinity } = options;
+  const { attempts = 10, backoff = 1_000 } = options;
+  // A batch that hangs holds the keys of all its messages.
+  const { runTimeout = isBatched ? 60_000 : 600_000 } = options;
   const { from = "start", concurrency = isBatched ? 1 : 10 } = options;
   const { batchSize = 100 } = isBatched ? options : { batchSize: 1 };
   checkRetryOptions(what, options);
@@ -125,6 +131,7 @@ export function workerRulesOf(
   return {
     from: placeOf(`${what}from`, from),
     concurrency,
+    maxRunning: options.concurrency ?? SPARE * concurrency,
     batchSize,
     attempts,
     backoff,

@@ -34,6 +34,7 @@ import { type Encoded, encodeRecords } from "./batch.ts";
 import { ConsumerControl } from "./client/consumer_control.ts";
 import { configure } from "./client/configure.ts";
 import {
+  cannotRead,
   checkPage,
   type Cursor,
   parseCursor,
@@ -45,7 +46,7 @@ import { Publisher } from "./client/publisher.ts";
 import { TopicReader } from "./client/reader.ts";
 import { TopicOutbox } from "./client/topic_outbox.ts";
 import { TOPIC_FULL } from "./errors.ts";
-import { HEAD } from "./messages.ts";
+import { type Expected, HEAD } from "./messages.ts";
 import {
   BATCH_OPTIONS,
   checkPosition,
@@ -300,7 +301,7 @@ class NodeTopic<T, I> implements Topic<T, I> {
   }
 
   read(options: ReadOptions = {}): AsyncIterableIterator<ReadMessage<T>> {
-    const what = `Cannot read "${this.name}": `;
+    const what = cannotRead(this.name);
     let cursor: Cursor;
     try {
       const { from, after, follow = true } = options;
@@ -397,10 +398,10 @@ class NodeTopic<T, I> implements Topic<T, I> {
   ): Promise<readonly number[] | void> {
     const { publisher, outbox } = this.#parts;
     const { what } = publisher;
-    if (expect !== undefined) checkPosition(`${what}expect`, expect);
+    const expected = expect === undefined ? null : expectedOf(what, expect);
     if (!isTransactional) {
       if (records.length === 0) return Promise.resolve([]);
-      return publisher.publish(records, expect ?? null);
+      return publisher.publish(records, expected);
     }
     if (expect !== undefined) {
       throw new TypeError(
@@ -451,7 +452,7 @@ class NodeTopic<T, I> implements Topic<T, I> {
 
   async #cursorAt(from: From | { readonly after: string }): Promise<string> {
     const { head, outbox } = this.#parts;
-    const what = `Cannot read "${this.name}": `;
+    const what = cannotRead(this.name);
     const { place, before } = cursorOf(what, from);
     await outbox?.flush();
     const page = await head.locate(place);
@@ -472,6 +473,21 @@ function cursorOf(
   from: From | { readonly after: string },
 ): Cursor {
   return typeof from === "object" && from !== null && "after" in from
-    ? parseCursor(what, from.after)
+    ? parseCursor(`${what}after`, from.after)
     : { place: placeOf(`${what}from`, from), before: null };
+}
+
+/** @throws {TypeError} If the option is malformed. `what` starts the message. */
+function expectedOf(what: string, expect: number | string): Expected {
+  const name = `${what}expect`;
+  if (typeof expect === "string") {
+    const { place, before } = parseCursor(
+      name,
+      expect,
+      "a position is a number",
+    );
+    return [place, before];
+  }
+  checkPosition(name, expect);
+  return [expect, null];
 }

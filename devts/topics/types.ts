@@ -42,10 +42,11 @@ export interface MessageInput<I> {
 /** Options of {@linkcode Topic.publishMany}. */
 export interface PublishManyOptions {
   /**
-   * Publishes only if no message from this position on has one of the keys, or without a key, if there is no such
-   * message. Otherwise, the call rejects with the reason `conflict`. So may one whose position is far behind.
+   * Publishes only if no message after this cursor, or from this position on, has one of the keys, or without a key,
+   * if there is no such message. Otherwise, the call rejects with the reason `conflict`. So may one that is far
+   * behind. Unlike a position, a cursor also conflicts if a restore has replaced the messages before it.
    */
-  readonly expect?: number | undefined;
+  readonly expect?: string | number | undefined;
 }
 
 /** Options of {@linkcode Topic.publish}. */
@@ -113,7 +114,8 @@ export interface ConsumeOptions {
    */
   readonly from?: From;
   /**
-   * Number of handlers that this worker runs at a time.
+   * Number of handlers that this worker runs at a time. Without this option, a handler stops counting after 10 s,
+   * so that messages which hang hold only their keys; up to ten times the default then run.
    *
    * @default {10, or 1 for batches}
    */
@@ -132,9 +134,9 @@ export interface ConsumeOptions {
    */
   readonly backoff?: number;
   /**
-   * Time after which an attempt fails and its signal aborts, in ms.
+   * Time after which an attempt fails and its signal aborts, in ms, or `Infinity`.
    *
-   * @default {Infinity}
+   * @default {600_000, or 60_000 for batches}
    */
   readonly runTimeout?: number;
 }
@@ -201,7 +203,7 @@ export interface Consumer<T> {
   failed(): AsyncIterable<DeadLetter<T>>;
   /** Lets one dead letter run again, or all, with new attempts. Resolves to their number. */
   retry(position?: number): Promise<number>;
-  /** Deletes one dead letter, or all. Resolves to their number. */
+  /** Deletes one dead letter, or all, also if they are being retried. Resolves to their number. */
   discard(position?: number): Promise<number>;
   /** Deletes the consumer with its dead letters, and stops its workers. Resolves to false if there was none. */
   remove(): Promise<boolean>;

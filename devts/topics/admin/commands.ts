@@ -97,8 +97,8 @@ export class CommandService {
     scope.on("read", using((topic, { after }) => this.#read(topic, after)));
     scope.on(
       "publish",
-      using((topic, { data, options: { key, id } }) =>
-        topic.publish(data, { key, id })
+      using((topic, { data, options: { key, id, expect } }) =>
+        topic.publish(data, { key, id, expect })
       ),
     );
     scope.on(
@@ -137,11 +137,12 @@ export class CommandService {
     topic: Topic<unknown>,
     after: string,
   ): Promise<ReadMessage<unknown>[]> {
+    const stored = topic.read({ after, follow: false });
+    const all = await this.#fitting(stored, MAX_COUNT);
+    if (all.length > 0) return all;
     const live = topic.read({ after });
     const cancel = this.scope.clock.after(READ_WAIT, () => live.return?.());
-    const { done } = await live.next().finally(cancel);
-    if (done) return [];
-    return await this.#fitting(topic.read({ after, follow: false }), MAX_COUNT);
+    return await this.#fitting(live, 1).finally(cancel);
   }
 
   async #fitting<M>(messages: AsyncIterable<M>, count: number): Promise<M[]> {

@@ -13,13 +13,22 @@ export interface Cursor {
   readonly before: number | null;
 }
 
+/** Returns the start of the message of an error. */
+export function cannotRead(topic: string): string {
+  return `Cannot read "${topic}": `;
+}
+
 /** Returns the end of the cursors after the messages of a generation. The position precedes it. */
 export function suffixOf(generation: number): string {
   return `-${generation.toString(36)}`;
 }
 
-/** @throws {TypeError} If a value is no cursor. `what` starts the message. */
-export function parseCursor(what: string, text: unknown): Cursor {
+/** @throws {TypeError} If a value is no cursor. `what` starts the message, and names the option. */
+export function parseCursor(
+  what: string,
+  text: unknown,
+  advice = "pass a position as `from`",
+): Cursor & { readonly place: number } {
   const [, position, generation] =
     typeof text === "string" && /^(\d{1,15})-([0-9a-z]{1,10})$/.exec(text) ||
     [];
@@ -28,7 +37,7 @@ export function parseCursor(what: string, text: unknown): Cursor {
   }
   const given = typeof text === "string" ? "this string" : shown(text);
   throw new TypeError(
-    `${what}after must be the cursor of a message, not ${given}; pass a position as \`from\``,
+    `${what} must be the cursor of a message, not ${given}; ${advice}`,
   );
 }
 
@@ -39,10 +48,18 @@ export function parseCursor(what: string, text: unknown): Cursor {
  */
 export function checkPage(
   what: string,
-  { from, before, start, end }: Page,
+  { from, before, gapEnd, start, end }: Page,
   expected: number | null,
 ): number {
-  if (before !== null && (expected ?? before) === before) return before;
+  if (before !== null && (expected ?? before) === before) {
+    if (gapEnd === null) return before;
+    throw new TopicError(
+      "trimmed",
+      `${what}the messages ${from} to ${
+        gapEnd - 1
+      } are lost, and the log of the owner says why; continue from position ${gapEnd}`,
+    );
+  }
   if (from < start) {
     throw new TopicError(
       "trimmed",

@@ -12,7 +12,7 @@ import {
   readRecord,
 } from "../batch.ts";
 import type { ReadMessage } from "../types.ts";
-import { checkPage, type Cursor, suffixOf } from "./cursor.ts";
+import { cannotRead, checkPage, type Cursor, suffixOf } from "./cursor.ts";
 import type { Feed, Heard, Read } from "./feed.ts";
 import type { TopicOutbox } from "./topic_outbox.ts";
 
@@ -66,13 +66,9 @@ export class TopicReader<T> implements AsyncIterableIterator<ReadMessage<T>> {
   }
 
   next(): Promise<IteratorResult<ReadMessage<T>, undefined>> {
+    // With a message at hand, the call ends before any other can begin.
     if (!this.#pending && !this.#isOver && this.#hasMessage()) {
-      try {
-        return Promise.resolve({ done: false, value: this.#take() });
-      } catch (error) {
-        this.#isDone = true;
-        return Promise.reject(error);
-      }
+      return this.#next();
     }
     const next = this.#pending?.then(() => this.#next()) ?? this.#next();
     const settled = (): void => {
@@ -152,7 +148,7 @@ export class TopicReader<T> implements AsyncIterableIterator<ReadMessage<T>> {
     }
     if (!read) return;
     const [page, heard] = read;
-    const what = `Cannot read "${scope.name}": `;
+    const what = cannotRead(scope.name);
     this.#before = checkPage(what, page, this.#before ?? cursor.before);
     this.#batches = readBatches(page.bytes)
       .filter((batch) => endOf(batch) > page.from).reverse();

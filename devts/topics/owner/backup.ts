@@ -5,27 +5,31 @@ import type { RestoreRules, Rows } from "@devts/node/objects/internal";
 import { type Batch, RECEIPT } from "../../outbox/receipt.ts";
 import { type Encoded, encodeRecords } from "../batch.ts";
 import { HEAD } from "../messages.ts";
-import { CONSUMER, padded, PENDING, RETENTION } from "./rows.ts";
+import { CONSUMER, padded, PENDING, REMOVED, RETENTION } from "./rows.ts";
 
 /** The rules for the rows of a topic. */
 export const RESTORE_RULES: RestoreRules = { key: HEAD, isEmpty, merge };
 
 /** The application creates its consumers and stores its options at each start. */
 function isEmpty(names: readonly string[]): boolean {
-  return names.every((name) => name.startsWith(CONSUMER) || name === RETENTION);
+  return names.every((name) =>
+    name.startsWith(CONSUMER) || name === RETENTION || name === REMOVED
+  );
 }
 
 function merge(present: Rows, restored: Rows, codec: Codec): Rows {
   const rows = new Map(restored);
   // The outbox of the backup is that of another database.
   rows.delete(RECEIPT);
+  // It must not stop the workers of a consumer that was created again since.
+  rows.delete(REMOVED);
   for (const [name, bytes] of restored) {
     if (!name.startsWith(CONSUMER)) continue;
     // Its workers are gone, or have other messages by now.
     const row = propertiesOf(codec.decode(bytes));
     rows.set(name, codec.encode({ ...row, workers: [] }));
   }
-  for (const name of [RECEIPT, RETENTION]) {
+  for (const name of [RECEIPT, REMOVED, RETENTION]) {
     const bytes = present.get(name);
     if (bytes) rows.set(name, bytes);
   }

@@ -1,14 +1,13 @@
-/** The consumers of a topic. Their rows are always in memory, and a window is loaded when a worker calls. */
-import { setBounded } from "@devts/node/internal";
+/** The consumers of a topic. Their rows are always in memory, and a window is loaded while workers call. */
 import { DeadLetters } from "./dead_letters.ts";
 import { Group, type GroupContext } from "./group.ts";
 import { type GroupRow, GroupRows } from "./group_rows.ts";
-import { CONSUMER, type HeadStore } from "./rows.ts";
+import { CONSUMER, type HeadStore, REMOVED } from "./rows.ts";
 
 /** Maximum number of consumers, and of removed ones that are remembered. */
 export const MAX_CONSUMERS = 256;
 
-/** A consumer. A seek replaces it. */
+/** A consumer. A seek replaces it, and so does unloading its window. */
 export interface StoredConsumer {
   readonly name: string;
   readonly rows: GroupRows;
@@ -22,7 +21,6 @@ export class Consumers {
   readonly #store: HeadStore;
   readonly #context: GroupContext;
   readonly #all = new Map<string, StoredConsumer>();
-  readonly #removed = new Map<string, true>();
   readonly #deadTotal = { bytes: 0 };
 
   constructor(store: HeadStore, context: GroupContext) {
@@ -53,14 +51,14 @@ export class Consumers {
 
   /** Returns true if a consumer was removed while its workers may still run. */
   wasRemoved(name: string): boolean {
-    return this.#removed.has(name);
+    return this.#store.get<string[]>(REMOVED)?.includes(name) ?? false;
   }
 
   /** Moves a consumer to a position, or creates it there. Returns false if there are too many. */
   seek(name: string, position: number): boolean {
     if (!this.#all.has(name) && this.#all.size >= MAX_CONSUMERS) return false;
     const now = this.#context.wallClock();
-    this.#removed.delete(name);
+    if (this.wasRemoved(name)) this.#setRemoved(name, false);
     this.#set(name, GroupRows.create(this.#store, name, position, now));
     return true;
   }
@@ -71,7 +69,7 @@ export class Consumers {
     const { rows, dead } = consumer;
     rows.delete();
     for (const position of dead.positions()) dead.delete(position);
-    setBounded(this.#removed, name, true, MAX_CONSUMERS);
+    this.#setRemoved(name, true);
     return this.#all.delete(name);
   }
 
@@ -81,6 +79,21 @@ export class Consumers {
       consumer.loading = null;
       throw error;
     });
+  }
+
+  /** Frees the windows that no worker uses. */
+  unloadUnused(): void {
+    for (const { name, rows, group } of this.#all.values()) {
+      if (!group?.isUnused) continue;
+      this.#set(name, new GroupRows(this.#store, name, rows.row));
+    }
+  }
+
+  #setRemoved(name: string, isRemoved: boolean): void {
+    const names = new Set(this.#store.get<string[]>(REMOVED));
+    if (isRemoved) names.add(name);
+    else names.delete(name);
+    this.#store.set(REMOVED, [...names].slice(-MAX_CONSUMERS));
   }
 
   async #load(consumer: StoredConsumer): Promise<Group> {

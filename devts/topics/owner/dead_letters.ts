@@ -2,9 +2,9 @@
 import type { DeadTask } from "../messages.ts";
 import { DEAD, type HeadStore, numberOf, padded, prefixOf } from "./rows.ts";
 
-/** Limits of the dead letters of a consumer, and the size of those of all consumers, in bytes. */
-const MAX = { count: 10_000, bytes: 16 * 2 ** 20 };
-const MAX_TOTAL = 128 * 2 ** 20;
+/** Limits of the dead letters of a consumer, and the size of those of all consumers, in bytes. A failover loads them. */
+const MAX = { count: 10_000, bytes: 8 * 2 ** 20 };
+const MAX_TOTAL = 16 * 2 ** 20;
 
 /** The dead letters of one consumer. */
 export class DeadLetters {
@@ -25,6 +25,10 @@ export class DeadLetters {
   get hasRoom(): boolean {
     return this.count < MAX.count && this.#bytes < MAX.bytes &&
       this.#total.bytes < MAX_TOTAL;
+  }
+
+  has(position: number): boolean {
+    return this.#sizeOf(this.#prefix + padded(position)) > 0;
   }
 
   get(position: number): DeadTask | undefined {

@@ -3,6 +3,7 @@
  * the same key, and nobody else gets that key meanwhile.
  */
 import { backoff } from "@devts/routing/internal";
+import { randomId } from "../batch.ts";
 import {
   encodeTasks,
   type Failure,
@@ -28,6 +29,8 @@ const MAX_ANSWER = 524_288;
 const MAX_ERROR = 300;
 /** Maximum number of idle workers that are known. The others wake when all do. */
 const MAX_IDLE = 1_000;
+/** Time without a worker after which a window leaves memory, in ms. */
+const UNUSED = 30_000;
 
 /** The dependencies of a {@linkcode Group}. */
 export interface GroupContext {
@@ -37,6 +40,7 @@ export interface GroupContext {
   /** Returns the monotonic time, in ms. */
   now(): number;
   wallClock(): number;
+  random(): number;
   hasExited(process: string): boolean;
   warn(message: string): void;
 }
@@ -44,6 +48,7 @@ export interface GroupContext {
 interface Lease {
   readonly name: string;
   readonly process: string;
+  readonly session: number;
   readonly entries: Set<Entry>;
   turn: number;
   /** The `lease` and the `fence` of its last report, and their ends, in ms. */
@@ -58,18 +63,22 @@ interface Lease {
 
 /** The workers and the open messages of a consumer. */
 export class Group {
-  /** The workers with room that have found nothing, the longest waiting first. */
-  readonly idle = new Set<string>();
   readonly #name: string;
   readonly #context: GroupContext;
   readonly #rows: GroupRows;
   readonly #dead: DeadLetters;
   readonly #window: Window;
   readonly #leases = new Map<string, Lease>();
+  /** The workers with room that have found nothing, the longest waiting first. */
+  readonly #idle = new Set<string>();
   #error: string;
   #isBlocking: boolean;
-  #isChanged = false;
+  /** At first, the row may list messages that are lost. */
+  #isChanged = true;
   #hasWarned = false;
+  /** Monotonic time of the last call or wake of a worker, and the time of day at the last look at the delays, in ms. */
+  #usedAt = 0;
+  #checkedAt = Infinity;
 
   constructor(
     name: string,
@@ -86,16 +95,15 @@ export class Group {
     this.#isBlocking = rows.row.isBlocking;
   }
 
-  /** `true` if an idle worker may find a message. */
-  get hasWork(): boolean {
-    const { ready, suspects, canFill } = this.#window;
-    return ready.size + suspects.size > 0 || canFill;
+  /** `true` if the window should leave memory. */
+  get isUnused(): boolean {
+    return this.#unusedAt <= this.#context.now();
   }
 
   /** Time at which {@linkcode Group.tick} has something to do, in ms since 1970. */
   get nextTick(): number {
     const { now, wallClock } = this.#context;
-    let end = Infinity;
+    let end = this.#unusedAt;
     for (const lease of this.#leases.values()) {
       if (lease.entries.size > 0) end = Math.min(end, lease.end);
     }
@@ -117,30 +125,60 @@ export class Group {
       if (entry.losses >= SUSPECT) lease.suspect = entry;
     });
     for (const lease of this.#leases.values()) renew(lease, now());
+    this.#usedAt = now();
   }
 
   /** Reads the messages that a worker may get. */
   fill({ want, slots }: Report): Promise<void> {
+    this.#usedAt = this.#context.now();
     return this.#window.fill(want, slots);
   }
 
   /** Records the outcomes of a worker, and gives it further messages. */
   exchange(report: Report): Grant {
-    const lease = this.#leaseOf([report.worker, -1, report.lease, 0]);
+    const fresh = randomId(this.#context.random);
+    const lease = this.#leaseOf([report.worker, -1, report.lease, 0, fresh]);
+    const { session } = lease;
+    // After a seek or a restore, the worker may have the same positions again.
+    const isCurrent = report.session === lease.session;
     const held = new Set(report.held);
-    const isLost = report.held.some((at) => !this.#entryOf(lease, at));
+    const isLost = report.held.some((at) =>
+      !isCurrent || !this.#entryOf(lease, at)
+    );
     if (report.turn <= lease.turn) {
       // A retry, or a late copy. The worker may have the first answer, so nothing may change.
       const given = [...lease.entries].filter((one) => !held.has(one.position));
       const tasks = encodeTasks(report.turn === lease.turn ? given : []);
-      return { tasks, isLost, isMore: true };
+      return { tasks, session, isLost, isMore: true };
     }
-    this.#settle(lease, report, isLost ? new Set() : held);
+    const valid = isCurrent ? report : { ...report, done: [], failed: [] };
+    this.#settle(lease, valid, isLost ? new Set() : held);
     this.#expire(lease);
     this.#window.park();
     const [given, isMore] = isLost ? [[], true] : this.#deal(lease, report);
     this.#save();
-    return { tasks: encodeTasks(given), isLost, isMore };
+    return { tasks: encodeTasks(given), session, isLost, isMore };
+  }
+
+  /** Returns the worker to wake: the one that has waited longest, of those that may find a message. */
+  wakeOne(): string | undefined {
+    const { ready, suspects, canFill } = this.#window;
+    const isForAll = ready.size > 0 || canFill;
+    if (!isForAll && suspects.size === 0) return;
+    const now = this.#context.now();
+    for (const name of this.#idle) {
+      const lease = this.#leases.get(name);
+      if (!isForAll && lease && !this.#suspectFor(lease, now)) continue;
+      this.#idle.delete(name);
+      this.#usedAt = now;
+      return name;
+    }
+  }
+
+  /** Notes that all workers are woken. */
+  wakeAll(): void {
+    if (this.#idle.size > 0) this.#usedAt = this.#context.now();
+    this.#idle.clear();
   }
 
   /** Ends the delays that are over, and the leases of lost workers. */
@@ -157,11 +195,34 @@ export class Group {
       .filter((position) => !window.open.has(position))
       .flatMap((position) => this.#dead.get(position) ?? []);
     for (const { position, time, record } of tasks) {
+      // After a seek, it runs again anyway.
+      if (window.isUnread(position, record.key)) continue;
       window.admit(position, time, record).isRevived = true;
       this.#isChanged = true;
     }
     this.#save();
     return tasks.length;
+  }
+
+  /** Ends the retries of dead letters that were deleted. One that runs ends with its attempt. */
+  dropDiscarded(): void {
+    for (const entry of this.#window.open.values()) {
+      if (entry.worker === "" && this.#isDiscarded(entry)) {
+        this.#close(entry, null);
+      }
+    }
+    this.#save();
+  }
+
+  /** Monotonic time from which the window is unused, in ms. Only this group can wake its idle workers. */
+  get #unusedAt(): number {
+    const isNeeded = this.isLeased || this.#idle.size > 0;
+    const isEmpty = this.#window.open.size === 0;
+    return isNeeded || isEmpty ? Infinity : this.#usedAt + UNUSED;
+  }
+
+  #isDiscarded({ isRevived, position }: Entry): boolean {
+    return isRevived && !this.#dead.has(position);
   }
 
   #settle(lease: Lease, report: Report, held: ReadonlySet<number>): void {
@@ -175,7 +236,7 @@ export class Group {
       const entry = this.#entryOf(lease, position);
       if (!entry) continue;
       this.#dead.delete(position);
-      this.#close(entry, lease, now);
+      this.#close(entry, lease);
     }
     for (const failure of report.failed) {
       const entry = this.#entryOf(lease, failure.position);
@@ -200,7 +261,28 @@ export class Group {
       if (lease.hasGrace) this.#lose(lease);
       else [lease.end, lease.hasGrace] = [now + GRACE, true];
     }
-    this.#window.promote(wallClock());
+    const time = wallClock();
+    if (time < this.#checkedAt) this.#replan(time);
+    this.#checkedAt = time;
+    this.#window.promote(time);
+  }
+
+  /** Shortens the pauses that a clock has planned which was ahead. */
+  #replan(time: number): void {
+    const window = this.#window;
+    for (const [position, tries] of this.#rows.tries) {
+      const due = time + tries.delay;
+      if (due >= tries.due) continue;
+      this.#rows.setTries(position, { ...tries, due });
+      const entry = window.open.get(position);
+      if (entry && entry.due > 0) entry.due = due;
+      window.due = Math.min(window.due, due);
+    }
+  }
+
+  #delay(entry: Entry, delay: number): void {
+    entry.delay = delay;
+    entry.due = Math.max(1, this.#context.wallClock() + delay);
   }
 
   #entryOf({ name }: Lease, position: number): Entry | undefined {
@@ -236,9 +318,9 @@ export class Group {
     }
     const isHungry = keys < slots;
     const isMore = isHungry && (room < 0 || window.canFill);
-    this.idle.delete(lease.name);
-    if (isHungry && !isMore && this.idle.size < MAX_IDLE) {
-      this.idle.add(lease.name);
+    this.#idle.delete(lease.name);
+    if (isHungry && !isMore && this.#idle.size < MAX_IDLE) {
+      this.#idle.add(lease.name);
     }
     return [given, isMore];
   }
@@ -256,13 +338,12 @@ export class Group {
   }
 
   #fail(entry: Entry, lease: Lease, failure: Failure): void {
-    const { now, wallClock } = this.#context;
     const { attempts, error, delay } = failure;
     entry.attempts = attempts;
     if (delay === null && this.#bury(entry, error)) {
-      return this.#close(entry, lease, now());
+      return this.#close(entry, lease);
     }
-    entry.due = Math.max(1, wallClock() + (delay ?? NO_ROOM_PAUSE));
+    this.#delay(entry, delay ?? NO_ROOM_PAUSE);
     this.#error = error.slice(0, MAX_ERROR).toWellFormed();
     this.#rows.setTries(entry.position, entry);
     this.#release(entry, lease);
@@ -270,7 +351,8 @@ export class Group {
 
   /** Copies a message to the dead letters. Returns false if they have no room: no message is ever dropped. */
   #bury(entry: Entry, error: string): boolean {
-    const hasRoom = entry.isRevived || this.#dead.hasRoom;
+    if (this.#isDiscarded(entry)) return true;
+    const hasRoom = this.#dead.has(entry.position) || this.#dead.hasRoom;
     if (hasRoom) this.#dead.set({ ...entry, error });
     else if (!this.#hasWarned) {
       this.#context.warn(
@@ -282,7 +364,7 @@ export class Group {
   }
 
   #lose(lease: Lease): void {
-    const { counters, warn, now, wallClock } = this.#context;
+    const { counters, warn } = this.#context;
     this.#leases.delete(lease.name);
     if (lease.entries.size > 0) counters.lostWorkers++;
     for (const entry of lease.entries) {
@@ -293,10 +375,10 @@ export class Group {
           `message ${entry.position} may crash the workers of the consumer "${this.#name}": ${error}`,
         );
         const step = entry.losses - SUSPECT - 1;
-        entry.due = wallClock() + backoff(step, ...LOSS_PAUSE);
+        this.#delay(entry, backoff(step, ...LOSS_PAUSE));
         this.#error = error;
       }
-      if (isOver && this.#bury(entry, error)) this.#close(entry, lease, now());
+      if (isOver && this.#bury(entry, error)) this.#close(entry, lease);
       else {
         this.#rows.setTries(entry.position, entry);
         this.#release(entry, lease);
@@ -310,19 +392,20 @@ export class Group {
   }
 
   #release(entry: Entry, lease: Lease): void {
+    if (this.#isDiscarded(entry)) return this.#close(entry, lease);
     lease.entries.delete(entry);
     this.#window.release(entry);
     this.#isChanged = true;
   }
 
-  #close(entry: Entry, lease: Lease, now: number): void {
-    lease.entries.delete(entry);
-    this.#window.close(entry, now);
+  #close(entry: Entry, lease: Lease | null): void {
+    lease?.entries.delete(entry);
+    this.#window.close(entry, this.#context.now());
     this.#rows.setTries(entry.position, null);
     this.#isChanged = true;
   }
 
-  #leaseOf([name, turn, time, fence]: StoredLease): Lease {
+  #leaseOf([name, turn, time, fence, session]: StoredLease): Lease {
     let lease = this.#leases.get(name);
     if (!lease) {
       const entries = new Set<Entry>();
@@ -330,6 +413,7 @@ export class Group {
       lease = {
         name,
         process,
+        session,
         entries,
         turn,
         time,
@@ -346,13 +430,15 @@ export class Group {
 
   #save(): void {
     const window = this.#window;
-    if (!this.#isChanged && window.changedKeys.size === 0) return;
+    const isSame = window.next === this.#rows.row.next &&
+      window.changedKeys.size === 0;
+    if (isSame && !this.#isChanged) return;
     this.#isChanged = false;
     const workers = [...this.#leases.values()]
       .filter(({ entries }) => entries.size > 0)
       .map((
-        { name, turn, time, fence },
-      ): StoredLease => [name, turn, time, fence]);
+        { name, turn, time, fence, session },
+      ): StoredLease => [name, turn, time, fence, session]);
     const rest = { workers, error: this.#error, isBlocking: this.#isBlocking };
     this.#rows.save(window, rest, this.#context.wallClock());
   }

@@ -22,12 +22,13 @@ import {
   type Window,
 } from "./window.ts";
 
-/** A worker with messages: its name, its last turn, and its `lease` and `fence` in ms. */
+/** A worker with messages: its name, its last turn, its `lease` and `fence` in ms, and its session. */
 export type StoredLease = readonly [
   name: string,
   turn: number,
   time: number,
   fence: number,
+  session: number,
 ];
 
 /** The row of a consumer. */
@@ -37,7 +38,7 @@ export interface GroupRow {
   readonly next: number;
   readonly floor: number;
   readonly open: number;
-  /** Time at which `floor` has last changed, in ms since 1970. */
+  /** Time at which `floor` has last changed, or a later one at which nothing was open, in ms since 1970. */
   readonly movedAt: number;
   /** Number of messages with attempts, and the last error of one. */
   readonly retrying: number;
@@ -128,7 +129,10 @@ export class GroupRows {
           page = await pageAt(log, position);
         }
         const task = (isRevived ? dead : page).get(position);
-        if (!task) continue;
+        if (!task) {
+          this.setTries(position, null);
+          continue;
+        }
         const entry = window.admit(position, task.time, copyOf(task.record));
         entry.isRevived = isRevived;
         if (lease) leased(entry, lease);
@@ -145,11 +149,21 @@ export class GroupRows {
   setTries(position: number, tries: Tries | null): void {
     if (!tries && !this.#tries.has(position)) return;
     const row = prefixOf(TRIES, this.#name) + padded(position);
-    const value = tries &&
-      { attempts: tries.attempts, losses: tries.losses, due: tries.due };
+    const value = tries && {
+      attempts: tries.attempts,
+      losses: tries.losses,
+      due: tries.due,
+      delay: tries.delay,
+    };
     this.#note(position, value);
     if (value) this.#store.set(row, value);
     else this.#store.delete(row);
+  }
+
+  /** Sets `movedAt`. */
+  touch(now: number): void {
+    this.row = { ...this.row, movedAt: now };
+    this.#store.set(CONSUMER + this.#name, this.row);
   }
 
   /** Stores a window. */
@@ -232,7 +246,7 @@ function runsOf(
   return writer.view();
 }
 
-/** Returns the messages around a position; none if it is trimmed. */
+/** Returns the messages around a position; none if it is trimmed or lost. */
 async function pageAt(log: Log, from: number): Promise<Map<number, Task>> {
   const page = new Map<number, Task>();
   for (const batch of (await log.read(from))?.batches ?? []) {

@@ -16,6 +16,7 @@ import {
   type Encoded,
   encodeRecords,
   joinBatches,
+  randomId,
   readerOf,
   readRecord,
 } from "../batch.ts";
@@ -35,9 +36,10 @@ import type {
 import type { TopicStats } from "../types.ts";
 import { Appender } from "./appender.ts";
 import { Consumers } from "./consumers.ts";
+import type { DeadLetters } from "./dead_letters.ts";
 import type { Group } from "./group.ts";
 import { LastCalls } from "./last_calls.ts";
-import { Log } from "./log.ts";
+import { Log, readTail } from "./log.ts";
 import { RecentIds } from "./recent_ids.ts";
 import { Retention } from "./retention.ts";
 import { PENDING } from "./rows.ts";
@@ -106,20 +108,22 @@ export class Head extends KeyedObject<Announcement> {
       ...context,
       store,
       wallClock,
+      random,
       warn: (message: string): void => void logger.warn(message),
     };
+    const tail = readTail(store);
     const log = this.#log = new Log({
       ...common,
       segments,
-      generation: 1 + Math.floor(random() * (2 ** 48 - 1)),
+      generation: randomId(random),
       committed: () => own.committed(),
       onSealed(end) {
         ids.seal(end);
         calls.seal(end);
       },
-    });
+    }, tail);
     const ids = new RecentIds(store, log.tail);
-    const calls = new LastCalls(store);
+    const calls = new LastCalls(store, tail);
     const consumers = this.#consumers = new Consumers(store, {
       ...common,
       log,
@@ -228,22 +232,17 @@ export class Head extends KeyedObject<Announcement> {
 
   /** Lets one dead letter run again, or all. Returns their number; `null` if there is no such consumer. */
   async retry(name: string, only: number | null): Promise<number | null> {
-    for (let consumer; (consumer = this.#consumers.get(name));) {
-      const group = await this.#consumers.load(consumer);
-      if (this.#consumers.get(name) !== consumer) continue;
-      const count = group.revive(only);
-      this.#changed();
-      return count;
-    }
-    return null;
+    return await this.#withGroup(name, (group) => group.revive(only));
   }
 
   /** Deletes one dead letter, or all. Returns their number; `null` if there is no such consumer. */
-  discard(name: string, only: number | null): number | null {
-    const dead = this.#consumers.get(name)?.dead;
-    const positions = dead?.positions(only);
-    for (const position of positions ?? []) dead?.delete(position);
-    return positions?.length ?? null;
+  async discard(name: string, only: number | null): Promise<number | null> {
+    return await this.#withGroup(name, (group, dead) => {
+      const positions = dead.positions(only);
+      for (const position of positions) dead.delete(position);
+      group.dropDiscarded();
+      return positions.length;
+    });
   }
 
   remove(name: string): boolean {
@@ -306,6 +305,21 @@ export class Head extends KeyedObject<Announcement> {
     return result;
   }
 
+  /** Changes a consumer once its window is loaded. Resolves to `null` if there is none. */
+  async #withGroup<R>(
+    name: string,
+    change: (group: Group, dead: DeadLetters) => R,
+  ): Promise<R | null> {
+    for (let consumer; (consumer = this.#consumers.get(name));) {
+      const group = await this.#consumers.load(consumer);
+      if (this.#consumers.get(name) !== consumer) continue;
+      const result = change(group, consumer.dead);
+      this.#changed();
+      return result;
+    }
+    return null;
+  }
+
   #inTurn<T>(seal: () => Promise<T>): Promise<T> {
     const sealed = this.#sealing.then(seal);
     this.#sealing = sealed.catch(() => {});
@@ -327,7 +341,8 @@ export class Head extends KeyedObject<Announcement> {
       if (!found && typeof place !== "number") continue;
       const bytes = joinBatches(found && hasBatches ? found.batches : []);
       const { start, end } = log;
-      return { from, before: found?.before ?? null, bytes, start, end };
+      const { before = null, gapEnd = null } = found ?? {};
+      return { from, before, bytes, gapEnd, start, end };
     }
   }
 
@@ -343,6 +358,7 @@ export class Head extends KeyedObject<Announcement> {
 
   #tick(): void {
     for (const group of this.#groups()) group.tick();
+    this.#consumers.unloadUnused();
     this.#changed();
   }
 
@@ -351,6 +367,12 @@ export class Head extends KeyedObject<Announcement> {
     if (this.signal.aborted) return;
     const { end } = this.#log;
     const wake = this.#wakes.take();
+    if (end > this.#announced) {
+      this.#retention.appended(
+        this.#announced,
+        this.#context.scope.wallClock(),
+      );
+    }
     if (end > this.#announced || wake?.length !== 0) this.emit({ end, wake });
     this.#announced = end;
     this.#plan(this.alarm ?? Infinity);

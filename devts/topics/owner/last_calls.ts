@@ -3,10 +3,9 @@
  * call under way, and numbers them. Most calls append one batch, whose row in the tail also names the call. So they
  * write one row, where the stored result of an ordinary method would add two changes.
  */
-import { readBatches } from "../batch.ts";
 import type { Appended, CallName } from "../messages.ts";
-import type { TailRow } from "./log.ts";
-import { type HeadStore, PUBLISHER, TAIL } from "./rows.ts";
+import type { TailBatch } from "./log.ts";
+import { type HeadStore, PUBLISHER } from "./rows.ts";
 
 /** Publishers are forgotten beyond the first number if they were silent for a day, and beyond the second anyway. */
 const KEPT = 1_000;
@@ -26,16 +25,15 @@ export class LastCalls {
   /** The publishers whose last call only the tail names, each with the position of that batch. */
   readonly #inTail = new Map<string, number>();
 
-  constructor(store: HeadStore) {
+  constructor(store: HeadStore, tail: readonly TailBatch[]) {
     this.#store = store;
     this.#all = new Map(
       store.entries<LastCall>(PUBLISHER).map((
         [row, last],
       ) => [row.slice(PUBLISHER.length), last]),
     );
-    for (const [bytes, name] of store.list<TailRow>(TAIL)) {
-      const [batch] = readBatches(bytes);
-      if (name && batch && !this.resultsOf(name)) {
+    for (const [batch, name] of tail) {
+      if (name && !this.resultsOf(name)) {
         this.appended(name, batch.first, batch.time);
       }
     }

@@ -13,7 +13,7 @@ import {
   readBatches,
   recordsOf,
 } from "../batch.ts";
-import type { CallName } from "../messages.ts";
+import type { CallName, Expected } from "../messages.ts";
 import { type HeadStore, lowerBound, padded, TAIL } from "./rows.ts";
 import { type Segment, SegmentIndex } from "./segment_index.ts";
 
@@ -42,13 +42,22 @@ export interface LogContext {
 }
 
 /** A row of the tail: a batch, and the call that has appended nothing else. */
-export type TailRow = readonly [batch: Uint8Array, call: CallName | null];
+export type TailBatch = readonly [batch: Batch, call: CallName | null];
+
+/** Reads the rows of the tail. */
+export function readTail(store: HeadStore): TailBatch[] {
+  return store.list<[Uint8Array, CallName | null]>(TAIL).flatMap((
+    [bytes, call],
+  ) => readBatches(bytes).map((batch): TailBatch => [batch, call]));
+}
 
 /** The batches from the one with a position on. */
 export interface Found {
   readonly batches: readonly Batch[];
   /** Generation of the message before the position. */
   readonly before: number;
+  /** If the position is in a missing segment, there are no batches, and this is the next position that is not. */
+  readonly gapEnd?: number;
 }
 
 /** The messages of a topic. */
@@ -56,19 +65,18 @@ export class Log {
   readonly #context: LogContext;
   readonly #index: SegmentIndex;
   readonly #segmentBytes: number;
-  readonly #tail: Batch[];
-  #tailSize: number;
+  readonly #tail: Batch[] = [];
+  #tailSize = 0;
+  /** The numbers of the segments that were found missing. */
+  readonly #missing = new Set<number>();
   /** The segments that were used last, by number. */
   readonly #cache = new Map<number, Promise<readonly Batch[] | null>>();
 
-  constructor(context: LogContext) {
+  constructor(context: LogContext, tail: readonly TailBatch[]) {
     this.#context = context;
     this.#index = new SegmentIndex(context.store);
     this.#segmentBytes = Math.min(SEGMENT.bytes, context.maxLength);
-    this.#tail = context.store.list<TailRow>(TAIL).flatMap(([bytes]) =>
-      readBatches(bytes)
-    );
-    this.#tailSize = lengthOf(this.#tail);
+    for (const [batch] of tail) this.#push(batch);
   }
 
   /** Position of the first retained message. */
@@ -80,6 +88,11 @@ export class Log {
   get end(): number {
     const last = this.#tail.at(-1);
     return last ? endOf(last) : this.#index.end;
+  }
+
+  /** Time of the last message. */
+  get time(): number {
+    return this.#tail.at(-1)?.time ?? this.#index.time;
   }
 
   /** Length of all retained batches, in bytes. */
@@ -127,8 +140,7 @@ export class Log {
   next(body: Uint8Array, count: number, now: number): Batch {
     const { generation } = this.#context;
     // Owners have different clocks, and a search by time needs an order.
-    const last = this.#tail.at(-1)?.time ?? this.#index.time;
-    const time = Math.max(Math.floor(now), last);
+    const time = Math.max(Math.floor(now), this.time);
     return newBatch({ first: this.end, time, generation, count }, body);
   }
 
@@ -137,14 +149,20 @@ export class Log {
     // The row has the format.
     if (batch.first === 0) this.#index.save({});
     this.#context.store.set(TAIL + padded(batch.first), [batch.bytes, call]);
-    this.#tail.push(batch);
-    this.#tailSize += batch.bytes.length;
+    this.#push(batch);
   }
 
   /** Returns false only if the tail proves that no message from a position on has one of some keys. */
-  mayHaveChanged(from: number, keys: ReadonlySet<string>): boolean {
-    if (from === this.end) return false;
-    if (from < this.#index.end || from > this.end || keys.has("")) return true;
+  mayHaveChanged([from, before]: Expected, keys: ReadonlySet<string>): boolean {
+    const index = this.#index;
+    if (from < index.end || from > this.end) return true;
+    const earlier = index.generationBefore(index.next);
+    if (
+      before !== null && before !== this.#pick(this.#tail, from, earlier).before
+    ) {
+      return true;
+    }
+    if (keys.has("")) return from < this.end;
     return this.#tailFrom(from).some((batch) =>
       recordsOf(batch).some(({ key }, i) =>
         batch.first + i >= from && keys.has(key)
@@ -164,14 +182,10 @@ export class Log {
     if (isAhead && following) this.#load(following);
     const batches = await loading;
     if (batches) return this.#pick(batches, from, earlier);
-    // A backup without a freeze lacks the segments that retention has deleted while it ran.
-    if (index.get(segment.number)) {
-      index.dropThrough(segment.number);
-      this.#context.warn(
-        `the messages before position ${this.start} are gone, as a segment is missing: retention has deleted it during the backup that was restored, or it was lost with its disks`,
-      );
-    }
-    return null;
+    if (!index.get(segment.number)) return null;
+    const gapEnd = await this.#gapEnd(segment);
+    await this.#dropMissing(segment.number);
+    return from < this.start ? null : { batches: [], before: earlier, gapEnd };
   }
 
   /** Returns the position of the first retained message from a time on, or the end. */
@@ -200,8 +214,7 @@ export class Log {
       const isNext = this.end === batch.first && cuts.at(-1)?.at(-1) === batch;
       if (!isNext) return false;
       accepted();
-      this.#tail.push(batch);
-      this.#tailSize += batch.bytes.length;
+      this.#push(batch);
       this.#name(cuts);
       return true;
     };
@@ -222,6 +235,40 @@ export class Log {
       Array.from({ length }, (_, i) => segments.delete(keyOf(first + i))),
     );
     this.#index.save({ garbage: first + length });
+  }
+
+  #push(batch: Batch): void {
+    this.#tail.push(batch);
+    this.#tailSize += batch.bytes.length;
+  }
+
+  /** Drops the missing segments at the start, up to one. A backup lacks those that retention has deleted meanwhile. */
+  async #dropMissing(last: number): Promise<void> {
+    const index = this.#index;
+    for (let oldest; (oldest = index.oldest) && oldest.number <= last;) {
+      if (await this.#load(oldest)) break;
+      index.dropThrough(oldest.number);
+    }
+  }
+
+  /** Returns the position after a missing segment, and after those that follow it. Warns of a gap once. */
+  async #gapEnd({ number, first }: Segment): Promise<number> {
+    const isKnown = this.#missing.has(number);
+    let next: Segment | undefined;
+    let end: number;
+    do {
+      this.#missing.add(number);
+      next = this.#index.get(++number);
+      end = next?.first ?? this.#index.end;
+    } while (next && (this.#missing.has(number) || !await this.#load(next)));
+    if (!isKnown) {
+      this.#context.warn(
+        `the messages ${first} to ${
+          end - 1
+        } are lost, and consumers skip them: retention has deleted their segments during the backup that was restored, or they were lost with their disks`,
+      );
+    }
+    return end;
   }
 
   #hasSegments(size: number, count: number, segments: number): boolean {

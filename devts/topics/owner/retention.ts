@@ -11,6 +11,8 @@ const DEFAULTS = { maxAge: 7 * 86_400_000, maxBytes: 10 * 2 ** 30 };
 const SEAL_AFTER = 1 / 8;
 /** Time without progress after which a consumer is reported, and the interval of such warnings, in ms. */
 const STALLED = 3_600_000;
+/** Time by which the last message must be ahead of the clock for a warning, in ms. */
+const MAX_AHEAD = 60_000;
 
 /** The dependencies of {@linkcode Retention}. */
 export interface RetentionContext {
@@ -33,6 +35,7 @@ export class Retention {
     StoredConsumer,
     readonly [position: number, time: number]
   >();
+  #clockWarnedAt = -Infinity;
 
   constructor(context: RetentionContext) {
     this.#context = context;
@@ -99,18 +102,39 @@ export class Retention {
       failed: dead.count,
     };
     const time = stats.lag > 0 ? await this.#timeAt(consumer, position) : now;
-    return { ...stats, oldestWait: Math.max(0, now - time) };
+    // The message is lost, or has the time of a clock that was ahead.
+    const since = time > now ? row.movedAt : time;
+    return { ...stats, oldestWait: Math.max(0, now - since) };
+  }
+
+  /**
+   * Notes that the messages from a position on are new. If their time is ahead of the clock, it does not tell how
+   * long they wait, so the consumers store that.
+   */
+  appended(first: number, now: number): void {
+    const { log, consumers, warn } = this.#context;
+    if (log.time <= now + MAX_AHEAD) return;
+    for (const { rows } of consumers.values()) {
+      if (rows.row.floor >= first || rows.row.movedAt > now) rows.touch(now);
+    }
+    if (Math.abs(now - this.#clockWarnedAt) < STALLED) return;
+    this.#clockWarnedAt = now;
+    const minutes = Math.round((log.time - now) / 60_000);
+    warn(
+      `the time of the topic is ${minutes} minutes ahead of the clock. Times never fall, so until then new messages get that time, are kept longer, and a search by time begins too early; check the clocks of the servers`,
+    );
   }
 
   /** Warns of each consumer that has stood still for an hour, or that needs half of `maxBytes`. */
   async report(now: number): Promise<void> {
     const { log, consumers, warn } = this.#context;
     for (const consumer of [...consumers.values()]) {
-      const { floor, movedAt } = consumer.rows.row;
+      const { floor, movedAt, workers } = consumer.rows.row;
       const isLarge = log.sizeFrom(floor) > this.maxBytes / 2;
-      const isSuspect = isLarge || floor < log.end && now - movedAt >= STALLED;
+      const isSuspect = isLarge ||
+        floor < log.end && Math.abs(now - movedAt) >= STALLED;
       const warned = this.#warned.get(consumer) ?? -Infinity;
-      if (!isSuspect || now - warned < STALLED) continue;
+      if (!isSuspect || Math.abs(now - warned) < STALLED) continue;
       const { name, lag, oldestWait, bytes, error } = await this.statsOf(
         consumer,
         now,
@@ -119,9 +143,11 @@ export class Retention {
       this.#warned.set(consumer, now);
       const share = Math.floor(100 * bytes / this.maxBytes);
       const minutes = Math.floor(oldestWait / 60_000);
-      const advice = error === ""
-        ? "start or add workers, or remove the consumer"
-        : `a message keeps failing: ${error}`;
+      const advice = error !== ""
+        ? `a message keeps failing: ${error}`
+        : workers.length > 0
+        ? `add workers, or see whether the handler of message ${floor} hangs`
+        : "start workers, or remove the consumer";
       warn(
         `the consumer "${name}" is ${lag} messages and ${minutes} minutes behind. Retention keeps ${share} % of maxBytes for it, and publish() rejects at 100 %; ${advice}`,
       );

@@ -11,6 +11,7 @@
  * | `pending/NUMBER`      | records that a backup has found in the outbox  | `backup.ts`        |
  * | `retention`           | `maxAge` and `maxBytes`                        | `retention.ts`     |
  * | `consumer/NAME`       | its cursor, open messages and leases           | `group_rows.ts`    |
+ * | `removed`             | the names of the last removed consumers        | `consumers.ts`     |
  * | `tries/NAME/POSITION` | the attempts of an open message                | `group_rows.ts`    |
  * | `parked/NAME/KEY`     | the skipped messages of a blocked key          | `group_rows.ts`    |
  * | `dead/NAME/POSITION`  | a dead letter                                  | `dead_letters.ts`  |
@@ -25,6 +26,7 @@ export const PUBLISHER = "publisher/";
 export const PENDING = "pending/";
 export const RETENTION = "retention";
 export const CONSUMER = "consumer/";
+export const REMOVED = "removed";
 export const TRIES = "tries/";
 export const PARKED = "parked/";
 export const DEAD = "dead/";

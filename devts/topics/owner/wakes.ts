@@ -50,16 +50,13 @@ export class Wakes {
     if (this.#isAllDue) {
       this.#isAllDue = false;
       this.#woken.clear();
-      for (const { group } of consumers.values()) group?.idle.clear();
+      for (const { group } of consumers.values()) group?.wakeAll();
       return null;
     }
     let names = NOBODY;
     for (const { group } of consumers.values()) {
-      const [worker] = group?.idle ?? NOBODY;
-      if (!group || !worker || this.#woken.has(group) || !group.hasWork) {
-        continue;
-      }
-      group.idle.delete(worker);
+      const worker = group && !this.#woken.has(group) && group.wakeOne();
+      if (!worker) continue;
       this.#woken.set(group, [worker, clock.now()]);
       names = [...names, worker];
     }

@@ -7,7 +7,7 @@
  */
 import { type Batch, type Encoded, endOf, recordsOf } from "../batch.ts";
 import type { Task } from "../messages.ts";
-import type { Log } from "./log.ts";
+import type { Found, Log } from "./log.ts";
 
 /** Limits of the window. The count also limits the parked keys. */
 const WINDOW = { count: 10_000, bytes: 16 * 2 ** 20 };
@@ -26,8 +26,9 @@ export interface Tries {
   /** Number of attempts that count, and of workers that were lost with it. */
   readonly attempts: number;
   readonly losses: number;
-  /** Time of the next attempt, in ms since 1970, or 0. */
+  /** Time of the next attempt, in ms since 1970, or 0, and the length of that pause, in ms. */
   readonly due: number;
+  readonly delay: number;
 }
 
 /** The messages of a key from a position up to the cursor, which are open but not in memory. */
@@ -43,6 +44,7 @@ export interface Entry extends Task, Tries {
   attempts: number;
   losses: number;
   due: number;
+  delay: number;
   /** The worker that has it, or "". */
   worker: string;
   /** `true` for a dead letter that runs again. */
@@ -122,13 +124,19 @@ export class Window {
       // Other calls change the window during a read, so each step starts from its present state.
       if (from < Infinity) {
         const start = Math.max(from, log.start);
-        this.#unpark(start, (await log.read(start))?.batches ?? []);
+        this.#unpark(start, await log.read(start));
       }
       this.next = Math.max(this.next, log.start);
       const found = await log.read(this.next, true);
+      this.next = Math.max(this.next, found?.gapEnd ?? 0);
       this.#advance(found?.batches ?? [], want, slots);
       if (++this.#reads % COPY_AFTER === 0) this.#copyOld();
     }
+  }
+
+  /** Returns true if a message is still to be read from the log. Nothing else may admit it, or counts go wrong. */
+  isUnread(position: number, key: string): boolean {
+    return position >= (this.parked.get(key)?.from ?? this.next);
   }
 
   /** Adds a message to the end of its chain. */
@@ -156,6 +164,7 @@ export class Window {
       attempts: tries?.attempts ?? 0,
       losses: tries?.losses ?? 0,
       due: tries?.due ?? 0,
+      delay: tries?.delay ?? 0,
       worker: "",
       isRevived: false,
       read: this.#reads,
@@ -183,9 +192,7 @@ export class Window {
     if (chain.leased++ > 0) return;
     chain.movedAt = now;
     chain.since ||= now;
-    this.ready.delete(chain);
-    this.suspects.delete(chain);
-    this.#delayed.delete(chain);
+    this.#unqueue(chain);
   }
 
   /** Takes an entry back from its worker. */
@@ -194,7 +201,7 @@ export class Window {
     if (--entry.chain.leased === 0) this.#queue(entry.chain);
   }
 
-  /** Removes an entry that a worker has finished. */
+  /** Removes an entry that a worker has finished, or one that no worker has. */
   close(entry: Entry, now: number): void {
     const { chain } = entry;
     const { entries, key } = chain;
@@ -203,7 +210,11 @@ export class Window {
     chain.movedAt = now;
     chain.finished++;
     this.#remove(entry);
-    this.release(entry);
+    if (entry.worker !== "") this.release(entry);
+    else if (chain.leased === 0) {
+      this.#unqueue(chain);
+      this.#queue(chain);
+    }
     if (entries.length > 0 || key === "") return;
     this.#chains.delete(key);
     if (this.parked.has(key)) this.#drained.add(key);
@@ -271,6 +282,12 @@ export class Window {
     else this.ready.add(chain);
   }
 
+  #unqueue(chain: Chain): void {
+    this.ready.delete(chain);
+    this.suspects.delete(chain);
+    this.#delayed.delete(chain);
+  }
+
   #remove(entry: Entry): void {
     this.open.delete(entry.position);
     this.#size -= entry.record.data.length;
@@ -287,17 +304,12 @@ export class Window {
         const parked = this.parked.get(record.key);
         if (parked) {
           this.setParked(record.key, { ...parked, count: parked.count + 1 });
-        } else this.#admitOnce(position, batch.time, record);
+        } else this.admit(position, batch.time, record);
       }
       // The check takes longer than a short batch.
       const isChecked = batch.count > 16 || n % 16 === 15;
       if (isChecked && this.#has(want, slots)) return;
     }
-  }
-
-  /** After a seek, the cursor may meet a dead letter that runs again. */
-  #admitOnce(position: number, time: number, record: Encoded): void {
-    if (!this.open.has(position)) this.admit(position, time, record);
   }
 
   #isBlocked(chain: Chain | undefined, now: number): boolean {
@@ -306,9 +318,10 @@ export class Window {
   }
 
   /** Admits the messages of the parked keys that move again, from batches that were read from `start` on. */
-  #unpark(start: number, batches: readonly Batch[]): void {
+  #unpark(start: number, found: Found | null): void {
+    const { batches = [], gapEnd = start } = found ?? {};
     const last = batches.at(-1);
-    let end = Math.min(this.next, last ? endOf(last) : start);
+    let end = Math.min(this.next, last ? endOf(last) : gapEnd);
     const now = this.#context.now();
     const oldest = this.#context.log.start;
     /** The number of messages that are left of each key that takes part. */
@@ -327,7 +340,7 @@ export class Window {
         if (count === undefined || position < from) continue;
         if (this.#isFull) end = Math.min(end, position);
         if (position >= end) break;
-        this.#admitOnce(position, batch.time, record);
+        this.admit(position, batch.time, record);
         counts.set(record.key, count - 1);
       }
     }

@@ -46,6 +46,8 @@ export class HeadWorld {
   readonly segments = new Map<string, KeyStore>();
   /** Time before which no segment is read or written, in ms. */
   stalledUntil = 0;
+  /** Error of the clocks of all heads, in ms. */
+  step = 0;
   life: Life;
   readonly #parts: HeadParts;
   readonly #rows = new Map<string, Uint8Array>();
@@ -103,7 +105,7 @@ export class HeadWorld {
     const store = storeOf(() => !signal.aborted && Boolean(committed()));
     for (const [name, bytes] of this.#rows) store.restore(name, bytes);
     const offset = 1e12 + 20_000 * random();
-    const wallClock = (): number => offset + clock.now();
+    const wallClock = (): number => offset + this.step + clock.now();
     const Class = this.#parts.headClass({
       scope: { clock, wallClock, random, logger: this.log },
       heartbeats: { hasExited: () => false, onExit() {} },
@@ -223,6 +225,7 @@ export async function runLog(parts: HeadParts, seed: number): Promise<void> {
     let time = 0;
     for (let from = start; from < end;) {
       const page = await head.read(from);
+      assertEquals(page.gapEnd, null, "a segment is missing");
       if (page.before === null) from = page.start;
       for (const batch of readBatches(page.bytes)) {
         assert(batch.time >= time, "a time has fallen");

@@ -143,7 +143,7 @@ Deno.test("a message that finds no room among the dead letters is kept, and retr
     if (isBroken) throw new PermanentError("poison");
   });
   for (let i = 0; i < 22; i++) {
-    await events.publish(new Uint8Array(2 ** 24 / 20));
+    await events.publish(new Uint8Array(2 ** 23 / 20));
   }
   await clock.advance(0);
   const { failed, retrying } = await consumerOf(events);

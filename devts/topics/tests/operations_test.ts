@@ -1,7 +1,11 @@
 /** Topics in virtual time, through deploys, shutdowns and backlogs. */
-import { assert, assertEquals } from "@std/assert";
-import { topic } from "../mod.ts";
-import { never, range, repeated } from "./_support.ts";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
+import { PermanentError, topic } from "../mod.ts";
+import { headClass } from "../owner/head.ts";
+import { partOf } from "./_log_simulation.ts";
+import { failure, headWith, report, statsOf } from "./_reports.ts";
+import { MINUTE, never, range, repeated } from "./_support.ts";
 import { World } from "./_world.ts";
 
 Deno.test("few segments stay in memory, and a head that has been evicted is loaded once", async () => {
@@ -100,4 +104,62 @@ Deno.test("three replicas restore a topic over later messages, and keep it throu
   world.consume(w);
   await world.check();
   assertEquals(world.attempts.length, 40);
+});
+
+Deno.test("a worker that is disposed reports through a short outage, and gives up in a long one", async () => {
+  for (const outage of [6_000, Infinity]) {
+    const world = await World.start(topic, { ids: "Aw" });
+    const { clock, network } = world;
+    const w = world.at("w");
+    const worker = w.events.consume("index", async (_, { key }) => {
+      await w.sleep(500);
+      if (key === "fails") throw new PermanentError("poison");
+    });
+    const key = outage < Infinity ? "fails" : "ada";
+    await world.settle(world.publish(w, [key]));
+    await clock.passUntil(() => worker.running === 1);
+    world.cut(w);
+    if (outage < Infinity) clock.after(outage, () => network.healAll());
+    await world.settle(Promise.resolve(worker[Symbol.asyncDispose]()));
+    if (outage < Infinity) await world.until(({ failed }) => failed === 1, 1);
+    else assertStringIncludes(w.log.of("warn").join(), "will run again");
+  }
+});
+
+Deno.test("a concurrency that is set also limits handlers that hang, until their default runTimeout", async () => {
+  const world = await World.start(topic, { ids: "A" });
+  const { owner, clock, attempts } = world;
+  await world.settle(world.publish(owner, [..."ab"]));
+  world.consume(owner, ({ key }) => key === "a" && never(), { concurrency: 1 });
+  await clock.pass(9 * MINUTE);
+  assertEquals(attempts.length, 1);
+  await world.until(({ lag }) => lag === 1, 2 * MINUTE);
+  assertStringIncludes(owner.log.of("warn").join(), "runTimeout of 600000");
+});
+
+Deno.test("a dead letter that is discarded while it is retried runs no more", async () => {
+  for (const when of ["ready", "running", "delayed", "before a crash"]) {
+    const world = headWith({ headClass, segmentsOf }, "ada");
+    await report(world, { turn: 0 });
+    await report(world, { turn: 1, failed: [failure(0, null)] });
+    await world.head.retry("index", 0);
+    const failed = [failure(0, 1_000)];
+    if (when !== "ready") await report(world, { turn: 2 });
+    if (when === "delayed" || when === "before a crash") {
+      await report(world, { turn: 3, failed });
+    }
+    if (when === "before a crash") {
+      await world.clock.pass(1_000);
+      assertEquals(await report(world, { turn: 4 }), [0]);
+    }
+    const discarded = world.call((head) => head.discard("index", 0));
+    assertEquals(await world.clock.settle(discarded), 1);
+    if (when === "before a crash") world.crash();
+    await report(world, { turn: 5, failed });
+    await world.append(partOf(["ada"]));
+    await world.clock.pass(2_000);
+    assertEquals(await report(world, { turn: 6 }), [1], when);
+    const { retrying, error, failed: count } = await statsOf(world);
+    assertEquals([retrying, error, count], [0, "", 0], when);
+  }
 });

@@ -1,20 +1,35 @@
 /** Each rule of `README.md` has a scenario in virtual time, and a planted fault that the scenario must find. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
 import {
   importMutant,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
-import { readTasks, type Report } from "../messages.ts";
+import { checkPage } from "../client/cursor.ts";
 import { topic } from "../mod.ts";
 import { headClass } from "../owner/head.ts";
+import { padded } from "../owner/rows.ts";
 import {
   type HeadParts,
   HeadWorld,
   partOf,
   runLog,
 } from "./_log_simulation.ts";
-import { assertRefuses, never, range, repeated } from "./_support.ts";
+import { exchange, failure, headWith, report, statsOf } from "./_reports.ts";
+import {
+  assertRefuses,
+  DAY,
+  MINUTE,
+  never,
+  range,
+  repeated,
+} from "./_support.ts";
 import { runWindow } from "./_window_simulation.ts";
 import { type Create, type Server, World } from "./_world.ts";
 
@@ -32,30 +47,15 @@ const crashingLog: Check = async (parts) => {
   }
 };
 
-/** Sends a report of a worker to a head. Resolves to the positions that it gets. */
-async function report(
-  world: HeadWorld,
-  fields: Pick<Report, "turn"> & Partial<Report>,
-): Promise<number[]> {
-  const grant = await world.clock.settle(world.call((head) =>
-    head.exchange({
-      ...{ consumer: "index", from: "start", worker: "a/1", isNew: false },
-      ...{ done: [], failed: [], held: [], want: 10, slots: 10, lease: 30_000 },
-      fence: 2_000,
-      isBlocking: false,
-      ...fields,
-    })
-  ));
-  assert(typeof grant === "object");
-  return readTasks(grant.tasks).map(({ position }) => position);
-}
-
-/** Returns a head with a message for each of some keys. */
-function headWith(parts: Parts, ...keys: string[]): HeadWorld {
+/** Returns a head with ten messages, two in each segment, that lacks some segments. */
+async function lacking(parts: Parts, ...lost: number[]): Promise<HeadWorld> {
   const world = new HeadWorld(parts, 1);
-  for (let at = 0; at < keys.length; at += 500) {
-    world.append(partOf(keys.slice(at, at + 500)));
+  for (const n of range(0, 10)) {
+    world.append(partOf([`${n}`], { length: 4_000 }));
   }
+  await world.clock.pass(2_000);
+  world.crash();
+  for (const n of lost) assert(world.segments.delete(`segment/${padded(n)}`));
   return world;
 }
 
@@ -145,9 +145,45 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
   ],
   "7: times never fall": [crashingLog, {
     file: "log.ts",
-    code: "Math.max(Math.floor(now), last)",
+    code: "Math.max(Math.floor(now), this.time)",
     fault: "Math.floor(now)",
   }],
+  "7: a time that is ahead is reported, and hides no stalled consumer": [
+    async (parts) => {
+      const world = headWith(parts);
+      world.step = 30 * DAY;
+      await world.append(partOf(["ada"]));
+      await report(world, { turn: 1, done: await report(world, { turn: 0 }) });
+      world.step = 0;
+      await world.clock.pass(MINUTE);
+      await world.append(partOf(["bob"]));
+      await world.clock.pass(MINUTE);
+      assertEquals(Math.round((await statsOf(world)).oldestWait), MINUTE);
+      assertStringIncludes(world.log.of("warn").join(), "ahead of the clock");
+      world.step = DAY;
+      await world.clock.pass(1_000);
+      assertStringIncludes(world.log.of("warn").join(), "minutes behind");
+    },
+    {
+      file: "retention.ts",
+      code: "time > now ? row.movedAt : time",
+      fault: "time",
+    },
+  ],
+  "7: a retry that such a clock has planned waits only for its delay": [
+    async (parts) => {
+      const world = headWith(parts, "ada");
+      world.step = 30 * DAY;
+      await report(world, { turn: 0 });
+      await report(world, { turn: 1, failed: [failure(0, 5_000)] });
+      world.step = 0;
+      world.crash();
+      assertEquals(await report(world, { turn: 2 }), []);
+      await world.clock.pass(5_000);
+      assertEquals(await report(world, { turn: 3 }), [0]);
+    },
+    { file: "group.ts", code: "this.#replan(time);", fault: "{}" },
+  ],
   "8: ids outlast a seal and a failover": [crashingLog, {
     file: "head.ts",
     code: "ids.seal(end);",
@@ -165,19 +201,33 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     { file: "log.ts", code: "MAX_TAIL = 64", fault: "MAX_TAIL = Infinity" },
   ],
-  "10: a missing segment trims the log up to it": [
+  "10: missing segments at the start trim the log": [
     async (parts) => {
-      const world = new HeadWorld(parts, 1);
-      for (const n of range(0, 10)) {
-        world.append(partOf([`${n}`], { length: 4_000 }));
-      }
-      await world.clock.pass(2_000);
-      world.crash();
-      assert(world.segments.delete("segment/000000000001"));
+      const world = await lacking(parts, 0, 1);
       const { before, start } = await world.clock.settle(world.head.read(2));
       assertEquals([before, start, world.log.of("warn").length], [null, 4, 1]);
     },
-    { file: "log.ts", code: "index.dropThrough(segment.number);", fault: "" },
+    {
+      file: "log.ts",
+      code: "index.dropThrough(oldest.number);",
+      fault: "break;",
+    },
+  ],
+  "10: others are a gap, and a consumer gets all around it": [
+    async (parts) => {
+      const world = await lacking(parts, 1, 2);
+      const page = await world.clock.settle(world.head.read(3));
+      assertEquals(page.start, 0);
+      assertThrows(() => checkPage("", page, null), Error, "from position 6");
+      const handled: number[] = [];
+      for (let turn = 0, done: number[] = []; turn < 8; turn++) {
+        handled.push(...done = await report(world, { turn, done }));
+      }
+      assertEquals(handled, [0, 1, 6, 7, 8, 9]);
+      assertEquals((await statsOf(world)).lag, 0);
+      assertStringIncludes(world.log.of("warn").join(), "2 to 5 are lost");
+    },
+    { file: "log.ts", code: "if (await this.#load(oldest)) break;", fault: "" },
   ],
   "11: a node has one call of publish under way": [
     async (parts) => {
@@ -197,9 +247,11 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
         world.append(partOf(["bob"], { length: 4_000 }));
       }
       await world.clock.pass(2_000);
-      assertEquals(await world.append([partOf(["ada"])[0], 0]), ["conflict"]);
+      assertEquals(await world.append([partOf(["ada"])[0], [0, null]]), [
+        "conflict",
+      ]);
     },
-    { file: "log.ts", code: "from < this.#index.end || ", fault: "" },
+    { file: "log.ts", code: "from < index.end || ", fault: "" },
   ],
   "13: a cursor names the generation of the message before it": [
     async (parts) => {
@@ -217,6 +269,10 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       await world.settle(events.cursorAt({ after: kept }));
       const next = events.read({ after: replaced }).next();
       await world.settle(assertRefuses("diverged", next));
+      const stale = events.publish(["", ""], { expect: replaced });
+      await world.settle(assertRefuses("conflict", stale));
+      const expect = await world.settle(events.cursorAt("end"));
+      assertEquals(await world.settle(events.publish(["", ""], { expect })), 2);
     },
     { file: "cursor.ts", code: "(expected ?? before)", fault: "before" },
   ],
@@ -333,6 +389,31 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     { file: "wakes.ts", code: "  onSilence();", fault: "" },
   ],
+  "22: a worker that has a suspect is not woken for further ones": [
+    async (parts) => {
+      const world = await World.start(parts.topic, {
+        ids: "Aw",
+        onStart(server, world) {
+          if (server.id === "w") world.consume(server, never);
+        },
+      });
+      await world.settle(world.publish(world.owner, [..."abc"]));
+      for (const count of [3, 6]) {
+        await world.clock.passUntil(() => world.attempts.length === count);
+        world.crash(world.at("w"), 1_000);
+      }
+      await world.clock.passUntil(() => world.attempts.length === 7);
+      const calls = (): number => world.at("w").events.counters.calls;
+      const before = calls();
+      await world.clock.pass(3_000);
+      assert(calls() - before < 10, `${calls() - before} calls`);
+    },
+    {
+      file: "group.ts",
+      code: "!this.#suspectFor(lease, now)",
+      fault: "false",
+    },
+  ],
   "23: a message that crashes its workers is delivered alone": [
     async (parts) => {
       const world = await World.start(parts.topic, {
@@ -384,6 +465,41 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       }
     },
     { file: "window.ts", code: " || position < from", fault: "" },
+  ],
+  "24: a dead letter that is still to be read is not retried besides": [
+    async (parts) => {
+      const world = headWith(parts, "ada");
+      await report(world, { turn: 0 });
+      await report(world, { turn: 1, done: [0], slots: 0, want: 0 });
+      // The message at 2 becomes a dead letter, and the last one is in a later segment.
+      await world.append(partOf(["ada", "ada"]));
+      await report(world, { turn: 2 });
+      await report(world, { turn: 3, done: [1], failed: [failure(2, null)] });
+      await world.append(partOf(repeated("ada", 300)));
+      for (const _ of range(0, 4)) {
+        await world.append(partOf(["bob"], { length: 4_000 }));
+      }
+      await world.append(partOf(["ada"]));
+      world.head.seek("index", "start");
+      assertEquals(await world.clock.settle(world.head.retry("index", 2)), 1);
+      const [first = 0] = await report(world, { turn: 4, want: 1 });
+      let failed = [failure(first, 5_000)];
+      const handled: number[] = [];
+      for (let turn = 5, done: number[] = []; turn < 100; turn++) {
+        done = await report(world, { turn, done, failed, want: 50 });
+        handled.push(...done);
+        failed = [];
+        await world.clock.pass(100);
+      }
+      const ofAda = handled.filter((at) => at < 303 || at === 307);
+      assertEquals(ofAda, [...range(0, 303), 307]);
+      assertEquals((await statsOf(world)).failed, 0);
+    },
+    {
+      file: "group.ts",
+      code: "if (window.isUnread(position, record.key)) continue;",
+      fault: "",
+    },
   ],
   "25: no message is dropped if the dead letters are full": [
     async (parts) => {
@@ -454,6 +570,85 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       await world.until(({ lag }) => lag === 0, 5_000);
     },
     { file: "backup.ts", code: "{ ...row, workers: [] }", fault: "row" },
+  ],
+  "31: an outcome counts only in the session that got the message": [
+    async (parts) => {
+      const world = headWith(parts, "ada");
+      const first = await exchange(world, { turn: 0 });
+      assert(typeof first === "object");
+      world.head.seek("index", "start");
+      const old = { done: [0], session: first.session };
+      assertEquals(await report(world, { turn: 1, ...old }), [0]);
+      assertEquals(await report(world, { turn: 2, ...old }), [0]);
+    },
+    {
+      file: "group.ts",
+      code: "report.session === lease.session",
+      fault: "true",
+    },
+  ],
+  "32: a removed consumer stays removed through a failover": [
+    async (parts) => {
+      const world = headWith(parts, "ada");
+      await report(world, { turn: 0 });
+      await world.clock.settle(world.call((head) => head.remove("index")));
+      world.crash();
+      assertEquals(await exchange(world, { turn: 1 }), "removed");
+      assertEquals(await report(world, { turn: 0, isNew: true }), [0]);
+    },
+    { file: "consumers.ts", code: "?.includes(name)", fault: "?.includes('')" },
+  ],
+  "33: handlers that hang leave room for other keys": [
+    async (parts) => {
+      const world = await World.start(parts.topic, { ids: "A" });
+      const keys = range(0, 30).map(String);
+      await world.settle(world.publish(world.owner, keys));
+      world.consume(world.owner, ({ position }) => position < 15 && never());
+      await world.until(({ lag }) => lag === 15, 30_000);
+    },
+    { file: "lanes.ts", code: "this.#overdue.add(lane);", fault: "{}" },
+  ],
+  "34: a message that hangs in a batch ends up alone": [
+    async (parts) => {
+      const world = await World.start(parts.topic, { ids: "A" });
+      const { owner, clock } = world;
+      const publish = (count: number): Promise<void> =>
+        world.settle(world.publish(owner, range(0, count).map(String)));
+      await publish(300);
+      const hung: number[] = [];
+      owner.events.consumeBatches("index", (messages) => {
+        if (messages.every(({ position }) => position !== 50)) return;
+        hung.push(messages.length);
+        return never();
+      }, { attempts: 3 });
+      await world.until(({ lag }) => lag === 100, 15_000);
+      await world.until(({ lag }) => lag === 1, 70_000);
+      // A retry becomes due while others wait.
+      for (const _ of range(0, 100)) {
+        await publish(20);
+        await clock.pass(2_000);
+      }
+      await world.until(({ lag, failed }) => lag === 0 && failed === 1);
+      assertEquals(hung, [100, 1, 1, 1]);
+    },
+    { file: "lanes.ts", code: "this.#timedOut.has(task)", fault: "false" },
+  ],
+  "35: a window without workers leaves memory": [
+    async (parts) => {
+      const world = headWith(parts, "ada");
+      for (const _ of range(0, 30)) {
+        await world.append(partOf(["bob"], { length: 4_000 }));
+      }
+      await world.clock.pass(2_000);
+      await report(world, { turn: 0, want: 100, slots: 100 });
+      await report(world, { turn: 1, want: 0, slots: 0 });
+      await world.clock.pass(2 * MINUTE);
+      // Only a window that is loaded again waits for its segments.
+      const until = world.stalledUntil = world.clock.now() + 5_000;
+      assertEquals(await report(world, { turn: 2, want: 1, slots: 1 }), [0]);
+      assert(world.clock.now() >= until);
+    },
+    { file: "head.ts", code: "this.#consumers.unloadUnused();", fault: "" },
   ],
 };
 

@@ -8,9 +8,11 @@ import type { Failure, Task } from "../messages.ts";
 import type { WorkerRules } from "../options.ts";
 import { type AttemptContext, type Invoke, judge } from "./attempt.ts";
 
+/** Time after which a handler seems to hang, and leaves its place to another one, in ms. */
+const OVERDUE = 10_000;
+
 /** The dependencies of {@linkcode Lanes}. */
 export interface LanesContext extends AttemptContext {
-  readonly scope: Pick<Scope, "logger" | "name">;
   /** It also counts the time for which the machine sleeps. */
   readonly clock: Scope["clock"];
   readonly rules: WorkerRules;
@@ -26,6 +28,7 @@ interface Lane {
   /** The messages of the running handler, and its call. */
   running: readonly Task[];
   call: TimedCall | null;
+  startedAt: number;
   /** That call at the last tick. */
   ticked: TimedCall | null;
   /** `lost`: its messages belong to others. `stopped`: its signal has aborted, but a result counts. */
@@ -43,6 +46,10 @@ export class Lanes {
   startsUntil = -Infinity;
   readonly #context: LanesContext;
   readonly #lanes = new Set<Lane>();
+  /** Those whose handlers seem to hang. */
+  readonly #overdue = new Set<Lane>();
+  /** The messages of batches that have timed out. */
+  readonly #timedOut = new WeakSet<Task>();
   /** The runs that wait for a lane, the last one first. A run has the messages of one key. */
   #runs: Task[][] = [];
   /** The last of these at the last tick. */
@@ -59,9 +66,9 @@ export class Lanes {
 
   /** Number of lanes that would be free with all runs in one. */
   get free(): number {
-    const { concurrency, batchSize } = this.#context.rules;
+    const { batchSize } = this.#context.rules;
     const needed = Math.ceil(this.#runs.length / batchSize);
-    return Math.max(0, concurrency - this.#lanes.size - needed);
+    return Math.max(0, this.#limit - this.#lanes.size - needed);
   }
 
   /** A message whose handler runs. */
@@ -86,10 +93,7 @@ export class Lanes {
       this.held.add(task.position);
     }
     this.#runs = runs.reverse().concat(this.#runs);
-    const { concurrency } = this.#context.rules;
-    while (this.#lanes.size < concurrency && this.#runs.length > 0) {
-      this.#work();
-    }
+    this.#start();
   }
 
   /** Gives back all messages that have not begun. */
@@ -98,16 +102,19 @@ export class Lanes {
     for (const { waiting } of this.#lanes) this.#release(waiting.splice(0));
   }
 
-  /** Gives back the messages that have waited since the last call: the handlers before them are slow, or hang. */
+  /** Gives back the messages that have waited since the last call, behind slow handlers, and notes which of those hang. */
   giveBackStuck(): void {
     if (this.#ticked && this.#runs.includes(this.#ticked)) {
       this.#release(this.#runs.splice(0).flat());
     }
     this.#ticked = this.#runs[0];
+    const now = this.#context.clock.now();
     for (const lane of this.#lanes) {
       if (lane.call === lane.ticked) this.#release(lane.waiting.splice(0));
       lane.ticked = lane.call;
+      if (now - lane.startedAt >= OVERDUE) this.#overdue.add(lane);
     }
+    this.#start();
   }
 
   /** Aborts the handlers. With `lost`, it also forgets their messages and all outcomes. */
@@ -129,12 +136,25 @@ export class Lanes {
     for (const { call } of this.#lanes) call?.abandon();
   }
 
+  /** Number of lanes that may run now. */
+  get #limit(): number {
+    const { concurrency, maxRunning } = this.#context.rules;
+    return Math.min(concurrency + this.#overdue.size, maxRunning);
+  }
+
+  #start(): void {
+    while (this.#lanes.size < this.#limit && this.#runs.length > 0) {
+      this.#work();
+    }
+  }
+
   async #work(): Promise<void> {
     const { clock, rules, invoke, onChange } = this.#context;
     const lane: Lane = {
       waiting: [],
       running: [],
       call: null,
+      startedAt: 0,
       ticked: null,
       state: "active",
     };
@@ -145,14 +165,16 @@ export class Lanes {
         this.giveBack();
         break;
       }
-      const { waiting } = lane;
-      const tasks = lane.running = waiting.splice(-size).reverse();
+      const tasks = lane.running = this.#take(lane.waiting, size);
       const call = lane.call = new TimedCall(clock);
       lane.state = "active";
-      const start = now;
+      const start = lane.startedAt = now;
       try {
-        let result = call.run(() => invoke(tasks, call), rules.runTimeout);
-        if (result !== undefined) result = await result;
+        const handled = call.run(() => invoke(tasks, call), Infinity);
+        // A timer costs more than a handler that has returned at once.
+        const result = handled === undefined
+          ? handled
+          : await call.run(() => handled, rules.runTimeout);
         now = clock.now();
         this.#returned(lane, result, now - start);
         size = Math.min(2 * size, rules.batchSize);
@@ -161,15 +183,25 @@ export class Lanes {
         this.#thrown(lane, error, now - start);
         size = Math.ceil(tasks.length / 2);
       }
+      this.#overdue.delete(lane);
       onChange();
     }
     this.#lanes.delete(lane);
     onChange();
   }
 
+  /** Removes the messages of the next call. One that may hang runs alone, as it would hold the keys of the others. */
+  #take(waiting: Task[], size: number): Task[] {
+    const alone = size === 1 ? -1 : waiting.slice(-size).reverse().findIndex(
+      (task) => task.attempts > 0 || this.#timedOut.has(task),
+    );
+    return waiting.splice(alone < 0 ? -size : -Math.max(1, alone)).reverse();
+  }
+
   /** Gives further runs to a lane that has nothing left. Returns false if there are none. */
   #fill(lane: Lane): boolean {
     if (lane.waiting.length > 0) return true;
+    if (this.#lanes.size > this.#limit) return false;
     const { batchSize } = this.#context.rules;
     let tasks = this.#runs.pop();
     while (tasks && tasks.length < batchSize && this.#runs.length > 0) {
@@ -200,8 +232,10 @@ export class Lanes {
       return running.forEach(() => metrics.add("aborted", duration));
     }
     if (running.length > 1 && !(error instanceof RetryLater)) {
-      // Smaller batches find the message at fault.
-      scope.logger.debug(
+      // Smaller batches find the message at fault. After a timeout, each halving would take as long again.
+      const isTimeout = error instanceof Error && error.name === "TimeoutError";
+      if (isTimeout) { for (const task of running) this.#timedOut.add(task); }
+      scope.logger[isTimeout ? "warn" : "debug"](
         `a batch of the consumer "${consumer}" is split, as it threw: ${
           describeThrown(error)
         }`,

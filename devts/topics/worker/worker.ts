@@ -59,6 +59,9 @@ export class Worker implements ConsumerWorker {
   /** Ends the subscriptions of this worker. */
   readonly #cleanups: (() => unknown)[] = [];
   #turn = 0;
+  #session = 0;
+  /** Time of the last answer, in ms. */
+  #answeredAt = 0;
   #isNew = true;
   /** `true` if there is something to report or to ask. */
   #isDue = true;
@@ -207,7 +210,7 @@ export class Worker implements ConsumerWorker {
       grant = await head.exchange({
         ...{ consumer, worker: name, from: rules.from, isNew: this.#isNew },
         ...{ turn: this.#turn++, done, failed, held, want, slots },
-        ...{ lease, fence },
+        ...{ lease, fence, session: this.#session },
         isBlocking: rules.attempts === Infinity,
       });
     } catch (error) {
@@ -215,7 +218,8 @@ export class Worker implements ConsumerWorker {
       lanes.failed.unshift(...failed);
       throw error;
     }
-    this.#latency = clock.now() - start;
+    this.#answeredAt = clock.now();
+    this.#latency = this.#answeredAt - start;
     lanes.startsUntil = start + fence;
     if (typeof grant === "string") return this.#rejected(grant);
     this.#isNew = false;
@@ -234,8 +238,9 @@ export class Worker implements ConsumerWorker {
     return Math.min(MAX_WANTED, needed);
   }
 
-  #take({ tasks, isLost, isMore }: Grant): void {
+  #take({ tasks, session, isLost, isMore }: Grant): void {
     const lanes = this.#lanes;
+    this.#session = session;
     if (isMore) this.#isDue = true;
     if (isLost) {
       lanes.abort(
@@ -257,11 +262,24 @@ export class Worker implements ConsumerWorker {
 
   /** The call may have taken effect. The next tick tries again, and says which messages are here. */
   #callFailed(error: unknown): void {
-    const { scope: { clock, logger, signal }, consumer } = this.#context;
+    const { scope: { clock, logger, signal }, consumer, lease } = this.#context;
     const now = clock.now();
     this.#isDue = true;
-    const isEmpty = this.#lanes.running + this.#lanes.done.length === 0;
-    if (signal.aborted || this.#isClosing && isEmpty) return this.#finish();
+    if (signal.aborted) return this.#finish();
+    const { running, done, failed } = this.#lanes;
+    if (this.#isClosing && running === 0) {
+      const count = done.length + failed.length;
+      if (count === 0) return this.#finish();
+      // By now, the owner has given the messages to others.
+      if (this.#clock.now() - this.#answeredAt >= lease) {
+        logger.warn(
+          `a worker of the consumer "${consumer}" has stopped without reaching the topic, so ${count} messages will run again: ${
+            reasonOf(error)
+          }`,
+        );
+        return this.#finish();
+      }
+    }
     // A failover lets some calls time out.
     this.#warnAt ??= error instanceof TimeoutError ? now + WARN_AFTER : now;
     if (now < this.#warnAt) return;
@@ -273,14 +291,15 @@ export class Worker implements ConsumerWorker {
     );
   }
 
-  /** Renews the lease while this worker has messages, and retries calls that have failed. */
+  /** Renews the lease while this worker has messages or handlers, and retries calls that have failed. */
   #tickLater(): void {
     const { scope: { clock }, lease, heartbeats } = this.#context;
-    const isNeeded = this.#isDue || this.#lanes.held.size > 0;
-    if (!isNeeded || this.#cancelTick || this.#hasLeft) return;
+    const { held } = this.#lanes;
+    const isNeeded = (): boolean => this.#isDue || held.size + this.running > 0;
+    if (!isNeeded() || this.#cancelTick || this.#hasLeft) return;
     this.#cancelTick = clock.after(Math.min(TICK, lease / 3), () => {
       this.#cancelTick = null;
-      if (!this.#isDue && this.#lanes.held.size === 0) return;
+      if (!isNeeded()) return;
       heartbeats.send();
       this.#lanes.giveBackStuck();
       this.#wake();
