@@ -8,7 +8,8 @@ import { DISK, type Files } from "./files.ts";
 import { exportPartition } from "./export.ts";
 import { BackupEncoder, type Block } from "./format.ts";
 import { whileFrozen } from "./freeze.ts";
-import { mapAll, partitionsOf } from "./parallel.ts";
+import { countKeys } from "./outbox_items.ts";
+import { mapAll, type Partition, partitionsOf } from "./parallel.ts";
 import type { Sink } from "./sink.ts";
 import type { BackupOptions, BackupSummary } from "./types.ts";
 import { withWarnings } from "./warnings.ts";
@@ -102,7 +103,7 @@ async function write(
     const { feature, entries, piece } = block;
     if (entries.length === 0 && !piece) return;
     await file.append(encoder.block(block));
-    const count = piece ? Number(piece.isLast) : entries.length;
+    const count = countKeys(entries, piece);
     counts.set(feature, (counts.get(feature) ?? 0) + count);
     keys += count;
   };
@@ -115,7 +116,7 @@ async function write(
   };
   // Marks come first, so that the file has the work of each one.
   await appendAll("marks");
-  await mapAll(partitions, async ([feature, partition]) => {
+  const copy = async ([feature, partition]: Partition): Promise<void> => {
     const { name } = feature;
     const freeze = isFrozen && feature.freeze || undefined;
     for await (
@@ -131,7 +132,10 @@ async function write(
         bytes: file.size,
       });
     }
-  });
+  };
+  for (const round of [0, 1, 2]) {
+    await mapAll(partitions.filter((one) => roundOf(one) === round), copy);
+  }
   // Values come last, so that a counter is not below a number that an object has drawn from it.
   await appendAll("values");
   if (isFrozen) await checkStillFrozen(client, features, skip);
@@ -143,6 +147,14 @@ async function write(
     bytes: file.size,
     features: Array.from(counts, ([name, keys]) => ({ name, keys })),
   };
+}
+
+/** Returns the round in which a partition is read. Items are read before the keys that they move to, or the file could lose them. */
+function roundOf([{ methods, partitions }, partition]: Partition): number {
+  // A queue or a topic takes the items that objects publish.
+  if (methods === null && partitions === 1) return 2;
+  // The first partition of a workflow begins with the outbox of all.
+  return methods === null && partition === 0 ? 0 : 1;
 }
 
 /** Rejects if a feature may have a write that the file lacks. */

@@ -21,13 +21,21 @@ export async function* exportPartition(
   let after: string | null = null;
   let count = 0;
   let attempts = 0;
+  /** Names the export whose pieces the file has. */
+  let current = "";
   for (;;) {
     const result: TaskResult = await client.run(feature, partition, {
       ...task,
       after,
       count,
     });
-    const { piece } = result;
+    const { piece, epoch, serial } = result;
+    if (piece?.number === 0) current = `${epoch}/${serial}`;
+    if (piece && count > 0 && current !== `${epoch}/${serial}`) {
+      // The owner has begun the key again, and its first piece was lost.
+      count = 0;
+      continue;
+    }
     if (piece && piece.number !== 0 && piece.number !== count) {
       throw new Error(
         `the owner of ${quoted(feature.name)} has sent a wrong piece`,

@@ -6,14 +6,19 @@ import {
   type KeyEntry,
   type KeyPiece,
   partitionOf,
+  PENDING,
   PIECE,
   piecesOf,
+  readItem,
   sizeOfEntry,
   type Task,
   type TaskResult,
 } from "@devts/node/objects/internal";
+import { addOutbox } from "../jobs/owner/backup.ts";
 import type { Block } from "./format.ts";
-import type { LargeKey } from "./large_keys.ts";
+import { type LargeKey, staysPartial } from "./large_keys.ts";
+import { itemsOf, takeItems, withoutItems } from "./outbox_items.ts";
+import { mapAll } from "./parallel.ts";
 
 /** The restore of a frozen feature. Several blocks may be on their way, but the pieces of a key follow each other. */
 export class FeatureImport {
@@ -40,16 +45,18 @@ export class FeatureImport {
     { entries, piece, position }: Block & { readonly position: number },
   ): Promise<number> {
     if (!piece) {
-      // A key with pending data may also be here whole, as it was earlier.
-      await this.#addEntries(
-        entries.filter(({ key }) => !this.#large.has(key)),
-      );
+      await this.#addEntries(entries);
       return entries.length;
     }
     const { key, isLast } = piece;
-    if (position < (this.#large.get(key)?.start ?? Infinity)) return 0;
+    const large = this.#largeAt(key, position);
+    if (!large || key === PENDING) return 0;
+    const own = {
+      ...this.#feature.takesPending ? withoutItems(piece) : piece,
+      isPartial: staysPartial(large),
+    };
     const sent = Promise.resolve(this.#sending.get(key)).then(() =>
-      this.#addPiece(piece)
+      this.#addPiece(own)
     );
     if (isLast) this.#sending.delete(key);
     else this.#sending.set(key, sent);
@@ -57,12 +64,32 @@ export class FeatureImport {
     return Number(isLast);
   }
 
+  /** Lets the owners add the items of the outbox that a block has. Call it after all keys, for one block at a time. */
+  async addItems({ piece }: Block, position: number): Promise<void> {
+    const large = piece && this.#largeAt(piece.key, position);
+    if (!large || !this.#feature.takesPending) return;
+    const byKey = Map.groupBy(
+      itemsOf(piece, large.taken),
+      ([, value]) => readItem(value).key,
+    );
+    const entries = Array.from(
+      byKey,
+      ([key, rows]) => ({ key, alarm: 0, rows: new Map(rows) }),
+    );
+    await mapAll(
+      this.#byPartition(entries),
+      (entries) =>
+        this.#run(entries[0]?.key ?? "", { kind: "pending", entries }),
+    );
+  }
+
   /** Builds the indexes of the keys that stay partly loaded. Reports the length of the rows that have them, in bytes. */
   async finish(onProgress: (bytes: number) => void): Promise<void> {
     let done = 0;
-    for (const [name, { isPartial, rows, size }] of this.#large) {
-      if (!isPartial) continue;
-      while (this.#feature.takesPieces) {
+    for (const [name, large] of this.#large) {
+      if (!staysPartial(large)) continue;
+      const { rows, size } = large;
+      while (this.#feature.takesPieces && name !== PENDING) {
         const { after } = await this.#run(name, { kind: "derive", name });
         if (after === null) break;
         onProgress(done + size * Math.min(1, Number(after) / rows || 0));
@@ -72,7 +99,7 @@ export class FeatureImport {
   }
 
   async #addEntries(entries: readonly KeyEntry[]): Promise<void> {
-    const { partitions, takesPieces } = this.#feature;
+    const { takesPieces } = this.#feature;
     // A file of format 1 has large keys whole.
     const isLarge = (entry: KeyEntry): boolean =>
       takesPieces === true && sizeOfEntry(entry) > 2 * PIECE;
@@ -83,11 +110,7 @@ export class FeatureImport {
     for (const entry of large) {
       for (const piece of piecesOf(entry)) await this.#addPiece(piece);
     }
-    const groups = Map.groupBy(
-      small,
-      ({ key }) => partitionOf(key, partitions),
-    );
-    for (const entries of groups.values()) {
+    for (const entries of this.#byPartition(small)) {
       await this.#run(entries[0]?.key ?? "", { kind: "import", entries });
     }
   }
@@ -101,7 +124,24 @@ export class FeatureImport {
     applyPiece(rows, piece);
     if (!isLast) return void this.#joined.set(key, rows);
     this.#joined.delete(key);
+    // Only a queue on a server of 0.4.0 still has its items here.
+    const items = takeItems(rows);
+    if (items.length > 0) addOutbox(rows, items, this.#client.scope.codec);
     await this.#run(key, { kind: "import", entries: [{ key, alarm, rows }] });
+  }
+
+  /** Returns the key of a piece, unless that was abandoned. */
+  #largeAt(key: string, position: number): LargeKey | undefined {
+    const large = this.#large.get(key);
+    return large && position >= large.start ? large : undefined;
+  }
+
+  #byPartition(entries: readonly KeyEntry[]): KeyEntry[][] {
+    const { partitions } = this.#feature;
+    return [
+      ...Map.groupBy(entries, ({ key }) => partitionOf(key, partitions))
+        .values(),
+    ];
   }
 
   #run(key: string, task: Task): Promise<TaskResult> {

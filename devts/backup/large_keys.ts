@@ -4,7 +4,9 @@ import {
   type Feature,
   type KeyPiece,
   MAX_DATA,
+  numberOfItem,
 } from "@devts/node/objects/internal";
+import { isItem } from "./outbox_items.ts";
 
 const MIB = 2 ** 20;
 /** Maximum length of a partly loaded key for servers of 0.4.0, which report no limit, in bytes. */
@@ -20,6 +22,14 @@ export interface LargeKey {
   rows: number;
   size: number;
   backlog: number;
+  /** Length of its items of the outbox in bytes, and the numbers of those that it had taken at its snapshot. */
+  pending: number;
+  readonly taken: Set<number>;
+}
+
+/** Returns true if the owner should keep a key out of memory, if it can. A short queue may have a long outbox. */
+export function staysPartial({ isPartial, pending }: LargeKey): boolean {
+  return isPartial || pending > 16 * MIB;
 }
 
 /** The large keys of one feature in a file. Each takes at least 1 MiB there, or is a queue. */
@@ -32,7 +42,16 @@ export class LargeKeys {
   add(piece: KeyPiece, position: number): void {
     const { key, number, isPartial } = piece;
     const one = number === 0
-      ? { start: position, isPartial, pieces: 0, rows: 0, size: 0, backlog: 0 }
+      ? {
+        start: position,
+        isPartial,
+        pieces: 0,
+        rows: 0,
+        size: 0,
+        backlog: 0,
+        pending: 0,
+        taken: new Set<number>(),
+      }
       : this.#open.get(key);
     if (
       one?.pieces !== number || one.isPartial !== isPartial ||
@@ -45,6 +64,10 @@ export class LargeKeys {
     one.backlog = piece.backlog;
     for (const [name, { length }] of piece.rows) {
       one.size += 1 + name.length + length;
+      if (isItem(name)) one.pending += length;
+    }
+    for (const name of piece.changes.keys()) {
+      if (isItem(name)) one.taken.add(numberOfItem(name));
     }
     this.#open.delete(key);
     (piece.isLast ? this.complete : this.#open).set(key, one);
@@ -52,7 +75,9 @@ export class LargeKeys {
 
   /** @throws {Error} If a feature cannot hold one of the keys. */
   checkRoom({ name, limit, takesPieces }: Feature): void {
-    for (const { isPartial, size, backlog } of this.complete.values()) {
+    for (
+      const { isPartial, size, backlog } of this.complete.values()
+    ) {
       const mayBeLong = isPartial && takesPieces && !limit;
       if (mayBeLong) continue;
       const why = limit?.why ??

@@ -27,10 +27,13 @@ export async function mapAll<T, U>(
   return results;
 }
 
+/** A feature, and the number of one of its partitions. */
+export type Partition = readonly [feature: Feature, partition: number];
+
 /** Returns all partitions of some features. */
 export function partitionsOf(
   features: readonly Feature[],
-): (readonly [feature: Feature, partition: number])[] {
+): Partition[] {
   return features.flatMap((feature) =>
     Array.from({ length: feature.partitions }, (_, n) => [feature, n] as const)
   );

@@ -16,7 +16,8 @@ import { DISK, type Files } from "./files.ts";
 import { BackupParser, type Header, type Source } from "./format.ts";
 import { checkReady, whileFrozen } from "./freeze.ts";
 import { FeatureImport } from "./import.ts";
-import { LargeKeys } from "./large_keys.ts";
+import { LargeKeys, staysPartial } from "./large_keys.ts";
+import { countKeys } from "./outbox_items.ts";
 import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
 import { withWarnings } from "./warnings.ts";
@@ -160,7 +161,7 @@ async function verify(
     const one = stored.get(feature);
     if (!one) continue;
     if (piece) one.large.add(piece, parser.position);
-    const count = piece ? Number(piece.isLast) : entries.length;
+    const count = countKeys(entries, piece);
     one.keys += count;
     for (
       const rows of piece
@@ -301,11 +302,14 @@ async function load(
     const large = stored.get(feature.name)?.large.complete ?? new Map();
     return [feature.name, new FeatureImport(client, feature, large)];
   }));
-  // To build the indexes of a key takes about as long as to copy it.
-  const indexes = [...stored.values()].flatMap((
+  const large = [...stored.values()].flatMap((
     { large },
-  ) => [...large.complete.values()])
-    .reduce((sum, { isPartial, size }) => isPartial ? sum + size : sum, 0);
+  ) => [...large.complete.values()]);
+  // To build the indexes of a key takes about as long as to copy it.
+  const indexes = large.filter(staysPartial).reduce(
+    (sum, { size }) => sum + size,
+    0,
+  );
   const indexed = new Map<FeatureImport, number>();
   let keys = 0;
   const report = (): void => {
@@ -333,6 +337,15 @@ async function load(
       report();
     }
   });
+  if (large.some(({ pending }) => pending > 0)) {
+    // Only a complete key can tell which items it still needs.
+    const again = new BackupParser(source);
+    await again.header();
+    for await (const block of again.blocks()) {
+      await imports.get(block.feature)?.addItems(block, again.position);
+      report();
+    }
+  }
   await mapAll([...imports.values()], (one) =>
     one.finish((size) => {
       indexed.set(one, size);

@@ -18,7 +18,7 @@ import {
   type PendingData,
 } from "@devts/node/objects/internal";
 import type { ObjectCounters, Objects } from "@devts/node/objects";
-import { withOutbox } from "./owner/backup.ts";
+import { pendingJobs } from "./owner/backup.ts";
 import { requireBytes } from "../codec.ts";
 import { Adder } from "./client/adder.ts";
 import { offerCommands } from "./admin/commands.ts";
@@ -59,7 +59,7 @@ import { SIZES, type Sizes } from "./owner/sizes.ts";
 import { QueueClient } from "./client/queue_client.ts";
 import { addQueue, type AnyQueue } from "./admin/registry.ts";
 import { RESTORE_RULES } from "./owner/restore.ts";
-import { JOB, QUEUE_KEY, type WorkerName } from "./rows.ts";
+import { QUEUE_KEY, type WorkerName } from "./rows.ts";
 import type {
   AddOptions,
   JobHandler,
@@ -181,19 +181,11 @@ function partsOf(
     openResults.listen();
     openResults.catchUp();
   }
-  const pending: PendingData = {
-    key: QUEUE_KEY,
-    async read(need) {
-      const waiting = await outbox?.all() ?? [];
-      for (const [, { id }] of waiting) need(JOB + id);
-      const context = {
-        codec: scope.codec,
-        keep: rules.keep,
-        now: scope.wallClock(),
-      };
-      return (rows) => withOutbox(rows, waiting, context);
-    },
-  };
+  const pending: PendingData = pendingJobs(
+    scope,
+    rules.keep,
+    () => outbox?.pages(),
+  );
   const queues = scope.use(
     "jobs",
     singleObject(

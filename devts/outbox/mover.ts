@@ -32,19 +32,21 @@ export interface MoverScope
   readonly clock: Pick<Scope["clock"], "after">;
 }
 
+type MoverOutbox = Pick<Outbox, "look" | "take" | "read" | "find">;
+
 /** Moves the rows of one feature. Several nodes may do so at once. */
 export class Mover<T> {
   /** Number of rows that this node has seen move. */
   moved = 0;
   readonly #scope: MoverScope;
-  readonly #outbox: Pick<Outbox, "take" | "find">;
+  readonly #outbox: MoverOutbox;
   readonly #receiver: Receiver<T>;
   /** Number of rows to read next. It follows what the receiver takes, so that few are read twice. */
   #limit = MAX_ROWS;
 
   constructor(
     scope: MoverScope,
-    outbox: Pick<Outbox, "take" | "find">,
+    outbox: MoverOutbox,
     receiver: Receiver<T>,
   ) {
     this.#scope = scope;
@@ -95,24 +97,14 @@ export class Mover<T> {
     }
   }
 
-  /** Returns all waiting rows, and leaves them in the outbox. */
-  async all(): Promise<Batch<T>> {
-    const pages: Batch<T>[] = [];
-    const step = {
-      taken: [],
-      refused: [],
-      through: Number.MAX_SAFE_INTEGER,
-      limit: MAX_ROWS,
-    };
-    for (let after = 0;;) {
-      const rows = await this.#outbox.take(this.#scope.name, {
-        ...step,
-        after,
-      });
-      const last = rows.at(-1);
-      if (!last) return pages.flat();
-      pages.push(this.#read(rows, null));
-      after = last.n;
+  /** Yields the rows that wait by now, in pages, and leaves them in the outbox. As a pass, it reads no later ones. */
+  async *pages(): AsyncGenerator<Batch<T>> {
+    const { name } = this.#scope;
+    const through = (await this.#outbox.look(name, [])).last ?? 0;
+    for (let after = 0; after < through;) {
+      const rows = await this.#outbox.read(name, { after, through });
+      after = rows.at(-1)?.n ?? through;
+      yield this.#read(rows, null);
     }
   }
 

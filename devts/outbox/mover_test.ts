@@ -94,6 +94,8 @@ async function simulate(seed: number, fault?: Fault): Promise<void> {
     };
     const mover = new Mover<number>(scope, {
       take,
+      look: () => Promise.resolve({ last: null, open: [] }),
+      read: () => Promise.resolve([]),
       find: () => Promise.resolve([]),
     }, {
       read: ({ n }) => n,

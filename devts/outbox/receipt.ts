@@ -17,6 +17,22 @@ export interface Receipt {
   readonly isStale: boolean;
 }
 
+type Watcher = (taken: readonly number[]) => void;
+
+/** The backups that read the outbox of an object, by its store. */
+const watchers = new WeakMap<object, Set<Watcher>>();
+
+/** Reports the numbers of the last batch, whose rows may not be deleted yet, and of all further ones. Returns a function that ends this. */
+export function watchReceipts(
+  store: Pick<Store, "get">,
+  watcher: Watcher,
+): () => void {
+  const all = watchers.get(store) ?? new Set();
+  watchers.set(store, all.add(watcher));
+  watcher(store.get<readonly number[]>(RECEIPT) ?? []);
+  return () => void all.delete(watcher);
+}
+
 /**
  * Takes the items of a batch in order, until `accept` returns false. Takes none unless `before` is the first
  * number of the last receipt: the batch may have been read before the rows of that were deleted.
@@ -39,5 +55,6 @@ export function receive<T>(
   const isFull = taken.length < batch.length;
   if (taken.length === 0) return { taken: last, isFull, isStale: false };
   store.set(RECEIPT, taken);
+  for (const watcher of watchers.get(store) ?? []) watcher(taken);
   return { taken, isFull, isStale: false };
 }

@@ -23,6 +23,17 @@ const RETRY = 200;
 const MAX_OPEN = 1_000;
 const MAX_OPEN_TIME = 60_000;
 
+/** Resolves to true, after a pause, if a statement that has failed with an error should be repeated. */
+export async function mayRepeat(
+  error: unknown,
+  clock: Scope["clock"],
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!(error instanceof StorageError) || signal.aborted) return false;
+  await pause(clock, RETRY, signal);
+  return true;
+}
+
 /** The dependencies of an {@linkcode OutboxRelay}. */
 export interface OutboxRelayContext {
   readonly scope: Pick<
@@ -196,9 +207,7 @@ export class OutboxRelay {
       : connection.outage?.isPermanent
       ? this.#timedOut()
       : error;
-    if (final instanceof StorageError) {
-      return await pause(scope.clock, RETRY, scope.signal);
-    }
+    if (await mayRepeat(final, scope.clock, scope.signal)) return;
     for (const waiter of waiters) this.#release(waiter).reject(final);
   }
 }

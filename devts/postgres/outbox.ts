@@ -114,6 +114,13 @@ export class PostgresOutbox implements Outbox {
     return await this.#rows("take_outbox", queue, { ...step, refused });
   }
 
+  read(
+    queue: string,
+    range: Pick<OutboxStep, "after" | "through">,
+  ): Promise<OutboxRow[]> {
+    return this.#rows("read_outbox", queue, { ...ALL, ...range });
+  }
+
   find(queue: string, id: string): Promise<OutboxRow[]> {
     return this.#rows("read_outbox", queue, { ...ALL, id: escape(id) });
   }

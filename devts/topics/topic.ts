@@ -62,7 +62,7 @@ import {
   type TopicRules,
   workerRulesOf,
 } from "./options.ts";
-import { RESTORE_RULES, withOutbox } from "./owner/backup.ts";
+import { pendingMessages, RESTORE_RULES } from "./owner/backup.ts";
 import { type Head, headClass, IDEMPOTENT } from "./owner/head.ts";
 import type {
   BatchHandler,
@@ -178,13 +178,10 @@ function partsOf(
   };
   const common = { scope, maxLength: payloads.max, timeout, counters, process };
   const { retention } = rules;
-  const pending: PendingData = {
-    key: HEAD,
-    async read() {
-      const waiting = await outbox?.all() ?? [];
-      return (rows) => withOutbox(rows, waiting, scope.codec);
-    },
-  };
+  const pending: PendingData = pendingMessages(
+    payloads.max,
+    () => outbox?.pages(),
+  );
   const Class = builtIn(headClass({ ...common, heartbeats, retention, idle }), {
     idempotent: IDEMPOTENT,
     restore: RESTORE_RULES,

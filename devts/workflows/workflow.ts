@@ -99,7 +99,7 @@ export function workflowWith<I, R>(
     const Class = builtIn(Run, {
       lanes,
       idempotent: IDEMPOTENT,
-      pendingKeys: pendingStarts(scope, async () => await mover?.all() ?? []),
+      pending: pendingStarts(scope.wallClock, () => mover?.pages()),
     });
     const runners = scope.use(
       FEATURE,

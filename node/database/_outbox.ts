@@ -5,6 +5,7 @@ export const EMPTY_OUTBOX: Outbox = {
   add: () => Promise.reject(new TypeError("It has no transactions")),
   look: () => Promise.resolve({ last: null, open: [] }),
   take: () => Promise.resolve([]),
+  read: () => Promise.resolve([]),
   find: () => Promise.resolve([]),
   backlogs: () => Promise.resolve([]),
 };

@@ -78,6 +78,11 @@ export interface Outbox {
   >;
   /** Makes a step, and returns the next page of waiting rows. */
   take(name: string, step: OutboxStep): Promise<readonly OutboxRow[]>;
+  /** Returns a page of waiting rows, and changes nothing. */
+  read(
+    name: string,
+    range: Pick<OutboxStep, "after" | "through">,
+  ): Promise<readonly OutboxRow[]>;
   /** Returns the first page of the waiting rows with an id. It reads all rows of the feature. */
   find(name: string, id: string): Promise<readonly OutboxRow[]>;
   /** Returns the figures of one feature, or of the 100 with the oldest rows. */

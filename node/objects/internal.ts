@@ -51,11 +51,11 @@ export {
   readPiece,
   writePiece,
 } from "./admin/pieces.ts";
+export { numberOfItem, PENDING, readItem } from "./admin/pending.ts";
 export {
   builtIn,
   type ColdRules,
   type PendingData,
-  type PendingKeys,
   type RestoreRules,
 } from "./traits.ts";
 export {

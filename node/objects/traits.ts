@@ -1,6 +1,6 @@
 /** What backups and the command line must know about the classes of the built-in features. */
 import type { Codec } from "@devts/protocol";
-import type { KeyEntry, Rows } from "./admin/entries.ts";
+import type { Rows } from "./admin/entries.ts";
 import type { AlarmLanes } from "./owner/alarm_lanes.ts";
 import type { ColdLayout } from "./cold/rules.ts";
 import type { KeyStore } from "./owner/key_store.ts";
@@ -23,18 +23,26 @@ export interface ColdRules extends ColdLayout {
   derive(store: KeyStore, rows: Rows): void;
 }
 
-/** Data that belongs to one key of a class, and still waits elsewhere, as in an outbox. A backup includes it. */
-export interface PendingData {
-  readonly key: string;
-  /**
-   * Reads it. Resolves to a function that adds it to the rows of the key, which are read afterwards. Of the cold rows,
-   * that function may get only those for which `need` was called.
-   */
-  read(need: (name: string) => void): Promise<(rows: Rows) => Rows>;
+/** Items that are committed for a class, and still wait in an outbox. `admin/pending.ts` puts them into backups. */
+export interface PendingData<T = unknown> {
+  /** The key that takes all items, if there is one. */
+  readonly key?: string;
+  /** Yields the items that wait by now, in pages and by rising numbers. */
+  read(): AsyncIterable<
+    readonly (readonly [n: number, key: string, item: T])[]
+  >;
+  /** Reports the items that `key` has taken and that may still be read, at once and from then on. Returns a function that ends this. */
+  watch?(
+    store: KeyStore,
+    taken: (numbers: readonly number[]) => void,
+  ): () => void;
+  /** Adds rows that `add` needs to the snapshot of `key`. That has no cold rows. */
+  prepare?(rows: Map<string, Uint8Array>): void;
+  /** Returns the cold row that `add` reads for an item. */
+  needs?(item: T): string;
+  /** Adds items to the rows of a restored key, and returns its new alarm, if any. Without `key`, it must be idempotent. */
+  add(store: KeyStore, items: readonly T[]): number | null;
 }
-
-/** Keys for which data waits elsewhere, each with the function that adds it to the stored data. */
-export type PendingKeys = ReadonlyMap<string, (stored: KeyEntry) => KeyEntry>;
 
 /** The traits of a built-in class. The command line does not call its methods, as they check no arguments. */
 export interface Traits {
@@ -50,8 +58,6 @@ export interface Traits {
   readonly lanes?: AlarmLanes;
   readonly restore?: RestoreRules;
   readonly pending?: PendingData;
-  /** Reads the pending data of a class with many keys. */
-  readonly pendingKeys?: () => Promise<PendingKeys>;
 }
 
 const all = new WeakMap<object, Traits>();

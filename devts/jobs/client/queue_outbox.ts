@@ -80,9 +80,9 @@ export class QueueOutbox {
     });
   }
 
-  /** Returns all committed jobs that have not been moved. */
-  all(): Promise<Batch<NewJob>> {
-    return this.#mover.all();
+  /** Yields the committed jobs that have not been moved. */
+  pages(): AsyncIterable<Batch<NewJob>> {
+    return this.#mover.pages();
   }
 
   /** Returns the job with an id that waits for room, with the number of its row. */

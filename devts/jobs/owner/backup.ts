@@ -1,56 +1,88 @@
-/**
- * Puts the jobs that wait in the outbox into a backup of their queue, as if they had been moved. So the file also
- * restores into a storage without an outbox.
- */
+/** How a backup saves the jobs that wait in the outbox, and how a restore adds them to a queue in any storage. */
+import type { Scope } from "@devts/node";
+import type { KeyStore, PendingData, Rows } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
-import type { Rows } from "@devts/node/objects/internal";
-import { type Batch, RECEIPT } from "../../outbox/receipt.ts";
+import { type Batch, watchReceipts } from "../../outbox/receipt.ts";
 import { type NewJob, rowOf } from "../messages.ts";
-import { JOB } from "../rows.ts";
-import { type Entry, readEntry } from "./entry.ts";
+import { JOB, QUEUE_KEY } from "../rows.ts";
+import { decodeJob } from "./entry.ts";
 import { TOTALS, totalsOf } from "./long/index_rows.ts";
 
-/** The dependencies of {@linkcode withOutbox}. */
-export interface BackupContext {
-  readonly codec: Codec;
-  /** Time for which a finished job keeps its id, in ms. */
-  readonly keep: number;
-  /** The time of day, in ms since 1970. */
-  readonly now: number;
+/** Name of the row with the highest number of a job. Only a restore reads it. */
+const LAST = "last";
+
+/** A job, with the time from which its delay counts, in ms since 1970. */
+type Item = readonly [job: NewJob, now: number];
+
+type JobRows = Pick<KeyStore, "bytesOf" | "setBytes">;
+
+/** Returns the pending data of a queue. `keep` is the time for which a finished job keeps its id, in ms. */
+export function pendingJobs(
+  { codec, wallClock }: Pick<Scope, "codec" | "wallClock">,
+  keep: number,
+  pages: () => AsyncIterable<Batch<NewJob>> | undefined,
+): PendingData<Item> {
+  return {
+    key: QUEUE_KEY,
+    async *read() {
+      for await (const page of pages() ?? []) {
+        yield page.map(([n, job]) => [n, QUEUE_KEY, [job, wallClock()]]);
+      }
+    },
+    watch: watchReceipts,
+    prepare: (rows) => void rows.set(LAST, codec.encode(lastOf(rows, codec))),
+    needs: ([{ id }]) => JOB + id,
+    add(store, items) {
+      addJobs(store, items, codec, keep);
+      return null;
+    },
+  };
 }
 
-/** Returns the rows of a queue with the jobs of its outbox, which were read before them. Some may have moved since. */
-export function withOutbox(
-  stored: Rows,
-  waiting: Batch<NewJob>,
-  { codec, keep, now }: BackupContext,
-): Rows {
-  if (waiting.length === 0) return stored;
-  const rows = new Map(stored);
-  const entryOf = (
-    name: string,
-  ): Pick<Entry, "number" | "ended"> | undefined => {
-    const bytes = rows.get(name);
-    return bytes && readEntry(codec, name.slice(JOB.length), bytes);
+/** Adds the saved jobs of an outbox to the rows of their queue, for servers of 0.4.0, which cannot. */
+export function addOutbox(
+  rows: Map<string, Uint8Array>,
+  items: readonly Uint8Array[],
+  codec: Codec,
+): void {
+  const store: JobRows = {
+    bytesOf: (name) => rows.get(name) ?? null,
+    setBytes: (name, bytes) => void rows.set(name, bytes),
   };
-  // Of a long queue, only the jobs with these ids are here.
-  let number = totalsOf(rows.get(TOTALS), codec)?.last ?? 0;
-  for (const name of rows.keys()) {
+  // Only `pendingJobs` writes these items.
+  addJobs(
+    store,
+    items.map((bytes) => codec.decode(bytes) as Item),
+    codec,
+    Infinity,
+  );
+}
+
+function addJobs(
+  store: JobRows,
+  items: readonly Item[],
+  codec: Codec,
+  keep: number,
+): void {
+  const last = store.bytesOf(LAST);
+  let number = last ? Number(codec.decode(last)) : 0;
+  for (const [job, now] of items) {
+    const bytes = store.bytesOf(JOB + job.id);
+    const ended = bytes && decodeJob(codec, bytes).ended;
+    const isTaken = ended !== null && (ended === 0 || ended > now - keep);
+    if (isTaken && !job.replace) continue;
+    store.setBytes(JOB + job.id, codec.encode(rowOf(job, ++number, now)));
+  }
+  store.setBytes(LAST, codec.encode(number));
+}
+
+/** Returns the highest number of a job, by all rows of a short queue or by the totals of a long one. */
+function lastOf(rows: Rows, codec: Codec): number {
+  let last = totalsOf(rows.get(TOTALS), codec)?.last ?? 0;
+  for (const [name, bytes] of rows) {
     if (name.startsWith(JOB)) {
-      number = Math.max(number, entryOf(name)?.number ?? 0);
+      last = Math.max(last, decodeJob(codec, bytes).number);
     }
   }
-  const receipt = rows.get(RECEIPT);
-  const taken: unknown = receipt && codec.decode(receipt);
-  const moved = new Set<unknown>(Array.isArray(taken) ? taken : []);
-  for (const [n, job] of waiting) {
-    const ended = entryOf(JOB + job.id)?.ended;
-    const isTaken = ended !== undefined && (ended === 0 || ended > now - keep);
-    if (moved.has(n) || isTaken && !job.replace) continue;
-    rows.set(
-      JOB + job.id,
-      codec.encode(rowOf(job, ++number, now)),
-    );
-  }
-  return rows;
+  return last;
 }

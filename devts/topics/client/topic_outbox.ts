@@ -66,9 +66,9 @@ export class TopicOutbox {
     return await this.#relay.flush() === null;
   }
 
-  /** Returns all committed messages that have not been moved. */
-  all(): Promise<Batch<Encoded>> {
-    return this.#mover.all();
+  /** Yields the committed messages that have not been moved. */
+  pages(): AsyncIterable<Batch<Encoded>> {
+    return this.#mover.pages();
   }
 }
 

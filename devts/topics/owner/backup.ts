@@ -1,11 +1,16 @@
 /** What a backup of a topic holds beyond its keys, and how it is restored into a running application. */
 import type { Codec } from "@devts/protocol";
 import { propertiesOf } from "@devts/node/internal";
-import type { RestoreRules, Rows } from "@devts/node/objects/internal";
-import { type Batch, RECEIPT } from "../../outbox/receipt.ts";
-import { type Encoded, encodeRecords } from "../batch.ts";
+import type {
+  PendingData,
+  RestoreRules,
+  Rows,
+} from "@devts/node/objects/internal";
+import { countFitting } from "../../jobs/messages.ts";
+import { type Batch, RECEIPT, watchReceipts } from "../../outbox/receipt.ts";
+import { type Encoded, encodeRecords, sizeOf } from "../batch.ts";
 import { HEAD } from "../messages.ts";
-import { CONSUMER, padded, PENDING, REMOVED, RETENTION } from "./rows.ts";
+import { CONSUMER, PENDING, REMOVED, RETENTION } from "./rows.ts";
 
 /** The rules for the rows of a topic. */
 export const RESTORE_RULES: RestoreRules = { key: HEAD, isEmpty, merge };
@@ -36,24 +41,26 @@ function merge(present: Rows, restored: Rows, codec: Codec): Rows {
   return rows;
 }
 
-/**
- * Returns the rows of a head with the messages of its outbox, which were read before them. Some may have moved
- * since. The restored head appends them first of all.
- */
-export function withOutbox(
-  stored: Rows,
-  waiting: Batch<Encoded>,
-  codec: Codec,
-): Rows {
-  const rows = new Map(stored);
-  const receipt = rows.get(RECEIPT);
-  const taken: unknown = receipt && codec.decode(receipt);
-  const moved = new Set<unknown>(Array.isArray(taken) ? taken : []);
-  let number =
-    [...rows.keys()].filter((name) => name.startsWith(PENDING)).length;
-  for (const [n, record] of waiting) {
-    if (moved.has(n)) continue;
-    rows.set(PENDING + padded(number++), codec.encode(encodeRecords([record])));
-  }
-  return rows;
+/** Returns the pending data of a topic. The restored head appends it first of all, in batches of up to `maxLength` bytes. */
+export function pendingMessages(
+  maxLength: number,
+  pages: () => AsyncIterable<Batch<Encoded>> | undefined,
+): PendingData<Encoded> {
+  return {
+    key: HEAD,
+    async *read() {
+      for await (const page of pages() ?? []) {
+        yield page.map(([n, record]) => [n, HEAD, record]);
+      }
+    },
+    watch: watchReceipts,
+    add(store, records) {
+      for (let rest = records; rest.length > 0;) {
+        const count = countFitting(rest, maxLength, sizeOf);
+        store.append(PENDING, encodeRecords(rest.slice(0, count)));
+        rest = rest.slice(count);
+      }
+      return null;
+    },
+  };
 }

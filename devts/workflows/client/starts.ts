@@ -8,18 +8,12 @@ import {
   type OutboxRow,
   type OutboxStep,
 } from "@devts/node/internal";
-import { StorageError } from "@devts/node/storage";
-import { pause } from "@devts/routing/clock";
 import { checkText } from "../../attempts/checks.ts";
 import type { Payloads } from "../../attempts/payloads.ts";
 import { parseExactly } from "../../outbox/exact_json.ts";
+import { mayRepeat } from "../../outbox/relay.ts";
 import { checkVersion, VERSION } from "../rows.ts";
 import type { Start, StartRows } from "../run/context.ts";
-
-/** Maximum number of rows that a statement reads. */
-const MAX_ROWS = 500;
-/** Pause before a statement that has failed is repeated, in ms. */
-const RETRY = 200;
 
 const NOTHING: OutboxStep = {
   taken: [],
@@ -95,20 +89,22 @@ export class Starts implements StartRows {
   }
 
   async delete(n: number, signal: AbortSignal): Promise<void> {
-    await this.#retried(signal, () => this.#take({ taken: [n] }));
+    const { outbox } = this.#connection.backend;
+    const step = { ...NOTHING, taken: [n] };
+    await this.#retried(signal, () => outbox.take(this.#scope.name, step));
   }
 
   async #readAll(): Promise<void> {
+    const { outbox } = this.#connection.backend;
     this.#isReading = true;
     await nextTurn(this.#scope.clock);
     while (this.#reads.length > 0) {
       const reads = this.#reads.sort((a, b) => a.n - b.n);
       this.#reads = [];
       try {
-        const rows = await this.#take({
+        const rows = await outbox.read(this.#scope.name, {
           after: (reads[0]?.n ?? 0) - 1,
           through: reads.at(-1)?.n ?? 0,
-          limit: MAX_ROWS,
         });
         const byNumber = new Map(rows.map((row) => [row.n, row]));
         const end = rows.at(-1)?.n ?? Infinity;
@@ -124,18 +120,12 @@ export class Starts implements StartRows {
     this.#isReading = false;
   }
 
-  #take(step: Partial<OutboxStep>): Promise<readonly OutboxRow[]> {
-    const { outbox } = this.#connection.backend;
-    return outbox.take(this.#scope.name, { ...NOTHING, ...step });
-  }
-
   async #retried<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     for (;;) {
       try {
         return await work();
       } catch (error) {
-        if (!(error instanceof StorageError) || signal.aborted) throw error;
-        await pause(this.#scope.clock, RETRY, signal);
+        if (!await mayRepeat(error, this.#scope.clock, signal)) throw error;
       }
     }
   }

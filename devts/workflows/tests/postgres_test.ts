@@ -274,9 +274,9 @@ Deno.test({
     for (const id of ["fail", "sleep", "done"]) await orders.start(id, { id });
     await orders.send("pending", "go", "early");
     await clock.advance(0);
-    // No relay sees the outbox any more.
+    // No relay moves a row any more.
     shop.before = (_, operation) => {
-      if (operation === "look_outbox") throw new Error("it is down");
+      if (operation === "take_outbox") throw new Error("it is down");
     };
     await shop.transaction(async (transaction) => {
       await orders.start("wait", { id: "pending", transaction });

@@ -348,6 +348,7 @@ function combine(reports: readonly Feature[]): Feature {
     servers: reports.flatMap(({ servers }) => servers),
     maxRow: Math.min(...reports.map(({ maxRow }) => maxRow)),
     takesPieces: reports.every(({ takesPieces }) => takesPieces),
+    takesPending: reports.every(({ takesPending }) => takesPending),
     limit:
       reports.flatMap(({ limit }) => limit ?? []).sort((a, b) =>
         a.backlog - b.backlog

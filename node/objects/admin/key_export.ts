@@ -12,15 +12,8 @@ import { endOf, isCold, isDerived, savedPrefixes } from "../cold/rules.ts";
 import type { LiveObject } from "../owner/live_object.ts";
 import { MovedError } from "../replication/quorum.ts";
 import type { KeyEntry } from "./entries.ts";
-import {
-  applyPiece,
-  groupsOf,
-  type KeyPiece,
-  NO_ROWS,
-  PIECE,
-  piecesOf,
-  weightOf,
-} from "./pieces.ts";
+import { PENDING, PendingCut } from "./pending.ts";
+import { groupsOf, type KeyPiece, NO_ROWS, PIECE, weightOf } from "./pieces.ts";
 import type { TaskContext } from "./task_context.ts";
 import type { RowChanges } from "../wire/replica.ts";
 
@@ -53,115 +46,114 @@ export function entryOf(object: LiveObject): KeyEntry {
   return { key, alarm: replicas.head.alarm, rows };
 }
 
-/** Yields the pieces of a key. Rejects with a `MovedError` if it has to be read again from its start. */
-export async function* exportKey(
-  context: TaskContext,
-  key: string,
-): AsyncGenerator<KeyPiece, void> {
-  const { own, traits: { pending } } = context;
-  for (;;) {
-    const object = await own.access(key, (object) => object);
-    const { cold } = object.store;
-    if (cold?.isPartial) return yield* exportPartial(context, object, cold);
-    const add = pending?.key === key ? await pending.read(() => {}) : null;
-    const entry = await own.access(
-      key,
-      (now) => now.isPartial ? null : entryOf(now),
-    );
-    if (!entry) continue;
-    return yield* piecesOf({ ...entry, rows: add?.(entry.rows) ?? entry.rows });
-  }
-}
+/** Returns the next piece of a key. */
+type NextPiece = (parts: Partial<KeyPiece>) => KeyPiece;
 
-async function* exportPartial(
-  context: TaskContext,
-  object: LiveObject,
-  cold: ColdRows,
-): AsyncGenerator<KeyPiece, void> {
-  const { key } = object;
+function piecesFor(key: string, isPartial: boolean): NextPiece {
   let number = 0;
-  const same = { key, isLast: false, isPartial: true, alarm: 0, backlog: 0 };
-  const piece = (parts: Partial<KeyPiece>): KeyPiece => ({
+  const same = { key, isLast: false, isPartial, alarm: 0, backlog: 0 };
+  return (parts) => ({
     ...same,
     rows: NO_ROWS,
     changes: NO_ROWS,
     number: number++,
     ...parts,
   });
-  const log = new ChangeLog(cold);
+}
+
+/** Yields the pieces of a key. Rejects with a `MovedError` if it has to be read again from its start. */
+export async function* exportKey(
+  context: TaskContext,
+  key: string,
+): AsyncGenerator<KeyPiece, void> {
+  const { own, codec, traits: { pending } } = context;
+  if (key === PENDING) return yield* exportPending(context);
+  const object = await own.access(key, (object) => object);
+  const { store, isPartial } = object;
+  const piece = piecesFor(key, isPartial);
+  const log = isPartial && store.cold ? new ChangeLog(store.cold) : null;
   object.retained++;
   try {
-    for (const prefix of savedPrefixes(cold.rules)) {
-      let after: string | null = null;
-      do {
-        while (log.size >= PIECE) yield piece({ changes: log.take() });
-        const changes = log.take();
-        const rows = await cold.select(
-          { prefix, after, limit: PAGE_ROWS },
-          ({ rows, next }) => {
-            after = next;
-            log.scanned = next ?? endOf(prefix);
-            return new Map(
-              rows.filter(([name]) => !isDerived(cold.rules, name)),
-            );
-          },
-        );
-        yield piece({ rows, changes });
-      } while (after !== null);
+    if (log) yield* scan(log, piece);
+    using cut = pending?.key === key
+      ? new PendingCut(pending, codec, store)
+      : null;
+    for await (const rows of cut?.pages() ?? []) {
+      yield* log?.overflow(piece) ?? [];
+      yield piece({ rows });
     }
-    const { hot, changes, ...last } = await finish(context, object, cold, log);
-    for (const { rows } of groupsOf(changes)) yield piece({ changes: rows });
-    for (const group of groupsOf(hot)) yield piece({ ...last, ...group });
+    const { rows, changes, taken, ...last } = await own.access(key, (now) => {
+      if (now !== object || now.isPartial !== isPartial) throw new MovedError();
+      return snapshotOf(now, log, cut);
+    });
+    log?.check();
+    for (const some of [changes, taken]) {
+      for (const { rows } of groupsOf(some)) {
+        if (rows.size > 0) yield piece({ changes: rows });
+      }
+    }
+    for (const group of groupsOf(rows)) yield piece({ ...last, ...group });
   } finally {
     object.retained--;
-    log.stop();
+    log?.stop();
   }
 }
 
-/** Takes the snapshot: returns the rows that were not scanned, and the last changes of the others, once committed. */
-async function finish(
-  { own, traits: { pending } }: TaskContext,
-  object: LiveObject,
-  cold: ColdRows,
+/** Yields the pending data of a class with many keys. They are read later, and ignore the items that they have. */
+async function* exportPending(
+  { codec, traits: { pending } }: TaskContext,
+): AsyncGenerator<KeyPiece, void> {
+  const piece = piecesFor(PENDING, false);
+  using cut = pending && new PendingCut(pending, codec, null);
+  for await (const rows of cut?.pages() ?? []) yield piece({ rows });
+  yield piece({ isLast: true });
+}
+
+/** Yields the cold rows of a key, and the changes behind them. */
+async function* scan(
   log: ChangeLog,
-): Promise<
-  Pick<KeyPiece, "alarm" | "backlog" | "changes"> & {
-    readonly hot: KeyEntry["rows"];
-  }
-> {
-  const { key, replicas } = object;
-  const { rules } = cold;
-  const needed = new Set<string>();
-  const add = pending?.key === key
-    ? await pending.read((name) => needed.add(name))
-    : null;
-  const known = await cold.read([...needed]);
-  const [changes, alarm] = await own.access(key, (now) => {
-    if (now !== object) throw new MovedError();
-    const changes = log.stop();
-    applyPiece(known, {
-      rows: rowsInMemory(object, (name) => !isCold(rules, name)),
-      changes,
+  piece: NextPiece,
+): AsyncGenerator<KeyPiece, void> {
+  const { cold } = log;
+  for (const prefix of savedPrefixes(cold.rules)) {
+    const pages = cold.pages({ prefix, limit: PAGE_ROWS }, ({ rows, next }) => {
+      log.scanned = next ?? endOf(prefix);
+      return new Map(rows.filter(([name]) => !isDerived(cold.rules, name)));
     });
-    return [changes, replicas.head.alarm] as const;
-  });
-  log.check();
-  const hot = new Map<string, Uint8Array>();
-  for (const [name, value] of add?.(known) ?? known) {
-    if (isDerived(rules, name)) continue;
-    if (!isCold(rules, name)) hot.set(name, value);
-    else if (value !== known.get(name)) changes.set(name, value);
+    for await (const rows of pages) {
+      // Changes apply after rows, and none of these is older than the page.
+      yield piece({ rows, changes: log.take() });
+      yield* log.overflow(piece);
+    }
   }
-  return {
-    hot,
-    changes,
-    alarm,
-    backlog: rules.backlog?.of((name) => known.get(name)) ?? 0,
-  };
+}
+
+/** Takes the snapshot: returns the rows that were not scanned, the last changes of the others, and the taken items. */
+function snapshotOf(
+  object: LiveObject,
+  log: ChangeLog | null,
+  cut: PendingCut | null,
+): Pick<KeyPiece, "alarm" | "backlog" | "rows" | "changes"> & {
+  readonly taken: Iterable<readonly [string, null]>;
+} {
+  const { store, replicas } = object;
+  const rules = store.cold?.rules;
+  const rows = rowsInMemory(
+    object,
+    (name) => !log || !isCold(log.cold.rules, name),
+  );
+  const taken = cut?.end(rows) ?? [];
+  const backlog = log && rules?.backlog?.of((name) => rows.get(name)) || 0;
+  for (const name of rows.keys()) {
+    if (rules && isDerived(rules, name)) rows.delete(name);
+  }
+  const changes = log?.stop() ?? NO_ROWS;
+  return { rows, changes, taken, backlog, alarm: replicas.head.alarm };
 }
 
 /** The last values of the rows that have changed behind a scan, and that no piece has yet. */
 class ChangeLog {
+  readonly cold: ColdRows;
   /** The name up to which the scan has read all rows. */
   scanned = "";
   /** Memory of the changes, in bytes. */
@@ -171,7 +163,7 @@ class ChangeLog {
   #hasOverflowed = false;
 
   constructor(cold: ColdRows) {
-    const { rules } = cold;
+    const { rules } = this.cold = cold;
     this.#unwatch = cold.watch((changes) => {
       for (const [name, value] of changes) {
         const isSaved = !isDerived(rules, name) && isCold(rules, name);
@@ -194,6 +186,11 @@ class ChangeLog {
       this.size -= weightOf(name, value);
     }
     return rows;
+  }
+
+  /** Yields pieces with changes, while these fill one. */
+  *overflow(piece: NextPiece): Generator<KeyPiece> {
+    while (this.size >= PIECE) yield piece({ changes: this.take() });
   }
 
   /** Records no further changes, and returns all that are left. */

@@ -2,17 +2,21 @@
  * Writes a large key for a restore, piece by piece. Its feature is frozen, so nobody sees it half done.
  *
  * A key that was partly loaded stays so, if its storage allows that. Its cold rows leave memory as they arrive, and
- * a second pass adds the derived rows. Each commit includes how far both have come, so a retry, the next owner or a
+ * a last pass adds the derived rows. Each commit includes how far the restore has come, so a retry, the next owner or a
  * repeated restore continues there, and counts no row twice.
  */
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { isCold, isDerived, RESTORED, savedPrefixes } from "../cold/rules.ts";
 import { MAX_DATA } from "../owner/key_store.ts";
 import type { LiveObject } from "../owner/live_object.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { MovedError } from "../replication/quorum.ts";
 import { MAX_SELECTED } from "../replica/selection.ts";
+import { RESERVED } from "../reserved_rows.ts";
+import type { KeyEntry, Rows } from "./entries.ts";
 import { rowsInMemory } from "./key_export.ts";
+import { numberOfItem, readItem } from "./pending.ts";
 import type { KeyPiece } from "./pieces.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 
@@ -21,8 +25,6 @@ const PAGE_ROWS = 2_000;
 
 /** The value of the row {@linkcode RESTORED}. */
 interface Progress {
-  /** Number of the pieces that are stored. */
-  readonly pieces: number;
   /** Position of the prefix whose derived rows come next, and the last row that has them. */
   readonly prefix: number;
   readonly after: string | null;
@@ -30,7 +32,22 @@ interface Progress {
   readonly rows: number;
 }
 
-const START: Progress = { pieces: 0, prefix: 0, after: null, rows: 0 };
+const START: Progress = { prefix: 0, after: null, rows: 0 };
+
+/** Name of the row with the {@linkcode Received}. Only keys with changes or items need it, which are built in. */
+const RECEIVED = `${RESERVED}received`;
+
+/** What a key has got from a file. */
+interface Received {
+  /** Id of the file. */
+  readonly id: string;
+  /** Number of its pieces, and that of its last item of the outbox. */
+  readonly pieces: number;
+  readonly item: number;
+}
+
+/** For each partition that has got items of an outbox, the id of their file. */
+const withPending = new WeakMap<OwnedPartition, string>();
 
 /** For each key that is being cleared, the last name that was deleted. Deleted rows can slow a scan down. */
 const clearedUpTo = new WeakMap<LiveObject, string>();
@@ -46,23 +63,77 @@ export function importPiece(
     const { cold } = store;
     const isFirst = piece.number === 0 && piece.isPartial;
     if (isFirst && cold?.whyNotLong === null) cold.begin();
-    if (!cold?.isPartial) return apply(context, object, piece);
+    if (!cold) return apply(context, object, piece);
     await cold.load(
-      [...piece.changes.keys()].filter((name) => isCold(cold.rules, name)),
+      [...piece.changes.keys()].filter((name) =>
+        cold.isPartial && isCold(cold.rules, name)
+      ),
       () => {
         check();
-        const progress = store.get<Progress>(RESTORED) ?? START;
-        if (piece.number < progress.pieces) return;
-        if (piece.number > progress.pieces) {
+        const received = receivedBy(object, freeze);
+        if (piece.number < received.pieces) return;
+        if (piece.number > received.pieces) {
           throw new SyntaxError(
             `Cannot restore ${object.title}: a piece is missing`,
           );
         }
         apply(context, object, piece);
-        store.set(RESTORED, { ...progress, pieces: piece.number + 1 });
+        store.set(RECEIVED, { ...received, pieces: piece.number + 1 });
       },
     );
   });
+}
+
+/** Lets the class add items of the outbox to a key. Resolves once that is committed. */
+export function importPending(
+  context: TaskContext,
+  { key, rows }: KeyEntry,
+  freeze: Freeze,
+): Promise<void> {
+  const { own, codec, traits: { pending, cold } } = context;
+  if (!pending) {
+    throw new SyntaxError("Cannot restore an outbox: the feature has none");
+  }
+  const all = Array.from(rows, ([name, value]) => ({
+    n: numberOfItem(name),
+    item: codec.decode(readItem(value).bytes),
+  }));
+  const add = (object: LiveObject): void => {
+    checkFreeze(context, freeze);
+    withPending.set(own, freeze.id);
+    const received = receivedBy(object, freeze);
+    const fresh = all.filter(({ n }) => n > received.item);
+    const last = fresh.at(-1);
+    if (!last) return;
+    const alarm = pending.add(object.store, fresh.map(({ item }) => item));
+    if (alarm !== null) object.restoreAlarm(alarm);
+    if (pending.key === undefined) return;
+    object.store.set(RECEIVED, { ...received, item: last.n });
+    // Such an object plans its own alarm when this one fires.
+    object.restoreAlarm(1);
+  };
+  if (!cold) return own.access(key, add);
+  const needed = all.flatMap(({ item }) => pending.needs?.(item) ?? []);
+  return change(context, key, freeze, async (object, check) => {
+    await object.store.cold?.load(object.isPartial ? needed : [], () => {
+      check();
+      add(object);
+    });
+  });
+}
+
+/** Returns true if a partition has got items of an outbox. They follow all keys, so a further key is a late copy. */
+export function hasPending(
+  { own }: TaskContext,
+  { stage, id }: Freeze,
+): boolean {
+  return stage === "loading" && withPending.get(own) === id;
+}
+
+function receivedBy({ store }: LiveObject, { id }: Freeze): Received {
+  const received = store.get<Received>(RECEIVED);
+  // A file has the row of an earlier restore.
+  return received?.id === id ? received : { id, pieces: 0, item: 0 };
 }
 
 /** Adds the next derived rows of a key. Resolves to the number of rows that have them, or to `null` once all do. */
@@ -88,7 +159,6 @@ export function deriveRows(
       if (store.bytesOf(RESTORED) !== bytes) return before.rows;
       rules.derive(store, rows);
       const progress: Progress = {
-        pieces: before.pieces,
         prefix: before.prefix + Number(page.next === null),
         after: page.next,
         rows: before.rows + rows.size,
@@ -156,30 +226,43 @@ function evictAll({ store }: LiveObject, cold: ColdRows | null): void {
   for (const name of store.inMemory()) cold.evict(name);
 }
 
-function apply(
+/** Returns the rows to store for some of a file. If the class has rules for the key, they merge those that are not cold with the present ones. */
+export function mergeRows(
   { codec, traits: { cold, restore } }: TaskContext,
   object: LiveObject,
-  { key, rows, changes, isLast, alarm }: KeyPiece,
-): void {
-  const { store } = object;
-  const rules = (restore?.key ?? key) === key ? restore : undefined;
+  restored: Rows,
+): { readonly rows: Rows; readonly isMerged: boolean } {
+  const rules = (restore?.key ?? object.key) === object.key
+    ? restore
+    : undefined;
   const isMerged = (name: string): boolean =>
     rules !== undefined && !(cold && isCold(cold, name));
+  const rows = new Map<string, Uint8Array>();
   const merged = new Map<string, Uint8Array>();
-  for (const [name, value] of [...rows, ...changes]) {
+  for (const [name, value] of restored) {
+    // A backup through an owner of 0.4.0 has the derived rows.
     if (cold && isDerived(cold, name)) continue;
-    if (value === null) store.delete(name);
-    else if (isMerged(name)) merged.set(name, value);
-    else store.setBytes(name, value);
+    (isMerged(name) ? merged : rows).set(name, value);
   }
-  if (rules && merged.size > 0) {
-    const present = rowsInMemory(object, isMerged);
-    for (const [name, value] of rules.merge(present, merged, codec)) {
-      store.setBytes(name, value);
-    }
+  const result = rules?.merge(rowsInMemory(object, isMerged), merged, codec);
+  for (const [name, value] of result ?? []) rows.set(name, value);
+  return { rows, isMerged: rules !== undefined };
+}
+
+function apply(
+  context: TaskContext,
+  object: LiveObject,
+  piece: KeyPiece,
+): void {
+  const { store } = object;
+  const { rows, isMerged } = mergeRows(context, object, piece.rows);
+  for (const [name, value] of [...rows, ...piece.changes]) {
+    if (value) store.setBytes(name, value);
+    else store.delete(name);
   }
   // An object with rules plans its own alarm when this one fires.
-  if (isLast && (rules || alarm > 0)) object.restoreAlarm(rules ? 1 : alarm);
+  const alarm = isMerged ? 1 : piece.alarm;
+  if (piece.isLast && alarm > 0) object.restoreAlarm(alarm);
   if (!object.isPartial && store.size > MAX_DATA) {
     store.clearAll();
     throw new RangeError(

@@ -4,7 +4,7 @@
  *
  * ```text
  * task    position of the kind u8 · freeze · name · after · count u32 · entry … or piece
- * result  epoch u48 · after · entry …; or epoch u48 · 2 u8 · after · piece
+ * result  epoch u48 · after · entry …; or epoch u48 · 2 u8 · after · serial u48 · piece
  * after   0 u8, or 1 u8 · text
  * ```
  */
@@ -57,8 +57,10 @@ export interface FeatureReport {
   readonly isSecret: boolean;
   /** The nodes that have the feature, and do not know these requests. */
   readonly outdated: readonly string[];
-  /** `true` if a restore may send its keys in pieces. Servers of 0.4.0 lack this field and the next. */
+  /** `true` if a restore may send its keys in pieces. Servers of 0.4.0 lack this field and the next ones. */
   readonly takesPieces?: boolean | undefined;
+  /** `true` if a restore may send it the items of an outbox. */
+  readonly takesPending?: boolean | undefined;
   /** Why its keys must fit into memory, and their maximum backlog; `null` if they need not. */
   readonly limit?: KeyLimit | null | undefined;
 }
@@ -122,6 +124,7 @@ export interface CallReply {
  * - `import`: replaces keys by `entries`.
  * - `piece`: adds `piece` to its key. It needs `takesPieces`, and so does the next one.
  * - `derive`: adds the next derived rows of the key `name`. `after` of the result counts the rows that have them.
+ * - `pending`: adds the items of an outbox, which are the rows of `entries`, to their keys. It needs `takesPending`.
  */
 const KINDS = [
   "export",
@@ -132,6 +135,7 @@ const KINDS = [
   "import",
   "piece",
   "derive",
+  "pending",
 ] as const;
 
 /** Work for the owner of a partition. Each task is idempotent. */
@@ -160,6 +164,8 @@ export interface TaskResult {
   readonly entries: readonly KeyEntry[];
   /** With it, there are no entries. Until the last one, the next task has the same `after` as this one. */
   readonly piece?: KeyPiece | undefined;
+  /** With the epoch, it names the export of the piece. Pieces of different exports do not fit together. */
+  readonly serial?: number | undefined;
 }
 
 export function encodeTask(
@@ -193,13 +199,15 @@ export function decodeTask(bytes: Uint8Array): ReceivedTask {
 }
 
 export function encodeResult(
-  { epoch, after, entries, piece }: TaskResult,
+  { epoch, after, entries, piece, serial = 0 }: TaskResult,
 ): Uint8Array {
   return encodeEntries(entries, (writer) => {
     writer.u48(epoch);
     if (piece) writer.u8(WITH_PIECE);
     writeAfter(writer, after);
-    if (piece) writePiece(writer, piece);
+    if (!piece) return;
+    writer.u48(serial);
+    writePiece(writer, piece);
   });
 }
 
@@ -213,6 +221,7 @@ export function decodeResult(bytes: Uint8Array): TaskResult {
       epoch,
       after: readAfter(reader),
       entries: [],
+      serial: reader.u48(),
       piece: readPiece(reader),
     };
   }
@@ -290,6 +299,7 @@ export const isFeatureReport: (value: unknown) => value is FeatureReport =
     isSecret: isBoolean,
     outdated: isStrings,
     takesPieces: (value) => value === undefined || isBoolean(value),
+    takesPending: (value) => value === undefined || isBoolean(value),
     limit: (value) => value === undefined || orNull(isLimit)(value),
   });
 

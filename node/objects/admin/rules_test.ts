@@ -11,9 +11,9 @@ import { OwnedPartition } from "../owner/partition.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { withHost } from "../placement/table.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
+import { RESERVED } from "../reserved_rows.ts";
 import { Cluster } from "../tests/_cluster.ts";
-import { builtIn, type Traits, traitsOf } from "../traits.ts";
-import type { KeyEntry } from "./entries.ts";
+import { builtIn, type PendingData, type Traits, traitsOf } from "../traits.ts";
 import { Exports } from "./exports.ts";
 import {
   decodeResult,
@@ -23,6 +23,7 @@ import {
   type Task,
   type TaskResult,
 } from "./messages.ts";
+import { PENDING, readItem } from "./pending.ts";
 import { applyPiece, type KeyPiece, PIECE } from "./pieces.ts";
 import { runTask } from "./tasks.ts";
 
@@ -112,6 +113,11 @@ class Owner {
     );
   }
 
+  async row(name: string): Promise<unknown> {
+    const { store } = await this.cluster.wait(this.cluster.owner.load("lobby"));
+    return store.get(name);
+  }
+
   async piece(count: number): Promise<KeyPiece> {
     const { piece } = await this.run({ kind: "export", name: "tool", count });
     assert(piece);
@@ -173,6 +179,36 @@ async function changedBackup(parts: Parts): Promise<KeyPiece[]> {
     await source.cluster.call("set", "11", "new");
     await source.cluster.call("set", "49", "new");
   });
+}
+
+/** Returns an outbox with the items 1 to 3 in two pages. The shelf has just taken 1, and takes 2 after the first page. */
+function outbox(key?: string): PendingData<string> {
+  let take: (numbers: readonly number[]) => void = () => {};
+  return {
+    ...key && { key },
+    async *read() {
+      yield [[1, "lobby", "a"], [2, "lobby", "b"]];
+      take([2]);
+      yield [[3, "lobby", "c"]];
+    },
+    watch(_, taken) {
+      (take = taken)([1]);
+      return () => {};
+    },
+    add(store, items) {
+      store.set("added", [store.get("added") ?? "", ...items].join(""));
+      return null;
+    },
+  };
+}
+
+/** Returns the task that adds one item of the outbox. */
+async function itemTask(parts: Parts): Promise<Task> {
+  const source = await Owner.of(parts);
+  source.traits = { pending: outbox("lobby") };
+  await source.piece(0);
+  const { rows } = await source.piece(1);
+  return { kind: "pending", entries: [{ key: "lobby", alarm: 0, rows }] };
 }
 
 const RULES: Readonly<
@@ -240,29 +276,106 @@ const RULES: Readonly<
     },
     fault: { file: "live_object.ts", code: " + this.retained", fault: "" },
   },
-  "pending data is added to the rows as they are at the end": {
+  "a backup has the items of the outbox that its snapshot lacks, page by page":
+    {
+      async check(parts) {
+        for (const names of [[], NAMES]) {
+          const source = await Owner.of(parts, names);
+          source.traits = { ...source.traits, pending: outbox("lobby") };
+          const rows = new Map<string, Uint8Array>();
+          for (const piece of await source.export()) {
+            assert(
+              !piece.rows.has(`${PENDING}1`) || !piece.rows.has(`${PENDING}3`),
+            );
+            applyPiece(rows, piece);
+          }
+          assertEquals(
+            [...rows].filter(([name]) => name.startsWith(PENDING))
+              .map(([, value]) => codec.decode(readItem(value).bytes)),
+            ["c"],
+          );
+        }
+      },
+      fault: {
+        file: "key_export.ts",
+        code: "[changes, taken]",
+        fault: "[changes]",
+      },
+    },
+  "a restore adds an item of the outbox once, although the next owner gets it again":
+    {
+      async check(parts) {
+        const [task, target] = [await itemTask(parts), await Owner.of(parts)];
+        target.traits = { pending: outbox("lobby") };
+        for (let i = 0; i < 2; i++) {
+          target.enter("loading");
+          await target.run(task);
+        }
+        assertEquals(await target.row("added"), "c");
+      },
+      fault: {
+        file: "key_import.ts",
+        code: "n > received.item",
+        fault: "true",
+      },
+    },
+  "a late copy of a key does not replace its items of the outbox": {
     async check(parts) {
-      const source = await Owner.of(parts, NAMES);
-      const read = async (need: (name: string) => void) => {
-        const names = ["item/10", "item/11", "item/new"];
-        names.forEach(need);
-        await source.cluster.send("set", "11", null);
-        const pending = names.map((name) =>
-          [name, codec.encode("pending")] as const
-        );
-        return (rows: KeyPiece["rows"]) => new Map([...pending, ...rows]);
-      };
-      source.traits = { ...source.traits, pending: { key: "lobby", read } };
-      assertEquals(itemsOf(await source.export()), {
-        ...items(NAMES),
-        "item/11": "p",
-        "item/new": "p",
-      });
+      const [task, target] = [await itemTask(parts), await Owner.of(parts)];
+      target.traits = { pending: outbox() };
+      target.enter("loading");
+      await target.run(task);
+      const entries = [{ key: "lobby", alarm: 0, rows: new Map() }];
+      await target.run({ kind: "import", entries });
+      assertEquals(await target.row("added"), "c");
     },
     fault: {
-      file: "key_export.ts",
-      code: "await cold.read([...needed])",
-      fault: "new Map()",
+      file: "tasks.ts",
+      code: "hasPending(context, freeze)",
+      fault: "false",
+    },
+  },
+  "a late copy of a piece brings back no deleted row, also in a whole key": {
+    async check(parts) {
+      const [pieces, target] = [
+        await changedBackup(parts),
+        await Owner.of(parts),
+      ];
+      target.cluster.whyNotPartial = "it has three replicas";
+      await target.restore(pieces, async ({ piece }) => {
+        if (!piece?.isLast) return;
+        target.failOver();
+        await target.run({ kind: "piece", piece: pieces[0] });
+      });
+      assertEquals([await target.row("item/10"), await target.row("item/11")], [
+        undefined,
+        "new",
+      ]);
+    },
+    fault: {
+      file: "key_import.ts",
+      code: "if (!cold) return apply",
+      fault: "if (!cold?.isPartial) return apply",
+    },
+  },
+  "finished exports make room for others": {
+    async check(parts) {
+      const source = await Owner.of(parts, ["one"]);
+      for (let reader = 0; reader < 70; reader++) {
+        for (let count = 0; count < 2; count++) {
+          const { piece } = await source.run({
+            kind: "export",
+            name: `${reader}`,
+            count,
+          });
+          assertEquals(piece?.isLast, count === 1);
+        }
+      }
+    },
+    fault: {
+      file: "exports.ts",
+      code: "one.isFinished = piece.isLast;",
+      fault: "",
     },
   },
   "a restore counts no row twice, although each task is repeated by the next owner":
@@ -283,7 +396,7 @@ const RULES: Readonly<
       },
       fault: {
         file: "key_import.ts",
-        code: "if (piece.number < progress.pieces) return;",
+        code: "if (piece.number < received.pieces) return;",
         fault: "",
       },
     },
@@ -294,7 +407,7 @@ const RULES: Readonly<
         const { store } = await target.cluster.wait(
           target.cluster.owner.load("lobby"),
         );
-        assertLess([...store.inMemory()].length, 4);
+        assertLess([...store.inMemory()].length, 5);
       });
     },
     fault: {
@@ -318,7 +431,10 @@ const RULES: Readonly<
       target.cluster.whyNotPartial = "it has three replicas";
       await target.restore(await changedBackup(parts));
       const { isPartial, inMemory } = await stateOf(target.cluster);
-      assertEquals([isPartial, inMemory], [
+      assertEquals([
+        isPartial,
+        inMemory.filter((name) => !name.startsWith(RESERVED)),
+      ], [
         false,
         Object.keys(items(NAMES.slice(1))),
       ]);
@@ -349,29 +465,26 @@ const RULES: Readonly<
       fault: "false",
     },
   },
-  "pending keys are saved although the first key of their partition is large": {
+  "the outbox of a class with many keys is read before these": {
     async check(parts) {
       const source = await Owner.of(parts, NAMES);
-      const add = (entry: KeyEntry): KeyEntry => ({ ...entry, alarm: 1 });
-      source.traits = {
-        ...source.traits,
-        pendingKeys: () => Promise.resolve(new Map([["new", add]])),
-      };
-      const { entries, after } = await source.run({
-        kind: "export",
-        name: "tool",
-      });
+      source.traits = { ...source.traits, pending: outbox() };
+      assertEquals(
+        (await source.export()).map(({ key, rows }) => [key, rows.size]),
+        [[PENDING, 2], [PENDING, 1], [PENDING, 0]],
+      );
       const { piece } = await source.run({
         kind: "export",
         name: "tool",
-        after,
+        after: "",
       });
-      assertEquals([entries.map(({ key }) => key), piece?.number], [
-        ["new"],
-        0,
-      ]);
+      assertEquals([piece?.key, piece?.number], ["lobby", 0]);
     },
-    fault: { file: "tasks.ts", code: " && !isFirst", fault: "" },
+    fault: {
+      file: "tasks.ts",
+      code: "own.quorum.partition === 0",
+      fault: "false",
+    },
   },
   "a backup ends although keys are appended as fast as it reads them": {
     async check(parts) {
@@ -405,7 +518,7 @@ const RULES: Readonly<
       fault: "false &&",
     },
   },
-  "the key that names the others is read first, with its pending data, and the others in rising order":
+  "the key that names the others is read first, and the others in rising order":
     {
       async check(parts) {
         const source = await Owner.of(parts);
@@ -415,10 +528,8 @@ const RULES: Readonly<
             Promise.resolve(cluster.reply(key, "add", "one", key)),
           );
         }
-        const add = (rows: KeyPiece["rows"]): KeyPiece["rows"] =>
-          new Map([...rows, ["more", codec.encode(1)]]);
         source.traits = {
-          pending: { key: "m", read: () => Promise.resolve(add) },
+          restore: { key: "m", isEmpty: () => true, merge: (_, rows) => rows },
         };
         const first = await source.run({ kind: "export", name: "tool" });
         const rest = await source.run({
@@ -430,7 +541,7 @@ const RULES: Readonly<
           [first, rest].map(({ entries }) =>
             entries.map(({ key, rows }) => key + rows.size).sort()
           ),
-          [["m2"], ["a1", "z1"]],
+          [["m1"], ["a1", "z1"]],
         );
       },
       fault: { file: "tasks.ts", code: "key === main ? null : ", fault: "" },

@@ -151,7 +151,7 @@ export class AdminService {
     const { current } = table;
     const internals = internalsOf(scope);
     const without = internals.nodesWithout("m");
-    const { cold, restore } = traitsOf(feature.Class) ?? {};
+    const { cold, restore, pending } = traitsOf(feature.Class) ?? {};
     const why = cold && feature.whyNotLong();
     const backlog = Math.min(cold?.backlog?.max ?? Infinity, 2 ** 47);
     return {
@@ -167,6 +167,7 @@ export class AdminService {
       isSecret: nameOf !== null,
       // Other rules merge whole keys.
       takesPieces: restore === undefined || cold !== undefined,
+      takesPending: pending !== undefined,
       limit: why ? { why, backlog } : null,
       outdated: [...internalsOf(this.scope).nodesWithout("features")]
         .filter((id) =>

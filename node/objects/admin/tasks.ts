@@ -9,11 +9,19 @@ import { partitionOf } from "../placement/table.ts";
 import type { RestoreRules } from "../traits.ts";
 import { MAX_SELECTED, NO_BYTES } from "../replica/selection.ts";
 import type { KeyEntry } from "./entries.ts";
+import type { ExportedPiece } from "./exports.ts";
 import { entryOf, exportKey, rowsInMemory } from "./key_export.ts";
-import { clearColdRows, deriveRows, importPiece } from "./key_import.ts";
+import {
+  clearColdRows,
+  deriveRows,
+  hasPending,
+  importPending,
+  importPiece,
+  mergeRows,
+} from "./key_import.ts";
 import { nextKeys, PAGE } from "./key_pages.ts";
 import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
-import { withPendingKeys } from "./pending_keys.ts";
+import { PENDING } from "./pending.ts";
 import { applyPiece, type KeyPiece, NO_ROWS, PIECE } from "./pieces.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 
@@ -38,20 +46,7 @@ const TASKS: Record<
   Task["kind"],
   (context: TaskContext, task: ReceivedTask) => Promise<Page>
 > = {
-  async export(context, task) {
-    const pending = await context.traits.pendingKeys?.();
-    const page = await exportPage(context, task);
-    const isFirst = task.after === null;
-    if (!pending?.size || page.piece && !isFirst) return page;
-    const entries = await withPendingKeys(
-      context,
-      pending,
-      page.entries,
-      isFirst,
-    );
-    // A result has entries or a piece, so a large first key begins again.
-    return { entries, after: page.piece ? "" : page.after };
-  },
+  export: exportPage,
 
   async keys(context, { name, after }) {
     const keys = await context.own.keys(name, after ?? "");
@@ -118,6 +113,17 @@ const TASKS: Record<
     return { entries: [], after: null };
   },
 
+  async pending(context, task) {
+    for (const { key } of task.entries) checkPartition(context, key);
+    const freeze = freezeOf(task, "loading");
+    await inParallel(
+      task.entries,
+      AT_ONCE,
+      (entry) => importPending(context, entry, freeze),
+    );
+    return { entries: [], after: null };
+  },
+
   async derive(context, task) {
     checkPartition(context, task.name);
     const count = await deriveRows(
@@ -133,26 +139,33 @@ async function exportPage(
   context: TaskContext,
   task: ReceivedTask,
 ): Promise<Page> {
-  const { own, exports, traits: { pending, restore, cold } } = context;
+  const { own, exports, traits: { cold } } = context;
   const { after, name, count } = task;
   const id = `${own.quorum.partition}/${own.quorum.epoch}/${name}`;
   const next = exports.next(id, count);
   if (next) return await pageOf(context, await next);
   exports.end(id);
-  // It names the other keys, so they must not be older.
-  const main = pending?.key ?? restore?.key;
+  const main = mainKeyOf(context);
   const heads = main !== undefined && after === null
     ? [{ key: main, size: Infinity }]
-    : await nextKeys(own, name, after ?? "", main !== undefined);
+    : await nextKeys(
+      own,
+      name,
+      after ?? "",
+      main !== undefined && main !== PENDING,
+    );
   const [first] = heads;
   if (first?.key === main && after !== null) {
     return { entries: [], after: main ?? null };
   }
   if (first && (cold || first.size > PIECE)) {
-    const pieces = exportKey(context, first.key);
     if (name === "") {
-      return await pageOf(context, await joined(context, pieces));
+      return await pageOf(context, {
+        piece: await joined(context, first.key),
+        serial: 0,
+      });
     }
+    const pieces = exportKey(context, first.key);
     const page = await pageOf(context, await exports.begin(id, pieces));
     if (!page.piece) exports.end(id);
     return page;
@@ -163,6 +176,14 @@ async function exportPage(
     if (entry && hasData(entry)) entries.push(entry);
   });
   return { entries, after: heads.at(-1)?.key ?? null };
+}
+
+/** Returns the key that a backup reads first, as it names the other keys or has their pending data. They must not be older. */
+function mainKeyOf(
+  { own, traits: { pending, restore } }: TaskContext,
+): string | undefined {
+  return pending?.key ?? restore?.key ??
+    (pending && own.quorum.partition === 0 ? PENDING : undefined);
 }
 
 function freezeOf({ freeze }: ReceivedTask, stage: Freeze["stage"]): Freeze {
@@ -182,25 +203,28 @@ function hasData({ rows, alarm }: KeyEntry): boolean {
 
 /** Returns the result with a piece, or with its key if that has no other. */
 async function pageOf(
-  { own, traits: { pending, restore } }: TaskContext,
-  piece: KeyPiece,
+  context: TaskContext,
+  { piece, serial }: ExportedPiece,
 ): Promise<Page> {
+  const { own } = context;
   const { key, alarm, rows, number, isLast, isPartial } = piece;
   let after: string | null = key;
-  if (isLast && key === (pending?.key ?? restore?.key)) {
+  if (isLast && key === mainKeyOf(context)) {
     // An owner of 0.4.0 would answer a further task for a queue with that queue again.
     const keys = [...await own.keys("", ""), ...await own.keys("", key)];
     after = keys.some((other) => other !== key) ? "" : null;
   }
-  if (number > 0 || !isLast || isPartial) return { entries: [], after, piece };
+  if (number > 0 || !isLast || isPartial) {
+    return { entries: [], after, piece, serial };
+  }
   return { entries: hasData(piece) ? [{ key, alarm, rows }] : [], after };
 }
 
-/** Returns all pieces of a key as one, for a tool of 0.4.0. */
-async function joined(
-  { traits: { cold } }: TaskContext,
-  pieces: AsyncIterable<KeyPiece>,
-): Promise<KeyPiece> {
+/** Returns all pieces of a key as one, for a tool of 0.4.0. That cannot restore pending data. */
+async function joined(context: TaskContext, key: string): Promise<KeyPiece> {
+  const { pending: _, ...traits } = context.traits;
+  const { cold } = traits;
+  const pieces = exportKey({ ...context, traits }, key);
   const rows = new Map<string, Uint8Array>();
   let size = 0;
   for await (const piece of pieces) {
@@ -282,27 +306,13 @@ function replaceAll(
       context.own.access(entry.key, (object) => {
         // A task that was given up may still run when the next stage has begun.
         checkFreeze(context, freeze);
-        const { rows, alarm } = merged(context, object, entry);
+        if (hasPending(context, freeze)) return;
+        const { rows, isMerged } = mergeRows(context, object, entry.rows);
         object.store.clearAll();
         for (const [name, value] of rows) object.store.setBytes(name, value);
+        // Such an object plans its own alarm when this one fires.
+        const alarm = isMerged ? Number(rows.size > 0) : entry.alarm;
         if (alarm > 0) object.restoreAlarm(alarm);
       }),
   );
-}
-
-function merged(
-  { traits: { restore: rules, cold }, codec }: TaskContext,
-  object: LiveObject,
-  entry: KeyEntry,
-): KeyEntry {
-  // A backup through an owner of 0.4.0 has the derived rows.
-  const restored = cold
-    ? new Map(entry.rows.entries().filter(([name]) => !isDerived(cold, name)))
-    : entry.rows;
-  if (!rules || (rules.key ?? entry.key) !== entry.key) {
-    return { ...entry, rows: restored };
-  }
-  const rows = rules.merge(entryOf(object).rows, restored, codec);
-  // Such an object plans its own alarm when this one fires.
-  return { key: entry.key, rows, alarm: rows.size > 0 ? 1 : 0 };
 }

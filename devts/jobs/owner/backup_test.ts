@@ -1,0 +1,40 @@
+import { assertEquals } from "@std/assert";
+import { msgpackr } from "@devts/protocol/msgpackr";
+import { type NewJob, rowOf } from "../messages.ts";
+import { addOutbox, pendingJobs } from "./backup.ts";
+import { decodeJob } from "./entry.ts";
+
+const codec = msgpackr();
+
+function job(id: string, data: number, replace?: true): NewJob {
+  return {
+    id,
+    data: Uint8Array.of(data),
+    priority: 0,
+    key: "",
+    delay: 0,
+    replace,
+  };
+}
+
+Deno.test("the jobs of an outbox follow those of their queue, and replace one only if they say so", () => {
+  const rows = new Map<string, Uint8Array>([
+    ["job/a", codec.encode(rowOf(job("a", 0), 7, 1))],
+    ["job/b", codec.encode(rowOf(job("b", 0), 3, 1))],
+  ]);
+  pendingJobs({ codec, wallClock: () => 2 }, 1_000, () => undefined).prepare?.(
+    rows,
+  );
+  const jobs = [job("a", 1), job("c", 2), job("b", 3, true), job("c", 4)];
+  addOutbox(rows, jobs.map((one) => codec.encode([one, 2])), codec);
+  assertEquals(
+    ["a", "b", "c"].map((id) => {
+      const { number, data } = decodeJob(
+        codec,
+        rows.get(`job/${id}`) ?? new Uint8Array(),
+      );
+      return [number, data?.[0]];
+    }),
+    [[7, 0], [9, 3], [8, 2]],
+  );
+});
