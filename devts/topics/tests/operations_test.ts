@@ -1,6 +1,12 @@
 /** Topics in virtual time, through deploys, shutdowns and backlogs. */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
+import { serviceOf } from "../admin/commands.ts";
 import { PermanentError, topic } from "../mod.ts";
 import { headClass } from "../owner/head.ts";
 import { partOf } from "./_log_simulation.ts";
@@ -162,4 +168,36 @@ Deno.test("a dead letter that is discarded while it is retried runs no more", as
     const { retrying, error, failed: count } = await statsOf(world);
     assertEquals([retrying, error, count], [0, "", 0], when);
   }
+});
+
+Deno.test("a consumer passes a gap among its parked messages", async () => {
+  const world = headWith({ headClass, segmentsOf }, ...repeated("ada", 5_000));
+  await world.clock.pass(2_000);
+  await report(world, { turn: 0 });
+  await report(world, { turn: 1, failed: [failure(0, 1_000)] });
+  for (const turn of [2, 3]) await report(world, { turn });
+  world.crash();
+  assert(world.segments.delete("segment/000000000001"));
+  const handled: number[] = [];
+  let done: number[] = [];
+  for (let turn = 4; turn < 100; turn++) {
+    handled.push(...done = await report(world, { turn, done, want: 200 }));
+    await world.clock.pass(100);
+  }
+  assertEquals(handled, [...range(0, 1_000), ...range(2_000, 5_000)]);
+  const { lag, retrying } = await statsOf(world);
+  assertEquals([lag, retrying], [0, 0]);
+});
+
+Deno.test("the command that publishes checks its expect", async () => {
+  const world = await World.start(topic, { ids: "Aw" });
+  const { scope } = world.at("w").node.use("commands", serviceOf);
+  const publish = (): Promise<number> =>
+    world.settle(scope.request("A", "publish", {
+      topic: "events",
+      data: ["", ""],
+      options: { expect: 0 },
+    }));
+  assertEquals(await publish(), 0);
+  await assertRejects(publish, Error, "may have changed");
 });

@@ -220,7 +220,8 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       assertEquals(page.start, 0);
       assertThrows(() => checkPage("", page, null), Error, "from position 6");
       const handled: number[] = [];
-      for (let turn = 0, done: number[] = []; turn < 8; turn++) {
+      let done: number[] = [];
+      for (let turn = 0; turn < 8; turn++) {
         handled.push(...done = await report(world, { turn, done }));
       }
       assertEquals(handled, [0, 1, 6, 7, 8, 9]);
@@ -485,7 +486,8 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       const [first = 0] = await report(world, { turn: 4, want: 1 });
       let failed = [failure(first, 5_000)];
       const handled: number[] = [];
-      for (let turn = 5, done: number[] = []; turn < 100; turn++) {
+      let done: number[] = [];
+      for (let turn = 5; turn < 100; turn++) {
         done = await report(world, { turn, done, failed, want: 50 });
         handled.push(...done);
         failed = [];
