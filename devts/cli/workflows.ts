@@ -194,15 +194,19 @@ async function change(
   const [, id = ""] = session.args;
   const ask = await findWorkflow(session);
   const { state } = await getRun(session, ask, 0);
-  if (!await ask(command, { id })) {
+  const answer = await ask(command, { id });
+  if (!answer) {
     const isTwice = command === "cancel" &&
       ["running", "blocked"].includes(state);
     const why = isTwice
-      ? 'it was cancelled before, and has not ended yet; "workflows remove" deletes it'
+      ? 'it is being cancelled already; "workflows remove" deletes it'
       : `it is ${state}`;
     throw new Error(
       printable(`Cannot ${command} the run ${quoted(id)}: ${why}`),
     );
+  }
+  if (answer !== true && answer.note) {
+    console.error(printable(`Warning: ${answer.note}`));
   }
   const more = command === "cancel" && state === "blocked"
     ? " It ends once it is no longer blocked."

@@ -72,10 +72,10 @@ export interface Head extends Origin {
   readonly started: number;
   readonly ended?: number | undefined;
   readonly error?: RunError | undefined;
-  /** `asked` from `cancel` on, and `told` once the open steps are rejected. */
-  readonly cancel?: "asked" | "told" | undefined;
-  /** Of a failed run: it asked for no step after the failures with a higher `order`, so it has not handled them. */
-  readonly handled?: number | undefined;
+  /** `true` from `cancel` until the open steps are rejected. */
+  readonly isCancelling?: true | undefined;
+  /** Time since which it is blocked. */
+  readonly blocked?: number | undefined;
 }
 
 export interface Losses {
@@ -92,14 +92,16 @@ export interface StoredValue {
   readonly hasMarks?: true;
 }
 
-/** A step that has begun. */
+/** A step that has begun, or is queued. */
 export interface StepRow {
   readonly kind: StepRecord["kind"];
   /** Its place among the steps that the function has asked for. */
   readonly n: number;
   readonly started: number;
-  /** Time up to which it waits. A step with neither this nor `order` is running, or was interrupted. */
+  /** Time up to which it waits. A step without this, `isQueued` and `order` is running, or was interrupted. */
   readonly due?: number | undefined;
+  /** `true` until its first attempt begins. */
+  readonly isQueued?: true | undefined;
   /** Number of its finished attempts that count. */
   readonly attempts?: number | undefined;
   readonly error?: RunError | undefined;
@@ -110,6 +112,26 @@ export interface StepRow {
   readonly value?: StoredValue | undefined;
   /** `true` if `cancel` has ended it. */
   readonly isCancelled?: true;
+  /** `true` if it has succeeded, but its result could not be stored. `error` says why. */
+  readonly isLost?: true;
+  /** `true` if the failure of the run leaves it to `retry`. */
+  readonly isRetriable?: true | undefined;
+}
+
+/** Returns true if a step has ended with an error. One that succeeds keeps that of an earlier attempt. */
+export function hasFailed(
+  row: StepRow,
+): row is StepRow & { readonly error: RunError; readonly order: number } {
+  return row.order !== undefined && row.error !== undefined && !row.value;
+}
+
+/** Returns the highest `order` of a history. */
+export function lastOrderOf(
+  rows: Iterable<readonly [string, StepRow]>,
+): number {
+  let last = 0;
+  for (const [, { order = 0 }] of rows) last = Math.max(last, order);
+  return last;
 }
 
 /** An unread message. */

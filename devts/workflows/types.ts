@@ -58,7 +58,7 @@ export interface StepContext {
   readonly id: string;
   /** Number of this attempt, from 1. */
   readonly attempt: number;
-  /** Aborts at the `runTimeout`, when the run is cancelled or removed, and when it moves to another server. */
+  /** Aborts at the `runTimeout`, when the run is cancelled or removed, and when it moves to another server. A step that stops early must throw. */
   readonly signal: AbortSignal;
 }
 
@@ -160,7 +160,7 @@ export interface Run<I, R> extends RunSummary {
   readonly input: I;
   /** What the function has returned, once the run is done. */
   readonly result: R | undefined;
-  /** Its steps, in the order in which the function has asked for them. One that waits for `concurrency` is missing. */
+  /** Its steps, in the order in which the function has asked for them. One that waits for `concurrency` may be missing. */
   readonly steps: readonly StepRecord[];
 }
 
@@ -231,6 +231,7 @@ export interface Workflow<I, R> extends AsyncDisposable {
    * Waits for the end of a run, and resolves to its result.
    *
    * @returns Rejects with a {@linkcode WorkflowError} if the run fails, is cancelled, or does not exist.
+   * Once a server has answered, it also waits through outages.
    */
   result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
   /** Returns a run with its history, or `null` if there is none. */
@@ -239,13 +240,13 @@ export interface Workflow<I, R> extends AsyncDisposable {
   list(filter: RunFilter): AsyncIterable<RunSummary>;
   /**
    * Aborts the steps that run, waits for them, and then rejects all open steps with an `AbortError`. The
-   * function can catch that, and clean up in further steps.
+   * function can catch that, and clean up in further steps. A further call cancels those, too.
    *
-   * @returns Resolves to false if the run has ended, was cancelled before, or does not exist.
+   * @returns Resolves to false if the run has ended, still awaits its steps for an earlier call, or does not exist.
    */
   cancel(id: string): Promise<boolean>;
   /**
-   * Continues a failed run, and repeats the failed steps after which it has asked for no other. A blocked run
+   * Continues a failed run, and repeats the failed steps on which no later step rests. A blocked run
    * tries again at once.
    *
    * @returns Resolves to false if there is no such run.

@@ -5,6 +5,8 @@ import {
   type DatabaseConnection,
   internalsOf,
   optionsError,
+  quoted,
+  reasonOf,
   storageOf,
   warnOfOptions,
 } from "@devts/node/internal";
@@ -28,7 +30,13 @@ import { RunIndex } from "./client/run_index.ts";
 import { Starts } from "./client/starts.ts";
 import { LIMITS, OPTIONS, rulesOf, type WorkflowRules } from "./options.ts";
 import { FEATURE, LANES, RUN } from "./rows.ts";
-import type { AnyFunction, Start, WorkflowContext } from "./run/context.ts";
+import { wakeBlocked } from "./run/blocked.ts";
+import type {
+  AnyFunction,
+  Mistake,
+  Start,
+  WorkflowContext,
+} from "./run/context.ts";
 import { IDEMPOTENT, Runner } from "./run/runner.ts";
 import type { Step, Workflow, WorkflowOptions } from "./types.ts";
 
@@ -89,7 +97,23 @@ export function workflowWith<I, R>(
     const payloads = new Payloads(scope);
     const connection = connectionOf(scope, storageOf(scope, options));
     const starts = connection && new Starts(scope, connection, payloads);
-    const context = { ...contextOf(scope, rules), run, payloads, starts };
+    const report = (id: string, mistake: Mistake): Promise<unknown> =>
+      runners.get(RUN + id).fail(mistake).catch((error: unknown) =>
+        scope.logger.warn(
+          `the run ${
+            quoted(id)
+          } may be stuck: ${mistake.error.message}. Failing it was not possible: ${
+            reasonOf(error)
+          }`,
+        )
+      );
+    const context = {
+      ...contextOf(scope, rules),
+      run,
+      payloads,
+      starts,
+      report,
+    };
     const { lanes } = context;
     class Run extends Runner {
       constructor() {
@@ -101,7 +125,7 @@ export function workflowWith<I, R>(
       idempotent: IDEMPOTENT,
       pending: pendingStarts(scope.wallClock, () => mover?.pages()),
     });
-    const runners = scope.use(
+    const runners: Objects<Runner> = scope.use(
       FEATURE,
       internalObjects(Class, { ...options, idle }, {
         partitions: rules.partitions,
@@ -116,11 +140,13 @@ export function workflowWith<I, R>(
       timeout,
       isOwner: () => lanes.owned.has(0),
     });
+    wakeBlocked(scope, lanes, (key) => runners.get(key).recheck());
     const index = new RunIndex(scope, runners);
     const parts = { ...context, runners, index, relay, timeout };
     const client = new WorkflowClient<I, R>(parts);
     serviceOf(scope).offer(scope, {
       workflow: client,
+      retry: (id) => client.retryWithNote(id),
       attempts: context.attempts,
       count: connection?.backend.countAlarms
         ? null
@@ -133,7 +159,7 @@ export function workflowWith<I, R>(
 function contextOf(
   scope: Scope,
   rules: WorkflowRules,
-): Omit<WorkflowContext, "run" | "payloads" | "starts"> {
+): Omit<WorkflowContext, "run" | "payloads" | "starts" | "report"> {
   return {
     scope,
     rules,

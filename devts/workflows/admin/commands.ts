@@ -6,6 +6,7 @@ import type { Scope } from "@devts/node";
 import { databasesOf, internalsOf, quoted } from "@devts/node/internal";
 import { checkCount } from "../../attempts/checks.ts";
 import type { AttemptMetrics } from "../../jobs/worker/metrics.ts";
+import type { Retried } from "../run/runner.ts";
 import type { RunFilter, RunSummary, Workflow } from "../types.ts";
 import { type Health, HEALTHY, storedHealth } from "./health.ts";
 import { type RunView, viewOf } from "./run_view.ts";
@@ -18,6 +19,7 @@ const ROOM = 16_384;
 /** A workflow, and its view for monitoring. */
 export interface Offered {
   readonly workflow: Omit<Workflow<unknown, unknown>, "start">;
+  readonly retry: (id: string) => Promise<Retried | null>;
   readonly attempts: AttemptMetrics;
   /** Counts its runs through their owners; `null` if it is in a database. The result may be `maxAge` ms old. */
   readonly count: ((maxAge: number) => Promise<Health>) | null;
@@ -39,7 +41,7 @@ export interface Commands {
   show(
     request: { workflow: string; id: string; count: number; hasData: boolean },
   ): RunView | null;
-  retry(request: { workflow: string; id: string }): boolean;
+  retry(request: { workflow: string; id: string }): Retried | null;
   cancel(request: { workflow: string; id: string }): boolean;
   remove(request: { workflow: string; id: string }): boolean;
   send(
@@ -74,7 +76,7 @@ export class CommandService {
     health: ({ workflow, maxAge }) => this.#health(workflow, maxAge),
     list: ({ workflow, filter, count }) => this.#list(workflow, filter, count),
     show: (request) => this.#show(request),
-    retry: ({ workflow, id }) => this.#find(workflow).workflow.retry(id),
+    retry: ({ workflow, id }) => this.#find(workflow).retry(id),
     cancel: ({ workflow, id }) => this.#find(workflow).workflow.cancel(id),
     remove: ({ workflow, id }) => this.#find(workflow).workflow.remove(id),
     send: ({ workflow, id, name, data, options }) =>

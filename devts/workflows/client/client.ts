@@ -5,7 +5,13 @@ import {
   quoted,
   warnOfUnknown,
 } from "@devts/node/internal";
-import { ObjectError, type Objects, type Remote } from "@devts/node/objects";
+import {
+  ObjectError,
+  type Objects,
+  type Remote,
+  TimeoutError,
+} from "@devts/node/objects";
+import { watchSourceOf } from "@devts/node/objects/internal";
 import {
   checkChoice,
   checkText,
@@ -18,7 +24,7 @@ import { WorkflowError } from "../errors.ts";
 import { RESULT_OPTIONS, SEND_OPTIONS, START_OPTIONS } from "../options.ts";
 import { FILTERS, RUN } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
-import type { RunEvent, Runner } from "../run/runner.ts";
+import type { Retried, RunEvent, Runner } from "../run/runner.ts";
 import type {
   Run,
   RunFilter,
@@ -141,23 +147,40 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
 
   /** Resolves once a run has ended, or to `null` once there is none. */
   async #end(id: string, signal: AbortSignal | undefined): Promise<RunEvent> {
-    const { scope, runners } = this.#context;
+    const { scope, runners, timeout } = this.#context;
     signal?.throwIfAborted();
     if (scope.signal.aborted) throw this.#closed();
     const { promise, resolve, reject } = Promise.withResolvers<RunEvent>();
-    const see = (event: RunEvent): void => {
+    // A watch asks forever. That is right only once the run is known to exist.
+    const cancelLimit = scope.clock.after(timeout, () =>
+      reject(
+        new TimeoutError(
+          `Cannot await the run ${
+            quoted(id)
+          } of "${this.name}": no server with a storage has answered in ${timeout} ms`,
+        ),
+      ));
+    const see = (state: unknown): void => {
+      cancelLimit();
+      // `Runner` emits nothing else.
+      const event = state as RunEvent;
       // No deploy frees the run of a test.
       const goesOn = event?.state === "running" ||
         event?.state === "blocked" && !isUnderTestClock();
       if (!goesOn) resolve(event);
     };
     const abort = (): void => reject(signal?.reason);
-    using _watch = runners.watch(RUN + id, { start: see, event: see });
+    using _watch = watchSourceOf(runners)?.watch(RUN + id, {
+      start: see,
+      event: see,
+      failed: reject,
+    });
     signal?.addEventListener("abort", abort);
     this.#waiting.add(reject);
     try {
       return await promise;
     } finally {
+      cancelLimit();
       signal?.removeEventListener("abort", abort);
       this.#waiting.delete(reject);
     }
@@ -219,7 +242,14 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   retry(id: string, ...others: unknown[]): Promise<boolean> {
-    return this.#call("retry", id, others, (runner) => runner.retry());
+    const retry = async (runner: Remote<Runner>): Promise<boolean> =>
+      await runner.retry() !== null;
+    return this.#call("retry", id, others, retry);
+  }
+
+  /** Does the same for the command line. */
+  retryWithNote(id: string): Promise<Retried | null> {
+    return this.#call("retry", id, [], (runner) => runner.retry());
   }
 
   remove(id: string, ...others: unknown[]): Promise<boolean> {

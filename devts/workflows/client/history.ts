@@ -2,6 +2,7 @@
 import type { Remote } from "@devts/node/objects";
 import type { Payloads } from "../../attempts/payloads.ts";
 import {
+  hasFailed,
   INPUT,
   RESULT,
   STEP,
@@ -58,10 +59,9 @@ export async function readRun(
 
 function stateOf(row: StepRow, run: RunState): StepRecord["state"] {
   if (row.isCancelled) return "cancelled";
-  if (row.order !== undefined) {
-    return row.error && !row.value ? "failed" : "done";
-  }
+  if (row.order !== undefined) return hasFailed(row) ? "failed" : "done";
   // The loser of a race ends with its run.
   if (run === "done" || run === "cancelled") return "cancelled";
-  return row.due === undefined && run === "running" ? "running" : "waiting";
+  const waits = row.due !== undefined || row.isQueued || run !== "running";
+  return waits ? "waiting" : "running";
 }

@@ -17,6 +17,8 @@ export interface Attempted {
   readonly attempts: number;
   readonly value?: StoredValue;
   readonly error?: RunError;
+  /** `true` if the function has returned something that cannot be stored. */
+  readonly isLost?: true;
   /** Time until the next attempt, in ms, if one follows. */
   readonly delay?: number;
 }
@@ -72,10 +74,7 @@ export class Attempt {
     let attempted: Attempted;
     try {
       const result = await this.#timed.run(() => this.#handle(), runTimeout);
-      // The function may have stopped early.
-      const isCut = this.#isAborted && this.#timed.hasSignal &&
-        result === undefined;
-      attempted = isCut ? aborted : this.#returned(result);
+      attempted = this.#returned(result);
     } catch (error) {
       attempted = this.#isAborted ? aborted : this.#thrown(error);
     }
@@ -112,10 +111,12 @@ export class Attempt {
       const advice = cause instanceof TypeError
         ? "; return data or nothing"
         : "";
-      const message = `${this.#title} has run, but ${reasonOf(cause)}${advice}`;
+      const message = `${this.#title} has run, but ${
+        reasonOf(cause)
+      }${advice}. A retry of the run does not repeat the step, which then resolves to undefined`;
       failureLog.warn("failed", message);
       const error = { name: storeError(cause).name, message };
-      return { end: "failed", attempts, error };
+      return { end: "failed", attempts, error, isLost: true };
     }
   }
 

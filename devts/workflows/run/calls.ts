@@ -15,12 +15,14 @@ export type Request =
   | { readonly kind: "sleep" | "waitFor"; readonly time: number | Date };
 
 /** A step that the function has asked for, and whose promise has not settled. */
-export interface Call<R extends Request = Request> {
+interface CallOf<R extends Request> {
   readonly name: string;
   /** Name of its row. */
   readonly key: string;
   /** Its place among the steps that the function has asked for. */
   readonly n: number;
+  /** `true` for the first step that its turn has asked for. */
+  readonly isFirst: boolean;
   readonly request: R;
   /** Its row; `null` until it has begun. */
   row: StepRow | null;
@@ -28,7 +30,8 @@ export interface Call<R extends Request = Request> {
   readonly reject: (error: Error) => void;
 }
 
-export type DoCall = Call<Extract<Request, { kind: "do" }>>;
+export type DoCall = CallOf<Extract<Request, { kind: "do" }>>;
+export type Call = DoCall | CallOf<Exclude<Request, { kind: "do" }>>;
 
 export function isDo(call: Call): call is DoCall {
   return call.request.kind === "do";

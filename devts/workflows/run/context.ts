@@ -8,7 +8,7 @@ import type { Payloads } from "../../attempts/payloads.ts";
 import type { AttemptMetrics } from "../../jobs/worker/metrics.ts";
 import type { WorkflowRules } from "../options.ts";
 import type { Origin } from "../rows.ts";
-import type { Step, WorkflowCounters } from "../types.ts";
+import type { RunError, Step, WorkflowCounters } from "../types.ts";
 
 /** The function of a workflow. `workflow()` has checked the type of its input. */
 export type AnyFunction = (step: Step, input: never) => unknown;
@@ -32,6 +32,14 @@ export interface StartRows {
   delete(n: number, signal: AbortSignal): Promise<void>;
 }
 
+/** A mistake that an execution has shown after its end. */
+export interface Mistake {
+  readonly nonce: string;
+  /** The highest `order` of the history at that end. */
+  readonly order: number;
+  readonly error: RunError;
+}
+
 export interface WorkflowContext {
   readonly scope: Scope;
   readonly run: AnyFunction;
@@ -44,4 +52,6 @@ export interface WorkflowContext {
   readonly failureLog: FailureLog;
   readonly counts: Counts;
   readonly attempts: AttemptMetrics;
+  /** Tells a run of a mistake, wherever it is now. */
+  report(id: string, mistake: Mistake): Promise<unknown>;
 }

@@ -14,12 +14,19 @@
  *     └────────── the history has its end ───────┘
  * ```
  */
-import { Fifo, outsideRequest, quoted } from "@devts/node/internal";
+import {
+  describeThrown,
+  Fifo,
+  outsideRequest,
+  quoted,
+} from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
 import TinyQueue from "tinyqueue";
 import { PermanentError } from "../../attempts/errors.ts";
 import {
+  hasFailed,
   INPUT,
+  lastOrderOf,
   type Origin,
   OVERDUE,
   STEP,
@@ -39,6 +46,7 @@ import { Attempt } from "./attempt.ts";
 import { type Call, type DoCall, isDo, type Request, stepOf } from "./calls.ts";
 import type { WorkflowContext } from "./context.ts";
 import type { Inbox } from "./inbox.ts";
+import { endTurns, guardTurn } from "./rejections.ts";
 import { Waits } from "./waits.ts";
 
 /** Maximum number of turns in a row. Then other work of the process gets its chance. */
@@ -54,8 +62,12 @@ const CANCELLED: RunError = {
   name: "AbortError",
   message: "the run was cancelled",
 };
-const ONLY_STEPS =
-  "the function awaits something that is not a step, which a replay cannot repeat: move it into step.do()";
+const ONLY_STEPS: RunError = {
+  name: "TypeError",
+  message:
+    "the function awaits something that is not a step, which a replay cannot repeat: move it into step.do()",
+};
+const SUCCESSOR = "let a step start a successor, and return";
 
 /** The end of an execution. */
 export interface Outcome {
@@ -74,19 +86,19 @@ export interface ExecutedRun {
   confirmed(): Promise<boolean>;
   /** Returns true while the run should move to another server, or this one drains. */
   isLeaving(): boolean;
-  /** Returns how far `cancel` has got. */
-  cancellation(): "asked" | "told" | undefined;
+  /** Returns true from `cancel` until `told`. */
+  isCancelling(): boolean;
   /** Stores that the open steps were rejected. */
   told(): void;
   /** Is called before steps begin, and at intervals while they run. `hasProgressed`: one has ended since. */
   working(hasProgressed: boolean): void;
   /** Asks for a call of `advance`. */
   wake(): void;
+  /** Reports a mistake that the function has shown after `stop`. `order` is the highest that it has known. */
+  strayed(error: RunError, order: number): void;
 }
 
 export class Execution {
-  /** The `order` of the last end after which the function has asked for a step. */
-  handled = 0;
   readonly #context: WorkflowContext;
   readonly #run: ExecutedRun;
   /** The rows of the history that the function has not asked for yet. */
@@ -113,6 +125,13 @@ export class Execution {
   /** The highest `order` of the history, and the last one that has settled. */
   #lastEnded = 0;
   #lastSettled = 0;
+  /** The `order` of each end in whose turn the function has asked for a step, and the last of them. */
+  readonly #followed = new Set<number>();
+  #lastFollowed = -1;
+  /** `true` once it has reached a step whose result is lost. */
+  #hasLostResult = false;
+  /** The `order` of each end that a trial does not settle. */
+  readonly #withheld: ReadonlySet<number> | undefined;
   #hasProgressed = false;
   #hasStarted = false;
   #prepared: Promise<void> | null = null;
@@ -124,14 +143,17 @@ export class Execution {
   /** Lets `advance` go on; `null` unless it waits for running steps. */
   #continue: (() => void) | null = null;
 
-  constructor(context: WorkflowContext, run: ExecutedRun) {
+  constructor(
+    context: WorkflowContext,
+    run: ExecutedRun,
+    withheld?: ReadonlySet<number>,
+  ) {
+    this.#withheld = withheld;
     this.#context = context;
     this.#run = run;
     this.#waits = new Waits(run.inbox);
     this.#unasked = new Map(run.store.entries<StepRow>(STEP));
-    for (const { order = 0 } of this.#unasked.values()) {
-      this.#lastEnded = Math.max(this.#lastEnded, order);
-    }
+    this.#lastEnded = lastOrderOf(this.#unasked);
     if (this.#unasked.size > 0) context.counts.replays++;
   }
 
@@ -152,25 +174,62 @@ export class Execution {
     const { scope } = this.#context;
     if (this.#prepared) await this.#prepared;
     for (;;) {
-      while (this.#hasTurn && !this.#isStopped) await this.#takeTurns();
+      while (this.#hasTurn) await this.#takeTurns();
       if (this.#isStopped) return null;
       this.#save();
       if (this.#unasked.size > 0) return this.#blocked();
       this.#run.working(this.#hasProgressed);
       this.#hasProgressed = false;
+      if (this.#outcome?.state === "done") this.#checkLateEnds();
       const isOver = this.#isOver();
       if (isOver && this.#running.size === 0) return this.#outcome;
-      const isCancelling = this.#run.cancellation() === "asked";
+      const isCancelling = this.#run.isCancelling();
       if (isCancelling && this.#running.size === 0) this.#rejectOpen();
       else if (!isCancelling && !isOver) this.#begin();
       if (this.#hasTurn || this.#unsaved.size > 0) continue;
+      if (this.#isOver() !== isOver) continue;
       const isHeld = isCancelling || isOver;
       const due = isHeld ? Infinity : this.#waits.next;
       if (this.#running.size > 0) await this.#pause(due - scope.wallClock());
       else if (this.#ready.size > 0) return scope.wallClock();
       else if (this.#open.size > 0) return due;
-      else this.#fail("TypeError", ONLY_STEPS);
+      else this.#fail(ONLY_STEPS);
     }
+  }
+
+  /**
+   * Of a failed run: returns the failed steps on which no other step rests. One that was asked for in the turn of a
+   * failure rests on it. One from a later turn may, as after `allSettled`: trials without the failure show that.
+   */
+  async retriable(): Promise<(readonly [string, StepRow])[]> {
+    const failures = this.#run.store.entries<StepRow>(STEP)
+      .flatMap(([key, row]) =>
+        hasFailed(row) && !row.isCancelled && !this.#followed.has(row.order)
+          ? [[key, row] as const]
+          : []
+      ).sort(([, a], [, b]) => a.order - b.order);
+    // The error of the run must have told the operator what a retry does with these.
+    const lost = failures.filter(([, row]) =>
+      row.isLost && this.#hasLostResult
+    );
+    const thrown = failures.filter(([, row]) => !row.isLost);
+    const passed = thrown.map(([, { order }]) => order)
+      .filter((order) => order < this.#lastFollowed);
+    let [low, high] = [0, passed.length];
+    while (low < high && !this.#isStopped) {
+      const middle = (low + high) >> 1;
+      if (await this.#asksAllWithout(passed.slice(middle))) high = middle;
+      else low = middle + 1;
+    }
+    return [...lost, ...thrown.slice(high)];
+  }
+
+  /** Replays the function while some steps stay pending. It begins and stores nothing. */
+  async #asksAllWithout(orders: readonly number[]): Promise<boolean> {
+    const run = { ...this.#run, wake() {}, strayed() {} };
+    const trial = new Execution(this.#context, run, new Set(orders));
+    while (trial.#hasTurn) await trial.#takeTurns();
+    return trial.#unasked.size === 0 && trial.#total >= this.#total;
   }
 
   /** Notes that a message with this name has arrived. */
@@ -195,20 +254,25 @@ export class Execution {
   // Turns
 
   get #hasTurn(): boolean {
+    if (this.#isStopped) return false;
     return !this.#hasStarted || !this.#outcome && this.#ended.length > 0;
   }
 
   /** The tasks follow each other directly, so only the function and its microtasks run while `#isInTurn`. */
   #takeTurns(): Promise<void> {
-    const { clock } = this.#context.scope;
     const expected = Number(!this.#hasStarted) + this.#ended.length +
       this.#unasked.size;
+    return this.#inTasks(Math.min(expected, MAX_TURNS), () => this.#turn());
+  }
+
+  #inTasks(count: number, task: () => void): Promise<void> {
+    const { clock } = this.#context.scope;
+    const guarded = (): void => guardTurn(this.#unhandled, task);
     return new Promise((resolve) =>
       outsideRequest(() => {
-        for (let left = Math.min(expected, MAX_TURNS); left > 0; left--) {
-          clock.soon(() => this.#turn());
-        }
+        for (let left = count; left > 0; left--) clock.soon(guarded);
         clock.soon(() => {
+          endTurns();
           this.#isInTurn = false;
           resolve();
         });
@@ -216,18 +280,31 @@ export class Execution {
     );
   }
 
+  /** The run goes on, as its function may still await the promise. */
+  readonly #unhandled = (reason: unknown): void => {
+    if (this.#withheld || this.#isCancellation(reason)) return;
+    this.#context.failureLog.warn(
+      "failed",
+      `a promise of the run ${
+        quoted(this.#run.id)
+      } was rejected while nothing awaited it: ${describeThrown(reason)}`,
+    );
+  };
+
   #turn(): void {
-    if (this.#isStopped || !this.#hasTurn) return;
+    if (!this.#hasTurn) return;
     this.#isInTurn = true;
     if (!this.#hasStarted) return void this.#start();
     const next = this.#ended.pop();
     if (!next) return;
     const [call, row] = next;
     this.#lastSettled = row.order ?? 0;
-    if (row.value || !row.error) {
+    if (this.#withheld?.has(this.#lastSettled)) return;
+    if (!hasFailed(row)) {
       // The application names the type of the result.
       return call.resolve(resultOf(this.#context.payloads, row) as never);
     }
+    if (row.isLost) return this.#lose(row.error);
     const error = errorOf(row.error);
     if (row.isCancelled) this.#cancellations.add(error);
     call.reject(error);
@@ -251,7 +328,26 @@ export class Execution {
         : { state: "failed", error: storeError(error) };
     }
     if (this.#isInTurn) this.#outcome ??= outcome;
-    else this.#fail("TypeError", ONLY_STEPS);
+    else this.#fail(ONLY_STEPS);
+  }
+
+  /** The step has had its effect, so the function must not take it for a failure. */
+  #lose(error: RunError): void {
+    this.#hasLostResult = true;
+    this.#fail(error);
+  }
+
+  /** Fails the run for a step whose failure the function can no longer handle, as it has returned. */
+  #checkLateEnds(): void {
+    for (let next; !this.hasFailed && (next = this.#ended.pop());) {
+      const [{ key }, row] = next;
+      if (!hasFailed(row) || row.isCancelled) continue;
+      const message = `the step ${
+        quoted(titleOf(key))
+      } has failed after the function had returned: ${row.error.message}`;
+      if (row.isLost) this.#lose(row.error);
+      else this.#fail({ name: row.error.name, message });
+    }
   }
 
   #isCancellation(error: unknown): boolean {
@@ -266,14 +362,27 @@ export class Execution {
     const { promise, resolve, reject } = Promise.withResolvers<never>();
     // A step that fails before it is awaited must not end the process.
     promise.catch(() => {});
-    if (!this.#isInTurn) this.#refuse(name);
+    if (!this.#isInTurn) this.#refuse(name, reject);
     if (!this.#isInTurn || !this.#hasRoom()) return promise;
     const count = (this.#counts.get(name) ?? 0) + 1;
     this.#counts.set(name, count);
     const key = `${STEP}${name}#${count}`;
     const row = this.#unasked.get(key) ?? null;
-    if (!this.#outcome) this.handled = this.#lastSettled;
-    const call = { name, key, n: this.#total, request, row, resolve, reject };
+    const [n, isFirst] = [this.#total, this.#lastFollowed < this.#lastSettled];
+    if (isFirst && !this.#outcome) {
+      this.#followed.add(this.#lastFollowed = this.#lastSettled);
+    }
+    // It is a call of the kind of its request.
+    const call = {
+      name,
+      key,
+      n,
+      isFirst,
+      request,
+      row,
+      resolve,
+      reject,
+    } as Call;
     if (row?.kind !== request.kind) this.#firstNew ??= call;
     if (row && row.kind !== request.kind) return promise;
     this.#unasked.delete(key);
@@ -286,41 +395,43 @@ export class Execution {
     return promise;
   }
 
-  /** Fails the run, as a replay would not ask for this step. Throws if another step may be waiting for it. */
-  #refuse(name: string): void {
+  /** Fails the run, as a replay would not ask for this step. Rejects it if another step may be waiting for it. */
+  #refuse(name: string, reject: (error: Error) => void): void {
     const message = `the step ${
       quoted(name)
     } was asked for inside another step, or after awaiting something that is not a step: use \`step\` only in the function of the workflow, and await only steps there`;
-    this.#fail("TypeError", message);
-    if (this.#running.size > 0) throw new PermanentError(message);
+    this.#fail({ name: "TypeError", message });
+    if (this.#running.size === 0) return;
+    this.#inTasks(1, () => reject(new PermanentError(message)));
   }
 
   /** Counts a step, and fails the run if its history is too long. */
   #hasRoom(): boolean {
-    const { rules: { maxSteps, maxBytes }, scope } = this.#context;
-    const advice = "let a step start a successor, and return";
+    const { rules: { maxSteps }, scope } = this.#context;
     // The steps of the history are within the limits.
     const isNew = this.#unasked.size === 0;
     if (++this.#total === Math.floor(maxSteps / 2) && isNew) {
       scope.logger.warn(
         `the run ${
           quoted(this.#run.id)
-        } has ${this.#total} steps, and fails at ${maxSteps}: ${advice}`,
+        } has ${this.#total} steps, and fails at ${maxSteps}: ${SUCCESSOR}`,
       );
     }
-    const excess = this.#total > maxSteps
-      ? `${maxSteps} steps: ${advice}`
-      : isNew && this.#run.store.size > maxBytes
-      ? `${maxBytes} bytes: store large results elsewhere, or ${advice}`
-      : null;
-    if (excess) this.#fail("RangeError", `the run has more than ${excess}`);
-    return excess === null;
+    if (this.#total > maxSteps) this.#exceed(`${maxSteps} steps: ${SUCCESSOR}`);
+    return this.#total <= maxSteps;
+  }
+
+  #exceed(limit: string): void {
+    const message = `the run has more than ${limit}`;
+    this.#fail({ name: "RangeError", message });
   }
 
   /** Ends the run for a mistake that its function cannot handle. */
-  #fail(name: string, message: string): void {
-    if (this.#outcome || this.#isStopped) return;
-    this.#outcome = { state: "failed", error: { name, message } };
+  #fail(error: RunError): void {
+    const before = this.#outcome;
+    if (before && (before.state !== "done" || this.#isStopped)) return;
+    this.#outcome = { state: "failed", error };
+    if (this.#isStopped) return this.#run.strayed(error, this.#lastEnded);
     this.#continue?.();
     this.#run.wake();
   }
@@ -365,7 +476,8 @@ export class Execution {
 
   #change(call: Call, changes: Partial<StepRow>): StepRow {
     const { request: { kind }, row, n } = call;
-    const started = row?.started ?? this.#context.scope.wallClock();
+    const isNew = !row || row.isQueued;
+    const started = isNew ? this.#context.scope.wallClock() : row.started;
     this.#unsaved.add(call);
     return call.row = { ...row, kind, n, started, ...changes };
   }
@@ -383,12 +495,12 @@ export class Execution {
   #begin(): void {
     const { scope, rules } = this.#context;
     const now = scope.wallClock();
-    for (const call of this.#asked) {
-      const { request, row } = call;
-      if (row?.due !== undefined) this.#waits.add(call, row.due);
+    const asked = this.#asked;
+    for (const call of asked) {
+      if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
       else if (isDo(call)) this.#ready.push(call);
-      else if (request.kind !== "do") {
-        const { time } = request;
+      else {
+        const { time } = call.request;
         const due = time instanceof Date ? time.getTime() : now + time;
         this.#change(call, { due });
         this.#waits.add(call, due);
@@ -400,6 +512,11 @@ export class Execution {
       else this.#end(call, { value: message && { bytes: message[1].bytes } });
       if (message) this.#taken.push(message[0]);
     }
+    if (this.#ready.size > 0 && this.#run.store.size > rules.maxBytes) {
+      return this.#exceed(
+        `${rules.maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`,
+      );
+    }
     const attempts: [DoCall, Attempt][] = [];
     while (this.#running.size < rules.concurrency && !this.#run.isLeaving()) {
       const call = this.#ready.shift();
@@ -407,9 +524,13 @@ export class Execution {
       const { id, origin } = this.#run;
       const attempt = new Attempt(this.#context, id, origin, call);
       // A step that a crash interrupts may have had its effect, so the history must have it, too.
-      this.#change(call, { due: undefined });
+      this.#change(call, { due: undefined, isQueued: undefined });
       this.#running.add(attempt);
       attempts.push([call, attempt]);
+    }
+    // The history shows what follows each result. Otherwise, new code could give that result to another step.
+    for (const call of asked) {
+      if (call.isFirst && !call.row) this.#change(call, { isQueued: true });
     }
     // Otherwise the next turn asks for more, which can share the commit.
     if (attempts.length > 0 || !this.#hasTurn) this.#save();

@@ -26,10 +26,12 @@ import {
 import {
   checkVersion,
   firstHead,
+  hasFailed,
   HEAD,
   type Head,
   INPUT,
   LANES,
+  lastOrderOf,
   LOSSES,
   type Losses,
   type Origin,
@@ -39,9 +41,12 @@ import {
   STEP,
   type StepRow,
   type StoredValue,
+  titleOf,
 } from "../rows.ts";
 import type { RunError, RunState, RunSummary } from "../types.ts";
-import type { WorkflowContext } from "./context.ts";
+import { storeValue } from "../values.ts";
+import { blockedPause } from "./blocked.ts";
+import type { Mistake, WorkflowContext } from "./context.ts";
 import { Execution, type Outcome } from "./execution.ts";
 import { Inbox } from "./inbox.ts";
 
@@ -53,8 +58,6 @@ const MAX_LOSSES = 10;
  */
 const FREE_LOSSES = 3;
 const LOSS_PAUSE = 2_000;
-/** Interval at which a blocked run tries again, in ms. */
-const BLOCKED_RETRY = 60_000;
 
 /** What those who wait for a run learn of it. `null` means that there is none. */
 export type RunEvent = {
@@ -62,6 +65,11 @@ export type RunEvent = {
   readonly value?: StoredValue | undefined;
   readonly error?: RunError | undefined;
 } | null;
+
+/** The answer to `retry`. `note` names the failed steps that are not repeated; it is empty without any. */
+export interface Retried {
+  readonly note: string;
+}
 
 /** Some rows of a run, in the order of their names. */
 export interface RowPage {
@@ -155,30 +163,44 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   cancel(): boolean | null {
     const head = this.#head;
     if (!head) return null;
-    if (head.ended !== undefined || head.cancel) return false;
-    this.#update({ cancel: "asked" });
+    if (head.ended !== undefined || head.isCancelling) return false;
+    this.#update({ isCancelling: true });
     this.#execution?.cancel();
     this.#wake();
     return true;
   }
 
-  retry(): boolean {
-    const { state, handled = Infinity } = this.#head ?? {};
-    if (state !== "failed" && state !== "blocked") return false;
-    if (state === "failed") {
-      for (const [key, row] of this.#store.entries<StepRow>(STEP)) {
-        const hasFailed = row.error && !row.value && !row.isCancelled;
-        if (hasFailed && (row.order ?? 0) > handled) this.#store.delete(key);
-      }
+  /** Returns `null` unless the run is failed or blocked. */
+  retry(): Retried | null {
+    const { state } = this.#head ?? {};
+    if (state !== "failed" && state !== "blocked") return null;
+    const note = state === "failed" ? this.#reopen() : "";
+    if (note) {
+      this.#context.failureLog.warn("retried", `${this.#title}: ${note}`);
     }
     this.#update({
       state: "running",
       ended: undefined,
       error: undefined,
-      handled: undefined,
+      blocked: undefined,
     });
     this.#wake();
-    return true;
+    return { note };
+  }
+
+  /** Lets a blocked run try the code of this server. */
+  recheck(): void {
+    if (this.#head?.state === "blocked") this.#wake();
+  }
+
+  /** Fails the run, unless it has gone on. A later execution shows the same mistake, if that still matters. */
+  fail({ nonce, order, error }: Mistake): void {
+    const head = this.#head;
+    const waits = head?.nonce === nonce && head.state === "running" &&
+      !this.#execution;
+    if (waits && lastOrderOf(this.#store.entries<StepRow>(STEP)) === order) {
+      this.#finish({ state: "failed", error });
+    }
   }
 
   /** Returns the number of its row in the outbox, unless the caller has deleted that and passes it as `gone`. */
@@ -263,6 +285,24 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     this.#wake();
   }
 
+  /** Prepares the failed steps for a retry. Returns a note on those that stay failed. */
+  #reopen(): string {
+    const kept: string[] = [];
+    for (const [key, row] of this.#store.entries<StepRow>(STEP)) {
+      if (!hasFailed(row) || row.isCancelled) continue;
+      if (row.isRetriable && row.isLost) {
+        const value = storeValue(this.#context.payloads, undefined, "nothing");
+        this.#store.set(key, { ...row, value });
+      } else if (row.isRetriable) this.#store.delete(key);
+      else if (!row.isLost) kept.push(quoted(titleOf(key)));
+    }
+    if (kept.length === 0) return "";
+    const more = kept.length > 1 ? ` and ${kept.length - 1} more` : "";
+    return `the retry does not repeat the failed step ${
+      kept[0]
+    }${more}, as later steps may rest on the failure`;
+  }
+
   async #execute(head: Head): Promise<void> {
     const { scope } = this.#context;
     if (!this.#countServer(head)) return;
@@ -282,7 +322,14 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       this.#isWoken = false;
       outcome = await execution.advance();
     } while (typeof outcome === "number" && this.#isWoken);
+    const retriable = typeof outcome === "object" &&
+        outcome?.state === "failed"
+      ? await execution.retriable()
+      : [];
     if (outcome === null || execution !== this.#execution) return;
+    for (const [key, row] of retriable) {
+      this.#store.set(key, { ...row, isRetriable: true });
+    }
     if (typeof outcome !== "number") return this.#finish(outcome);
     this.#store.delete(LOSSES);
     this.#plan("running", outcome);
@@ -312,27 +359,38 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   }
 
   #newExecution(origin: Origin): Execution {
-    const { wallClock } = this.#context.scope;
+    const { scope: { wallClock }, report } = this.#context;
+    const [id, { nonce }] = [this.#id, origin];
     return new Execution(this.#context, {
-      id: this.#id,
+      id,
       origin,
       store: this.#store,
       inbox: this.#inbox,
       confirmed: () => this.#object.confirmed(),
       isLeaving: () => this.#object.isLeaving,
-      cancellation: () => this.#head?.cancel,
-      told: () => this.#update({ cancel: "told" }),
+      isCancelling: () => this.#head?.isCancelling === true,
+      told: () => this.#update({ isCancelling: undefined }),
       working: (hasProgressed) => {
         if (hasProgressed && this.#store.get<Losses>(LOSSES)?.count !== 1) {
           this.#store.set(LOSSES, { count: 1 });
         }
         const wasBlocked = this.#head?.state === "blocked";
-        if (wasBlocked) this.#update({ state: "running", error: undefined });
+        if (wasBlocked) {
+          this.#update({
+            state: "running",
+            error: undefined,
+            blocked: undefined,
+          });
+        }
         // The alarm stays due, so that the next owner continues at once, but it must not look overdue.
-        const isOld = wallClock() - (this.alarm ?? 0) > OVERDUE / 3;
-        if (wasBlocked || isOld) this.#plan("running", wallClock());
+        const age = wallClock() - (this.alarm ?? 0);
+        // It is in the future if the clock was set back. Alarms are rounded up.
+        if (wasBlocked || age > OVERDUE / 3 || age < -1) {
+          this.#plan("running", wallClock());
+        }
       },
       wake: () => this.#wake(),
+      strayed: (error, order) => void report(id, { nonce, order, error }),
     });
   }
 
@@ -340,15 +398,15 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const { scope, rules, counts, failureLog } = this.#context;
     const now = scope.wallClock();
     const before = this.#head;
-    const handled = this.#execution?.handled;
     this.#stop("the run has ended");
     this.#store.delete(LOSSES);
     if (value) this.#store.set(RESULT, value);
     if (state === "blocked") {
-      this.#update({ state, error });
-      this.#plan(state, now + BLOCKED_RETRY);
+      const blocked = before?.blocked ?? now;
+      this.#update({ state, error, blocked });
+      this.#plan(state, now + blockedPause(now - blocked, scope.random));
     } else {
-      this.#update({ state, error, handled, ended: now });
+      this.#update({ state, error, ended: now });
       const keep = state === "failed" ? rules.keepFailed : rules.keep;
       this.#plan(state, now + keep);
     }

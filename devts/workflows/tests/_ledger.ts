@@ -3,7 +3,14 @@ import type { Clock } from "@devts/routing";
 import { PermanentError, type Step, type StepContext } from "../mod.ts";
 
 /** The kinds of runs. The first part of an id names its kind. */
-export const KINDS = ["chain", "race", "mail", "order", "cancel"] as const;
+export const KINDS = [
+  "chain",
+  "race",
+  "mail",
+  "order",
+  "cancel",
+  "lost",
+] as const;
 /** The messages that each `mail` run gets. */
 export const MESSAGES = [1, 2, 3];
 
@@ -197,17 +204,27 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
 
   /** A failure, and a compensation that fails until an operator retries it. */
   async order({ step, id, work, ledger }) {
-    await step.do("provision", async (context) => {
+    const provision = step.do("provision", async (context) => {
       const isRefunded = ledger.effectsOf(id, "refund").length > 0;
       ledger.check(!isRefunded, `${id} was provisioned after its refund`);
       await work("provision")(context);
       throw new Error("no capacity");
-    }).catch(() =>
-      step.do("refund", async (context) => {
-        await work("refund")(context);
-        if (ledger.areRefundsDown) throw new PermanentError("it is down");
-      })
-    );
+    });
+    // The refund follows in the turn of the failure, or in a later one.
+    await Promise.allSettled([provision, step.sleep("rest", 4_000)]);
+    await step.do("refund", async (context) => {
+      await work("refund")(context);
+      if (ledger.areRefundsDown) throw new PermanentError("it is down");
+    });
+  },
+
+  /** A step that succeeds with a result that cannot be stored. It goes on after a retry. */
+  async lost({ step, id, work, ledger }) {
+    await step.do(
+      "charge",
+      (context) => work("charge")(context).then(() => work),
+    )
+      .catch(() => ledger.check(false, `${id} takes its charge for failed`));
   },
 
   /** A charge that ignores its signal, beside a wait. Its compensation must know whether it has succeeded. */

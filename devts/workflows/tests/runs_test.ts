@@ -1,5 +1,6 @@
 /** The methods of a workflow, and deploys that change its code. */
 import {
+  assert,
   assertEquals,
   assertMatch,
   assertRejects,
@@ -141,10 +142,8 @@ Deno.test("cancel aborts a step and waits for the others, and then compensation 
   });
   const id = await flow.start();
   await eventually(() => lab.seen.includes("ship"));
-  assertEquals(await flow.cancel(id), true);
+  assertEquals([await flow.cancel(id), await flow.cancel(id)], [true, false]);
   charged.resolve("the card");
-  await lab.clock.advance(0);
-  assertEquals(await flow.cancel(id), false);
   await lab.clock.advance(HOUR);
   assertEquals(await reasonOf(flow.result(id)), "cancelled");
   assertEquals(lab.seen, ["ship", "refund the card"]);
@@ -153,6 +152,98 @@ Deno.test("cancel aborts a step and waits for the others, and then compensation 
     ["done", "cancelled", "cancelled", "done", "done"],
   );
   assertEquals(await flow.cancel("unknown"), false);
+});
+
+Deno.test("a step that returns after cancel has succeeded, also without a result", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    await step.do("charge", async ({ signal }) => {
+      lab.seen.push("charge");
+      await new Promise((resolve) => signal.onabort = resolve);
+    });
+    await step.sleep("rest", DAY)
+      .finally(() => step.do("refund", lab.effect("refund")));
+  });
+  const id = await flow.start();
+  await eventually(() => lab.seen.includes("charge"));
+  await flow.cancel(id);
+  assertEquals(await reasonOf(flow.result(id)), "cancelled");
+  assertEquals(lab.seen, ["charge", "refund"]);
+});
+
+Deno.test("a run that has caught its cancellation can be cancelled again", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    await Promise.allSettled([step.sleep("first", DAY)]);
+    await step.sleep("second", DAY);
+  });
+  const id = await flow.start();
+  for (let n = 0; n < 2; n++) {
+    assertEquals(await flow.cancel(id), true);
+    await lab.clock.advance(0);
+  }
+  assertEquals(await reasonOf(flow.result(id)), "cancelled");
+});
+
+Deno.test("a step whose result cannot be stored is neither compensated nor repeated", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy((step) =>
+    step.do("provision", () => (lab.seen.push("provision"), new Response("")))
+      .then(String, () => step.do("refund", lab.effect("refund")))
+  );
+  const id = await flow.start();
+  await assertRejects(() => flow.result(id), WorkflowError, "has run, but");
+  await flow.retry(id);
+  assertEquals([await flow.result(id), lab.seen], ["undefined", ["provision"]]);
+  assertEquals((await flow.get(id))?.steps[0]?.state, "done");
+});
+
+Deno.test("a step that fails after the function has returned fails the run, and retry repeats it", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy((step) => {
+    step.do("forgotten", () => {
+      if (lab.seen.push("forgotten") === 1) throw new PermanentError("down");
+    });
+    return "returned";
+  });
+  const id = await flow.start();
+  await assertRejects(
+    () => flow.result(id),
+    WorkflowError,
+    '"forgotten" has failed after the function had returned: down',
+  );
+  await flow.retry(id);
+  assertEquals([await flow.result(id), lab.seen.length], ["returned", 2]);
+});
+
+Deno.test("retry repeats a failure that other branches have passed, unless a step has waited for it", async () => {
+  await using lab = new Lab();
+  let isDown = true;
+  const flow = await lab.deploy(async (step) => {
+    const batch = (name: string): Promise<PromiseSettledResult<unknown>[]> =>
+      Promise.allSettled([
+        step.do(name, () => {
+          lab.seen.push(name);
+          if (isDown) throw new PermanentError("down");
+        }),
+        step.sleep("rest", HOUR).then(() => step.do("other", () => {})),
+      ]);
+    await batch("provision");
+    await step.do("refund", lab.effect("refund"));
+    const [mail] = await batch("mail");
+    if (mail?.status === "rejected") throw mail.reason;
+  });
+  const id = await flow.start();
+  await lab.clock.advance(2 * HOUR);
+  assertEquals(await reasonOf(flow.result(id)), "failed");
+  isDown = false;
+  await flow.retry(id);
+  await flow.result(id);
+  assertEquals(lab.seen, ["provision", "refund", "mail", "mail"]);
+  assertMatch(
+    lab.log.of("warn").join("\n"),
+    /does not repeat the failed step "provision",/,
+  );
 });
 
 Deno.test("a run whose compensation fails is failed, and retry repeats only that", async () => {
@@ -290,6 +381,20 @@ Deno.test("a step that was interrupted and then renamed blocks the run, and retr
   await fixed.result("r");
   assertEquals(lab.seen, [lab.seen[0], lab.seen[0]]);
   assertEquals(Date.now(), START);
+});
+
+Deno.test("a blocked run tries again less and less often, and at once on a new server", async () => {
+  await using lab = new Lab();
+  const codeWith = (name: string) => (step: Step) => step.sleep(name, HOUR);
+  await (await lab.deploy(codeWith("old"))).start(undefined, { id: "r" });
+  await lab.clock.advance(0);
+  const renamed = await lab.deploy(codeWith("new"));
+  await lab.clock.advance(DAY);
+  const { replays } = renamed.counters;
+  assert(replays > 20 && replays < 70, `${replays} replays`);
+  const flow = await lab.deploy(codeWith("old"));
+  await lab.clock.advance(0);
+  await flow.result("r");
 });
 
 Deno.test("a version in the input adds a step for new runs only", async () => {

@@ -7,27 +7,36 @@ import {
 } from "@std/assert";
 import type { Node } from "@devts/node";
 import { databaseStorage } from "@devts/node/internal";
-import { KeyedObject, objects } from "@devts/node/objects";
+import { KeyedObject, objects, TimeoutError } from "@devts/node/objects";
 import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { pass, passFor } from "../../../node/tests/_support.ts";
 import { virtualWorld } from "../../../node/tests/_world.ts";
-import type { Step, Workflow } from "../mod.ts";
+import { type Step, type Workflow, WorkflowError } from "../mod.ts";
 import { LIMITS, rulesOf } from "../options.ts";
 import { workflowWith } from "../workflow.ts";
-import { DAY } from "./_lab.ts";
+import { DAY, HOUR } from "./_lab.ts";
 
 /** Servers on one database, whose workflow has eight partitions. */
 class Site extends AsyncDisposableStack {
   readonly #world = this.use(virtualWorld());
   readonly clock = this.#world.clock;
+  /** Time by which the time of day is ahead, in ms. */
+  skew = 0;
   readonly #database = new MemoryDatabase(this.clock);
   readonly storage = databaseStorage(
     "test",
     (one) => this.#database.connect(one),
   );
 
+  readonly callOnly = databaseStorage(
+    "test",
+    (one) => this.#database.connect(one),
+    true,
+  );
+
   async node(id: string): Promise<Node> {
-    const { node } = this.#world.add(id, { wallClock: () => this.clock.now() });
+    const wallClock = (): number => this.clock.now() + this.skew;
+    const { node } = this.#world.add(id, { wallClock });
     await passFor(this.clock, node.listen(`memory://${id}`));
     return node;
   }
@@ -35,8 +44,9 @@ class Site extends AsyncDisposableStack {
   async serve(
     id: string,
     run: (step: Step, input: number) => Promise<void>,
+    storage = this.storage,
   ): Promise<{ node: Node; flow: Workflow<number, void> }> {
-    const [node, { storage }] = [await this.node(id), this];
+    const node = await this.node(id);
     const rules = rulesOf({}, { ...LIMITS, partitions: 8 });
     const flow = node.use(
       "flow",
@@ -123,6 +133,87 @@ Deno.test("a new server gets its share of runs that never rest, and no step is r
   assertEquals([seen.length, new Set(seen).size], [4 + 36 * 40, 4 + 36 * 40]);
 });
 
+Deno.test("a deploy that inserts a step with a used name blocks a run that the drain has stopped", async () => {
+  await using site = new Site();
+  const seen: string[] = [];
+  const codeWith = (...mails: string[]) => async (step: Step) => {
+    for (const mail of mails) {
+      await step.do("mail", () => site.wait(3_000).then(() => seen.push(mail)));
+    }
+    await step.do("charge", () => seen.push("charge"));
+  };
+  const old = await site.serve("a", codeWith("welcome"));
+  await site.start(old.flow, 1);
+  await pass(site.clock, 100);
+  await passFor(site.clock, old.node.drain({ timeout: 4_000 }));
+  const changed = await site.serve("b", codeWith("verify", "welcome"));
+  await pass(site.clock, 600_000);
+  const run = await passFor(site.clock, changed.flow.get("0"));
+  assertEquals([run?.state, seen], ["blocked", ["welcome"]]);
+  await passFor(site.clock, changed.node.drain());
+  await site.serve("c", codeWith("welcome"));
+  await pass(site.clock, 10_000);
+  assertEquals(seen, ["welcome", "charge"]);
+});
+
+Deno.test("an await that is no step fails its run also after the eviction, unless the run has gone on", async () => {
+  await using site = new Site();
+  const { flow } = await site.serve("a", async (step) => {
+    await Promise.race([step.waitFor("approved"), site.wait(60_000)]);
+    await step.sleep("rest", DAY);
+  });
+  await site.start(flow, 2);
+  await pass(site.clock, 30_000);
+  assertEquals(flow.counters.objects, 0);
+  await passFor(site.clock, flow.send("1", "approved"));
+  await pass(site.clock, 70_000);
+  const runs = await passFor(
+    site.clock,
+    Promise.all([flow.get("0"), flow.get("1")]),
+  );
+  assertEquals(runs.map((run) => run?.state), ["failed", "running"]);
+  await passFor(
+    site.clock,
+    assertRejects(() => flow.result("0"), WorkflowError, "is not a step"),
+  );
+});
+
+Deno.test("result rejects while no server executes runs, but outlasts an outage once it waits", async () => {
+  await using site = new Site();
+  const run = (step: Step): Promise<void> => step.sleep("rest", 60_000);
+  const worker = await site.serve("a", run);
+  const web = await site.serve("web", run, site.callOnly);
+  await passFor(site.clock, web.node.join("memory://a"));
+  await site.start(web.flow, 1);
+  const early = web.flow.result("0");
+  await pass(site.clock, 1_000);
+  await passFor(site.clock, worker.node.drain());
+  await passFor(
+    site.clock,
+    assertRejects(() => web.flow.result("0"), TimeoutError, 'the run "0"'),
+  );
+  const next = await site.serve("b", run);
+  await passFor(site.clock, next.node.join("memory://web"));
+  await passFor(site.clock, early);
+});
+
+Deno.test("a run that executes is due again after the clock was set back", async () => {
+  await using site = new Site();
+  site.skew = HOUR;
+  const seen: string[] = [];
+  const codeOn = (server: string) => (step: Step) =>
+    step.do("work", () => (seen.push(server), site.wait(100_000)));
+  const old = await site.serve("a", codeOn("a"));
+  await site.start(old.flow, 1);
+  await pass(site.clock, 1_000);
+  site.skew = 0;
+  await pass(site.clock, 15_000);
+  await passFor(site.clock, old.node.close());
+  await site.serve("b", codeOn("b"));
+  await pass(site.clock, 10_000);
+  assertEquals(seen, ["a", "b"]);
+});
+
 Deno.test("a run that a later version has written is refused, and stays as it is", async () => {
   await using site = new Site();
   class Later extends KeyedObject {
@@ -144,6 +235,7 @@ Deno.test("a run that a later version has written is refused, and stays as it is
       () => flow.get("r"),
       () => flow.start(0, { id: "r" }),
       () => flow.remove("r"),
+      () => flow.result("r"),
     ]
   ) {
     const { message } = await passFor(site.clock, assertRejects(call, Error));

@@ -81,8 +81,14 @@ const RULES: Readonly<
   ],
   "9: retry reopens only failures that nothing has handled": [
     "runner.ts",
-    "hasFailed && (row.order ?? 0) > handled",
-    "hasFailed",
+    "else if (row.isRetriable) this",
+    "else if (true) this",
+    /was provisioned after its refund/,
+  ],
+  "9: also if a step rests on them from a later turn": [
+    "execution.ts",
+    "await this.#asksAllWithout(passed.slice(middle))",
+    "true",
     /was provisioned after its refund/,
   ],
   "10: a draining server starts no step": [
@@ -93,7 +99,7 @@ const RULES: Readonly<
   ],
   "11: a run fails if it awaits something that is not a step": [
     "execution.ts",
-    'else this.#fail("TypeError", ONLY_STEPS);\n    }\n  }',
+    "else this.#fail(ONLY_STEPS);\n    }\n  }",
     "else return Infinity;\n    }\n  }",
     /stray has not ended/,
   ],
@@ -114,6 +120,12 @@ const RULES: Readonly<
     "this.#plan(state, now + keep);",
     'this.#plan("done", now + keep);',
     /is listed as undefined/,
+  ],
+  "14: the function does not learn of a lost result": [
+    "execution.ts",
+    "if (row.isLost) return this.#lose(row.error);",
+    "",
+    /takes its charge for failed/,
   ],
 };
 

@@ -275,6 +275,17 @@ const MISTAKES: readonly [string, (step: Step) => unknown, RegExp][] = [
     },
     /more than 10000 bytes: store large results elsewhere/,
   ],
+  [
+    "a fan-out with too much data",
+    (step) =>
+      Promise.allSettled(
+        Array.from(
+          { length: 19 },
+          () => step.do("part", () => new Uint8Array(4_000)),
+        ),
+      ).then(() => {}),
+    /more than 10000 bytes: store large results elsewhere/,
+  ],
 ];
 
 Deno.test("a mistake in the function fails the run, and says what to do", async (test) => {

@@ -1,0 +1,74 @@
+/**
+ * When blocked runs try again. A bad deploy can block millions, so they back off. Other code comes with another
+ * process, so each process tries those of a partition once when it takes that.
+ */
+import type { Scope } from "@devts/node";
+import {
+  followInTests,
+  inParallel,
+  reasonOf,
+  startAfter,
+} from "@devts/node/internal";
+import { ObjectError } from "@devts/node/objects";
+import type { AlarmLanes } from "@devts/node/objects/internal";
+import { pause } from "@devts/routing/clock";
+import { rangeOf } from "../rows.ts";
+
+/** Shortest and longest pause of a blocked run, in ms. Jitter takes up to half of it off. */
+const MIN_PAUSE = 60_000;
+const MAX_PAUSE = 3_600_000;
+/** Interval at which a process looks for new partitions, in ms. */
+const CHECK = 2_000;
+/** Number of runs that are woken at the same time. */
+const AT_ONCE = 32;
+
+/** Returns the pause of a run that has been blocked for `time` ms. */
+export function blockedPause(time: number, random: () => number): number {
+  return Math.min(Math.max(MIN_PAUSE, time), MAX_PAUSE) * (1 - random() / 2);
+}
+
+/** Calls `wake` with the key of each blocked run in the partitions that this node takes, until the scope ends. */
+export async function wakeBlocked(
+  scope: Scope,
+  lanes: AlarmLanes,
+  wake: (key: string) => Promise<void>,
+): Promise<void> {
+  const { clock, signal, draining, logger } = scope;
+  const [from, until] = rangeOf("blocked", 0);
+  const visited = new WeakSet<object>();
+
+  async function visit(partition: number): Promise<void> {
+    // A run that is still blocked appears again, with a later alarm.
+    const woken = new Set<string>();
+    let after: readonly [string, number] | undefined = startAfter(from);
+    while (after && !draining.aborted) {
+      const page = await lanes.read(partition, after, until);
+      await inParallel(page, AT_ONCE, async ([key]) => {
+        if (woken.size === woken.add(key).size) return;
+        await wake(key).catch((error) => {
+          // One run in a later format must not wake the others again and again.
+          if (error instanceof ObjectError) throw error;
+        });
+      });
+      after = page.at(-1);
+    }
+  }
+
+  async function visitNew(): Promise<void> {
+    for (const [partition, owned] of [...lanes.owned]) {
+      if (visited.has(owned) || signal.aborted) continue;
+      await visit(partition).then(
+        () => visited.add(owned),
+        (error) => logger.debug(`blocked runs wait: ${reasonOf(error)}`),
+      );
+    }
+  }
+
+  let visiting = Promise.resolve();
+  const catchUp = (): Promise<void> => visiting = visiting.then(visitNew);
+  followInTests(scope, { catchUp });
+  while (!signal.aborted) {
+    await pause(clock, CHECK, signal);
+    await catchUp();
+  }
+}
