@@ -9,6 +9,7 @@
 import { compareText } from "../../storage/sorted_rows.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { endOf, isCold, isDerived, savedPrefixes } from "../cold/rules.ts";
+import { ObjectOutbox } from "../outbox/object_outbox.ts";
 import type { LiveObject } from "../owner/live_object.ts";
 import { MovedError } from "../replication/quorum.ts";
 import type { KeyEntry } from "./entries.ts";
@@ -35,10 +36,11 @@ export function rowsInMemory(
   return rows;
 }
 
-/** Returns the data of an object as of now, without derived rows. It must be whole in memory. */
+/** Returns the data of an object for a backup, as of now and without derived rows. It must be whole in memory. */
 export function entryOf(object: LiveObject): KeyEntry {
   const { key, store: { cold }, replicas } = object;
   cold?.checkWhole("");
+  ObjectOutbox.markSaved(object.store);
   const rows = rowsInMemory(
     object,
     (name) => !cold || !isDerived(cold.rules, name),
@@ -138,6 +140,7 @@ function snapshotOf(
 } {
   const { store, replicas } = object;
   const rules = store.cold?.rules;
+  ObjectOutbox.markSaved(store);
   const rows = rowsInMemory(
     object,
     (name) => !log || !isCold(log.cold.rules, name),

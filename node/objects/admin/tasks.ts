@@ -246,7 +246,7 @@ async function isEmpty(
   rules: RestoreRules,
 ): Promise<boolean> {
   const { cold } = object.store;
-  if (!cold?.isPartial) return rules.isEmpty([...entryOf(object).rows.keys()]);
+  if (!cold?.isPartial) return rules.isEmpty([...rowsInMemory(object).keys()]);
   const hot = [...rowsInMemory(object, (name) => isHot(cold, name)).keys()];
   for (const prefix of savedPrefixes(cold.rules)) {
     let after: string | null = null;

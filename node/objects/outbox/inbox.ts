@@ -13,14 +13,20 @@ const GENERATION_TIME = 10_000;
 const GENERATION_IDS = 20_000;
 /** Maximum number of receipts that nobody has confirmed. Each crash of a sender can leave a few. */
 const MAX_UNCONFIRMED = 1_000;
+/** Number of further generations for which the receipt of an item in a backup stays: at least a day, below 2,000 items a second. */
+const SAVED_GENERATIONS = 8_640;
+/** Maximum number of ids in such receipts. */
+const MAX_SAVED = 100_000;
+
+/** A receipt whose items the sources have deleted, and whether a backup of a source has one of them. */
+export type Confirmation = readonly [receipt: string, isSaved: boolean];
 
 /** What a node sends to a target. */
 export interface Delivery<Item> {
   /** The generation that the node knew before it checked that it owns the sources. */
   readonly generation: number;
   readonly entries: readonly (readonly [id: string, item: Item])[];
-  /** Receipts whose items the sources have deleted. */
-  readonly confirmed: readonly string[];
+  readonly confirmed: readonly Confirmation[];
 }
 
 /** The answer to a {@linkcode Delivery}. */
@@ -38,7 +44,7 @@ interface Generation {
   readonly since: number;
 }
 
-/** The ids of a delivery, and the generation in which its sender has confirmed it, or 0. */
+/** The ids of a delivery, and the generation in which its sender has confirmed it, or 0. For items in a backup, that is a later one. */
 type Receipt = readonly [ids: readonly string[], confirmedIn: number];
 
 /** The ids that an object has taken from the outboxes of others. */
@@ -65,9 +71,10 @@ export class Inbox {
   ): DeliveryResult {
     const store = this.#store;
     let generation = store.get<Generation>(INBOX)?.number ?? 1;
-    for (const name of confirmed) {
+    for (const [name, isSaved] of confirmed) {
       const [ids, confirmedIn] = store.get<Receipt>(RECEIPTS + name) ?? [];
-      if (ids && !confirmedIn) store.set(RECEIPTS + name, [ids, generation]);
+      const from = generation + (isSaved ? SAVED_GENERATIONS : 0);
+      if (ids && !confirmedIn) store.set(RECEIPTS + name, [ids, from]);
     }
     // The ids of an older delivery may be forgotten, and a later generation is from before a restore.
     if (known !== generation && known !== generation - 1) {
@@ -101,10 +108,14 @@ export class Inbox {
     store.set(INBOX, { number, since: now });
     this.#taken = 0;
     let unconfirmed = 0;
+    let saved = 0;
     const newestFirst = store.entries<Receipt>(RECEIPTS).reverse();
     for (const [name, [ids, confirmedIn]] of newestFirst) {
-      const isOver = confirmedIn > 0
-        ? confirmedIn <= number - 2
+      const isSaved = confirmedIn > number;
+      const isKept = isSaved && (saved += ids.length) <= MAX_SAVED;
+      const since = confirmedIn - (isSaved ? SAVED_GENERATIONS : 0);
+      const isOver = since > 0
+        ? !isKept && since <= number - 2
         : ++unconfirmed > MAX_UNCONFIRMED;
       if (!isOver) continue;
       store.delete(name);

@@ -11,6 +11,8 @@ import { MAX_ENTRIES, type Offer, type Sender } from "./sender.ts";
 const ALARMS = `${RESERVED}outbox`;
 /** Begins the names of the items, in format 1. The name of their target follows. */
 const ITEMS = `${RESERVED}outbox1/`;
+/** Name of the row with the position of the last item that a backup has. */
+const SAVED = `${RESERVED}saved`;
 
 /** Maximum number of items in the outbox of an object. */
 const MAX_ITEMS = 100_000;
@@ -60,6 +62,13 @@ export class ObjectOutbox {
     return store.bytesOf(ALARMS) !== null;
   }
 
+  /** Notes that a backup has the present items of a key. Their targets then keep their receipts. */
+  static markSaved(store: KeyStore): void {
+    if (!ObjectOutbox.isIn(store)) return;
+    const last = store.names(ITEMS, {}).map(positionOf).sort().at(-1);
+    if (last !== undefined) store.set(SAVED, last);
+  }
+
   constructor(source: Source, context: OutboxContext) {
     this.#source = source;
     this.#context = context;
@@ -92,7 +101,10 @@ export class ObjectOutbox {
   /** Stores both alarms. Is called before each write of the key. */
   save(own: number): void {
     const { store } = this.#source;
-    if (this.#count === 0) return void store.delete(ALARMS);
+    if (this.#count === 0) {
+      store.delete(SAVED);
+      return void store.delete(ALARMS);
+    }
     const stored = store.get<Alarms>(ALARMS);
     if (stored?.own === own && stored.retry === this.#retry) return;
     store.set(ALARMS, { own, retry: this.#retry, failures: this.#failures });
@@ -184,6 +196,8 @@ export class ObjectOutbox {
         return { id, item, size: store.bytesOf(row)?.length ?? 0 };
       }),
       isCurrent: () => !signal.aborted && this.#context.quorum.hasLease(),
+      isSaved: () =>
+        positionOf(rows[0]?.[0] ?? "") <= (store.get<string>(SAVED) ?? ""),
       remove: (count) => {
         if (signal.aborted) return Promise.resolve(false);
         for (const [row] of rows.slice(0, count)) store.delete(row);
@@ -200,6 +214,11 @@ const NO_TARGET =
 
 function prefixOf(target: string): string {
   return `${ITEMS}${encodeURIComponent(target)}/`;
+}
+
+/** Returns a string that sorts the items of a key by their age. */
+function positionOf(row: string): string {
+  return row.slice(row.lastIndexOf("/") + 1);
 }
 
 function targetOf(row: string): string {

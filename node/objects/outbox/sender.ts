@@ -4,7 +4,7 @@ import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { Fifo } from "../../common/fifo.ts";
 import { nextTurn } from "../../common/turns.ts";
-import type { Delivery, DeliveryResult } from "./inbox.ts";
+import type { Confirmation, Delivery, DeliveryResult } from "./inbox.ts";
 
 /** Maximum number of entries in a delivery. */
 export const MAX_ENTRIES = 500;
@@ -41,6 +41,8 @@ export interface Offer {
   readonly entries: readonly Entry[];
   /** Returns true if no other node can own the object by now. */
   isCurrent(): boolean;
+  /** Returns true if a backup of the object has the first entry. */
+  isSaved(): boolean;
   /** Deletes the first entries, which the target has. Resolves to true once that is committed. */
   remove(count: number): Promise<boolean>;
 }
@@ -77,7 +79,7 @@ export class Sender {
   readonly #scope: SenderScope;
   /** At most one offer of each object in memory. */
   readonly #waiting = new Fifo<Waiting>();
-  #confirmed: string[] = [];
+  #confirmed: Confirmation[] = [];
   /** The last generation that the target has named. A new target has the first. */
   #generation = 1;
   #isRunning = false;
@@ -157,6 +159,7 @@ export class Sender {
     });
     this.#generation = generation;
     let left = count ?? 0;
+    const isSaved = batch.some(([{ offer }]) => offer.isSaved());
     const removed = batch.map(([{ offer, resolve }, { length }]) => {
       const taken = Math.min(left, length);
       left -= taken;
@@ -164,7 +167,7 @@ export class Sender {
       if (taken === length || count === null) resolve();
       return isRemoved;
     });
-    if (receipt !== "") this.#confirm(receipt, removed);
+    if (receipt !== "") this.#confirm([receipt, isSaved], removed);
     if (count !== null && count < entries.length) {
       throw new Error(this.target.whyFull);
     }
@@ -172,12 +175,14 @@ export class Sender {
 
   /** Lets the target forget the ids of a receipt, once no source can send them again. */
   async #confirm(
-    receipt: string,
+    confirmation: Confirmation,
     removed: readonly (boolean | Promise<boolean>)[],
   ): Promise<void> {
     const { clock, signal } = this.#scope;
     if ((await Promise.all(removed)).includes(false) || signal.aborted) return;
-    if (this.#confirmed.length < MAX_CONFIRMED) this.#confirmed.push(receipt);
+    if (this.#confirmed.length < MAX_CONFIRMED) {
+      this.#confirmed.push(confirmation);
+    }
     this.#cancelConfirm ??= clock.after(CONFIRM_AFTER, () => {
       this.#cancelConfirm = null;
       if (this.#confirmed.length > 0) this.#run();

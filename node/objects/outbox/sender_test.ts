@@ -75,6 +75,7 @@ class Target {
       await sender.send({
         entries: [{ id, item: id, size: 1 }],
         isCurrent,
+        isSaved: offer.isSaved ?? (() => false),
         remove(count) {
           isTaken = true;
           return remove(count);
@@ -160,6 +161,20 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       assert(target.store.list().length < 25);
     },
     { file: "inbox.ts", code: "ids && !confirmedIn", fault: "false" },
+  ],
+  "the id of an item in a backup stays, as its target is read later": [
+    async (target) => {
+      const isSaved = (): boolean => true;
+      await target.clock.settle(target.send(target.sender(), "a", { isSaved }));
+      await target.passMinute();
+      await target.clock.settle(target.send(target.sender(), "a"));
+      assertEquals(target.countOf("a"), 1);
+    },
+    {
+      file: "sender.ts",
+      code: "[receipt, isSaved]",
+      fault: "[receipt, false]",
+    },
   ],
   "the ids that nobody confirms are bounded": [
     async (target) => {
