@@ -1,16 +1,9 @@
-/** Finds the keys that a file has in pieces, and checks that a cluster can hold them. */
-import { quoted } from "@devts/node/internal";
-import {
-  type Feature,
-  type KeyPiece,
-  MAX_DATA,
-  numberOfItem,
-} from "@devts/node/objects/internal";
+/** Finds the keys that a file has in pieces. */
+import { type KeyPiece, numberOfItem } from "@devts/node/objects/internal";
 import { isItem } from "./outbox_items.ts";
 
-const MIB = 2 ** 20;
-/** Maximum length of a partly loaded key for servers of 0.4.0, which report no limit, in bytes. */
-const MAX_FOR_OUTDATED = 256 * MIB;
+/** Length of the items of an outbox from which a restore keeps their key out of memory, in bytes. */
+const LONG_OUTBOX = 16 * 2 ** 20;
 
 /** The consecutive pieces of a key. */
 export interface LargeKey {
@@ -18,7 +11,7 @@ export interface LargeKey {
   readonly start: number;
   readonly isPartial: boolean;
   pieces: number;
-  /** Number of rows, and their length in bytes, without later changes. */
+  /** Number of rows, and their length with that of all changes, in bytes. */
   rows: number;
   size: number;
   backlog: number;
@@ -29,7 +22,7 @@ export interface LargeKey {
 
 /** Returns true if the owner should keep a key out of memory, if it can. A short queue may have a long outbox. */
 export function staysPartial({ isPartial, pending }: LargeKey): boolean {
-  return isPartial || pending > 16 * MIB;
+  return isPartial || pending > LONG_OUTBOX;
 }
 
 /** The large keys of one feature in a file. Each takes at least 1 MiB there, or is a queue. */
@@ -66,38 +59,11 @@ export class LargeKeys {
       one.size += 1 + name.length + length;
       if (isItem(name)) one.pending += length;
     }
-    for (const name of piece.changes.keys()) {
+    for (const [name, value] of piece.changes) {
+      if (value) one.size += 1 + name.length + value.length;
       if (isItem(name)) one.taken.add(numberOfItem(name));
     }
     this.#open.delete(key);
     (piece.isLast ? this.complete : this.#open).set(key, one);
-  }
-
-  /** @throws {Error} If a feature cannot hold one of the keys. */
-  checkRoom({ name, limit, takesPieces }: Feature): void {
-    for (
-      const { isPartial, size, backlog } of this.complete.values()
-    ) {
-      const mayBeLong = isPartial && takesPieces && !limit;
-      if (mayBeLong) continue;
-      const why = limit?.why ??
-        (isPartial
-          ? "a server runs devts 0.4.0; upgrade all servers"
-          : "no key may be larger");
-      if (limit && backlog > limit.backlog) {
-        throw new Error(
-          `${
-            quoted(name)
-          } has ${backlog} jobs in one state, and its maxJobs in this cluster is ${limit.backlog}: ${why}`,
-        );
-      }
-      const max = isPartial && !limit ? MAX_FOR_OUTDATED : MAX_DATA;
-      if (size <= max) continue;
-      throw new Error(
-        `a key of ${quoted(name)} takes ${
-          Math.ceil(size / MIB)
-        } MiB, and this cluster holds ${max / MIB} MiB: ${why}`,
-      );
-    }
   }
 }

@@ -129,11 +129,32 @@ Deno.test("three replicas take a long queue up to their limit, and refuse a long
   await assertRejects(
     () => small.restore(file, { overwrite: true }),
     Error,
-    '"mails/jobs" has 80 jobs in one state, and its maxJobs in this cluster is 79: it has replicas on 3 servers; use postgres()',
+    '"mails/jobs" has 80 jobs in one state, and this cluster holds 79 (maxJobs): it has replicas on 3 servers; use postgres()',
   );
   assertEquals(await small.read(["book"]), [["kept"]]);
   const target = await start(THREE, 80);
   await target.restore(file);
   target.crash("a");
   assertEquals(await processed(target), NAMES);
+});
+
+Deno.test("three replicas refuse a queue that was whole, if they would delete its failed jobs", async () => {
+  const file = new MemoryFile();
+  const source = await Cluster.of(...THREE);
+  const { mails } = source.server;
+  await source.settle(
+    mails.addMany(NAMES.map((data) => ({ data, attempts: 1 }))),
+  );
+  mails.work(() => Promise.reject(new Error("no")));
+  await source.pass(5_000);
+  await source.backup(file);
+  const small = await start(THREE, 79);
+  await assertRejects(
+    () => small.restore(file),
+    Error,
+    "has 80 jobs in one state",
+  );
+  const target = await start(THREE, 80);
+  await target.restore(file);
+  assertEquals((await target.settle(target.server.mails.counts())).failed, 80);
 });

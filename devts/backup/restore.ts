@@ -11,6 +11,7 @@ import {
   type Freeze,
   isRestoring,
 } from "@devts/node/objects/internal";
+import type { Codec } from "@devts/protocol";
 import { CoordinationRestore, missingFeature } from "./coordination_restore.ts";
 import { DISK, type Files } from "./files.ts";
 import { BackupParser, type Header, type Source } from "./format.ts";
@@ -19,6 +20,7 @@ import { FeatureImport } from "./import.ts";
 import { LargeKeys, staysPartial } from "./large_keys.ts";
 import { countKeys } from "./outbox_items.ts";
 import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
+import { Room } from "./room.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
 import { withWarnings } from "./warnings.ts";
 
@@ -28,6 +30,7 @@ interface Stored {
   /** Length of its longest row, as the limit of a cluster counts it, in bytes. */
   longestRow: number;
   readonly large: LargeKeys;
+  readonly room: Room;
 }
 
 /** What the first pass finds in a file. */
@@ -79,7 +82,7 @@ export async function restoreWith<E extends object>(
       skip: true,
     });
     await using source = await files.open(path, options.signal);
-    const contents = await verify(source, options);
+    const contents = await verify(source, client.scope.codec, options);
     const hasObjects =
       contents.features.length > (contents.coordinations ?? []).length;
     const all = await (hasObjects ? client.features() : client.featuresIfAny());
@@ -137,6 +140,7 @@ export async function restoreWith<E extends object>(
 /** Reads the whole file, and rejects if it is truncated or damaged. */
 async function verify(
   source: Source,
+  codec: Codec,
   { skip = [], onProgress, signal }: RestoreOptions,
 ): Promise<Contents> {
   const parser = new BackupParser(source);
@@ -144,7 +148,12 @@ async function verify(
   const stored = new Map(
     header.features.map((
       name,
-    ) => [name, { keys: 0, longestRow: 0, large: new LargeKeys() }]),
+    ) => [name, {
+      keys: 0,
+      longestRow: 0,
+      large: new LargeKeys(),
+      room: new Room(codec),
+    }]),
   );
   for (const name of new Set(skip)) {
     if (!stored.delete(name)) {
@@ -156,10 +165,12 @@ async function verify(
     }
   }
   let keys = 0;
-  for await (const { feature, entries, piece } of parser.blocks()) {
+  for await (const block of parser.blocks()) {
+    const { feature, entries, piece } = block;
     signal?.throwIfAborted();
     const one = stored.get(feature);
     if (!one) continue;
+    one.room.add(block);
     if (piece) one.large.add(piece, parser.position);
     const count = countKeys(entries, piece);
     one.keys += count;
@@ -200,7 +211,7 @@ function targetsOf(
     );
   }
   return [...stored].filter(([name]) => !coordinations.includes(name)).map(
-    ([name, { longestRow, large }]) => {
+    ([name, { longestRow, large, room }]) => {
       const feature = all.find((one) => one.name === name);
       if (!feature) throw missingFeature(name);
       checkReady(feature);
@@ -211,7 +222,7 @@ function targetsOf(
           } takes ${longestRow} bytes, and the limit is ${feature.maxRow}. Raise limits.maxMessage of all nodes`,
         );
       }
-      large.checkRoom(feature);
+      room.check(feature, large.complete.values());
       return feature;
     },
   );

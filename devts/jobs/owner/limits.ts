@@ -15,6 +15,11 @@ export function maxInMemory({ maxJobs }: QueueRules): number {
   return maxJobs ?? IN_MEMORY;
 }
 
+/** Returns what the finished jobs of one status count towards `maxBytes`. All rows together must stay below the limit of an object. */
+export function weightOf(status: Finished, size: number): number {
+  return status === "cancelled" ? 4 * size : size;
+}
+
 /** Tells whether the queue may keep rows out of memory. */
 type Storage = Pick<ColdRows, "isPartial" | "whyNotLong">;
 
@@ -49,9 +54,7 @@ export class Limits {
   /** Does the same for finished jobs. A long queue deletes none early only because an old server has started. */
   allowFinished(status: Finished, count: number, size: number): boolean {
     const { maxBytes } = this.#context.rules;
-    // All rows together must stay below the limit of an object.
-    const maxSize = status === "cancelled" ? maxBytes / 4 : maxBytes;
-    return count <= this.#inMemory && size <= maxSize ||
+    return count <= this.#inMemory && weightOf(status, size) <= maxBytes ||
       count <= this.#inStorage && this.#keepsColdRows;
   }
 

@@ -3,10 +3,16 @@
  * these may have added jobs, and workers may be processing them.
  */
 import type { Codec } from "@devts/protocol";
-import type { RestoreRules, Rows } from "@devts/node/objects/internal";
+import {
+  MAX_DATA,
+  type RestoreRules,
+  type Rows,
+} from "@devts/node/objects/internal";
 import { propertiesOf } from "@devts/node/internal";
 import { RECEIPT } from "../../outbox/receipt.ts";
 import { JOB, PAUSED, SCHEDULE, WORKER } from "../rows.ts";
+import { type Entry, type Finished, readEntry } from "./entry.ts";
+import { weightOf } from "./limits.ts";
 
 /** Matches the row of a job that a schedule has added. */
 const SCHEDULED = /^job\/(.*)@\d{4}-\d\d-\d\dT[\d:.]+Z$/s;
@@ -54,4 +60,55 @@ function continued(
   return isSame
     ? codec.encode({ ...own, next: old?.next, last: old?.last })
     : present;
+}
+
+/** Measures the jobs in a file as the limits of a queue in memory do. */
+export class QueueTally {
+  readonly #codec: Codec;
+  readonly #counts = { open: 0, done: 0, failed: 0, cancelled: 0 };
+  readonly #weights: Record<Finished, number> = {
+    done: 0,
+    failed: 0,
+    cancelled: 0,
+  };
+  #total = 0;
+
+  constructor(codec: Codec) {
+    this.#codec = codec;
+  }
+
+  /** The largest number of jobs in one state. */
+  get backlog(): number {
+    return Math.max(...Object.values(this.#counts));
+  }
+
+  /** The largest weight of the finished jobs of one status, in bytes. A queue deletes those above its `maxBytes`. */
+  get size(): number {
+    return Math.max(...Object.values(this.#weights));
+  }
+
+  /** Counts the jobs among some rows. */
+  add(rows: ReadonlyMap<string, Uint8Array | null>): void {
+    for (const [name, bytes] of rows) {
+      // No more would fit into memory in any case.
+      if (this.#total > MAX_DATA) return;
+      const job = bytes && name.startsWith(JOB) && this.#read(name, bytes);
+      if (!job) continue;
+      const { place, size } = job;
+      this.#total += bytes.length;
+      if (place === "done" || place === "failed" || place === "cancelled") {
+        this.#counts[place]++;
+        this.#weights[place] += weightOf(place, size);
+      } else this.#counts.open++;
+    }
+  }
+
+  #read(name: string, bytes: Uint8Array): Entry | null {
+    try {
+      return readEntry(this.#codec, name.slice(JOB.length), bytes);
+    } catch {
+      // The file has another codec, or this is an object of the application.
+      return null;
+    }
+  }
 }

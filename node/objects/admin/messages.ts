@@ -10,6 +10,7 @@
  */
 import type { Reader, Writer } from "../../wire/bytes.ts";
 import type { Wire } from "../../wire/carried_bytes.ts";
+import type { WholeLimit } from "../cold/rules.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { readFreeze, STAGES, writeFreeze } from "../wire/object_table.ts";
 import {
@@ -61,15 +62,14 @@ export interface FeatureReport {
   readonly takesPieces?: boolean | undefined;
   /** `true` if a restore may send it the items of an outbox. */
   readonly takesPending?: boolean | undefined;
-  /** Why its keys must fit into memory, and their maximum backlog; `null` if they need not. */
+  /** Why its keys must fit into memory, and their limit then; `null` if they need not. */
   readonly limit?: KeyLimit | null | undefined;
 }
 
 /** The limit of keys that must be whole in memory. */
-export interface KeyLimit {
+export interface KeyLimit extends WholeLimit {
   /** A clause that names the way out. */
   readonly why: string;
-  readonly backlog: number;
 }
 
 /** Changes the freeze of a feature, and lifts its future epochs above `minEpoch`. */
@@ -269,7 +269,11 @@ const isFreeze: Check = shape<Freeze>({
   id: (value) => typeof value === "string" && value.length <= 64,
 });
 
-const isLimit: Check = shape<KeyLimit>({ why: isString, backlog: isCount });
+const isLimit: Check = shape<KeyLimit>({
+  why: isString,
+  backlog: isCount,
+  maxWhole: isCount,
+});
 
 function orNull(check: Check): Check {
   return (value) => value === null || check(value);

@@ -8,6 +8,7 @@ import { storedIn } from "../../coordination/backup_service.ts";
 import type { DatabaseConnection } from "../../database/connection.ts";
 import { reasonOf } from "../../errors.ts";
 import { Packer, unpack } from "../../wire/carried_bytes.ts";
+import { limitOf } from "../cold/rules.ts";
 import type { NameOf } from "../counters.ts";
 import type { ExchangeEvents } from "../exchange.ts";
 import { isKey } from "../owner/key_store.ts";
@@ -153,7 +154,6 @@ export class AdminService {
     const without = internals.nodesWithout("m");
     const { cold, restore, pending } = traitsOf(feature.Class) ?? {};
     const why = cold && feature.whyNotLong();
-    const backlog = Math.min(cold?.backlog?.max ?? Infinity, 2 ** 47);
     return {
       name: scope.name,
       table: current?.id ?? "",
@@ -168,7 +168,7 @@ export class AdminService {
       // Other rules merge whole keys.
       takesPieces: restore === undefined || cold !== undefined,
       takesPending: pending !== undefined,
-      limit: why ? { why, backlog } : null,
+      limit: why ? { why, ...limitOf(cold) } : null,
       outdated: [...internalsOf(this.scope).nodesWithout("features")]
         .filter((id) =>
           id !== scope.id && !without.has(id) && !internals.isGuest(id)

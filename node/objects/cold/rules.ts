@@ -39,20 +39,44 @@ export function isDerived({ derived }: ColdLayout, name: string): boolean {
     derived.some((prefix) => name.startsWith(prefix));
 }
 
+/** What a key may have if it must be whole in memory: see {@linkcode ColdLayout}. */
+export interface WholeLimit {
+  readonly maxWhole: number;
+  readonly backlog: number;
+}
+
+/** Returns the limit of a class, in finite numbers for any codec. */
+export function limitOf({ maxWhole, backlog }: ColdLayout): WholeLimit {
+  return { maxWhole, backlog: Math.min(backlog?.max ?? Infinity, 2 ** 47) };
+}
+
+/** Says why a key exceeds a limit, as the rest of a sentence about it; otherwise `null`. Moves and restores ask this. */
+export function whyOverLimit(
+  limit: WholeLimit,
+  { size, backlog }: { readonly size: number; readonly backlog: number },
+  holder: "several replicas hold" | "this cluster holds",
+): string | null {
+  if (backlog > limit.backlog) {
+    return `has ${backlog} jobs in one state, and ${holder} ${limit.backlog} (maxJobs)`;
+  }
+  const mib = (size: number): string => `${Math.ceil(size / 2 ** 20)} MiB`;
+  return size > limit.maxWhole
+    ? `takes ${mib(size)}, and ${holder} ${mib(limit.maxWhole)}`
+    : null;
+}
+
 /** Says why a partly loaded key may not be loaded whole, as the rest of a sentence about it; otherwise `null`. */
 export function whyTooLarge(
-  { maxWhole, backlog }: ColdLayout,
+  rules: ColdLayout,
   size: number,
   bytesOf: BytesOf,
 ): string | null {
-  const count = backlog?.of(bytesOf) ?? 0;
-  if (backlog && count > backlog.max) {
-    return `has ${count} jobs in one state, and several replicas hold ${backlog.max}`;
-  }
-  const mib = (size: number): string => `${Math.ceil(size / 2 ** 20)} MiB`;
-  return size > maxWhole
-    ? `takes ${mib(size)}, and several replicas hold ${mib(maxWhole)}`
-    : null;
+  const backlog = rules.backlog?.of(bytesOf) ?? 0;
+  return whyOverLimit(
+    limitOf(rules),
+    { size, backlog },
+    "several replicas hold",
+  );
 }
 
 /** Returns the prefixes of the cold rows that a backup has, in order. */
