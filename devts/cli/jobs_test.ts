@@ -97,6 +97,10 @@ Deno.test("`jobs` lists, shows, removes and retries the jobs of a long queue", (
       (await cli("show", "mails", "j10")).out,
       "no such address: j10",
     );
+    const [{ bytes }]: [{ bytes: Record<string, number> }] = JSON.parse(
+      (await cli("list", "--json")).out,
+    );
+    assert(Number(bytes.failed) > 90 * 100 && bytes.open === 0);
     assertEquals((await cli("remove", "mails", "j11")).code, 0);
     assertStringIncludes((await cli("retry-all", "mails")).out, "Retried 89");
   }, tinyJobs));

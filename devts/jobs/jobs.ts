@@ -24,7 +24,7 @@ import { Adder } from "./client/adder.ts";
 import { offerCommands } from "./admin/commands.ts";
 import { QueueControl } from "./client/control.ts";
 import { EndWaits } from "./client/end_waits.ts";
-import { JobError, QUEUE_FULL } from "./errors.ts";
+import { JobError } from "./errors.ts";
 import { type HeartbeatEvents, Heartbeats } from "./heartbeats.ts";
 import type {
   NewJob,
@@ -54,6 +54,7 @@ import { Feed } from "./client/feed.ts";
 import { QueueOutbox } from "./client/queue_outbox.ts";
 import { decode, Payloads } from "../attempts/payloads.ts";
 import { type Queue, queueClass } from "./owner/queue.ts";
+import type { JobBytes } from "./owner/entry.ts";
 import { coldRules } from "./owner/long/cold_rules.ts";
 import { SIZES, type Sizes } from "./owner/sizes.ts";
 import { QueueClient } from "./client/queue_client.ts";
@@ -166,6 +167,7 @@ function partsOf(
     codec: scope.codec,
     maxLength: payloads.max,
     wallClock: scope.wallClock,
+    clock: scope.clock,
     now: () => scope.clock.now(),
     nextTurn: () => new Promise((resolve) => scope.clock.soon(resolve)),
     warn: (message) => scope.logger.warn(message),
@@ -289,7 +291,15 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
     };
     const shown = addQueue(scope.cluster, scope.id, scope.name, observed);
     scope.defer(() => shown[Symbol.dispose]());
-    offerCommands(scope, this, observed);
+    offerCommands(scope, {
+      queue: this,
+      observed,
+      bytes: () =>
+        client.callNewest<JobBytes | null>(
+          (queue) => queue.bytes(),
+          () => Promise.resolve(null),
+        ),
+    });
     this.#offerTarget();
   }
 
@@ -298,7 +308,7 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
     const { scope, client, payloads } = this.#parts;
     offerTarget<PublishedJob>(scope, {
       maxBytes: payloads.max,
-      whyFull: QUEUE_FULL,
+      whyFull: () => client.whyFull(),
       encode: (what, data, options) => {
         if (hasTransaction(what, options)) {
           throw new TypeError(

@@ -345,7 +345,7 @@ class NodeTopic<T, I> implements Topic<T, I> {
     const { scope, head, payloads, encoder } = this.#parts;
     offerTarget<Uint8Array>(scope, {
       maxBytes: payloads.max,
-      whyFull: TOPIC_FULL,
+      whyFull: () => TOPIC_FULL,
       encode: (what, data, options) => {
         const fields = propertiesOf(options);
         if (hasTransaction(what, options) || fields.expect !== undefined) {

@@ -4,6 +4,7 @@
  */
 import type { Scope } from "@devts/node";
 import { internalsOf, quoted } from "@devts/node/internal";
+import type { JobBytes } from "../owner/entry.ts";
 import type { AnyQueue } from "./registry.ts";
 import { type QueueSummary, summarize } from "./summary.ts";
 import type {
@@ -31,12 +32,14 @@ type Commanded = Pick<
 interface Offered {
   readonly queue: Commanded;
   readonly observed: AnyQueue;
+  /** Resolves to the sizes of its jobs; `null` if an older release owns it. */
+  bytes(): Promise<JobBytes | null>;
 }
 
 /** The requests of the command line. The methods of the queue check the arguments. */
 export interface CommandEvents {
   queues(): string[];
-  stats(request: { queue: string }): QueueStats;
+  stats(request: { queue: string }): QueueStats & { readonly bytes?: JobBytes };
   summary(request: { queue: string }): QueueSummary;
   /** Returns as many jobs as fit into a reply. */
   list(
@@ -75,11 +78,10 @@ export function commandScope(scope: object): Scope<CommandEvents> {
 /** Lets commands reach a queue, until its scope ends. */
 export function offerCommands(
   scope: Scope,
-  queue: Commanded,
-  observed: AnyQueue,
+  offered: Offered,
 ): void {
   const service = serviceOf(scope);
-  service.queues.set(scope.name, { queue, observed });
+  service.queues.set(scope.name, offered);
   scope.defer(() => service.queues.delete(scope.name));
   if (!service.isServing) serve(service);
   service.isServing = true;
@@ -100,7 +102,14 @@ function serve({ scope, queues }: CommandService): void {
   scope.on("queues", () => [...queues.keys()]);
   scope.on(
     "stats",
-    ({ queue }, { from }) => offered(queue, from).observed.stats(),
+    async ({ queue }, { from }) => {
+      const one = offered(queue, from);
+      const [stats, bytes] = await Promise.all([
+        one.observed.stats(),
+        one.bytes(),
+      ]);
+      return bytes ? { ...stats, bytes } : stats;
+    },
   );
   scope.on(
     "summary",

@@ -12,6 +12,9 @@ export type Finished = "done" | "failed" | "cancelled";
  */
 export type Place = "ready" | "blocked" | "delayed" | Finished;
 
+/** The sizes of the open jobs and of the finished ones, in bytes. The limits of a queue in memory apply to these. */
+export type JobBytes = Record<"open" | Finished, number>;
+
 /** A job in the orders of a queue. Each change of the job makes a new entry. */
 export interface Entry
   extends
@@ -28,8 +31,8 @@ export interface Entry
   place: Place;
   /** The place that its row tells. */
   storedPlace: Place;
-  /** `true` if the stored indexes have the job, at `storedPlace`. */
-  isIndexed: boolean;
+  /** The size with which the stored indexes count the job, at `storedPlace`; 0 if they lack it. */
+  indexedSize: number;
 }
 
 /** Returns true if a job has neither started nor finished. */
@@ -61,13 +64,18 @@ export function entryOf(id: string, job: JobRow, length: number): Entry {
     due,
     added,
     ended,
-    size: length + 3 * id.length,
+    size: sizeOfRow(id, length),
     isRetry: job.attempts > 0 || job.started !== undefined,
     status: place === "blocked" ? "ready" : place,
     place,
     storedPlace: place,
-    isIndexed: false,
+    indexedSize: 0,
   };
+}
+
+/** Returns the size of a job whose row takes `length` bytes: see {@linkcode Entry.size}. */
+export function sizeOfRow(id: string, length: number): number {
+  return length + 3 * id.length;
 }
 
 function placeOf({ state, due, error, promoted, blocked }: JobRow): Place {

@@ -37,6 +37,8 @@ export interface KeysContext {
 export interface KeysOwner {
   /** Returns the stored row of a key that is not in memory, if it has one. */
   readKey(name: string): KeyRow | undefined;
+  /** Returns true if stored keys may have been reviewed under other options. */
+  hasUnreviewed(): boolean;
   /** Makes a blocked job ready. */
   unblock(entry: Entry): void;
 }
@@ -79,6 +81,8 @@ export class Keys {
     const row = this.#owner.readKey(name);
     if (row) {
       key.restore(row);
+      // A retry may be the front only because it had reserved the key.
+      if (key.retries > 0 && this.#owner.hasUnreviewed()) key.front = null;
       if (key.wake) this.wakes.admit(key.wake);
       this.restoreRate(name);
     }
@@ -102,6 +106,11 @@ export class Keys {
     if (key.isChanged) return;
     key.isChanged = true;
     this.#changed.push(key);
+  }
+
+  /** Does so for all keys in memory. */
+  touchAll(): void {
+    for (const key of this.all.values()) this.touch(key);
   }
 
   /** Counts an open job that comes into memory, with `change` 1, or leaves it, with -1. */

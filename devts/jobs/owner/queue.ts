@@ -23,12 +23,13 @@ import {
 } from "@devts/node/objects/internal";
 import { KeyedObject, type ObjectClass } from "@devts/node/objects";
 import { type Batch, type Receipt, receive } from "../../outbox/receipt.ts";
+import { type Clocks, watchClock } from "./clock_steps.ts";
 import { Dispatcher, type DispatcherContext } from "./dispatcher.ts";
 import { retryAfter } from "../../attempts/retries.ts";
 import { timedOut } from "../../attempts/timed_call.ts";
 import { QUEUE_FULL } from "../errors.ts";
 import type { Heartbeats } from "../heartbeats.ts";
-import { type Entry, readEntry } from "./entry.ts";
+import { type Entry, type JobBytes, readEntry } from "./entry.ts";
 import { JobCache } from "./long/cache.ts";
 import type { CacheContext } from "./long/cached_queue.ts";
 import { TOUCHED, type TouchedBy } from "./long/needs.ts";
@@ -90,7 +91,7 @@ const SHORT_ERROR = 20;
 const PAGE_OVERHEAD = 1_000;
 
 /** Parts of the node that owns a queue. */
-export interface QueueContext extends CacheContext, DispatcherContext {
+export interface QueueContext extends CacheContext, DispatcherContext, Clocks {
   /** Id of the node. */
   readonly node: string;
   readonly heartbeats: Heartbeats;
@@ -136,9 +137,7 @@ export class Queue extends KeyedObject<QueueEvent> {
       (id, bytes) => readEntry(context.codec, id, bytes),
     );
     const { cold } = store;
-    const indexes = cold?.isPartial
-      ? new Indexes(store, cold, context.codec)
-      : null;
+    const indexes = cold?.isPartial ? new Indexes(store, cold, context) : null;
     const jobs = this.#jobs = new JobTable(store, rows, indexes, context);
     this.#cache = cold && new JobCache({
       store,
@@ -163,6 +162,9 @@ export class Queue extends KeyedObject<QueueEvent> {
       this.#lose(workers.exited((process) => process === exited));
       this.#settle();
     }, this.signal);
+    if (rules.rate || rules.ratePerKey) {
+      watchClock(context, this.signal, () => this.#settle());
+    }
     // No row says which workers are idle, so each one has to ask.
     this.emit({ kind: "wake", id: "" });
   }
@@ -709,6 +711,11 @@ export class Queue extends KeyedObject<QueueEvent> {
     );
     const paused = this.#dispatcher.isPaused;
     return { ...this.#jobs.counts, paused, oldestWait: now - since };
+  }
+
+  /** Returns the sizes of the jobs. */
+  bytes(): JobBytes {
+    return this.#jobs.bytes;
   }
 
   /** Says why the queue is full, and what to do. */

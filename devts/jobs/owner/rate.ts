@@ -56,12 +56,16 @@ export class RateWindow {
   /** Returns the number of attempts that may start. */
   room(now: number): number {
     const { limit, window } = this.#context.rate;
+    let isAhead = false;
     for (const group of this.#groups) {
+      isAhead ||= group.last > now + SLOW;
       // If the clock was set back, the queue waits for one window at most.
       group.first = Math.min(group.first, now);
       group.last = group.uncommitted > 0 ? now : Math.min(group.last, now);
     }
     this.#groups = this.#groups.filter(({ last }) => last + window > now);
+    // Otherwise that window would begin again with each read of the row.
+    if (isAhead) this.#save();
     return this.#groups.reduce((room, { count }) => room - count, limit);
   }
 

@@ -1,6 +1,7 @@
 /** The jobs of a queue that are in memory: by id, by status, by turn and by worker. */
 import type { KeyStore } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
+import { CLOCK_STEP } from "./clock_steps.ts";
 import {
   atPlace,
   decodeJob,
@@ -8,10 +9,12 @@ import {
   entryOf,
   type Finished,
   isWaiting,
+  type JobBytes,
 } from "./entry.ts";
 import { JobList } from "./job_list.ts";
 import { Keys, type KeysContext } from "./keys.ts";
 import { Limits } from "./limits.ts";
+import { KEY } from "./long/index_rows.ts";
 import type { Indexes } from "./long/indexes.ts";
 import { Horizon } from "./order.ts";
 import { ReadyQueue } from "./ready_queue.ts";
@@ -73,6 +76,8 @@ export class JobTable {
     cancelled: 0,
   };
   #last = 0;
+  /** The latest time of day since the last step back, in ms since 1970. */
+  #time = 0;
 
   /** Continues with the rows in memory. With `indexes`, the jobs among them are only those that run. */
   constructor(
@@ -86,6 +91,7 @@ export class JobTable {
     this.indexes = indexes;
     this.keys = new Keys(store, {
       readKey: (name) => this.indexes?.readKey(name),
+      hasUnreviewed: () => !!this.indexes?.totals.unreviewed,
       unblock: (entry) => this.ready.addTurn(entry),
     }, context);
     this.ready = new ReadyQueue(
@@ -120,11 +126,29 @@ export class JobTable {
       JOB_WEIGHT * (this.entries.size + this.keys.all.size);
   }
 
+  /** Sizes of all jobs, including cold ones as of the last step. */
+  get bytes(): Readonly<JobBytes> {
+    if (this.indexes && this.#store.cold?.isPartial) {
+      return this.indexes.totals.bytes;
+    }
+    const { waiting, done, failed, cancelled } = this.#lists;
+    return {
+      open: waiting.size,
+      done: done.size,
+      failed: failed.size,
+      cancelled: cancelled.size,
+    };
+  }
+
   /** Returns true if the limits allow the open jobs to grow by a number of jobs and bytes. */
   hasRoom(jobs: number, bytes: number): boolean {
+    const size = Math.max(
+      this.#open.size,
+      this.indexes?.totals.bytes.open ?? 0,
+    );
     return this.limits.allowOpen(
       jobs > 0 ? this.open + jobs : 0,
-      bytes > 0 ? this.#open.size + bytes : 0,
+      bytes > 0 ? size + bytes : 0,
     );
   }
 
@@ -222,6 +246,8 @@ export class JobTable {
   /** Makes the delayed jobs ready that are due at a time, and reviews the keys whose time has come. */
   advance(now: number): void {
     const { ready, keys } = this;
+    if (now > this.#time) this.#time = now;
+    else if (now < this.#time - CLOCK_STEP) this.#stepBack(now);
     for (let due = ready.takeDue(now); due; due = ready.takeDue(now)) {
       this.#setStatus(due, "ready");
       ready.add(due);
@@ -278,7 +304,11 @@ export class JobTable {
     }
     const { indexes, keys } = this;
     keys.flush(indexes && ((key) => indexes.saveKey(key)));
-    indexes?.flush(this.#last, keys.lastWake);
+    indexes?.flush({
+      last: this.#last,
+      lastWake: keys.lastWake,
+      time: this.#time,
+    });
     const { waiting, done, failed, cancelled } = this.#lists;
     for (const list of [waiting, done, failed, cancelled]) list.compact();
   }
@@ -293,6 +323,7 @@ export class JobTable {
   #restorePart({ jobs }: StoredRows<Entry>, { totals }: Indexes): void {
     const { ready, keys } = this;
     this.#last = totals.last;
+    this.#time = totals.time;
     keys.lastWake = totals.lastWake;
     keys.wakes.horizon.cold = totals.wakes;
     ready.turns.horizon.cold = totals.ready;
@@ -311,6 +342,13 @@ export class JobTable {
       const started = row[at + 1];
       this.assign(entry, worker, typeof started === "number" ? started : 0);
     }
+  }
+
+  /** Reviews all keys, as their wakes are now too late. */
+  #stepBack(now: number): void {
+    this.#time = now;
+    this.keys.touchAll();
+    this.indexes?.reviewAfter(KEY);
   }
 
   #isDue({ due }: Entry): boolean {
@@ -335,7 +373,7 @@ export class JobTable {
   #admit(entry: Entry): void {
     this.#list(entry, true);
     this.loaded.delete(entry.id);
-    entry.isIndexed = true;
+    entry.indexedSize = entry.size;
     if (isWaiting(entry)) this.ready.orderOf(entry).admit(entry);
     else this.horizonOf(entry).cold--;
   }

@@ -2,6 +2,7 @@
 import { type Behaviour, Node } from "@devts/node";
 import { databaseStorage } from "@devts/node/internal";
 import { simulatedParts } from "@devts/node/testing";
+import type { Codec } from "@devts/protocol";
 import { VirtualNetwork } from "@devts/routing/testing";
 import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { Log } from "../../../node/tests/_support.ts";
@@ -47,6 +48,7 @@ export interface QueueParts {
 /** A node that runs. */
 interface Member {
   readonly node: Node;
+  readonly codec: Codec;
   readonly queue: Jobs<string, string>;
   crash(): void;
 }
@@ -58,7 +60,7 @@ export class DatabaseCluster {
   readonly servers: Member[] = [];
   readonly #clients: Member[] = [];
   readonly #parts: QueueParts;
-  readonly #options: JobsOptions;
+  #options: JobsOptions;
   readonly #network: VirtualNetwork;
   readonly #wallClock: (() => number) | undefined;
   #started = 0;
@@ -91,9 +93,11 @@ export class DatabaseCluster {
     return client.queue;
   }
 
-  /** Kills the servers, and starts another. */
-  async failOver(): Promise<void> {
+  /** Kills the servers, and starts another after an outage of some ms. Later nodes get these options, too. */
+  async failOver(options = this.#options, outage = 0): Promise<void> {
+    this.#options = options;
     for (const server of this.servers.splice(0)) server.crash();
+    if (outage > 0) await this.clock.pass(outage);
     await this.startServer();
   }
 
@@ -162,7 +166,8 @@ export class DatabaseCluster {
     });
     const node = await clock.settle(made.promise);
     const feature = node.use("queue", behaviour);
+    const { codec } = simulatedParts(machine);
     await clock.settle(node.start({ listen: `virtual://${id}` }));
-    return { node, feature, crash: () => machine.crash() };
+    return { node, codec, feature, crash: () => machine.crash() };
   }
 }

@@ -41,7 +41,7 @@ export class Model {
   readonly #starts: { key: string; at: number }[] = [];
   #last = 0;
 
-  constructor(readonly rules: ModelRules, public now: number) {}
+  constructor(public rules: ModelRules, public now: number) {}
 
   pass(ms: number): void {
     const { keep, keepFailed } = this.rules;

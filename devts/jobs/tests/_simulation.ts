@@ -8,6 +8,10 @@ import { assert, assertEquals } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
 import { DatabaseCluster, type QueueParts } from "./_database_cluster.ts";
 import { FILTERS } from "../options.ts";
+import { readEntry } from "../owner/entry.ts";
+import { TOTALS, totalsOf } from "../owner/long/index_rows.ts";
+import { groupOf } from "../owner/long/indexes.ts";
+import { JOB } from "../rows.ts";
 import type { AddOptions, Jobs } from "../types.ts";
 import { Model, type ModelJob, type ModelRules } from "./_model.ts";
 
@@ -49,11 +53,15 @@ class World {
   readonly #coverage: Coverage = { long: 0, shrunk: 0, starts: 0 };
   /** Ends each running attempt, with a result or an error. */
   readonly #attempts = new Map<string, (isDone: boolean) => Promise<void>>();
+  /** `true` if every other crash is a deploy that relaxes or tightens the options for keys. */
+  readonly #changesRules: boolean;
   #queue!: Jobs<string, string>;
   #wasLong = false;
+  #crashes = 0;
 
   constructor(parts: QueueParts, seed: number) {
     this.#random = seededRandom(seed);
+    this.#changesRules = seed % 4 === 2;
     const rules: ModelRules = {
       perKey: this.#pick([1, 1, 2]),
       ...this.#pick([{}, { ratePerKey: { limit: 2, window: 4_500 } }]),
@@ -102,7 +110,10 @@ class World {
     }
     await this.#empty();
     assertEquals(
-      [...this.#cluster.stored().rows.keys()],
+      // A restore leaves the row with its progress.
+      [...this.#cluster.stored().rows.keys()].filter((name) =>
+        !name.endsWith("devts/received")
+      ),
       [],
     );
     assertEquals(
@@ -117,7 +128,16 @@ class World {
   async #crash(): Promise<void> {
     this.steps.push("crash");
     this.model.failOver();
-    await this.#cluster.failOver();
+    if (this.#changesRules && ++this.#crashes % 2 === 0) {
+      const { rules } = this.model;
+      const rate = rules.ratePerKey;
+      this.model.rules = {
+        ...rules,
+        perKey: 3 - rules.perKey,
+        ...rate && { ratePerKey: { ...rate, limit: 5 - rate.limit } },
+      };
+    }
+    await this.#cluster.failOver(this.model.rules);
     await this.#settle(this.#queue.counts());
     // A key that waited for a read wakes after a second.
     await this.#pass(1_000);
@@ -336,9 +356,23 @@ class World {
     );
     assertEquals(size, sum, "the size of the key");
     const { isLong } = this.#cluster;
+    if (isLong) this.#checkBytes(rows);
     if (isLong) this.#coverage.long++;
     else if (this.#wasLong) this.#coverage.shrunk++;
     this.#wasLong = isLong;
+  }
+
+  #checkBytes(rows: ReadonlyMap<string, Uint8Array>): void {
+    const [server] = this.#cluster.servers;
+    assert(server);
+    const { codec } = server;
+    const bytes = { open: 0, done: 0, failed: 0, cancelled: 0 };
+    for (const [name, row] of rows) {
+      if (!name.startsWith(JOB)) continue;
+      const { place, size } = readEntry(codec, name.slice(JOB.length), row);
+      bytes[groupOf(place)] += size;
+    }
+    assertEquals(totalsOf(rows.get(TOTALS), codec)?.bytes, bytes);
   }
 
   #anyId(): string {

@@ -8,6 +8,7 @@ import {
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
+import type { Sizes } from "../owner/sizes.ts";
 import type { AddOptions, Jobs, JobsOptions } from "../types.ts";
 import { DatabaseCluster, TINY } from "./_database_cluster.ts";
 
@@ -23,19 +24,24 @@ interface Scene {
   readonly cluster: DatabaseCluster;
   readonly queue: Jobs<string, string>;
   wait<T>(promise: Promise<T>): Promise<T>;
+  /** Sets the time of day back by some ms. */
+  setBack(ms: number): void;
   /** Adds jobs whose ids are a prefix and a number. */
   add(prefix: string, count: number, options?: AddOptions): Promise<unknown>;
 }
 
-type Start = (options?: JobsOptions) => Promise<Scene>;
+type Start = (options?: JobsOptions, sizes?: Sizes) => Promise<Scene>;
 
 async function start(
   create: typeof jobsWith,
   options: JobsOptions = {},
+  sizes = TINY,
 ): Promise<Scene> {
-  const cluster = new DatabaseCluster(
-    { jobsWith: create, sizes: TINY },
+  let zero = Date.UTC(2030, 0, 1);
+  const cluster: DatabaseCluster = new DatabaseCluster(
+    { jobsWith: create, sizes },
     options,
+    { wallClock: () => zero + cluster.clock.now() },
   );
   await cluster.startServer();
   const queue = await cluster.startClient();
@@ -52,7 +58,7 @@ async function start(
     );
     await cluster.clock.pass(1_000);
   };
-  return { cluster, queue, wait, add };
+  return { cluster, queue, wait, add, setBack: (ms) => zero -= ms };
 }
 
 /** Resolves to the virtual time that a call takes, in ms. A statement takes 2. */
@@ -71,6 +77,54 @@ async function addDue({ cluster, add }: Scene): Promise<void> {
   await add("due", 300, { delay: 10_000 });
   await cluster.failOver();
   await cluster.clock.pass(due + 50 - cluster.clock.now());
+}
+
+/** Starts a queue whose keys have each run a job, and have another that waits for their rate. */
+async function startLimited(
+  start: Start,
+  keys: number,
+  window: number,
+  data = "",
+): Promise<Scene> {
+  const scene = await start({ ratePerKey: { limit: 1, window } });
+  const { queue, cluster, wait } = scene;
+  const inputs = Array.from(
+    { length: 2 * keys },
+    (_, n) => ({ data, key: `k${n % keys}` }),
+  );
+  await wait(queue.addMany(inputs));
+  queue.work(() => "");
+  await cluster.clock.pass(10_000);
+  assertEquals((await wait(queue.counts())).done, keys);
+  return scene;
+}
+
+/** Checks that all jobs finish within some ms. No call wakes the queue meanwhile. */
+async function assertDone(
+  { cluster, queue, wait }: Scene,
+  within: number,
+): Promise<void> {
+  await cluster.clock.pass(within);
+  assertEquals((await wait(queue.counts())).waiting, 0);
+}
+
+/** Resolves to the longest time that a job without a key takes while many cold keys wake together, in ms. */
+async function longestStall(start: Start, data: string): Promise<number> {
+  const scene = await startLimited(
+    (options) => start(options, { ...TINY, page: 80 }),
+    200,
+    20_000,
+    data,
+  );
+  const { queue, cluster, wait } = scene;
+  await cluster.failOver(undefined, 20_000);
+  let longest = 0;
+  do {
+    const id = queue.add("", { priority: 1 });
+    const time = await timeOf(scene, id.then((id) => queue.result(id)));
+    longest = Math.max(longest, time);
+  } while ((await wait(queue.counts())).waiting > 0);
+  return longest;
 }
 
 const RULES: Readonly<
@@ -153,7 +207,7 @@ const RULES: Readonly<
       for (const key of keys) await add(key, 1, { key });
       assertEquals((await wait(queue.counts())).waiting, keys.length);
     },
-    { file: "conversion.ts", code: "[KEY, JOB]", fault: "[JOB]" },
+    { file: "conversion.ts", code: "name.startsWith(KEY)", fault: "false" },
   ],
   "after a restore, a key whose jobs are all blocked wakes": [
     async (start) => {
@@ -172,6 +226,109 @@ const RULES: Readonly<
       code: "before?.wake ?? [0, ++lastWake]",
       fault: "null",
     },
+  ],
+  "calls that only read evict what they have loaded": [
+    async (start) => {
+      const scene = await start();
+      const { queue, add, wait } = scene;
+      await add("a", 200, { delay: HOUR });
+      await scene.cluster.clock.pass(2_000);
+      await wait(queue.get("a100"));
+      const cached = await timeOf(scene, queue.get("a0"));
+      for (let n = 101; n < 120; n++) await wait(queue.get(`a${n}`));
+      assert(await timeOf(scene, queue.get("a100")) > cached);
+    },
+    { file: "cache.ts", code: "() => void this.balance()", fault: "() => {}" },
+  ],
+  "keys wake no faster than their lanes are read": [
+    // A read of lanes ends after one of these jobs.
+    async (start) => assert(await longestStall(start, "x".repeat(2_000)) < 250),
+    { file: "cache.ts", code: "this.#isWaking = !keys.review();", fault: "" },
+  ],
+  "no more keys wake at once than one read of lanes serves": [
+    async (start) => assert(await longestStall(start, "") < 35),
+    {
+      file: "reader.ts",
+      code: "this.#context.sizes.page / FIRST_READ",
+      fault: "Infinity",
+    },
+  ],
+  "a deploy that raises ratePerKey reaches cold keys": [
+    async (start) => {
+      const scene = await startLimited(start, 40, HOUR);
+      await scene.cluster.failOver({ ratePerKey: { limit: 2, window: HOUR } });
+      await assertDone(scene, 10_000);
+    },
+    {
+      file: "indexes.ts",
+      code: "stored.keyRules !== keyRules",
+      fault: "false",
+    },
+  ],
+  "the next owner continues such a review": [
+    async (start) => {
+      const scene = await startLimited(start, 100, HOUR);
+      await scene.cluster.failOver({ ratePerKey: { limit: 2, window: HOUR } });
+      await scene.cluster.clock.pass(100);
+      await scene.cluster.failOver();
+      await assertDone(scene, 10_000);
+    },
+    {
+      file: "indexes.ts",
+      code: "{ ...stored ?? EMPTY, keyRules }",
+      fault: "{ ...stored ?? EMPTY, keyRules, unreviewed: null }",
+    },
+  ],
+  "a deploy that raises perKey frees the cold keys that retries have reserved":
+    [
+      async (start) => {
+        const scene = await start({ backoff: HOUR });
+        const { queue, cluster, add, wait } = scene;
+        for (let n = 0; n < 20; n++) await add(`k${n}-`, 2, { key: `k${n}` });
+        queue.work((_, { id }) => id.endsWith("0") ? Promise.reject("no") : "");
+        await cluster.clock.pass(5_000);
+        await cluster.failOver({ backoff: HOUR, perKey: 5 });
+        await cluster.clock.pass(5_000);
+        assertEquals((await wait(queue.counts())).done, 20);
+      },
+      { file: "indexes.ts", code: "[perKey, ratePerKey", fault: "[ratePerKey" },
+    ],
+  "after the clock is set back, the keys of a short queue wait for one window":
+    [
+      async (start) => {
+        const scene = await startLimited(start, 2, 20_000);
+        scene.setBack(HOUR);
+        await assertDone(scene, 25_000);
+      },
+      { file: "table.ts", code: "this.keys.touchAll();", fault: "" },
+    ],
+  "so do cold keys": [
+    async (start) => {
+      const scene = await startLimited(start, 40, 20_000);
+      scene.setBack(HOUR);
+      await assertDone(scene, 25_000);
+    },
+    { file: "rate.ts", code: "if (isAhead) this.#save();", fault: "" },
+  ],
+  "so they do if the clock of the previous owner was ahead": [
+    async (start) => {
+      const scene = await startLimited(start, 40, 20_000);
+      scene.setBack(HOUR);
+      await scene.cluster.failOver();
+      await assertDone(scene, 25_000);
+    },
+    { file: "table.ts", code: "this.#time = totals.time;", fault: "" },
+  ],
+  "so does the rate of a queue, although no call comes": [
+    async (start) => {
+      const scene = await start({ rate: { limit: 1, window: 20_000 } });
+      scene.queue.work(() => "");
+      await scene.add("a", 2);
+      await scene.cluster.clock.pass(5_000);
+      scene.setBack(HOUR);
+      await assertDone(scene, 25_000);
+    },
+    { file: "clock_steps.ts", code: "now < last", fault: "false" },
   ],
   "a schedule knows its cold jobs": [
     async (start) => {
@@ -238,11 +395,11 @@ const RULES: Readonly<
 
 for (const [name, [check, fault]] of Object.entries(RULES)) {
   Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check((options) => start(jobsWith, options));
+    await check((...args) => start(jobsWith, ...args));
     const folder = "../../../devts/jobs/";
     const mutant = await importMutant({ ...fault, folder }, "jobs.ts");
     // The same module, with one change.
     const create = mutant.jobsWith as typeof jobsWith;
-    await assertRejects(() => check((options) => start(create, options)));
+    await assertRejects(() => check((...args) => start(create, ...args)));
   });
 }

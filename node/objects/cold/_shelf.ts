@@ -151,16 +151,10 @@ export function shelfOf(
 
     async #readNames(isReversed: boolean): Promise<string[]> {
       this.#names = [];
-      let after: string | null = null;
-      do {
-        after = await this.#cold.select(
-          { prefix: "x/", limit: 2, isReversed, after },
-          ({ rows, next }): string | null => {
-            this.#names.push(...rows.map(([name]) => name.slice(2)));
-            return next;
-          },
-        );
-      } while (after !== null);
+      const range = { prefix: "x/", limit: 2, isReversed };
+      for await (const rows of this.#cold.pages(range, ({ rows }) => rows)) {
+        this.#names.push(...rows.map(([name]) => name.slice(2)));
+      }
       return [];
     }
   }

@@ -26,6 +26,8 @@ export interface ColdFollower {
   needs(method: string, args: readonly unknown[]): Needs;
   /** Is called when a cold row comes into memory. */
   loaded(name: string, bytes: Uint8Array): void;
+  /** Is called when the rows that calls have waited for may be evicted again. It must not throw. */
+  released?(): void;
   /** Is called before changes get a version, also while the key is whole. It may add further ones, and must not throw. */
   beforeWrite?(): void;
 }
@@ -70,7 +72,11 @@ export class ColdRows {
       this.#rows,
       (name, bytes) => this.#follower?.loaded(name, bytes),
     );
-    this.#calls = new PreparedCalls(this.#cache, object.signal);
+    this.#calls = new PreparedCalls(
+      this.#cache,
+      object.signal,
+      () => this.#follower?.released?.(),
+    );
     this.#state = isPartial ? "partial" : "whole";
     for (const [name, value] of isPartial ? rows : []) {
       if (!value) this.#missing.push(name.slice(1));
@@ -122,7 +128,7 @@ export class ColdRows {
     for (const name of this.#derivedInMemory()) this.evict(name);
   }
 
-  /** Loads all rows. Then it deletes the derived ones and calls `done`, in one step. */
+  /** Loads all rows. Then it calls `done` and deletes the derived ones, in one step. */
   async end(done: () => void): Promise<void> {
     if (this.#state !== "partial") return;
     this.#state = "ending";
@@ -132,8 +138,20 @@ export class ColdRows {
       this.#state = "partial";
       throw error;
     }
-    this.becomeWhole();
-    done();
+    this.#state = "whole";
+    try {
+      done();
+    } finally {
+      this.becomeWhole();
+    }
+  }
+
+  /** Makes the key whole, as no cold row is missing in memory, and deletes its derived rows. */
+  becomeWhole(): void {
+    this.#state = "whole";
+    this.#isMarked = false;
+    this.#store.measure();
+    this.#deleteDerived();
   }
 
   /** Returns true if a row is in memory, or is known to be missing. The store refuses to read any other. */
@@ -198,14 +216,6 @@ export class ColdRows {
   }
 
   // For the owner
-
-  /** Makes the key whole, as no cold row is missing in memory any more. */
-  becomeWhole(): void {
-    this.#state = "whole";
-    this.#isMarked = false;
-    this.#store.measure();
-    this.#deleteDerived();
-  }
 
   /** Resolves to those of some rows that exist, each as of a moment during the call. They do not stay in memory. */
   async read(names: readonly string[]): Promise<Map<string, Uint8Array>> {

@@ -27,11 +27,14 @@ interface WaitingCall {
 /** The calls of an object that wait for rows. The object bounds their number. */
 export class PreparedCalls {
   readonly #cache: RowCache;
+  readonly #released: () => void;
   readonly #waiting: WaitingCall[] = [];
   #isAdvancing = false;
 
-  constructor(cache: RowCache, signal: AbortSignal) {
+  /** `released` is called after calls have run, once their rows are no longer pinned. */
+  constructor(cache: RowCache, signal: AbortSignal, released: () => void) {
     this.#cache = cache;
+    this.#released = released;
     signal.addEventListener("abort", () => {
       for (const { reject } of this.#waiting.splice(0)) {
         reject(new MovedError());
@@ -60,6 +63,7 @@ export class PreparedCalls {
     if (this.#waiting.length > 0 && call !== this.#waiting[0]) this.#read(call);
     if (this.#isAdvancing) return;
     this.#isAdvancing = true;
+    let hasRun = false;
     for (let [first] = this.#waiting; first; [first] = this.#waiting) {
       // Earlier calls may have changed what it needs.
       if (!first.isBusy) this.#read(first);
@@ -71,8 +75,10 @@ export class PreparedCalls {
         first.reject(error);
       }
       for (const names of first.pinned) this.#cache.unpin(names);
+      hasRun = true;
     }
     this.#isAdvancing = false;
+    if (hasRun) this.#released();
   }
 
   /** Starts to read what a call lacks. */

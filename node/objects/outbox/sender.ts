@@ -18,7 +18,7 @@ export interface OutboxTarget<Item> {
   /** Maximum size of the items of a delivery, in bytes. */
   readonly maxBytes: number;
   /** Says why the target takes no further item, and what to do. */
-  readonly whyFull: string;
+  whyFull(): string | Promise<string>;
   /**
    * Checks the arguments of `this.publish()`, and returns what the outbox stores. Later releases must read it.
    * `what` starts the message of an error.
@@ -169,7 +169,7 @@ export class Sender {
     });
     if (receipt !== "") this.#confirm([receipt, isSaved], removed);
     if (count !== null && count < entries.length) {
-      throw new Error(this.target.whyFull);
+      throw new Error(await this.target.whyFull());
     }
   }
 

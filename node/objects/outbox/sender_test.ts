@@ -50,7 +50,7 @@ class Target {
       signal,
     }, {
       maxBytes: 1_000,
-      whyFull: "it is full",
+      whyFull: () => "it is full",
       encode: (_, data) => data,
       deliver: async (delivery: Delivery<unknown>) => {
         await arrives;

@@ -52,7 +52,7 @@ function featuresOf(
   const list = scope.use("list", singleObject(List, options)).get("list");
   offerTarget<Item>(scope, {
     maxBytes: 200,
-    whyFull: "it is full",
+    whyFull: () => "it is full",
     encode: (_, data) => data as Item,
     deliver: (delivery) => list.deliver(delivery),
   });

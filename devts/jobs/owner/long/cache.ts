@@ -12,12 +12,13 @@ import { MovedError, type Needs } from "@devts/node/objects/internal";
 import { JOB } from "../../rows.ts";
 import { readEntry } from "../entry.ts";
 import type { Scan, Scanned } from "../scan.ts";
+import type { Key } from "../key.ts";
 import { JOB_WEIGHT } from "../sizes.ts";
 import { hasFilter } from "../table.ts";
 import type { CacheContext, CachedQueue } from "./cached_queue.ts";
 import { buildIndexes, dropIndexes } from "./conversion.ts";
 import { evict } from "./eviction.ts";
-import { DUE, laneOf, listOf, TURN, WAKE } from "./index_rows.ts";
+import { DUE, KEY, laneOf, listOf, TURN, WAKE } from "./index_rows.ts";
 import { type Found, readList, readOldest } from "./lists.ts";
 import { touchedBy } from "./needs.ts";
 import { Reader, type Unread } from "./reader.ts";
@@ -40,6 +41,8 @@ export class JobCache {
   /** Number of reads that have or await their turn. */
   #reads = 0;
   #isWorking = false;
+  /** `true` while keys that have come into memory stop all jobs. No further ones come until jobs could start. */
+  #isWaking = false;
   /** Monotonic time of the next try after a failure, in ms; `null` after a success. */
   #retryAt: number | null = null;
   /** Weight of the rows that were read since the last eviction. Some of them may be in no order. */
@@ -49,7 +52,8 @@ export class JobCache {
   constructor(queue: CachedQueue, context: CacheContext) {
     const { cold, jobs } = queue;
     const { turns, delays } = jobs.ready;
-    const { wakes, unread } = jobs.keys;
+    const { keys } = jobs;
+    const { wakes, unread } = keys;
     this.#queue = queue;
     this.#context = context;
     this.#evictAbove = context.sizes.spare;
@@ -57,21 +61,28 @@ export class JobCache {
     const read =
       (index: string, { horizon }: Pick<Unread, "horizon">): Work => () =>
         reader.extend([{ index, horizon }], index === WAKE ? "keys" : "jobs");
+    const wake = (work: Work): Work | false =>
+      !(this.#isWaking && unread.size > 0) && (async () => {
+        await work();
+        this.#isWaking = !keys.review();
+      });
     this.#tasks = [
+      () => wakes.needsRead && wake(read(WAKE, wakes)),
+      () => !!jobs.indexes?.totals.unreviewed && wake(() => this.#reviewKeys()),
       () => unread.size > 0 && (() => this.#readLanes()),
       () => turns.needsRead && read(TURN, turns),
       () => delays.needsRead && read(DUE, delays),
-      () => wakes.needsRead && read(WAKE, wakes),
       ...(["done", "failed", "cancelled"] as const).map((status) => () => {
         const horizon = jobs.horizons[status];
         return horizon.cold > 0 && !jobs.oldest(status) &&
           read(listOf(status), { horizon });
       }),
-      () => this.#isShort() && (() => dropIndexes(queue, reader, context)),
+      () => this.#isShort() && (() => dropIndexes(queue)),
     ];
     cold.follow({
       needs: (method, args) => this.#needs(method, args),
       loaded: (name, bytes) => this.#onLoad(name, bytes),
+      released: () => void this.balance(),
       // A method that throws must not commit a job without its indexes.
       beforeWrite: () => jobs.indexes && jobs.flush(),
     });
@@ -138,17 +149,35 @@ export class JobCache {
     this.#queue.jobs.loaded.set(id, readEntry(this.#context.codec, id, bytes));
   }
 
-  async #readLanes(): Promise<void> {
-    const { keys } = this.#queue.jobs;
-    await this.#reader.extend(this.#unreadLanes());
-    // A horizon may have moved over jobs that were in memory already.
-    for (const key of keys.unread) keys.touch(key);
+  /** Brings the next keys into memory that await a review. */
+  async #reviewKeys(): Promise<void> {
+    const { indexes } = this.#queue.jobs;
+    const after = indexes?.totals.unreviewed;
+    const limit = this.#context.sizes.page;
+    const range = { prefix: KEY, after, limit, isNamesOnly: true };
+    const { rows, next } = await this.#reader.page(range);
+    const names = rows.map(([name]) => name.slice(KEY.length));
+    const count = await this.#reader.loadKeys(names);
+    // The review may have begun again meanwhile.
+    if (indexes?.totals.unreviewed !== after) return;
+    indexes?.reviewAfter(count < names.length ? KEY + names[count - 1] : next);
   }
 
-  *#unreadLanes(): Generator<Unread> {
-    for (const { name, lanes } of this.#queue.jobs.keys.unread) {
-      for (const [at, { needsRead, horizon }] of lanes?.entries() ?? []) {
-        if (needsRead) yield { index: laneOf(name, at === 1), horizon };
+  async #readLanes(): Promise<void> {
+    const { keys } = this.#queue.jobs;
+    const read: Key[] = [];
+    await this.#reader.extend(this.#unreadLanes(read));
+    // A horizon may have moved over jobs that were in memory already.
+    for (const key of read) if (keys.unread.has(key)) keys.touch(key);
+    if (keys.review()) this.#isWaking = false;
+  }
+
+  /** Iterates over the lanes that need a read, and adds their keys to `read`. */
+  *#unreadLanes(read: Key[]): Generator<Unread> {
+    for (const key of this.#queue.jobs.keys.unread) {
+      read.push(key);
+      for (const [at, { needsRead, horizon }] of key.lanes?.entries() ?? []) {
+        if (needsRead) yield { index: laneOf(key.name, at === 1), horizon };
       }
     }
   }

@@ -7,7 +7,7 @@ import { type Entry, readEntry } from "../entry.ts";
 import type { KeyRow } from "../key.ts";
 import { maxInMemory } from "../limits.ts";
 import { INDEX, KEY, TOTALS, totalsOf } from "./index_rows.ts";
-import { Indexes } from "./indexes.ts";
+import { Indexes, type IndexesContext } from "./indexes.ts";
 
 const NO_STATE: KeyRow = {
   retries: 0,
@@ -46,7 +46,7 @@ export function coldRules(codec: Codec, rules: QueueRules): ColdRules {
         ...jobsOf(rows, codec).filter(countsInKey).map(({ key }) => key),
         ...withPrefix(rows, KEY_RATE).map(([key]) => key),
       ].map((key) => KEY + key),
-    derive: (store, rows) => derive(store, rows, codec),
+    derive: (store, rows) => derive(store, rows, { codec, rules }),
   };
 }
 
@@ -56,9 +56,10 @@ export function rowsOfKey(key: string): string[] {
 }
 
 /** Adds some restored jobs and rates to the indexes. */
-function derive(store: KeyStore, rows: Rows, codec: Codec): void {
+function derive(store: KeyStore, rows: Rows, context: IndexesContext): void {
   if (!store.cold) return;
-  const indexes = new Indexes(store, store.cold, codec);
+  const { codec } = context;
+  const indexes = new Indexes(store, store.cold, context);
   let { last, lastWake } = indexes.totals;
   /** Changes the row of a key. It wakes at once, so that the queue gives it a front, and deletes its rate in time. */
   const update = (key: string, change: (row: KeyRow) => KeyRow): void => {
@@ -72,7 +73,7 @@ function derive(store: KeyStore, rows: Rows, codec: Codec): void {
     if (countsInKey(entry)) update(entry.key, (row) => withJob(row, entry));
   }
   for (const [key] of withPrefix(rows, KEY_RATE)) update(key, (row) => row);
-  indexes.flush(last, lastWake);
+  indexes.flush({ last, lastWake, time: 0 });
 }
 
 function countsInKey({ key, ended, isRetry, place }: Entry): boolean {

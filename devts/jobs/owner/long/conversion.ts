@@ -1,10 +1,8 @@
 /** Turns a short queue into a long one, and back. It answers calls meanwhile. */
 import { MovedError } from "@devts/node/objects/internal";
-import { JOB } from "../../rows.ts";
 import type { CacheContext, CachedQueue } from "./cached_queue.ts";
-import { INDEX, KEY, TOTALS } from "./index_rows.ts";
+import { KEY } from "./index_rows.ts";
 import { Indexes } from "./indexes.ts";
-import type { Reader } from "./reader.ts";
 
 /**
  * Indexes all jobs and keys, a page in each commit, so that other commits never wait long. Whatever changes meanwhile
@@ -12,10 +10,11 @@ import type { Reader } from "./reader.ts";
  */
 export async function buildIndexes(
   queue: CachedQueue,
-  { codec, sizes, nextTurn }: CacheContext,
+  context: CacheContext,
 ): Promise<void> {
+  const { sizes, nextTurn } = context;
   const { store, cold, jobs } = queue;
-  const indexes = jobs.indexes = new Indexes(store, cold, codec);
+  const indexes = jobs.indexes = new Indexes(store, cold, context);
   async function inPages<T>(all: T[], index: (item: T) => void): Promise<void> {
     for (let at = 0; at < all.length; at += sizes.page) {
       await nextTurn();
@@ -34,36 +33,29 @@ export async function buildIndexes(
     if (cold.whyNotPartial === null) cold.begin();
   } finally {
     if (!cold.isPartial && !queue.signal.aborted) {
-      for (const name of [...store.inMemory()]) {
-        if (name.startsWith(INDEX) || name === TOTALS) store.delete(name);
-      }
+      cold.becomeWhole();
       forgetIndexes(queue);
     }
   }
 }
 
 /** Loads all jobs and keys, and then deletes the indexes. Nothing may be evicted meanwhile. */
-export async function dropIndexes(
-  queue: CachedQueue,
-  reader: Reader,
-  { sizes }: CacheContext,
-): Promise<void> {
-  for (const prefix of [KEY, JOB]) {
-    let after: string | null = null;
-    do {
-      const range = { prefix, after, limit: sizes.page, isNamesOnly: true };
-      const { rows, next } = await reader.page(range);
-      const rest = rows.map(([name]) => name.slice(prefix.length));
-      if (prefix === KEY) await reader.loadKeys(rest);
-      else while (rest.length > 0) rest.splice(0, await reader.loadJobs(rest));
-      after = next;
-    } while (after !== null);
-  }
-  await queue.cold.end(() => forgetIndexes(queue));
+export function dropIndexes(queue: CachedQueue): Promise<void> {
+  const { store, cold, jobs } = queue;
+  return cold.end(() => {
+    for (const name of [...store.inMemory()]) {
+      if (name.startsWith(KEY)) jobs.keys.get(name.slice(KEY.length));
+    }
+    const loaded = [...jobs.loaded.values()].sort((a, b) =>
+      a.number - b.number
+    );
+    for (const { id } of loaded) jobs.entry(id);
+    forgetIndexes(queue);
+  });
 }
 
 function forgetIndexes({ jobs }: CachedQueue): void {
   jobs.indexes = null;
-  for (const entry of jobs.entries.values()) entry.isIndexed = false;
+  for (const entry of jobs.entries.values()) entry.indexedSize = 0;
   for (const key of jobs.keys.all.values()) key.stored = null;
 }

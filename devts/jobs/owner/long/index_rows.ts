@@ -19,7 +19,7 @@
  */
 import type { Codec } from "@devts/protocol";
 import type { JobFilter } from "../../types.ts";
-import type { Entry, Place } from "../entry.ts";
+import type { Entry, JobBytes, Place } from "../entry.ts";
 import { BY_TURN, type Position } from "../order.ts";
 
 /** Prefixes of row names. */
@@ -41,6 +41,13 @@ export interface Totals extends Record<Place, number> {
   /** The highest number that a job has got, and that of a wake. */
   last: number;
   lastWake: number;
+  /** The latest time of day that an owner has seen since the last step back, in ms since 1970. */
+  time: number;
+  /** The options for keys of the last owner, as text. */
+  keyRules: string;
+  /** The name after which key rows still await a review, as those options or the clock have changed; `null` if none do. */
+  unreviewed: string | null;
+  bytes: JobBytes;
 }
 
 /** Reads the row {@linkcode TOTALS}, if there is one. */

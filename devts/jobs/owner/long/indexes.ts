@@ -1,8 +1,16 @@
 /** Writes the indexes of a long queue. A job, its index rows, its key and the totals change in one commit. */
 import type { ColdRows, KeyStore } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
+import type { QueueRules } from "../../options.ts";
 import { JOB } from "../../rows.ts";
-import { atPlace, decodeJob, type Entry } from "../entry.ts";
+import {
+  atPlace,
+  decodeJob,
+  type Entry,
+  type JobBytes,
+  type Place,
+  sizeOfRow,
+} from "../entry.ts";
 import type { Key, KeyRow } from "../key.ts";
 import {
   indexRowsOf,
@@ -13,7 +21,7 @@ import {
   WAKE,
 } from "./index_rows.ts";
 
-const EMPTY: Totals = {
+const EMPTY: Omit<Totals, "keyRules"> = {
   ready: 0,
   blocked: 0,
   delayed: 0,
@@ -24,7 +32,16 @@ const EMPTY: Totals = {
   wakes: 0,
   last: 0,
   lastWake: 0,
+  time: 0,
+  unreviewed: null,
+  bytes: { open: 0, done: 0, failed: 0, cancelled: 0 },
 };
+
+/** Options of {@linkcode Indexes}. */
+export interface IndexesContext {
+  readonly codec: Codec;
+  readonly rules: QueueRules;
+}
 
 /** The stored indexes. Their rows stay out of memory: the entry of a job tells which ones it has. */
 export class Indexes {
@@ -39,14 +56,27 @@ export class Indexes {
   #isChanged: boolean;
 
   /** Continues with the stored indexes, or starts empty ones. */
-  constructor(store: KeyStore, cold: ColdRows, codec: Codec) {
+  constructor(
+    store: KeyStore,
+    cold: ColdRows,
+    { codec, rules: { perKey, ratePerKey } }: IndexesContext,
+  ) {
     const stored = store.get<Totals>(TOTALS);
-    this.totals = { ...stored ?? EMPTY };
+    const keyRules = [perKey, ratePerKey?.limit, ratePerKey?.window].join();
+    this.totals = { ...stored ?? EMPTY, keyRules };
+    this.totals.bytes = { ...this.totals.bytes };
     this.#store = store;
     this.#cold = cold;
     this.#codec = codec;
     this.#coldKeys = this.totals.keys;
     this.#isChanged = !stored;
+    if (stored && stored.keyRules !== keyRules) this.reviewAfter(KEY);
+  }
+
+  /** Notes the name after which key rows await a review: `KEY` for all, and `null` for none. */
+  reviewAfter(name: string | null): void {
+    this.totals.unreviewed = name;
+    this.#isChanged = true;
   }
 
   /** `false` if a key that is not in memory has no rows, so that nothing needs to be read. */
@@ -97,23 +127,23 @@ export class Indexes {
     totals.wakes += Number(!!row?.wake) - Number(!!before?.wake);
   }
 
-  /** Writes the index rows of all changes, and the totals with the highest numbers of a job and of a wake. */
-  flush(last: number, lastWake: number): void {
+  /** Writes the index rows of all changes, and the totals. */
+  flush(latest: Pick<Totals, "last" | "lastWake" | "time">): void {
     const changed = this.#changed;
     if (changed.length > 0) this.#changed = [];
     // The successor of an entry may have a row with the same name, so deletions come first.
     for (const entry of changed) {
-      const { isIndexed, status, place, storedPlace } = entry;
-      if (isIndexed && (status === "gone" || place !== storedPlace)) {
+      const { indexedSize, status, place, storedPlace } = entry;
+      if (indexedSize > 0 && (status === "gone" || place !== storedPlace)) {
         this.#remove(entry);
       }
     }
     for (const entry of changed) {
-      if (!entry.isIndexed && entry.status !== "gone") this.#add(entry);
+      if (entry.indexedSize === 0 && entry.status !== "gone") this.#add(entry);
     }
     if (!this.#isChanged) return;
     this.#isChanged = false;
-    this.#store.set(TOTALS, Object.assign(this.totals, { last, lastWake }));
+    this.#store.set(TOTALS, Object.assign(this.totals, latest));
   }
 
   #add(entry: Entry): void {
@@ -126,7 +156,11 @@ export class Indexes {
     const value = this.#codec.encode(id);
     for (const name of indexRowsOf(entry, place)) this.#cold.put(name, value);
     entry.storedPlace = place;
-    entry.isIndexed = this.#isChanged = true;
+    // The place is a part of the row, so a job that is read again may have another size than its entry.
+    const row = this.#store.has(JOB + id) && this.#store.bytesOf(JOB + id);
+    entry.indexedSize = row ? sizeOfRow(id, row.length) : entry.size;
+    this.#isChanged = true;
+    this.totals.bytes[groupOf(place)] += entry.indexedSize;
     this.totals[place]++;
   }
 
@@ -135,8 +169,16 @@ export class Indexes {
     for (const name of indexRowsOf(entry, entry.storedPlace)) {
       this.#cold.remove(name, length);
     }
-    entry.isIndexed = false;
+    this.totals.bytes[groupOf(entry.storedPlace)] -= entry.indexedSize;
+    entry.indexedSize = 0;
     this.#isChanged = true;
     this.totals[entry.storedPlace]--;
   }
+}
+
+/** Returns the sum of sizes in which a job at a place counts. */
+export function groupOf(place: Place): keyof JobBytes {
+  return place === "ready" || place === "blocked" || place === "delayed"
+    ? "open"
+    : place;
 }

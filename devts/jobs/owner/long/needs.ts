@@ -66,6 +66,7 @@ export const TOUCHED = {
   setPaused: nothing,
   ended: nothing,
   counts: nothing,
+  bytes: nothing,
   whyFull: nothing,
   schedule: nothing,
   scheduleWithOverlap: nothing,

@@ -82,11 +82,17 @@ export class Reader {
     return ids.length;
   }
 
-  /** Brings keys into memory, and resolves to their number. */
-  loadKeys(keys: readonly string[]): Promise<number> {
-    return this.#cold.load(keys.flatMap(rowsOfKey), () => {
-      for (const key of keys) this.#jobs.keys.get(key);
-      return keys.length;
+  /**
+   * Brings keys into memory, and resolves to the number of those that it has. Each key that lacks a front may stop
+   * all jobs until its lanes are read, so it takes only as many of these as one read serves.
+   */
+  loadKeys(names: readonly string[]): Promise<number> {
+    return this.#cold.load(names.flatMap(rowsOfKey), () => {
+      let left = this.#context.sizes.page / FIRST_READ;
+      const last = names.findIndex((name) =>
+        this.#jobs.keys.get(name).lacksFront && --left <= 0
+      );
+      return last < 0 ? names.length : last + 1;
     });
   }
 
