@@ -5,6 +5,8 @@
  *
  * - `short`: CPU time for each job beside that of 0.4.0, for a queue that stays short.
  * - `long [COUNT] [SHAPE]`: CPU time, memory, failover and backup of a backlog, by default of a million plain jobs.
+ *   The other shapes are `ids`, `reminders`, `finished`, `one-key`, `many-keys`, and `waking`: rate-limited keys with
+ *   two jobs each, whose windows end together.
  * - `deploy`: the longest call during a rolling deploy: with no jobs, with 500,000 mails, and with 300,000 reminders.
  *
  * @module
@@ -35,6 +37,9 @@ await using stack = new AsyncDisposableStack();
 
 /** A storage, and the nodes that use it. */
 class Site {
+  /** The role of the next servers. */
+  role = "server";
+
   private constructor(
     readonly place: string,
     readonly database: Postgres | null,
@@ -48,7 +53,7 @@ class Site {
     return new Site(database.url, database);
   }
 
-  async node(role = "server", root = ROOT): Promise<Child> {
+  async node(role = this.role, root = ROOT): Promise<Child> {
     const config = new URL("deno.json", root).pathname;
     const child = stack.use(
       new Child(new URL("./server.ts", import.meta.url), {
@@ -145,6 +150,7 @@ async function short(): Promise<void> {
 
 async function long(count: number, shape: string): Promise<void> {
   const site = await Site.start();
+  if (shape === "finished" || shape === "waking") site.role = shape;
   let [server, time] = await site.failOvers(await site.node());
   const memory = async (name: string): Promise<void> => {
     const used = await server.ask("memory");
@@ -158,7 +164,7 @@ async function long(count: number, shape: string): Promise<void> {
   await memory("of an empty queue");
   // A busy key runs one job for each commit.
   const isSerial = shape === "one-key";
-  if (shape !== "reminders") {
+  if (shape !== "reminders" && shape !== "waking") {
     const few = isSerial ? SHORT / 5 : SHORT;
     for (const name of ["warming up", "warming up", "short"]) {
       print(`add, ${name}`, await site.cost(server, "add", few, shape), "µs");
@@ -171,6 +177,15 @@ async function long(count: number, shape: string): Promise<void> {
     "µs",
   );
   await memory("after adding");
+  if (shape === "finished" || shape === "waking") {
+    const first = shape === "waking" ? Math.ceil(count / 2) : count;
+    print(
+      `run, the first ${first} jobs`,
+      await site.cost(server, "run", first),
+      "µs",
+    );
+    await memory("after these");
+  }
   if (site.database) {
     const [row] = await sql(
       site.place,
@@ -191,13 +206,39 @@ async function long(count: number, shape: string): Promise<void> {
   if (shape === "reminders") {
     print("promote", await site.cost(server, "promote", count), "µs");
   }
-  const run = Math.min(count / 2, isSerial ? SHORT : RUN);
+  if (shape === "finished") {
+    print("add, with no backlog", await site.cost(server, "add", SHORT), "µs");
+  }
+  if (shape === "waking") {
+    site.role = "woken";
+    await server.kill();
+    server = await site.node();
+    await server.ask("peak");
+    print(
+      "a job of another key",
+      (await server.ask("pass")).number("time"),
+      "ms",
+    );
+  }
+  // `pass` has run a few of the waking ones.
+  const run = Math.floor(
+    shape === "waking"
+      ? 0.45 * count
+      : Math.min(count / 2, isSerial || shape === "finished" ? SHORT : RUN),
+  );
   print(`run, ${run} jobs`, await site.cost(server, "run", run), "µs");
+  if (shape === "waking") {
+    print(
+      "memory while the keys wake",
+      (await server.ask("peak")).number("memory"),
+      "MiB",
+    );
+  }
   await memory("after running");
   const start = now();
-  const saved = await server.ask("backup", {
-    path: `${await newFolder(stack)}/backup`,
-  });
+  await server.ask("peak");
+  await server.ask("backup", { path: `${await newFolder(stack)}/backup` });
+  const saved = await server.ask("peak");
   print(
     "memory during a backup",
     saved.number("memory"),

@@ -1,10 +1,15 @@
 /**
- * A node with a queue that has the default options. Its arguments are a URL of PostgreSQL or the path of a file,
+ * A node with a queue. Its arguments are a URL of PostgreSQL or the path of a file,
  * the secret, and its role. It also runs on 0.4.0.
  */
 import { createNode, exitOnSignal } from "@devts/devts";
 import { backup } from "@devts/devts/backup";
-import { type JobInput, jobs, type Work } from "@devts/devts/jobs";
+import {
+  type JobInput,
+  jobs,
+  type JobsOptions,
+  type Work,
+} from "@devts/devts/jobs";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { collectGarbage, now, pause, quiet, serve } from "../serve.ts";
@@ -26,17 +31,33 @@ const SHAPES: Readonly<
   }),
   "one-key": () => ({ key: "tenant" }),
   "many-keys": (n) => ({ key: `user ${n}` }),
+  finished: () => ({}),
+  // Two for each key. `ratePerKey` blocks the second.
+  waking: (n) => ({ key: `tenant ${Math.ceil(n / 2)}` }),
+};
+
+/** The options of the roles that do not have the defaults. */
+const OPTIONS: Readonly<Record<string, JobsOptions>> = {
+  // The finished jobs of many turns would make a short queue long.
+  short: { keep: 1_000 },
+  finished: { keep: DAY },
+  waking: { ratePerKey: { limit: 1, window: DAY } },
+  // With its clock, the window has passed for all keys.
+  woken: { ratePerKey: { limit: 1, window: DAY } },
 };
 
 const [place = "", secret = "", role = ""] = Deno.args;
+if (role === "woken") {
+  const { now } = Date;
+  Date.now = () => now() + 2 * DAY;
+}
 const storage = !place.startsWith("postgres")
   ? sqlite(place)
   : postgres(place, role === "client" ? { callOnly: true } : {});
 const node = createNode({ cluster: "bench", secret, storage, logger: quiet });
-// The finished jobs of many turns would make a short queue long.
 const mails = node.use(
   "mails",
-  jobs<Mail>(role === "short" ? { keep: 1_000 } : {}),
+  jobs<Mail>(OPTIONS[role] ?? {}),
 );
 exitOnSignal(node);
 await node.start({ listen: "tcp://127.0.0.1:0" });
@@ -44,6 +65,8 @@ await node.start({ listen: "tcp://127.0.0.1:0" });
 let added = 0;
 let longest = 0;
 let isProbing = false;
+let peak = 0;
+let sampler: ReturnType<typeof setInterval> | null = null;
 
 function mailTo(n: number): Mail {
   return { to: `user${n}@example.com`, template: "newsletter" };
@@ -100,6 +123,18 @@ await serve({
     await promise;
     return {};
   },
+  /** Starts to sample the memory, or stops that and returns its peak. Its collections take CPU time. */
+  peak() {
+    const result = { memory: Math.max(peak, memory()) };
+    peak = 0;
+    if (sampler === null) {
+      sampler = setInterval(() => peak = Math.max(peak, memory()), 2_000);
+    } else {
+      clearInterval(sampler);
+      sampler = null;
+    }
+    return result;
+  },
   work(args) {
     const time = args.number("time");
     mails.work(() => pause(time), { concurrency: 50 });
@@ -111,17 +146,20 @@ await serve({
     await using _: Work = mails.work((_, { key }) =>
       pause(key === "other" ? 0 : 100)
     );
-    await mails.result(await mails.add(mailTo(0), { key: "other" }));
+    await mails.result(
+      await mails.add(mailTo(0), {
+        key: "other",
+        priority: Number(role === "woken"),
+      }),
+    );
     return { time: now() - start };
   },
   async promote() {
     return { count: await mails.promoteAll() };
   },
   async backup(args) {
-    let peak = 0;
-    const timer = setInterval(() => peak = Math.max(peak, memory()), 2_000);
-    await backup(node, args.text("path")).finally(() => clearInterval(timer));
-    return { memory: Math.max(peak, memory()) };
+    await backup(node, args.text("path"));
+    return {};
   },
   /** Returns the longest call since the last such command. */
   probe() {
