@@ -192,6 +192,14 @@ export function reasonOf(error: unknown, causes = 4): string {
 /** The functions that call handlers and callbacks: stacks of their errors end there. */
 const HANDLER_CALL = /\bcall(?:Handler|Back)\b/;
 
+/** Calls a handler of the application. {@linkcode describeThrown} shows the stacks of its errors up to here. */
+export function callHandler<A extends readonly unknown[]>(
+  handler: (...args: A) => unknown,
+  ...args: A
+): unknown {
+  return handler(...args);
+}
+
 /**
  * Returns the class and the message of what a handler threw, and the lines of the program in its stack,
  * up to the handler. A function with the name `callHandler` or `callBack` has called the handler.

@@ -1,6 +1,11 @@
 /** One attempt of a job: calls the handler, and returns the outcome. */
 import type { Scope } from "@devts/node";
-import { describeThrown, reasonOf, type Tracer } from "@devts/node/internal";
+import {
+  callHandler,
+  describeThrown,
+  reasonOf,
+  type Tracer,
+} from "@devts/node/internal";
 import { errorText, storable } from "../../attempts/error_text.ts";
 import type { FailureLog } from "../../attempts/failure_log.ts";
 import { verdictOf } from "../../attempts/retries.ts";
@@ -35,15 +40,6 @@ export interface AttemptContext {
     readonly name: string;
     readonly tracer: Tracer | null;
   };
-}
-
-/** Calls a handler. The stacks of its errors are shown up to this function. */
-function callHandler(
-  handler: AnyHandler,
-  data: never,
-  context: JobContext,
-): unknown {
-  return handler(data, context);
 }
 
 /** An attempt of a job. */

@@ -1,6 +1,6 @@
 /** Calls the handler of a consumer with one message or a batch, and judges what it throws. */
 import type { Scope } from "@devts/node";
-import { describeThrown, type Tracer } from "@devts/node/internal";
+import { callHandler, describeThrown, type Tracer } from "@devts/node/internal";
 import { errorText, storable } from "../../attempts/error_text.ts";
 import type { FailureLog } from "../../attempts/failure_log.ts";
 import { decode, type Payloads } from "../../attempts/payloads.ts";
@@ -26,15 +26,6 @@ export interface AttemptContext {
   readonly payloads: Payloads;
   readonly tracer: Tracer | null;
   readonly failureLog: FailureLog;
-}
-
-/** Calls a handler. The stacks of its errors are shown up to this function. */
-function callHandler<A, B>(
-  handler: (first: A, second: B) => unknown,
-  first: A,
-  second: B,
-): unknown {
-  return handler(first, second);
 }
 
 /** The context of a message. A literal with a getter would cost more than a short handler. */

@@ -1,13 +1,13 @@
 /** One attempt of a step: calls its function, and decides what follows. */
 import { hash } from "node:crypto";
-import { reasonOf } from "@devts/node/internal";
+import { callHandler, reasonOf } from "@devts/node/internal";
 import { retryAfter, verdictOf } from "../../attempts/retries.ts";
 import { TimedCall } from "../../attempts/timed_call.ts";
 import type { AttemptEnd } from "../../jobs/worker/metrics.ts";
 import { type Origin, type StoredValue, titleOf } from "../rows.ts";
 import type { RunError, StepContext } from "../types.ts";
 import { storeError, storeValue } from "../values.ts";
-import type { DoCall, Work } from "./calls.ts";
+import type { DoCall } from "./calls.ts";
 import type { WorkflowContext } from "./context.ts";
 
 /** How an attempt has ended. It has a `value` or an `error`, unless it was aborted. */
@@ -21,11 +21,6 @@ export interface Attempted {
   readonly isLost?: true;
   /** Time until the next attempt, in ms, if one follows. */
   readonly delay?: number;
-}
-
-/** Calls the function of a step. The stacks of its errors are shown up to here. */
-function callHandler(work: Work, context: StepContext): unknown {
-  return work(context);
 }
 
 export class Attempt {

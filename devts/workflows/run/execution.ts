@@ -15,6 +15,7 @@
  * ```
  */
 import {
+  callHandler,
   describeThrown,
   Fifo,
   outsideRequest,
@@ -180,7 +181,6 @@ export class Execution {
       if (this.#unasked.size > 0) return this.#blocked();
       this.#run.working(this.#hasProgressed);
       this.#hasProgressed = false;
-      if (this.#outcome?.state === "done") this.#checkLateEnds();
       const isOver = this.#isOver();
       if (isOver && this.#running.size === 0) return this.#outcome;
       const isCancelling = this.#run.isCancelling();
@@ -335,19 +335,6 @@ export class Execution {
   #lose(error: RunError): void {
     this.#hasLostResult = true;
     this.#fail(error);
-  }
-
-  /** Fails the run for a step whose failure the function can no longer handle, as it has returned. */
-  #checkLateEnds(): void {
-    for (let next; !this.hasFailed && (next = this.#ended.pop());) {
-      const [{ key }, row] = next;
-      if (!hasFailed(row) || row.isCancelled) continue;
-      const message = `the step ${
-        quoted(titleOf(key))
-      } has failed after the function had returned: ${row.error.message}`;
-      if (row.isLost) this.#lose(row.error);
-      else this.#fail({ name: row.error.name, message });
-    }
   }
 
   #isCancellation(error: unknown): boolean {
@@ -578,12 +565,4 @@ export class Execution {
     this.#continue = null;
     cancel();
   }
-}
-
-/** Calls the function of a workflow. The stacks of its errors are shown up to here. */
-function callHandler(
-  run: WorkflowContext["run"],
-  ...args: Parameters<WorkflowContext["run"]>
-): unknown {
-  return run(...args);
 }

@@ -198,22 +198,22 @@ Deno.test("a step whose result cannot be stored is neither compensated nor repea
   assertEquals((await flow.get(id))?.steps[0]?.state, "done");
 });
 
-Deno.test("a step that fails after the function has returned fails the run, and retry repeats it", async () => {
+Deno.test("the loser of Promise.any can fail after the return, and the run is done", async () => {
   await using lab = new Lab();
-  const flow = await lab.deploy((step) => {
-    step.do("forgotten", () => {
-      if (lab.seen.push("forgotten") === 1) throw new PermanentError("down");
-    });
-    return "returned";
-  });
-  const id = await flow.start();
-  await assertRejects(
-    () => flow.result(id),
-    WorkflowError,
-    '"forgotten" has failed after the function had returned: down',
+  const hasWon = Promise.withResolvers<void>();
+  const flow = await lab.deploy((step) =>
+    Promise.any([
+      step.do("fast", () => "returned"),
+      step.do("slow", async () => {
+        await hasWon.promise;
+        throw new PermanentError("down");
+      }),
+    ]).finally(hasWon.resolve)
   );
-  await flow.retry(id);
-  assertEquals([await flow.result(id), lab.seen.length], ["returned", 2]);
+  const id = await flow.start();
+  assertEquals(await flow.result(id), "returned");
+  const { steps = [] } = await flow.get(id) ?? {};
+  assertEquals(steps.map(({ state }) => state), ["done", "failed"]);
 });
 
 Deno.test("retry repeats a failure that other branches have passed, unless a step has waited for it", async () => {
