@@ -143,6 +143,21 @@ Deno.test("a concurrency that is set also limits handlers that hang, until their
   assertStringIncludes(owner.log.of("warn").join(), "runTimeout of 600000");
 });
 
+Deno.test("the messages of a batch that was too slow run alone, also after they were given back", async () => {
+  const world = await World.start(topic, { ids: "A" });
+  const { owner } = world;
+  await world.settle(world.publish(owner, [..."abcdefgh"]));
+  const sizes: number[] = [];
+  owner.events.consumeBatches("index", async ({ length }) => {
+    sizes.push(length);
+    await owner.sleep(2_200 * length);
+  }, { runTimeout: 5_000 });
+  await world.clock.passUntil(() => sizes.length > 0);
+  await world.until(({ lag }) => lag === 0, 2 * MINUTE);
+  assertEquals(sizes, [8, 1, 1, 1, 1, 1, 1, 1, 1]);
+  assertStringIncludes(owner.log.of("warn").join(), "lower batchSize");
+});
+
 Deno.test("a dead letter that is discarded while it is retried runs no more", async () => {
   for (const when of ["ready", "running", "delayed", "before a crash"]) {
     const world = headWith({ headClass, segmentsOf }, "ada");

@@ -633,7 +633,11 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       await world.until(({ lag, failed }) => lag === 0 && failed === 1);
       assertEquals(hung, [100, 1, 1, 1]);
     },
-    { file: "lanes.ts", code: "this.#timedOut.has(task)", fault: "false" },
+    {
+      file: "lanes.ts",
+      code: "this.#timedOut.has(task.position)",
+      fault: "false",
+    },
   ],
   "35: a window without workers leaves memory": [
     async (parts) => {

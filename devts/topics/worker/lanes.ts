@@ -1,6 +1,6 @@
 /** Runs the messages that a worker holds. A lane runs one handler at a time, and all messages of a key share a lane. */
 import type { Scope } from "@devts/node";
-import { describeThrown } from "@devts/node/internal";
+import { describeThrown, setBounded } from "@devts/node/internal";
 import { RetryLater } from "../../attempts/errors.ts";
 import { TimedCall } from "../../attempts/timed_call.ts";
 import type { AttemptMetrics } from "../../jobs/worker/metrics.ts";
@@ -10,6 +10,8 @@ import { type AttemptContext, type Invoke, judge } from "./attempt.ts";
 
 /** Time after which a handler seems to hang, and leaves its place to another one, in ms. */
 const OVERDUE = 10_000;
+/** Number of messages that are remembered to have timed out: as many as a consumer has open. */
+const MAX_TIMED_OUT = 10_000;
 
 /** The dependencies of {@linkcode Lanes}. */
 export interface LanesContext extends AttemptContext {
@@ -48,8 +50,8 @@ export class Lanes {
   readonly #lanes = new Set<Lane>();
   /** Those whose handlers seem to hang. */
   readonly #overdue = new Set<Lane>();
-  /** The messages of batches that have timed out. */
-  readonly #timedOut = new WeakSet<Task>();
+  /** The positions in batches that have timed out, until they run alone. They may be given back meanwhile. */
+  readonly #timedOut = new Map<number, true>();
   /** The runs that wait for a lane, the last one first. A run has the messages of one key. */
   #runs: Task[][] = [];
   /** The last of these at the last tick. */
@@ -193,9 +195,11 @@ export class Lanes {
   /** Removes the messages of the next call. One that may hang runs alone, as it would hold the keys of the others. */
   #take(waiting: Task[], size: number): Task[] {
     const alone = size === 1 ? -1 : waiting.slice(-size).reverse().findIndex(
-      (task) => task.attempts > 0 || this.#timedOut.has(task),
+      (task) => task.attempts > 0 || this.#timedOut.has(task.position),
     );
-    return waiting.splice(alone < 0 ? -size : -Math.max(1, alone)).reverse();
+    const tasks = waiting.splice(alone < 0 ? -size : -Math.max(1, alone));
+    if (alone === 0 && tasks[0]) this.#timedOut.delete(tasks[0].position);
+    return tasks.reverse();
   }
 
   /** Gives further runs to a lane that has nothing left. Returns false if there are none. */
@@ -234,9 +238,14 @@ export class Lanes {
     if (running.length > 1 && !(error instanceof RetryLater)) {
       // Smaller batches find the message at fault. After a timeout, each halving would take as long again.
       const isTimeout = error instanceof Error && error.name === "TimeoutError";
-      if (isTimeout) { for (const task of running) this.#timedOut.add(task); }
+      for (const { position } of isTimeout ? running : []) {
+        setBounded(this.#timedOut, position, true, MAX_TIMED_OUT);
+      }
+      const advice = isTimeout
+        ? " (if that is usual, lower batchSize or raise runTimeout)"
+        : "";
       scope.logger[isTimeout ? "warn" : "debug"](
-        `a batch of the consumer "${consumer}" is split, as it threw: ${
+        `a batch of the consumer "${consumer}" is split${advice}, as it threw: ${
           describeThrown(error)
         }`,
       );
