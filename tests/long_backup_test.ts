@@ -1,6 +1,6 @@
 /** Backups of a long queue and of a large key, with real servers and the command line, also those of 0.4.0. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
 import { BacklogServer } from "./harness/backlog_server.ts";
 import { checkoutOf } from "./harness/released.ts";
 
@@ -65,6 +65,28 @@ Deno.test({
       );
       await source.devts(["restore", oldFile, "--overwrite"], old);
       await assertRestored(source);
+    });
+
+    await test.step("with the jobs in its outbox, by both commands and into a server of 0.4.0", async () => {
+      const before = await source.ask("state");
+      const [first, last, waiting] = Array.isArray(before) ? before : [];
+      // A frozen queue takes no rows.
+      await source.devts(["backup", file, "--freeze"]);
+      await sql(
+        url,
+        "select devts.add_job('shop', 'mails', '1', id) from unnest('{new,!first}'::text[]) id",
+      );
+      await source.devts(["backup", file, "--freeze"]);
+      await source.devts(["backup", oldFile], old);
+      await using target = new BacklogServer(`${folder}/outbox.db`, old);
+      for (const [name, tool] of [[file], [oldFile, old]] as const) {
+        await target.devts(["restore", name, "--overwrite"], tool);
+        assertEquals(await target.ask("state"), [
+          first,
+          last,
+          Number(waiting) + 1,
+        ]);
+      }
     });
   },
 });

@@ -11,13 +11,14 @@ import {
   piecesOf,
   readItem,
   sizeOfEntry,
+  takeItems,
   type Task,
   type TaskResult,
 } from "@devts/node/objects/internal";
 import { addOutbox } from "../jobs/owner/backup.ts";
 import type { Block } from "./format.ts";
 import { type LargeKey, staysPartial } from "./large_keys.ts";
-import { itemsOf, takeItems, withoutItems } from "./outbox_items.ts";
+import { itemsOf, withoutItems } from "./outbox_items.ts";
 import { mapAll } from "./parallel.ts";
 
 /** The restore of a frozen feature. Several blocks may be on their way, but the pieces of a key follow each other. */

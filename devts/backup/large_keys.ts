@@ -1,6 +1,9 @@
 /** Finds the keys that a file has in pieces. */
-import { type KeyPiece, numberOfItem } from "@devts/node/objects/internal";
-import { isItem } from "./outbox_items.ts";
+import {
+  isItem,
+  type KeyPiece,
+  numberOfItem,
+} from "@devts/node/objects/internal";
 
 /** Length of the items of an outbox from which a restore keeps their key out of memory, in bytes. */
 const LONG_OUTBOX = 16 * 2 ** 20;

@@ -1,5 +1,8 @@
-import { assertThrows } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
+import { whyTooLarge } from "../../node/objects/cold/rules.ts";
+import { rulesOf } from "../jobs/options.ts";
+import { coldRules } from "../jobs/owner/long/cold_rules.ts";
 import { rowOf } from "../jobs/messages.ts";
 import { CANCELLED } from "../jobs/rows.ts";
 import { LargeKeys } from "./large_keys.ts";
@@ -59,4 +62,14 @@ Deno.test("a queue that was whole is refused only if the cluster would delete jo
   check(false, [...jobs(8), ...jobs(8, "no"), ...jobs(2, CANCELLED)]);
   assertThrows(() => check(false, jobs(9, "no")), Error, "holds 8 MiB");
   assertThrows(() => check(false, jobs(3, CANCELLED)), Error, "holds 8 MiB");
+});
+
+Deno.test("a move to several replicas counts cancelled jobs as a restore does", () => {
+  const rules = coldRules(codec, rulesOf({}));
+  const why = (cancelled: number): string | null =>
+    whyTooLarge(rules, cancelled, () => codec.encode({ bytes: { cancelled } }));
+  assertEquals([why(64 * MIB), why(65 * MIB)], [
+    null,
+    "takes 260 MiB, and several replicas hold 256 MiB",
+  ]);
 });

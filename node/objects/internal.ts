@@ -52,7 +52,13 @@ export {
   readPiece,
   writePiece,
 } from "./admin/pieces.ts";
-export { numberOfItem, PENDING, readItem } from "./admin/pending.ts";
+export {
+  isItem,
+  numberOfItem,
+  PENDING,
+  readItem,
+  takeItems,
+} from "./admin/pending.ts";
 export {
   builtIn,
   type ColdRules,

@@ -36,10 +36,11 @@ export function pendingJobs(
       addJobs(store, items, codec, keep);
       return null;
     },
+    join: (rows, items) => addOutbox(rows, items, codec),
   };
 }
 
-/** Adds the saved jobs of an outbox to the rows of their queue, for servers of 0.4.0, which cannot. */
+/** Adds the saved jobs of an outbox to the rows of their queue, for servers and tools of 0.4.0. */
 export function addOutbox(
   rows: Map<string, Uint8Array>,
   items: readonly Uint8Array[],

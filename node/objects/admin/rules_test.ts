@@ -461,9 +461,23 @@ const RULES: Readonly<
     },
     fault: {
       file: "tasks.ts",
-      code: "size > (cold?.maxWhole ?? 0)",
-      fault: "false",
+      code: "cold?.maxWhole ?? 0",
+      fault: "Infinity",
     },
+  },
+  "a tool of 0.4.0 fails rather than lack items of the outbox": {
+    async check(parts) {
+      for (const key of ["lobby", undefined]) {
+        const source = await Owner.of(parts);
+        source.traits = { pending: outbox(key) };
+        await assertRejects(
+          () => source.run({ kind: "export" }),
+          RangeError,
+          "use devts 0.5.0",
+        );
+      }
+    },
+    fault: { file: "tasks.ts", code: "!pending?.join", fault: "false" },
   },
   "the outbox of a class with many keys is read before these": {
     async check(parts) {

@@ -3,6 +3,7 @@ import { inParallel } from "../../common/in_parallel.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import type { ColdPage } from "../cold/current_rows.ts";
 import { isCold, isDerived, savedPrefixes } from "../cold/rules.ts";
+import { MAX_DATA } from "../owner/key_store.ts";
 import type { LiveObject } from "../owner/live_object.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { partitionOf } from "../placement/table.ts";
@@ -21,7 +22,7 @@ import {
 } from "./key_import.ts";
 import { nextKeys, PAGE } from "./key_pages.ts";
 import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
-import { PENDING } from "./pending.ts";
+import { PENDING, takeItems } from "./pending.ts";
 import { applyPiece, type KeyPiece, NO_ROWS, PIECE } from "./pieces.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 
@@ -220,24 +221,29 @@ async function pageOf(
   return { entries: hasData(piece) ? [{ key, alarm, rows }] : [], after };
 }
 
-/** Returns all pieces of a key as one, for a tool of 0.4.0. That cannot restore pending data. */
+/** Returns all pieces of a key as one, with its pending data, for a tool of 0.4.0. */
 async function joined(context: TaskContext, key: string): Promise<KeyPiece> {
-  const { pending: _, ...traits } = context.traits;
-  const { cold } = traits;
-  const pieces = exportKey({ ...context, traits }, key);
+  const { cold, pending } = context.traits;
+  const refusal = (why: string): RangeError =>
+    new RangeError(
+      `${why} for this version of the command: use devts 0.5.0 or later`,
+    );
   const rows = new Map<string, Uint8Array>();
   let size = 0;
-  for await (const piece of pieces) {
+  for await (const piece of exportKey(context, key)) {
     applyPiece(rows, piece);
     if (piece.isLast) {
+      const items = takeItems(rows);
+      if (items.length > 0 && !pending?.join) {
+        throw refusal("its outbox has rows of a kind that is too new");
+      }
+      if (items.length > 0) pending?.join?.(rows, items);
       return { ...piece, rows, changes: NO_ROWS, number: 0, isPartial: false };
     }
     for (const { length } of piece.rows.values()) size += length;
-    if (piece.isPartial && size > (cold?.maxWhole ?? 0)) break;
+    if (size > (piece.isPartial ? cold?.maxWhole ?? 0 : MAX_DATA)) break;
   }
-  throw new RangeError(
-    "it is too large for this version of the command: use devts 0.5.0 or later",
-  );
+  throw refusal("it is too large");
 }
 
 /** Resolves to true if a key holds nothing that a restore could lose. */
@@ -249,15 +255,10 @@ async function isEmpty(
   if (!cold?.isPartial) return rules.isEmpty([...rowsInMemory(object).keys()]);
   const hot = [...rowsInMemory(object, (name) => isHot(cold, name)).keys()];
   for (const prefix of savedPrefixes(cold.rules)) {
-    let after: string | null = null;
-    do {
-      const range = { prefix, after, limit: MAX_SELECTED, isNamesOnly: true };
-      const names = await cold.select(range, ({ rows, next }) => {
-        after = next;
-        return rows.map(([name]) => name);
-      });
-      if (!rules.isEmpty([...hot, ...names])) return false;
-    } while (after !== null);
+    const range = { prefix, limit: MAX_SELECTED, isNamesOnly: true };
+    for await (const { rows } of cold.pages(range, (page) => page)) {
+      if (!rules.isEmpty([...hot, ...rows.map(([name]) => name)])) return false;
+    }
   }
   return true;
 }

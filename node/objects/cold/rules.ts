@@ -18,6 +18,8 @@ export interface ColdLayout {
   readonly derived: readonly string[];
   /** Length up to which a partly loaded key may be loaded whole, as for more replicas, in bytes. */
   readonly maxWhole: number;
+  /** Returns what such a key counts towards `maxWhole`, by the rows that are not cold, if that can exceed its length. */
+  weightOf?(bytesOf: BytesOf): number;
   /** A further limit of such a key, on the number of its jobs. */
   readonly backlog?: {
     readonly max: number;
@@ -71,12 +73,11 @@ export function whyTooLarge(
   size: number,
   bytesOf: BytesOf,
 ): string | null {
-  const backlog = rules.backlog?.of(bytesOf) ?? 0;
-  return whyOverLimit(
-    limitOf(rules),
-    { size, backlog },
-    "several replicas hold",
-  );
+  const usage = {
+    size: Math.max(size, rules.weightOf?.(bytesOf) ?? 0),
+    backlog: rules.backlog?.of(bytesOf) ?? 0,
+  };
+  return whyOverLimit(limitOf(rules), usage, "several replicas hold");
 }
 
 /** Returns the prefixes of the cold rows that a backup has, in order. */

@@ -5,7 +5,7 @@ import type { QueueRules } from "../../options.ts";
 import { JOB, KEY_RATE, WORKER, type WorkerRow } from "../../rows.ts";
 import { type Entry, readEntry } from "../entry.ts";
 import type { KeyRow } from "../key.ts";
-import { maxInMemory } from "../limits.ts";
+import { maxInMemory, weightOf } from "../limits.ts";
 import { INDEX, KEY, TOTALS, totalsOf } from "./index_rows.ts";
 import { Indexes, type IndexesContext } from "./indexes.ts";
 
@@ -22,6 +22,11 @@ export function coldRules(codec: Codec, rules: QueueRules): ColdRules {
     prefixes: [JOB, KEY_RATE, INDEX],
     derived: [INDEX, TOTALS],
     maxWhole: rules.maxBytes,
+    weightOf: (bytesOf) =>
+      weightOf(
+        "cancelled",
+        totalsOf(bytesOf(TOTALS), codec)?.bytes.cancelled ?? 0,
+      ),
     backlog: {
       max: maxInMemory(rules),
       of(bytesOf) {
