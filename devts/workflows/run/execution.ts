@@ -126,13 +126,10 @@ export class Execution {
   /** The highest `order` of the history, and the last one that has settled. */
   #lastEnded = 0;
   #lastSettled = 0;
-  /** The `order` of each end in whose turn the function has asked for a step, and the last of them. */
-  readonly #followed = new Set<number>();
+  /** The `order` of the last end in whose turn the function has asked for a step. */
   #lastFollowed = -1;
   /** `true` once it has reached a step whose result is lost. */
   #hasLostResult = false;
-  /** The `order` of each end that a trial does not settle. */
-  readonly #withheld: ReadonlySet<number> | undefined;
   #hasProgressed = false;
   #hasStarted = false;
   #prepared: Promise<void> | null = null;
@@ -144,12 +141,7 @@ export class Execution {
   /** Lets `advance` go on; `null` unless it waits for running steps. */
   #continue: (() => void) | null = null;
 
-  constructor(
-    context: WorkflowContext,
-    run: ExecutedRun,
-    withheld?: ReadonlySet<number>,
-  ) {
-    this.#withheld = withheld;
+  constructor(context: WorkflowContext, run: ExecutedRun) {
     this.#context = context;
     this.#run = run;
     this.#waits = new Waits(run.inbox);
@@ -198,38 +190,14 @@ export class Execution {
   }
 
   /**
-   * Of a failed run: returns the failed steps on which no other step rests. One that was asked for in the turn of a
-   * failure rests on it. One from a later turn may, as after `allSettled`: trials without the failure show that.
+   * Of a failed run: returns the failed steps after which the function has asked for no other. Any later step may
+   * rest on a failure, if only through a variable. A lost result counts once the error of the run has explained it.
    */
-  async retriable(): Promise<(readonly [string, StepRow])[]> {
-    const failures = this.#run.store.entries<StepRow>(STEP)
-      .flatMap(([key, row]) =>
-        hasFailed(row) && !row.isCancelled && !this.#followed.has(row.order)
-          ? [[key, row] as const]
-          : []
-      ).sort(([, a], [, b]) => a.order - b.order);
-    // The error of the run must have told the operator what a retry does with these.
-    const lost = failures.filter(([, row]) =>
-      row.isLost && this.#hasLostResult
+  retriable(): (readonly [string, StepRow])[] {
+    return this.#run.store.entries<StepRow>(STEP).filter(([, row]) =>
+      hasFailed(row) && !row.isCancelled &&
+      (row.isLost ? this.#hasLostResult : row.order > this.#lastFollowed)
     );
-    const thrown = failures.filter(([, row]) => !row.isLost);
-    const passed = thrown.map(([, { order }]) => order)
-      .filter((order) => order < this.#lastFollowed);
-    let [low, high] = [0, passed.length];
-    while (low < high && !this.#isStopped) {
-      const middle = (low + high) >> 1;
-      if (await this.#asksAllWithout(passed.slice(middle))) high = middle;
-      else low = middle + 1;
-    }
-    return [...lost, ...thrown.slice(high)];
-  }
-
-  /** Replays the function while some steps stay pending. It begins and stores nothing. */
-  async #asksAllWithout(orders: readonly number[]): Promise<boolean> {
-    const run = { ...this.#run, wake() {}, strayed() {} };
-    const trial = new Execution(this.#context, run, new Set(orders));
-    while (trial.#hasTurn) await trial.#takeTurns();
-    return trial.#unasked.size === 0 && trial.#total >= this.#total;
   }
 
   /** Notes that a message with this name has arrived. */
@@ -282,7 +250,7 @@ export class Execution {
 
   /** The run goes on, as its function may still await the promise. */
   readonly #unhandled = (reason: unknown): void => {
-    if (this.#withheld || this.#isCancellation(reason)) return;
+    if (this.#isCancellation(reason)) return;
     this.#context.failureLog.warn(
       "failed",
       `a promise of the run ${
@@ -299,7 +267,6 @@ export class Execution {
     if (!next) return;
     const [call, row] = next;
     this.#lastSettled = row.order ?? 0;
-    if (this.#withheld?.has(this.#lastSettled)) return;
     if (!hasFailed(row)) {
       // The application names the type of the result.
       return call.resolve(resultOf(this.#context.payloads, row) as never);
@@ -356,9 +323,7 @@ export class Execution {
     const key = `${STEP}${name}#${count}`;
     const row = this.#unasked.get(key) ?? null;
     const [n, isFirst] = [this.#total, this.#lastFollowed < this.#lastSettled];
-    if (isFirst && !this.#outcome) {
-      this.#followed.add(this.#lastFollowed = this.#lastSettled);
-    }
+    if (!this.#outcome) this.#lastFollowed = this.#lastSettled;
     // It is a call of the kind of its request.
     const call = {
       name,

@@ -300,7 +300,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const more = kept.length > 1 ? ` and ${kept.length - 1} more` : "";
     return `the retry does not repeat the failed step ${
       kept[0]
-    }${more}, as later steps may rest on the failure`;
+    }${more}, as later steps may rest on the failure; start a new run for that work`;
   }
 
   async #execute(head: Head): Promise<void> {
@@ -322,12 +322,9 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       this.#isWoken = false;
       outcome = await execution.advance();
     } while (typeof outcome === "number" && this.#isWoken);
-    const retriable = typeof outcome === "object" &&
-        outcome?.state === "failed"
-      ? await execution.retriable()
-      : [];
     if (outcome === null || execution !== this.#execution) return;
-    for (const [key, row] of retriable) {
+    const isFailed = typeof outcome === "object" && outcome.state === "failed";
+    for (const [key, row] of isFailed ? execution.retriable() : []) {
       this.#store.set(key, { ...row, isRetriable: true });
     }
     if (typeof outcome !== "number") return this.#finish(outcome);

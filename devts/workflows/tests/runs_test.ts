@@ -216,22 +216,19 @@ Deno.test("the loser of Promise.any can fail after the return, and the run is do
   assertEquals(steps.map(({ state }) => state), ["done", "failed"]);
 });
 
-Deno.test("retry repeats a failure that other branches have passed, unless a step has waited for it", async () => {
+Deno.test("retry repeats no failure that a later step may rest on, and names it", async () => {
   await using lab = new Lab();
   let isDown = true;
+  const call = (name: string) => (): void => {
+    lab.seen.push(name);
+    if (isDown) throw new PermanentError("down");
+  };
   const flow = await lab.deploy(async (step) => {
-    const batch = (name: string): Promise<PromiseSettledResult<unknown>[]> =>
-      Promise.allSettled([
-        step.do(name, () => {
-          lab.seen.push(name);
-          if (isDown) throw new PermanentError("down");
-        }),
-        step.sleep("rest", HOUR).then(() => step.do("other", () => {})),
-      ]);
-    await batch("provision");
-    await step.do("refund", lab.effect("refund"));
-    const [mail] = await batch("mail");
-    if (mail?.status === "rejected") throw mail.reason;
+    let action = "keep";
+    step.do("provision", call("provision")).catch(() => action = "refund");
+    await step.sleep("rest", HOUR);
+    await step.do("settle", () => void lab.seen.push(action));
+    await step.do("mail", call("mail"));
   });
   const id = await flow.start();
   await lab.clock.advance(2 * HOUR);

@@ -87,8 +87,8 @@ const RULES: Readonly<
   ],
   "9: also if a step rests on them from a later turn": [
     "execution.ts",
-    "await this.#asksAllWithout(passed.slice(middle))",
-    "true",
+    "row.order > this.#lastFollowed",
+    "row.order !== this.#lastFollowed",
     /was provisioned after its refund/,
   ],
   "10: a draining server starts no step": [
