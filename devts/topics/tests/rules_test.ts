@@ -573,7 +573,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     { file: "backup.ts", code: "{ ...row, workers: [] }", fault: "row" },
   ],
-  "31: an outcome counts only in the session that got the message": [
+  "29: an outcome counts only in the session that got the message": [
     async (parts) => {
       const world = headWith(parts, "ada");
       const first = await exchange(world, { turn: 0 });
@@ -589,7 +589,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       fault: "true",
     },
   ],
-  "32: a removed consumer stays removed through a failover": [
+  "30: a removed consumer stays removed through a failover": [
     async (parts) => {
       const world = headWith(parts, "ada");
       await report(world, { turn: 0 });
@@ -600,7 +600,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     { file: "consumers.ts", code: "?.includes(name)", fault: "?.includes('')" },
   ],
-  "33: handlers that hang leave room for other keys": [
+  "31: handlers that hang leave room for other keys": [
     async (parts) => {
       const world = await World.start(parts.topic, { ids: "A" });
       const keys = range(0, 30).map(String);
@@ -610,7 +610,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     { file: "lanes.ts", code: "this.#overdue.add(lane);", fault: "{}" },
   ],
-  "34: a message that hangs in a batch ends up alone": [
+  "32: a message that hangs in a batch ends up alone": [
     async (parts) => {
       const world = await World.start(parts.topic, { ids: "A" });
       const { owner, clock } = world;
@@ -639,7 +639,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       fault: "false",
     },
   ],
-  "35: a window without workers leaves memory": [
+  "33: a window without workers leaves memory": [
     async (parts) => {
       const world = headWith(parts, "ada");
       for (const _ of range(0, 30)) {
