@@ -13,13 +13,13 @@ const GENERATION_TIME = 10_000;
 const GENERATION_IDS = 20_000;
 /** Maximum number of receipts that nobody has confirmed. Each crash of a sender can leave a few. */
 const MAX_UNCONFIRMED = 1_000;
-/** Number of further generations for which the receipt of an item in a backup stays: at least a day, below 2,000 items a second. */
+/** Number of further generations for which the id of an item in a backup stays: at least a day, below 2,000 items a second. */
 const SAVED_GENERATIONS = 8_640;
-/** Maximum number of ids in such receipts. */
+/** Maximum number of such ids. */
 const MAX_SAVED = 100_000;
 
-/** A receipt whose items the sources have deleted, and whether a backup of a source has one of them. */
-export type Confirmation = readonly [receipt: string, isSaved: boolean];
+/** A receipt whose items the sources have deleted. If a backup has some, `saved` has a 1 or a 0 for each counted entry. */
+export type Confirmation = readonly [receipt: string, saved: string];
 
 /** What a node sends to a target. */
 export interface Delivery<Item> {
@@ -44,8 +44,12 @@ interface Generation {
   readonly since: number;
 }
 
-/** The ids of a delivery, and the generation in which its sender has confirmed it, or 0. For items in a backup, that is a later one. */
-type Receipt = readonly [ids: readonly string[], confirmedIn: number];
+/** The ids of a delivery, the generation in which its sender has confirmed it or 0, and the ids that a backup has. */
+type Receipt = readonly [
+  ids: readonly string[],
+  confirmedIn: number,
+  saved?: readonly string[],
+];
 
 /** The ids that an object has taken from the outboxes of others. */
 export class Inbox {
@@ -71,10 +75,11 @@ export class Inbox {
   ): DeliveryResult {
     const store = this.#store;
     let generation = store.get<Generation>(INBOX)?.number ?? 1;
-    for (const [name, isSaved] of confirmed) {
+    for (const [name, flags] of confirmed) {
       const [ids, confirmedIn] = store.get<Receipt>(RECEIPTS + name) ?? [];
-      const from = generation + (isSaved ? SAVED_GENERATIONS : 0);
-      if (ids && !confirmedIn) store.set(RECEIPTS + name, [ids, from]);
+      if (ids && !confirmedIn) {
+        store.set(RECEIPTS + name, [ids, generation, savedOf(ids, flags)]);
+      }
     }
     // The ids of an older delivery may be forgotten, and a later generation is from before a restore.
     if (known !== generation && known !== generation - 1) {
@@ -108,19 +113,30 @@ export class Inbox {
     store.set(INBOX, { number, since: now });
     this.#taken = 0;
     let unconfirmed = 0;
-    let saved = 0;
+    let savedIds = 0;
     const newestFirst = store.entries<Receipt>(RECEIPTS).reverse();
-    for (const [name, [ids, confirmedIn]] of newestFirst) {
-      const isSaved = confirmedIn > number;
-      const isKept = isSaved && (saved += ids.length) <= MAX_SAVED;
-      const since = confirmedIn - (isSaved ? SAVED_GENERATIONS : 0);
-      const isOver = since > 0
-        ? !isKept && since <= number - 2
+    for (const [name, [ids, confirmedIn, saved = []]] of newestFirst) {
+      const isOver = confirmedIn > 0
+        ? confirmedIn <= number - 2
         : ++unconfirmed > MAX_UNCONFIRMED;
       if (!isOver) continue;
-      store.delete(name);
+      const isKept = saved.length > 0 &&
+        confirmedIn + SAVED_GENERATIONS > number &&
+        (savedIds += saved.length) <= MAX_SAVED;
+      if (isKept && saved.length === ids.length) continue;
       for (const id of ids) this.#ids.delete(id);
+      for (const id of isKept ? saved : []) this.#ids.add(id);
+      if (isKept) store.set(name, [saved, confirmedIn, saved]);
+      else store.delete(name);
     }
     return number;
   }
+}
+
+/** Returns the ids of a receipt that a backup may have. If the delivery had duplicates, the flags do not tell which. */
+function savedOf(ids: readonly string[], flags: string): readonly string[] {
+  if (flags === "") return [];
+  return ids.filter((_, at) =>
+    flags.length !== ids.length || flags[at] === "1"
+  );
 }

@@ -159,7 +159,10 @@ export class Sender {
     });
     this.#generation = generation;
     let left = count ?? 0;
-    const isSaved = batch.some(([{ offer }]) => offer.isSaved());
+    const flags = batch.map(([{ offer }, { length }]) =>
+      (offer.isSaved() ? "1" : "0").repeat(length)
+    ).join("").slice(0, left);
+    const saved = flags.includes("1") ? flags : "";
     const removed = batch.map(([{ offer, resolve }, { length }]) => {
       const taken = Math.min(left, length);
       left -= taken;
@@ -167,7 +170,7 @@ export class Sender {
       if (taken === length || count === null) resolve();
       return isRemoved;
     });
-    if (receipt !== "") this.#confirm([receipt, isSaved], removed);
+    if (receipt !== "") this.#confirm([receipt, saved], removed);
     if (count !== null && count < entries.length) {
       throw new Error(await this.target.whyFull());
     }

@@ -172,9 +172,22 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "sender.ts",
-      code: "[receipt, isSaved]",
-      fault: "[receipt, false]",
+      code: "[receipt, saved]",
+      fault: '[receipt, ""]',
     },
+  ],
+  "the other ids of its delivery do not, as they would displace it": [
+    async (target) => {
+      const sender = target.sender();
+      await target.clock.settle(Promise.all([
+        target.send(sender, "fresh"),
+        target.send(sender, "saved", { isSaved: () => true }),
+      ]));
+      await target.passMinute();
+      const stored = JSON.stringify(target.store.list());
+      assert(stored.includes("saved") && !stored.includes("fresh"));
+    },
+    { file: "inbox.ts", code: 'flags[at] === "1"', fault: "true" },
   ],
   "the ids that nobody confirms are bounded": [
     async (target) => {
