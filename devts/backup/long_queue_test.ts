@@ -138,6 +138,18 @@ Deno.test("three replicas take a long queue up to their limit, and refuse a long
   assertEquals(await processed(target), NAMES);
 });
 
+Deno.test("a queue that was whole is restored with more waiting jobs than maxJobs, as none is deleted", async () => {
+  const file = new MemoryFile();
+  const source = await Cluster.of(...THREE);
+  await source.settle(
+    source.server.mails.addMany(NAMES.map((data) => ({ data, key: "ada" }))),
+  );
+  await source.backup(file);
+  const small = await start(THREE, 10);
+  await small.restore(file);
+  assertEquals(await processed(small), NAMES);
+});
+
 Deno.test("three replicas refuse a queue that was whole, if they would delete its failed jobs", async () => {
   const file = new MemoryFile();
   const source = await Cluster.of(...THREE);

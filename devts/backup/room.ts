@@ -21,7 +21,7 @@ const WHOLE: KeyLimit = {
 /** The limit of a long queue on servers of 0.4.0, which report none. */
 const OUTDATED: KeyLimit = {
   why: "a server runs devts 0.4.0; upgrade all servers",
-  backlog: Infinity,
+  backlog: 100_000,
   maxWhole: 256 * 2 ** 20,
 };
 

@@ -36,7 +36,7 @@ export function pendingJobs(
       addJobs(store, items, codec, keep);
       return null;
     },
-    join: (rows, items) => addOutbox(rows, items, codec),
+    join: (rows, items) => addOutbox(rows, items, codec, keep),
   };
 }
 
@@ -45,6 +45,7 @@ export function addOutbox(
   rows: Map<string, Uint8Array>,
   items: readonly Uint8Array[],
   codec: Codec,
+  keep = Infinity,
 ): void {
   const store: JobRows = {
     bytesOf: (name) => rows.get(name) ?? null,
@@ -55,7 +56,7 @@ export function addOutbox(
     store,
     items.map((bytes) => codec.decode(bytes) as Item),
     codec,
-    Infinity,
+    keep,
   );
 }
 

@@ -38,3 +38,18 @@ Deno.test("the jobs of an outbox follow those of their queue, and replace one on
     [[7, 0], [9, 3], [8, 2]],
   );
 });
+
+Deno.test("a job of an outbox takes an id whose job has ended longer ago than keep", () => {
+  const pending = pendingJobs(
+    { codec, wallClock: () => 0 },
+    1_000,
+    () => undefined,
+  );
+  const ended = { ...rowOf(job("a", 0), 1, 1), ended: 5 };
+  for (const [now, data] of [[1_004, 0], [1_005, 1]]) {
+    const rows = new Map<string, Uint8Array>([["job/a", codec.encode(ended)]]);
+    pending.join?.(rows, [codec.encode([job("a", 1), now])]);
+    const stored = decodeJob(codec, rows.get("job/a") ?? new Uint8Array());
+    assertEquals(stored.data?.[0], data);
+  }
+});

@@ -65,7 +65,7 @@ function continued(
 /** Measures the jobs in a file as the limits of a queue in memory do. */
 export class QueueTally {
   readonly #codec: Codec;
-  readonly #counts = { open: 0, done: 0, failed: 0, cancelled: 0 };
+  readonly #counts = { done: 0, failed: 0, cancelled: 0 };
   readonly #weights: Record<Finished, number> = {
     done: 0,
     failed: 0,
@@ -77,7 +77,7 @@ export class QueueTally {
     this.#codec = codec;
   }
 
-  /** The largest number of jobs in one state. */
+  /** The largest number of finished jobs of one status. A queue deletes those above `maxJobs`, but never an open one. */
   get backlog(): number {
     return Math.max(...Object.values(this.#counts));
   }
@@ -99,7 +99,7 @@ export class QueueTally {
       if (place === "done" || place === "failed" || place === "cancelled") {
         this.#counts[place]++;
         this.#weights[place] += weightOf(place, size);
-      } else this.#counts.open++;
+      }
     }
   }
 
