@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
-import { whyTooLarge } from "../../node/objects/cold/rules.ts";
+import { whyTooLarge } from "@devts/node/objects/internal";
 import { rulesOf } from "../jobs/options.ts";
 import { coldRules } from "../jobs/owner/long/cold_rules.ts";
 import { rowOf } from "../jobs/messages.ts";

@@ -32,7 +32,7 @@ export {
   type SavedRegister,
 } from "../coordination/backup_service.ts";
 export { listKeys, type ObjectRows, readRows } from "./admin/browse.ts";
-export { whyOverLimit } from "./cold/rules.ts";
+export { whyOverLimit, whyTooLarge } from "./cold/rules.ts";
 export type { KeyLimit, Task, TaskResult } from "./admin/messages.ts";
 export { AdminClient, type Feature } from "./admin/client.ts";
 export {
