@@ -29,6 +29,8 @@ const TURNS = 30;
 const EXPIRY = 1_200;
 /** Maximum number of jobs of a backlog that are run. */
 const RUN = 200_000;
+/** Number of jobs after which the progress is printed. */
+const STEP = 250_000;
 
 const args = parseArgs(Deno.args, { boolean: ["sqlite"] });
 const [scenario, count = 1_000_000, shape = "plain"] = args._;
@@ -81,6 +83,27 @@ class Site {
     const before = this.cpu(server);
     await server.ask(verb, { count, shape });
     return 1_000 * (this.cpu(server) - before) / count;
+  }
+
+  /** Does so in steps, and prints the cost of each, which shows whether it grows with the backlog. */
+  async costInSteps(
+    server: Child,
+    verb: string,
+    count: number,
+    shape = "plain",
+  ): Promise<number> {
+    let total = 0;
+    for (let done = 0; done < count; done += STEP) {
+      const [step, start] = [Math.min(STEP, count - done), now()];
+      const cost = await this.cost(server, verb, step, shape);
+      total += cost * step;
+      console.error(
+        `  ${verb}, ${done + step} of ${count}: ${cost.toFixed(0)} µs, in ${
+          ((now() - start) / 1_000).toFixed(0)
+        } s`,
+      );
+    }
+    return total / count;
   }
 
   /** Kills a server. Resolves to its successor, and to the time until that has run a job, in ms. */
@@ -173,7 +196,7 @@ async function long(count: number, shape: string): Promise<void> {
   }
   print(
     `add, ${count} jobs`,
-    await site.cost(server, "add", count, shape),
+    await site.costInSteps(server, "add", count, shape),
     "µs",
   );
   await memory("after adding");
@@ -181,7 +204,7 @@ async function long(count: number, shape: string): Promise<void> {
     const first = shape === "waking" ? Math.ceil(count / 2) : count;
     print(
       `run, the first ${first} jobs`,
-      await site.cost(server, "run", first),
+      await site.costInSteps(server, "run", first),
       "µs",
     );
     await memory("after these");
@@ -196,6 +219,16 @@ async function long(count: number, shape: string): Promise<void> {
   [server, time] = await site.failOvers(server);
   print("failover", time, "ms");
   await memory("after a failover");
+  print("longest call", (await server.ask("calls")).number("longest"), "ms");
+  const start = now();
+  await server.ask("peak");
+  await server.ask("backup", { path: `${await newFolder(stack)}/backup` });
+  const saved = await server.ask("peak");
+  print(
+    "memory during a backup",
+    saved.number("memory"),
+    `MiB, for ${((now() - start) / 1_000).toFixed(0)} s`,
+  );
   if (isSerial) {
     print(
       "a job of another key",
@@ -204,7 +237,14 @@ async function long(count: number, shape: string): Promise<void> {
     );
   }
   if (shape === "reminders") {
-    print("promote", await site.cost(server, "promote", count), "µs");
+    const before = site.cpu(server);
+    for (let left = count; left > 0;) {
+      const [last, waiting] = [site.cpu(server), left];
+      left = (await server.ask("promote")).number("left");
+      const cost = 1_000 * (site.cpu(server) - last) / (waiting - left);
+      console.error(`  promote, ${left} left: ${cost.toFixed(0)} µs`);
+    }
+    print("promote", 1_000 * (site.cpu(server) - before) / count, "µs");
   }
   if (shape === "finished") {
     print("add, with no backlog", await site.cost(server, "add", SHORT), "µs");
@@ -235,15 +275,6 @@ async function long(count: number, shape: string): Promise<void> {
     );
   }
   await memory("after running");
-  const start = now();
-  await server.ask("peak");
-  await server.ask("backup", { path: `${await newFolder(stack)}/backup` });
-  const saved = await server.ask("peak");
-  print(
-    "memory during a backup",
-    saved.number("memory"),
-    `MiB, for ${((now() - start) / 1_000).toFixed(0)} s`,
-  );
   if (server.log) console.error(server.log);
 }
 

@@ -18,6 +18,8 @@ type Mail = { readonly to: string; readonly template: string };
 
 const BATCH = 1_000;
 const DAY = 86_400_000;
+/** Time after which a long command reports its progress, in ms. */
+const PROGRESS = 60_000;
 
 /** The options of the job at a position, for each kind of backlog. */
 const SHAPES: Readonly<
@@ -66,6 +68,7 @@ let added = 0;
 let longest = 0;
 let isProbing = false;
 let peak = 0;
+let promoted: Promise<number> | undefined;
 let sampler: ReturnType<typeof setInterval> | null = null;
 
 function mailTo(n: number): Mail {
@@ -79,13 +82,18 @@ function memory(): number {
   return (heapUsed + external) / 2 ** 20;
 }
 
+/** Resolves to the time that a call takes, in ms. */
+async function timeOf(call: () => Promise<unknown>): Promise<number> {
+  const start = now();
+  await call();
+  return now() - start;
+}
+
 /** Makes the calls of a web server, one after the other. */
 async function probe(): Promise<void> {
-  const timed = async <T>(call: () => Promise<T>): Promise<T> => {
-    const start = now();
-    const result = await call();
-    longest = Math.max(longest, now() - start);
-    return result;
+  const timed = async (call: () => Promise<unknown>): Promise<void> => {
+    const time = await timeOf(call);
+    longest = Math.max(longest, time);
   };
   while (isProbing) {
     const id = crypto.randomUUID();
@@ -154,8 +162,29 @@ await serve({
     );
     return { time: now() - start };
   },
+  /** Promotes all jobs. Returns the number of those that are left after a while, so call it until that is 0. */
   async promote() {
-    return { count: await mails.promoteAll() };
+    await Promise.race([promoted ??= mails.promoteAll(), pause(PROGRESS)]);
+    return { left: (await mails.stats()).delayed };
+  },
+  /** Returns the longest of the calls that an application or a dashboard makes for single jobs and pages. */
+  async calls() {
+    const id = crypto.randomUUID();
+    const times = [
+      await timeOf(() => mails.add(mailTo(0), { id, delay: DAY })),
+      await timeOf(() =>
+        mails.add(mailTo(1), { id, delay: DAY, replace: true })
+      ),
+      await timeOf(() => mails.get(id)),
+      await timeOf(() => mails.cancel(id)),
+      await timeOf(() => mails.stats()),
+    ];
+    for (const state of ["ready", "delayed", "done"] as const) {
+      times.push(
+        await timeOf(() => Array.fromAsync(mails.list(state, { limit: 100 }))),
+      );
+    }
+    return { longest: Math.max(...times) };
   },
   async backup(args) {
     await backup(node, args.text("path"));
