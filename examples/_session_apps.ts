@@ -100,9 +100,10 @@ export function honoApp(
 export function fastifyApp(
   store: SessionStore,
   wait: () => Promise<void>,
+  plugin: typeof fastifySession = fastifySession,
 ): FastifyInstance {
   const app = fastify();
-  app.register(cookies).register(fastifySession, {
+  app.register(cookies).register(plugin, {
     store,
     secret: "test".repeat(8),
     saveUninitialized: false,

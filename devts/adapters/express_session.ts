@@ -4,7 +4,8 @@
  *
  * @module
  */
-import { changesBetween, GRAIN } from "../sessions/changes.ts";
+import { changesBetween, GRAIN, valueAt } from "../sessions/changes.ts";
+import { hasConditionalSaves, SAVE_IF } from "../sessions/conditional.ts";
 import { restored } from "../sessions/json.ts";
 import type { SessionData, Sessions } from "../sessions/mod.ts";
 import { DEFAULT_TTL, Snapshot } from "../sessions/snapshot.ts";
@@ -32,7 +33,17 @@ export interface FastifySessionStore {
   set(id: string, session: object, callback?: Callback): void;
   /** Ends a session. */
   destroy(id: string, callback?: Callback): void;
+  /** Saves as `set` does, or fails with the code `ENOENT` if the session has ended or has another generation. */
+  compareAndSet(
+    id: string,
+    generation: string,
+    session: object,
+    callback?: Callback,
+  ): void;
 }
+
+/** Where `@fastify/session` stores a value that each `regenerate()` changes. Without one, the id counts. */
+const GENERATION = ["__fastifySessionMetadata", "generation"];
 
 /**
  * The field that links the result of `get`, and copies of it, to its snapshot. It is no symbol, because
@@ -89,7 +100,30 @@ class SessionStore implements FastifySessionStore {
   }
 
   set(id: string, session: object, callback?: Callback): void {
-    settle(this.#save(id, session), callback);
+    settle(
+      this.#save(
+        id,
+        session,
+        (after, before) => after.save(this.#sessions, before),
+      ),
+      callback,
+    );
+  }
+
+  compareAndSet(
+    id: string,
+    generation: string,
+    session: object,
+    callback?: Callback,
+  ): void {
+    settle(
+      this.#save(
+        id,
+        session,
+        (after, before) => this.#storeIf(generation, after, before),
+      ),
+      callback,
+    );
   }
 
   destroy(id: string, callback?: Callback): void {
@@ -132,16 +166,48 @@ class SessionStore implements FastifySessionStore {
       .find((origin) => origin.id === id);
   }
 
-  async #save(id: string, session: object): Promise<void> {
+  /** Stores a session after the earlier saves of the same object. */
+  async #save(
+    id: string,
+    session: object,
+    store: (after: Snapshot, before: Snapshot | undefined) => Promise<void>,
+  ): Promise<void> {
     const after = new Snapshot(id, session, ttlOf(session));
     const before = this.#originOf(id, session)?.snapshot ??
       Promise.resolve(undefined);
-    const saved = before.then((old) => after.save(this.#sessions, old));
+    const saved = before.then((old) => store(after, old));
     // After a save that fails, the next one also sends its changes.
     const origin = new Origin(id, saved.then(() => after, () => before));
     this.#origins.set(session, origin);
     if (ORIGIN in session) Reflect.set(session, ORIGIN, origin);
     await saved;
+  }
+
+  async #storeIf(
+    generation: string,
+    after: Snapshot,
+    before: Snapshot | undefined,
+  ): Promise<void> {
+    const sessions = this.#sessions;
+    if (!hasConditionalSaves(sessions)) {
+      throw new TypeError(
+        "Cannot save a session: pass the result of `node.use(name, sessions())` to fastifySessionStore(), or a copy such as `{ ...all }`",
+      );
+    }
+    const { id, ttl } = after;
+    const data = after.data();
+    const oneOf = generation === id ? [id, null] : [generation];
+    // A new generation keeps nothing that other requests have stored in the old one.
+    const save = before && (valueAt(data, GENERATION) ?? id) === generation
+      ? { changes: changesBetween(before.data(), data) }
+      : { data };
+    if (await sessions[SAVE_IF](id, { path: GENERATION, oneOf }, save, ttl)) {
+      return;
+    }
+    throw Object.assign(
+      new Error("Cannot save a session: it has ended, or was regenerated"),
+      { code: "ENOENT" },
+    );
   }
 }
 

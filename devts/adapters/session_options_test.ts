@@ -5,6 +5,8 @@ import { memoryRegisters } from "@devts/node/coordination";
 import { memoryStorage } from "@devts/node/storage";
 import cookies from "@fastify/cookie";
 import fastifySession, { type FastifySessionOptions } from "@fastify/session";
+// @ts-types="@fastify/session"
+import olderFastifySession from "@fastify/session-11.1";
 // @ts-types="@types/express"
 import express from "express";
 // @ts-types="@types/express-session"
@@ -19,6 +21,8 @@ import { honoSessionStore } from "./hono_sessions.ts";
 
 const HOUR = 3_600_000;
 const secret = "test".repeat(8);
+/** A read-only field of Fastify's sessions, with a random value. */
+const METADATA = "__fastifySessionMetadata";
 /** Values that JSON carries, and codecs may not. */
 const ODD = JSON.parse(
   '{"bom":"\\ufeffname","half":"a\\ud83d","quoted":"\\u0000json:\\"a\\"","big":1e300,"nested":{"__proto__":1,"":[null]}}',
@@ -53,7 +57,7 @@ function compare<O>(
   variants: readonly O[],
   start: (options: O, all: Sessions | null) => App | Promise<App>,
 ): void {
-  Deno.test(`${name}() behaves as the middleware's own store`, async () => {
+  Deno.test(`${name} behaves as the middleware's own store`, async () => {
     await using node = createNode({ cluster: "test", logLevel: "none" });
     const stored = { registers: memoryRegisters(), storage: memoryStorage() };
     const all = node.use("sessions", sessions(stored));
@@ -85,10 +89,14 @@ function change(session: Shared, step: string): string {
   else if (step === "remember") session.cookie.maxAge = 720 * HOUR;
   else if (step === "expire") session.cookie.expires = new Date(0);
   const hours = Math.round((session.cookie.originalMaxAge ?? 0) / HOUR);
-  return JSON.stringify({ ...session, cookie: Math.max(hours, -1) });
+  return JSON.stringify({
+    ...session,
+    cookie: Math.max(hours, -1),
+    [METADATA]: undefined,
+  });
 }
 
-compare<Partial<session.SessionOptions>>("expressSessionStore", [
+compare<Partial<session.SessionOptions>>("expressSessionStore()", [
   {},
   { resave: true },
   { saveUninitialized: true },
@@ -125,7 +133,7 @@ compare<Partial<session.SessionOptions>>("expressSessionStore", [
   return expressServer(app);
 });
 
-compare<Partial<FastifySessionOptions>>("fastifySessionStore", [
+const FASTIFY_OPTIONS: readonly Partial<FastifySessionOptions>[] = [
   {},
   { saveUninitialized: false },
   { cookiePrefix: "s:" },
@@ -133,16 +141,22 @@ compare<Partial<FastifySessionOptions>>("fastifySessionStore", [
   { cookie: { secure: false } },
   { cookie: { secure: false, expires: new Date("2999-01-01") } },
   { rolling: false },
-], (options, all) => {
+];
+
+function startFastify(
+  plugin: typeof fastifySession,
+  options: Partial<FastifySessionOptions>,
+  all: Sessions | null,
+): App | Promise<App> {
   // Its own store keeps the live objects, and so also changes that were never saved.
   const texts = new Map<string, string>();
-  const own = new fastifySession.MemoryStore(Object.assign(new Map(), {
+  const own = new plugin.MemoryStore(Object.assign(new Map(), {
     set: (id: string, data: object) => texts.set(id, JSON.stringify(data)),
     get: (id: string) => JSON.parse(texts.get(id) ?? "null"),
     delete: (id: string) => texts.delete(id),
   }));
   const app = fastify();
-  app.register(cookies).register(fastifySession, {
+  app.register(cookies).register(plugin, {
     secret,
     cookie: { maxAge: HOUR, secure: false },
     ...options,
@@ -155,17 +169,29 @@ compare<Partial<FastifySessionOptions>>("fastifySessionStore", [
     if (step === "reload") await request.session.reload();
     if (step === "login") {
       await request.session.regenerate();
-      const fields = Object.entries({ ...old, user: "ada" });
+      const fields = Object.entries({ ...old, user: "ada" })
+        .filter(([name]) => name !== METADATA);
       Object.assign(request.session, Object.fromEntries(fields));
     }
     return change(request.session, step);
   });
   return fastifyServer(app);
-});
+}
+
+compare(
+  "fastifySessionStore()",
+  FASTIFY_OPTIONS,
+  (options, all) => startFastify(fastifySession, options, all),
+);
+compare(
+  "fastifySessionStore() with 11.1",
+  FASTIFY_OPTIONS,
+  (options, all) => startFastify(olderFastifySession, options, all),
+);
 
 type HonoOptions = Omit<Parameters<typeof sessionMiddleware>[0], "store">;
 
-compare<HonoOptions>("honoSessionStore", [
+compare<HonoOptions>("honoSessionStore()", [
   {},
   { expireAfterSeconds: 3_600 },
   { expireAfterSeconds: 3_600, autoExtendExpiration: false },

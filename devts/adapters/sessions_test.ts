@@ -4,6 +4,9 @@ import { once } from "node:events";
 import { createNode } from "@devts/devts";
 import { memoryRegisters } from "@devts/node/coordination";
 import { memoryStorage } from "@devts/node/storage";
+import fastifySession from "@fastify/session";
+// @ts-types="@fastify/session"
+import olderFastifySession from "@fastify/session-11.1";
 // @ts-types="@types/express-session"
 import session from "express-session";
 import {
@@ -156,11 +159,14 @@ async function withHono(
   });
 }
 
-async function withFastify(work: (web: Web) => Promise<void>): Promise<void> {
+async function withFastify(
+  work: (web: Web) => Promise<void>,
+  plugin = fastifySession,
+): Promise<void> {
   await withSessions(async (all) => {
     const gate = new Gate();
     const apps = [1, 2].map(() =>
-      fastifyApp(fastifySessionStore(all), () => gate.pass())
+      fastifyApp(fastifySessionStore(all), () => gate.pass(), plugin)
     );
     const get = browser(async (url, cookie, turn) => {
       const app = apps[turn % 2] ?? fail();
@@ -175,18 +181,20 @@ async function withFastify(work: (web: Web) => Promise<void>): Promise<void> {
   });
 }
 
-const FRAMEWORKS = {
-  expressSessionStore: withExpress,
-  fastifySessionStore: withFastify,
-  honoSessionStore: withHono,
+const FRAMEWORKS: Readonly<Record<string, typeof withExpress>> = {
+  "expressSessionStore()": withExpress,
+  "fastifySessionStore()": withFastify,
+  "fastifySessionStore() with 11.1": (work) =>
+    withFastify(work, olderFastifySession),
+  "honoSessionStore()": withHono,
 };
 
 for (const [name, run] of Object.entries(FRAMEWORKS)) {
-  Deno.test(`${name}() shares sessions, and keeps the changes of concurrent requests`, () =>
+  Deno.test(`${name} shares sessions, and keeps the changes of concurrent requests`, () =>
     run(check));
-  Deno.test(`${name}() brings no session back after the user has logged out`, () =>
+  Deno.test(`${name} brings no session back after the user has logged out`, () =>
     run(checkLogout));
-  Deno.test(`${name}() keeps a login during a slow request`, () =>
+  Deno.test(`${name} keeps a login during a slow request`, () =>
     run(checkLogin));
 }
 

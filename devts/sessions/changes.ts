@@ -74,7 +74,8 @@ function parentOf({ path }: Change): string {
   return JSON.stringify(path.slice(0, -1));
 }
 
-function valueAt(object: Json, path: readonly string[]): unknown {
+/** Returns the value at a path, or `undefined`. */
+export function valueAt(object: Json, path: readonly string[]): unknown {
   return path.reduce<unknown>(
     (value, name) =>
       isObject(value) && Object.hasOwn(value, name) ? value[name] : undefined,

@@ -30,6 +30,13 @@ import {
   isObject,
   type Json,
 } from "./changes.ts";
+import {
+  type Condition,
+  type ConditionalSaves,
+  meets,
+  type Save,
+  SAVE_IF,
+} from "./conditional.ts";
 
 /**
  * Maximum clock skew between two servers, in ms. After a failover, a session expires this much later,
@@ -104,7 +111,7 @@ export function sessions(options: ObjectsOptions = {}): Behaviour<Sessions> {
   } catch (error) {
     throw optionsError(error, sessions, options, OBJECTS_OPTIONS);
   }
-  return (scope) => {
+  return (scope): Sessions & ConditionalSaves => {
     warnOfOptions(scope, options, OBJECTS_OPTIONS);
     const all = scope.use(
       "all",
@@ -153,6 +160,11 @@ export function sessions(options: ObjectsOptions = {}): Behaviour<Sessions> {
           return await all.get(id).change(changes, clamped(ttl));
         })()),
       end: (id) => isKey(id) ? all.get(id).end() : Promise.resolve(),
+      async [SAVE_IF](id, condition, save, ttl) {
+        checkTtl(ttl);
+        return isKey(id) &&
+          await all.get(id).saveIf(condition, save, clamped(ttl));
+      },
     };
   };
 }
@@ -223,6 +235,15 @@ class WebSession extends KeyedObject {
     }
     if (this.store.get("ttl") !== ttl) this.store.set("ttl", ttl);
     this.#extend(ttl);
+    return true;
+  }
+
+  /** It is no argument of `change`, as an owner of 0.4.0 would ignore that, and save without the check. */
+  saveIf(condition: Condition, save: Save, ttl: number): boolean {
+    const data = this.read();
+    if (data === null || !meets(data, condition)) return false;
+    if ("changes" in save) return this.change(save.changes, ttl);
+    this.create(save.data, ttl);
     return true;
   }
 
