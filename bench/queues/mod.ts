@@ -92,18 +92,20 @@ class Site {
     count: number,
     shape = "plain",
   ): Promise<number> {
-    let total = 0;
-    for (let done = 0; done < count; done += STEP) {
-      const [step, start] = [Math.min(STEP, count - done), now()];
-      const cost = await this.cost(server, verb, step, shape);
-      total += cost * step;
+    const before = this.cpu(server);
+    for (let done = 0; done < count;) {
+      const [cpu, start] = [this.cpu(server), now()];
+      const args = { count: Math.min(STEP, count - done), shape };
+      const step = (await server.ask(verb, args)).number("count");
+      const cost = 1_000 * (this.cpu(server) - cpu) / step;
+      done += step;
       console.error(
-        `  ${verb}, ${done + step} of ${count}: ${cost.toFixed(0)} µs, in ${
+        `  ${verb}, ${done} of ${count}: ${cost.toFixed(0)} µs, in ${
           ((now() - start) / 1_000).toFixed(0)
         } s`,
       );
     }
-    return total / count;
+    return 1_000 * (this.cpu(server) - before) / count;
   }
 
   /** Kills a server. Resolves to its successor, and to the time until that has run a job, in ms. */

@@ -120,16 +120,21 @@ await serve({
         ...shape(added),
       })));
     }
-    return {};
+    return { count: args.number("count") };
   },
+  /** Returns the number of jobs that ran. The worker takes a few more before it stops. */
   async run(args) {
-    let left = args.number("count");
+    const wanted = args.number("count");
+    let count = 0;
     const { promise, resolve } = Promise.withResolvers<void>();
-    await using _: Work = mails.work(() => void (--left === 0 && resolve()), {
-      concurrency: 50,
-    });
-    await promise;
-    return {};
+    {
+      await using _: Work = mails.work(
+        () => void (++count === wanted && resolve()),
+        { concurrency: 50 },
+      );
+      await promise;
+    }
+    return { count };
   },
   /** Starts to sample the memory, or stops that and returns its peak. Its collections take CPU time. */
   peak() {
