@@ -104,7 +104,13 @@ class SessionStore implements FastifySessionStore {
       this.#save(
         id,
         session,
-        (after, before) => after.save(this.#sessions, before),
+        (after, before) => {
+          // Code that calls `get` and `set` must not write across a login, either.
+          const generation = before && valueAt(before.data(), GENERATION);
+          return typeof generation === "string"
+            ? this.#storeIf(generation, after, before)
+            : after.save(this.#sessions, before);
+        },
       ),
       callback,
     );

@@ -67,7 +67,7 @@ Deno.test("a slow request from before a login changes nothing in the new session
       reached.resolve();
       return opened.promise;
     });
-    const before = await get(app, "/add/milk");
+    const before = await get(app, "/login");
     const slow = get(app, "/add/tea?slow", before.cookie);
     await reached.promise;
     const { cookie } = await get(app, "/login", before.cookie);
@@ -75,6 +75,26 @@ Deno.test("a slow request from before a login changes nothing in the new session
     assertEquals((await slow).body, "added");
     assertEquals((await get(app, "/cart", cookie)).body, "{}");
     assertEquals((await get(app, "/cart", before.cookie)).body, "null");
+  }));
+
+Deno.test("data from before a login is refused by set(), and replaces all as a new generation", () =>
+  withSessions(async (all) => {
+    const store = fastifySessionStore(all);
+    await all.create("7f3a", { ...inGeneration("old") }, HOUR);
+    const read = await new Promise<object>((resolve) =>
+      store.get("7f3a", (_, data) => resolve(data ?? fail()))
+    );
+    await all.change("7f3a", {}, { note: "of another request" }, HOUR);
+    const login = inGeneration("new", { ...read, user: "ada" });
+    assertEquals(await compareAndSet(all, "old", login), "stored");
+    const error = await new Promise((resolve) =>
+      store.set("7f3a", { ...read, role: "old" }, resolve)
+    );
+    assert(String(error).includes("was regenerated"), String(error));
+    assertEquals<unknown>(
+      await all.get("7f3a"),
+      inGeneration("new", { user: "ada" }),
+    );
   }));
 
 Deno.test("of two concurrent logins with one session, one succeeds", () =>
