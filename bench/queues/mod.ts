@@ -93,7 +93,8 @@ class Site {
     shape = "plain",
   ): Promise<number> {
     const before = this.cpu(server);
-    for (let done = 0; done < count;) {
+    let done = 0;
+    while (done < count) {
       const [cpu, start] = [this.cpu(server), now()];
       const args = { count: Math.min(STEP, count - done), shape };
       const step = (await server.ask(verb, args)).number("count");
@@ -105,7 +106,7 @@ class Site {
         } s`,
       );
     }
-    return 1_000 * (this.cpu(server) - before) / count;
+    return 1_000 * (this.cpu(server) - before) / done;
   }
 
   /** Kills a server. Resolves to its successor, and to the time until that has run a job, in ms. */
