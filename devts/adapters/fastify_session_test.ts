@@ -77,7 +77,7 @@ Deno.test("a slow request from before a login changes nothing in the new session
     assertEquals((await get(app, "/cart", before.cookie)).body, "null");
   }));
 
-Deno.test("data from before a login is refused by set(), and replaces all as a new generation", () =>
+Deno.test("a login replaces all data, and set() refuses data from before it", () =>
   withSessions(async (all) => {
     const store = fastifySessionStore(all);
     await all.create("7f3a", { ...inGeneration("old") }, HOUR);
@@ -90,7 +90,10 @@ Deno.test("data from before a login is refused by set(), and replaces all as a n
     const error = await new Promise((resolve) =>
       store.set("7f3a", { ...read, role: "old" }, resolve)
     );
-    assert(String(error).includes("was regenerated"), String(error));
+    assertEquals(
+      error instanceof Error && Reflect.get(error, "code"),
+      "ENOENT",
+    );
     assertEquals<unknown>(
       await all.get("7f3a"),
       inGeneration("new", { user: "ada" }),
