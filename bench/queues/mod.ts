@@ -73,20 +73,8 @@ class Site {
       (this.database ? cpuOfTree(this.database.pid) : 0);
   }
 
-  /** Sends a command for some jobs, and resolves to the CPU time for each, in µs. */
+  /** Sends a command for some jobs, and resolves to the CPU time for each, in µs. For many, it prints the cost of each step. */
   async cost(
-    server: Child,
-    verb: string,
-    count: number,
-    shape = "plain",
-  ): Promise<number> {
-    const before = this.cpu(server);
-    await server.ask(verb, { count, shape });
-    return 1_000 * (this.cpu(server) - before) / count;
-  }
-
-  /** Does so in steps, and prints the cost of each, which shows whether it grows with the backlog. */
-  async costInSteps(
     server: Child,
     verb: string,
     count: number,
@@ -100,6 +88,7 @@ class Site {
       const step = (await server.ask(verb, args)).number("count");
       const cost = 1_000 * (this.cpu(server) - cpu) / step;
       done += step;
+      if (count <= STEP) break;
       console.error(
         `  ${verb}, ${done} of ${count}: ${cost.toFixed(0)} µs, in ${
           ((now() - start) / 1_000).toFixed(0)
@@ -199,7 +188,7 @@ async function long(count: number, shape: string): Promise<void> {
   }
   print(
     `add, ${count} jobs`,
-    await site.costInSteps(server, "add", count, shape),
+    await site.cost(server, "add", count, shape),
     "µs",
   );
   await memory("after adding");
@@ -207,7 +196,7 @@ async function long(count: number, shape: string): Promise<void> {
     const first = shape === "waking" ? Math.ceil(count / 2) : count;
     print(
       `run, the first ${first} jobs`,
-      await site.costInSteps(server, "run", first),
+      await site.cost(server, "run", first),
       "µs",
     );
     await memory("after these");
