@@ -42,7 +42,7 @@ export interface FastifySessionStore {
   ): void;
 }
 
-/** Where `@fastify/session` stores a value that each `regenerate()` changes. Without one, the id counts. */
+/** Path of the generation, which each `regenerate()` of Fastify changes. It defaults to the id of the session. */
 const GENERATION = ["__fastifySessionMetadata", "generation"];
 
 /**
@@ -100,20 +100,7 @@ class SessionStore implements FastifySessionStore {
   }
 
   set(id: string, session: object, callback?: Callback): void {
-    settle(
-      this.#save(
-        id,
-        session,
-        (after, before) => {
-          // Code that calls `get` and `set` must not write across a login, either.
-          const generation = before && valueAt(before.data(), GENERATION);
-          return typeof generation === "string"
-            ? this.#storeIf(generation, after, before)
-            : after.save(this.#sessions, before);
-        },
-      ),
-      callback,
-    );
+    settle(this.#save(id, session), callback);
   }
 
   compareAndSet(
@@ -122,14 +109,7 @@ class SessionStore implements FastifySessionStore {
     session: object,
     callback?: Callback,
   ): void {
-    settle(
-      this.#save(
-        id,
-        session,
-        (after, before) => this.#storeIf(generation, after, before),
-      ),
-      callback,
-    );
+    settle(this.#save(id, session, generation), callback);
   }
 
   destroy(id: string, callback?: Callback): void {
@@ -176,12 +156,12 @@ class SessionStore implements FastifySessionStore {
   async #save(
     id: string,
     session: object,
-    store: (after: Snapshot, before: Snapshot | undefined) => Promise<void>,
+    generation?: string,
   ): Promise<void> {
     const after = new Snapshot(id, session, ttlOf(session));
     const before = this.#originOf(id, session)?.snapshot ??
       Promise.resolve(undefined);
-    const saved = before.then((old) => store(after, old));
+    const saved = before.then((old) => this.#store(after, old, generation));
     // After a save that fails, the next one also sends its changes.
     const origin = new Origin(id, saved.then(() => after, () => before));
     this.#origins.set(session, origin);
@@ -189,12 +169,15 @@ class SessionStore implements FastifySessionStore {
     await saved;
   }
 
-  async #storeIf(
-    generation: string,
+  /** Checks the expected generation, or else the one that was read, so that no save crosses a login. */
+  async #store(
     after: Snapshot,
     before: Snapshot | undefined,
+    expected: string | undefined,
   ): Promise<void> {
     const sessions = this.#sessions;
+    const generation = expected ?? (before && generationOf(before));
+    if (generation === undefined) return await after.save(sessions, before);
     if (!hasConditionalSaves(sessions)) {
       throw new TypeError(
         "Cannot save a session: pass the result of `node.use(name, sessions())` to fastifySessionStore(), or a copy such as `{ ...all }`",
@@ -280,6 +263,11 @@ export function expressSessionStore<C extends StoreClass>(
  */
 export function fastifySessionStore(sessions: Sessions): FastifySessionStore {
   return new SessionStore(sessions);
+}
+
+function generationOf(snapshot: Snapshot): string | undefined {
+  const generation = valueAt(snapshot.data(), GENERATION);
+  return typeof generation === "string" ? generation : undefined;
 }
 
 /** Returns a field of a session's cookie. */

@@ -1,27 +1,15 @@
 /** From 11.2 on, `@fastify/session` keeps the id in the store across a login, and changes a generation. */
 import { assert, assertEquals, fail } from "@std/assert";
-import { createNode } from "@devts/devts";
-import { memoryStorage } from "@devts/node/storage";
 import fastifySession from "@fastify/session";
 // @ts-types="@fastify/session"
 import olderFastifySession from "@fastify/session-11.1";
 import type { FastifyInstance } from "fastify";
 import { fastifyApp } from "../../examples/_session_apps.ts";
-import { type Sessions, sessions } from "../sessions/mod.ts";
+import type { Sessions } from "../sessions/mod.ts";
+import { withSessions } from "./_sessions.ts";
 import { fastifySessionStore } from "./express_session.ts";
 
 const HOUR = 3_600_000;
-
-async function withSessions(
-  work: (all: Sessions) => Promise<void>,
-): Promise<void> {
-  await using node = createNode({
-    cluster: "test",
-    logLevel: "none",
-    storage: memoryStorage(),
-  });
-  await work(node.use("sessions", sessions()));
-}
 
 /** Resolves to the body of a response, and the cookie that the browser has afterwards. */
 async function get(

@@ -1,9 +1,6 @@
 /** Runs the session middleware of Express, Fastify and Hono with stores that two servers share. */
 import { assert, assertEquals, fail } from "@std/assert";
 import { once } from "node:events";
-import { createNode } from "@devts/devts";
-import { memoryRegisters } from "@devts/node/coordination";
-import { memoryStorage } from "@devts/node/storage";
 import fastifySession from "@fastify/session";
 // @ts-types="@fastify/session"
 import olderFastifySession from "@fastify/session-11.1";
@@ -14,7 +11,8 @@ import {
   fastifyApp,
   honoApp,
 } from "../../examples/_session_apps.ts";
-import { type Sessions, sessions } from "../sessions/mod.ts";
+import type { Sessions } from "../sessions/mod.ts";
+import { withSessions } from "./_sessions.ts";
 import { expressSessionStore, fastifySessionStore } from "./express_session.ts";
 import { honoSessionStore } from "./hono_sessions.ts";
 
@@ -101,15 +99,6 @@ async function checkLogout({ get, gate }: Web): Promise<void> {
   gate.opened.resolve();
   await slow;
   assertEquals(await get("/cart"), "null");
-}
-
-async function withSessions(
-  work: (sessions: Sessions) => Promise<void>,
-): Promise<void> {
-  await using node = createNode({ cluster: "test", logLevel: "none" });
-  const registers = memoryRegisters();
-  const storage = memoryStorage();
-  await work(node.use("sessions", sessions({ registers, storage })));
 }
 
 async function withExpress(

@@ -15,7 +15,7 @@ export type Save =
 /** Name of the method of {@linkcode ConditionalSaves}, which only the adapters call. */
 export const SAVE_IF = Symbol("saveIf");
 
-/** What the result of `sessions()` has besides its public methods. */
+/** The internal method of the result of `sessions()`. */
 export interface ConditionalSaves {
   /** Checks and saves in one step. Resolves to false if the session has ended, or does not meet the condition. */
   [SAVE_IF](

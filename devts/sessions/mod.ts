@@ -238,7 +238,7 @@ class WebSession extends KeyedObject {
     return true;
   }
 
-  /** It is no argument of `change`, as an owner of 0.4.0 would ignore that, and save without the check. */
+  /** Saves if a condition holds. It is a separate method, as an owner of 0.4.0 would ignore a new argument of `change`. */
   saveIf(condition: Condition, save: Save, ttl: number): boolean {
     const data = this.read();
     if (data === null || !meets(data, condition)) return false;
