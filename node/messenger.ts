@@ -99,7 +99,7 @@ export class Messenger implements ScopeHost {
     );
     this.validator = this.#services.validator;
     this.publisher = this.#services.publisher;
-    this.node = nodeInternals(parts, this.network, this.behaviours);
+    this.node = nodeInternals(parts, this);
     this.startup = new Startup({
       context: this.context,
       network: this.network,
@@ -552,8 +552,7 @@ export class Messenger implements ScopeHost {
 /** Returns what features know of their node. */
 function nodeInternals(
   { storage, voters, acceptLoss = false, middleware = [] }: NodeParts,
-  network: Network,
-  behaviours: Behaviours,
+  { context, network, behaviours }: Messenger,
 ): NodeInternals {
   // Each maps to its own result. An application has one or two.
   const shared = new Map<unknown, never>();
@@ -567,6 +566,9 @@ function nodeInternals(
       network.policy.insecure,
     security: network.policy.security,
     isLinkedByRouter: Boolean(network.linking),
+    maxMessage: context.limits.maxMessage,
+    whyNoRelay: network.whyNoRelay,
+    addRelay: (relay) => network.addRelay(relay),
     addressesAt: (ips) => network.addressesAt(ips),
     dial: (id, address) => network.dial(id, address),
     knock: (id, address) => network.knock(id, address),

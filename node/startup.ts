@@ -72,10 +72,9 @@ export class Startup {
     };
     reportAfter(FIRST_REPORT);
     try {
+      const needsPort = !node.isLinkedByRouter && !storage?.isRelayed;
       if (listen) await network.listen(listen);
-      else if (!node.isLinkedByRouter && !network.isListening) {
-        await this.#listenAnywhere();
-      }
+      else if (needsPort && !network.isListening) await this.#listenAnywhere();
       await network.join(this.#entryNodes(join));
       await storage?.discover();
       this.#hasJoined = true;

@@ -497,6 +497,12 @@ export interface NodeParts {
   readonly incarnations: Incarnations;
   /** Opens and accepts connections. */
   readonly transport: Transport;
+  /**
+   * Gives the relay of `postgres()` the encryption and the plugins of `transport`.
+   *
+   * @default {none: the node has no relay}
+   */
+  readonly wrapTransport?: (transport: Transport) => Transport;
   /** Wraps the connection of each authenticated link. */
   readonly link: (
     connection: Connection,

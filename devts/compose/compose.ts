@@ -5,7 +5,6 @@ import type {
   Middleware,
   NodeLimits,
   NodeParts,
-  Security,
   SlowLink,
 } from "@devts/node";
 import {
@@ -39,7 +38,12 @@ import { peerRouter } from "@devts/routing/peer";
 import { swim } from "@devts/routing/swim";
 import { ConnectionError, type Transport } from "@devts/transport";
 import { type LogFormat, loggerFor, type LogLevel } from "./logging.ts";
-import { type CertificateMaker, type NodeIdentity, protect } from "./secure.ts";
+import {
+  type CertificateMaker,
+  type NodeIdentity,
+  protect,
+  type Protection,
+} from "./secure.ts";
 
 /** Options of {@linkcode createNode}. Only `cluster` is required. */
 export interface NodeOptions {
@@ -343,7 +347,7 @@ export function compose(
   const { advertise = [], linkPlugins = [], limits = {} } = options;
   const id = options.identity?.id ?? options.id ??
     randomId();
-  const { transport, protocol, security } = protection(
+  const { transport, secure, protocol, security } = protection(
     options,
     id,
     defaults,
@@ -359,6 +363,8 @@ export function compose(
       above: incarnationAbove,
     },
     transport: withPlugins(transport, ...options.plugins ?? []),
+    wrapTransport: (other) =>
+      withPlugins(secure?.(other) ?? other, ...options.plugins ?? []),
     link: (connection, peer) => withLinkPlugins(connection, peer, linkPlugins),
     protocol,
     codec: options.codec ?? msgpackr(),
@@ -404,7 +410,7 @@ function protection(
   options: NodeOptions,
   id: string,
   defaults: RuntimeDefaults,
-): { transport: Transport; protocol: Protocol; security?: Security } {
+): Partial<Protection> & Pick<Protection, "transport" | "protocol"> {
   const { secret, identity, trust } = options;
   const transport = options.transport ??
     defaults.transport(transportLimits(options.limits));

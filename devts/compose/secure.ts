@@ -54,6 +54,8 @@ export interface ProtectionOptions {
 /** Parts of a protected node. */
 export interface Protection {
   readonly transport: Transport;
+  /** Encrypts a further transport, if it can, even with `plaintext`. */
+  secure(transport: Transport): Transport;
   readonly protocol: Protocol;
   readonly security: Security;
 }
@@ -82,13 +84,16 @@ export function protect(
   );
   const watch: { refused?: (reason: unknown) => void } = {};
   credentials.refused = (reason) => watch.refused?.(reason);
-  return {
-    transport: isCovered
+  const secure = (plain: Transport): Transport =>
+    isSecurable(plain)
       ? explained(
-        transport.secure(credentials),
+        plain.secure(credentials),
         identity !== undefined && belief !== null,
       )
-      : transport,
+      : plain;
+  return {
+    transport: isCovered ? secure(transport) : transport,
+    secure,
     protocol: lazyProtocol(async () => {
       const { trusted } = await import("@devts/protocol/trusted");
       return trusted({

@@ -11,10 +11,12 @@ import type {
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
 import { type Admission, OTHERS } from "./admission.ts";
-import { type Call, Database } from "./database.ts";
+import { call, Database } from "./database.ts";
 import type { Driver } from "./driver.ts";
+import { featureOf } from "./feature_names.ts";
 import { PostgresOutbox } from "./outbox.ts";
 import { Partitions } from "./partitions.ts";
+import { PostgresRelay, type RelayOptions } from "./relay/mod.ts";
 import { postgresReplica } from "./replica.ts";
 import {
   anything,
@@ -39,13 +41,21 @@ const REGISTER = tuple(nullable(bytes), integer);
 const HEARTBEATS = tuple(
   array(tuple(string, string, array(string), number)),
   array(string),
+  boolean,
 );
+
+/** Options of a {@linkcode PostgresBackend}. */
+export interface BackendOptions {
+  readonly admission?: Admission;
+  readonly relay?: RelayOptions;
+}
 
 /** The connection of one node to the database. */
 export class PostgresBackend implements DatabaseBackend {
   readonly title: string;
   readonly instance: Instance;
   readonly outbox: Outbox;
+  readonly relay: PostgresRelay;
   readonly #database: Database;
   readonly #context: BackendContext;
   readonly #admission: Admission | undefined;
@@ -57,13 +67,14 @@ export class PostgresBackend implements DatabaseBackend {
     driver: Driver,
     schema: string,
     context: BackendContext,
-    admission?: Admission,
+    { admission, relay }: BackendOptions = {},
   ) {
     this.#admission = admission;
     this.title = driver.title;
     this.#database = new Database(driver, schema, context);
     this.instance = this.#database.instance;
     this.outbox = new PostgresOutbox(this.#database, schema, context);
+    this.relay = new PostgresRelay(this.#database, context, relay);
     this.#context = context;
   }
 
@@ -102,13 +113,13 @@ export class PostgresBackend implements DatabaseBackend {
     const { cluster, id } = this.#context;
     const admission = this.#admission?.claim;
     this.#hasRow = true;
+    const inbox = this.relay.sleepingInbox;
+    const args = { cluster, id, run, addresses, admission, inbox };
     const answer = await this.#database.probe(
       this.#heartbeats,
-      {
-        ...call("beat", { cluster, id, run, addresses, admission }, HEARTBEATS),
-        lane: "beat",
-      },
+      { ...call("beat_with_inbox", args, HEARTBEATS), lane: "beat" },
     );
+    if (answer?.[2]) this.relay.wake();
     return answer && {
       nodes: answer[0].map(([id, run, addresses, age]) => ({
         id,
@@ -192,11 +203,7 @@ export class PostgresBackend implements DatabaseBackend {
   }
 
   #featureOf(name: string): string {
-    const cluster = this.#context.cluster.replaceAll("%", "%25").replaceAll(
-      "/",
-      "%2F",
-    );
-    return escape(`${cluster}/${name}`);
+    return featureOf(this.#context.cluster, name);
   }
 
   #findIps(): readonly string[] {
@@ -217,8 +224,4 @@ export class PostgresBackend implements DatabaseBackend {
       return ["127.0.0.1"];
     }
   }
-}
-
-function call<T>(op: string, args: object, shape: Shape<T>): Call<T> {
-  return { op, args: () => args, shape };
 }

@@ -176,13 +176,13 @@ Deno.test("the replica in PostgreSQL", async (test) => {
   await test.step("accepts a newer schema that only adds, and refuses any other", async () => {
     const schema = database.newSchema();
     const backend = await database.backend(schema);
-    await database.sql(`insert into ${schema}.migrations values (4, 1)`);
+    await database.sql(`insert into ${schema}.migrations values (5, 1)`);
     await backend.open();
-    await database.sql(`insert into ${schema}.migrations values (5)`);
+    await database.sql(`insert into ${schema}.migrations values (6)`);
     await assertRejects(
       () => backend.open(),
       Error,
-      "to version 5, and this one knows version 3. Upgrade devts",
+      "to version 6, and this one knows version 4. Upgrade devts",
     );
     await backend.close("");
   });

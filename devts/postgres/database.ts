@@ -11,7 +11,7 @@ import { StorageError } from "@devts/node/storage";
 import { pause } from "@devts/routing/clock";
 import { backoff } from "@devts/routing/internal";
 import { despiteConflicts } from "./conflicts.ts";
-import type { Driver } from "./driver.ts";
+import type { Driver, Subscribe } from "./driver.ts";
 import { codeOf, type Failure, failureOf } from "./failures.ts";
 import { OTHER_INSTANCE } from "./migrations/002_instances.ts";
 import { prepareSchema } from "./prepare.ts";
@@ -48,6 +48,11 @@ const ATTACHED = tuple(
   number,
 );
 
+type Context = Pick<
+  BackendContext,
+  "clock" | "logger" | "random" | "wallClock"
+>;
+
 /** A call of one function of the schema. */
 export interface Call<T> {
   readonly op: string;
@@ -59,6 +64,13 @@ export interface Call<T> {
   readonly size?: number;
   /** Makes it commit a receipt. Calls of one lane wait for each other. */
   readonly lane?: string | undefined;
+  /** `true` if any instance of the database may answer. */
+  readonly isUnstamped?: boolean;
+}
+
+/** Returns a call whose arguments are the same in each attempt. */
+export function call<T>(op: string, args: object, shape: Shape<T>): Call<T> {
+  return { op, args: () => args, shape };
 }
 
 /** Returns the statement that calls a function of a schema. */
@@ -72,18 +84,22 @@ export class Database {
   readonly instance: Instance;
   /** The features with registers. A loss voids their versions, even if it has left no row of them. */
   readonly features = new Set<string>();
+  readonly subscribe: Subscribe | undefined;
   readonly #driver: Driver;
   readonly #schema: string;
-  readonly #context: BackendContext;
+  readonly #context: Context;
   readonly #closed = new AbortController();
   readonly #running = new Set<AbortController>();
   /** The last failure of each call that is being retried. Reads may succeed while writes fail. */
   readonly #failing = new Map<object, Failure>();
   #since = 0;
   #isReported = false;
+  #holds = 0;
+  #isClosing = false;
 
-  constructor(driver: Driver, schema: string, context: BackendContext) {
+  constructor(driver: Driver, schema: string, context: Context) {
     this.title = driver.title;
+    this.subscribe = driver.subscribe;
     this.#driver = driver;
     this.#schema = schema;
     this.#context = context;
@@ -138,16 +154,15 @@ export class Database {
   }
 
   /** Makes a call once. Rejects with an error that says what to do. */
-  async once<T>(call: Call<T>): Promise<T> {
-    try {
-      return await this.#call(call, 0);
-    } catch (cause) {
-      throw new StorageError(
-        "io",
-        `${this.title} fails: ${failureOf(cause).reason}`,
-        { cause },
-      );
-    }
+  once<T>(call: Call<T>): Promise<T> {
+    return this.#explained(() => this.#call(call, 0));
+  }
+
+  /** Runs a statement that needs no schema and returns JSON. Rejects like `once`. */
+  read<T>(text: string, shape: Shape<T>): Promise<T> {
+    return this.#explained(async () =>
+      shape(resultOf(await this.#query(text, [], TIMEOUT)))
+    );
   }
 
   /** Makes one of a series of calls, whose failure counts as an outage until the next one succeeds. */
@@ -206,13 +221,36 @@ export class Database {
     this.#driver.reconnect?.();
   }
 
+  /** Puts off the effect of `close` until the result is called. */
+  hold(): () => Promise<void> {
+    this.#holds++;
+    return async () => {
+      this.#holds--;
+      if (this.#isClosing) await this.close();
+    };
+  }
+
   /** Abandons all statements, and closes the connections. */
   async close(): Promise<void> {
+    this.#isClosing = true;
+    if (this.#holds > 0) return;
     this.#closed.abort();
     for (const running of this.#running) {
       running.abort(new Error("the node is closed"));
     }
     await this.#driver.close();
+  }
+
+  async #explained<T>(statement: () => Promise<T>): Promise<T> {
+    try {
+      return await statement();
+    } catch (cause) {
+      throw new StorageError(
+        "io",
+        `${this.title} fails: ${failureOf(cause).reason}`,
+        { cause },
+      );
+    }
   }
 
   async #attach(request: AttachRequest): Promise<Attached> {
@@ -226,6 +264,7 @@ export class Database {
   }
 
   #call<T>(call: Call<T>, attempt: number, patience = 1): Promise<T> {
+    if (call.isUnstamped) return this.#send(call, call.args(attempt), patience);
     return this.instance.send(
       call.lane,
       (stamp) => this.#send(call, { ...call.args(attempt), stamp }, patience),

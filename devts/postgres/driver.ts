@@ -18,6 +18,20 @@ export interface UnsafeClient {
 /** A driver of the application. */
 export type PostgresClient = QueryClient | UnsafeClient;
 
+/** Receives the notifications of a channel. */
+export interface Subscriber {
+  notified(payload: string): void;
+  /** The connection has ended. */
+  ended(): void;
+}
+
+/** Listens on a connection of its own, until the signal aborts. Resolves to the id of its process in the database. */
+export type Subscribe = (
+  channel: string,
+  subscriber: Subscriber,
+  signal: AbortSignal,
+) => Promise<number>;
+
 /** Sends statements to one database. */
 export interface Driver {
   /** Names the database in messages. */
@@ -30,6 +44,8 @@ export interface Driver {
   ): Promise<readonly unknown[]>;
   /** Replaces all connections, if the driver can: they may be silent, or lead to an old primary. Running statements go on. */
   reconnect?(): void;
+  /** Missing if the driver cannot listen. */
+  readonly subscribe?: Subscribe;
   /** Closes the connections that this driver has opened. */
   close(): Promise<void>;
 }

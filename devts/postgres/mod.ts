@@ -76,6 +76,13 @@ export interface PostgresOptions {
    * @default {false}
    */
   readonly callOnly?: boolean;
+  /**
+   * `true` if servers cannot reach each other, as on Heroku or Cloud Run. They then talk through the database, and
+   * open no port. That is slower than TCP, and events stop while the database is down. It needs a `secret`.
+   *
+   * @default {false}
+   */
+  readonly relay?: boolean;
 }
 
 /**
@@ -98,15 +105,23 @@ export function postgres(
     connections = CONNECTIONS,
     password,
     callOnly,
+    relay = false,
     ...unknown
   } = options;
   const [other] = Object.keys(unknown);
   if (other !== undefined) {
     throw new TypeError(
-      `Cannot use postgres(): there is no option \`${other}\`, only schema, connections, password and callOnly`,
+      `Cannot use postgres(): there is no option \`${other}\`, only schema, connections, password, callOnly and relay`,
     );
   }
   checkSchemaName(schema);
+  if (typeof relay !== "boolean") {
+    throw new TypeError(
+      `Cannot use postgres(): \`relay\` must be true or false, not ${
+        quoted(relay)
+      }`,
+    );
+  }
   if (!Number.isInteger(connections) || connections < 1) {
     throw new TypeError(
       `Cannot use postgres(): \`connections\` must be an integer of at least 1, not ${
@@ -122,13 +137,13 @@ export function postgres(
   const connect = driverOf(database, { ...options, schema });
   return databaseStorage(
     "postgres",
-    (context) =>
-      new PostgresBackend(
-        connect(context.logger),
-        schema,
-        context,
-        new Admission(context, internalsOf(context).node, callOnly === true),
-      ),
+    (context) => {
+      const { node } = internalsOf(context);
+      return new PostgresBackend(connect(context.logger), schema, context, {
+        admission: new Admission(context, node, callOnly === true),
+        relay: { isPreferred: relay, maxMessage: node.maxMessage },
+      });
+    },
     callOnly === true,
   );
 }

@@ -5,11 +5,14 @@
 // @ts-types="@types/pg"
 import type { Client } from "pg";
 import { Dialer } from "./dial.ts";
-import type { Driver } from "./driver.ts";
+import type { Driver, Subscribe } from "./driver.ts";
+import { integer } from "./results.ts";
 import type { Target } from "./url.ts";
 
 /** Time after which an unused connection closes, in ms. */
 const IDLE_TIMEOUT = 10_000;
+/** Time in which an open connection must begin to listen, in ms. */
+const LISTEN_TIMEOUT = 5_000;
 
 /** A few connections to one database. */
 export class OwnPool implements Driver {
@@ -46,6 +49,31 @@ export class OwnPool implements Driver {
       else this.#busy--;
     }
   }
+
+  readonly subscribe: Subscribe = async (channel, subscriber, signal) => {
+    const client = await this.#dial(signal);
+    client.on(
+      "notification",
+      ({ payload = "" }) => subscriber.notified(payload),
+    );
+    client.on("end", () => subscriber.ended());
+    const end = (): Promise<void> => this.#end(client);
+    const timer = setTimeout(end, LISTEN_TIMEOUT);
+    signal.addEventListener("abort", end);
+    try {
+      signal.throwIfAborted();
+      const { rows: [row] } = await client.query<{ pid: unknown }>(
+        "select pg_backend_pid() as pid",
+      );
+      await client.query(`listen ${client.escapeIdentifier(channel)}`);
+      return integer(row?.pid);
+    } catch (error) {
+      await end();
+      throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+  };
 
   reconnect(): void {
     this.#generation++;

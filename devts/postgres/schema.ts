@@ -13,6 +13,7 @@ import { JOBS } from "./migrations/003_jobs.ts";
 import { SELECT } from "./migrations/003_select.ts";
 import { PUBLISHING_FUNCTIONS, TOPICS } from "./migrations/003_topics.ts";
 import { WORKFLOWS } from "./migrations/003_workflows.ts";
+import { RELAY } from "./migrations/004_relay.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -33,10 +34,13 @@ const MIGRATIONS: readonly Migration[] = [
   { sql: TABLES + FUNCTIONS + VIEWS, usableSince: 1 },
   { sql: migrationOf(2, SECOND), usableSince: 1 },
   { sql: migrationOf(3, THIRD, SECOND), usableSince: 1 },
+  { sql: migrationOf(4, [RELAY], [...SECOND, ...THIRD]), usableSince: 1 },
 ];
 
 /** The schema version that this release needs. */
 export const VERSION: number = MIGRATIONS.length;
+/** The first version with the relay. */
+export const RELAY_VERSION = 4;
 /** The name of the schema, unless the application passes one. */
 export const DEFAULT_SCHEMA = "devts";
 
@@ -55,8 +59,19 @@ export function checkSchemaName(name: unknown): void {
 /** Returns the names of the tables that a schema has from a version on. */
 export function tablesOf(version: number): string[] {
   return MIGRATIONS.slice(0, version).flatMap(({ sql }) =>
-    sql.match(/(?<=^create table )\w+/gm) ?? []
+    sql.match(/(?<=^create (?:unlogged )?table )\w+/gm) ?? []
   );
+}
+
+/** For a row of `pg_proc`: whether it is the function `call` of devts, and the version of its schema. */
+const IS_ENTRY = "proname = 'call' and strpos(prosrc, 'fences_of(a)') > 0";
+const ENTRY_VERSION =
+  "coalesce(substring(prosrc from 'schema_version constant int = ([0-9]+)')::int, 1)";
+
+/** Returns the statement whose result is the JSON of [name, version] for each schema of devts. */
+export function schemasSql(): string {
+  return `select coalesce(json_agg(json_build_array(nspname, ${ENTRY_VERSION}) order by nspname), '[]')::text
+  from pg_proc join pg_namespace on pg_namespace.oid = pronamespace where ${IS_ENTRY}`;
 }
 
 /**
@@ -68,13 +83,11 @@ function catalogOf(
 ): { functions: string; entry: string; version: string; renamed: string } {
   const functions =
     `pg_proc where pronamespace = to_regnamespace('"${schema}"')`;
-  const entry =
-    `${functions} and proname = 'call' and strpos(prosrc, 'fences_of(a)') > 0`;
+  const entry = `${functions} and ${IS_ENTRY}`;
   return {
     functions,
     entry,
-    version:
-      `coalesce((select coalesce(substring(prosrc from 'schema_version constant int = ([0-9]+)')::int, 1)
+    version: `coalesce((select ${ENTRY_VERSION}
   from ${entry}), 0)`,
     // The functions that have the path of `call`, if that leads to another schema.
     renamed: `${functions} and proconfig && array(

@@ -1,6 +1,7 @@
 /** What the features of devts know of their node, beyond their scope. */
 import type { Tracer } from "../common/tracer.ts";
 import type { Security } from "../network/security.ts";
+import type { Relay } from "../network/transports.ts";
 import type { Storage } from "../storage/types.ts";
 
 /**
@@ -11,6 +12,8 @@ export const CONNECT: unique symbol = Symbol.for("devts.storage.connect");
 
 /** A node's connection to a database, as `Node.start` uses it. */
 export interface Discoverer {
+  /** `true` if other nodes reach this one through the storage, so that it needs no port. */
+  readonly isRelayed: boolean;
   /** Resolves once this node has dialled the others that use the storage. */
   discover(): Promise<void>;
   /** What `discover` waits for, for the log. */
@@ -31,6 +34,12 @@ export interface NodeInternals {
   readonly security: Pick<Security, "keyring"> | null;
   /** `true` if the router opens its own links, so that nobody dials. */
   readonly isLinkedByRouter: boolean;
+  /** Maximum length of a message, in bytes. */
+  readonly maxMessage: number;
+  /** Why the node cannot use a relay; `null` if it can. */
+  readonly whyNoRelay: string | null;
+  /** Accepts connections through a relay, and dials through it. */
+  addRelay(relay: Relay): Promise<void>;
   /** Returns the addresses at which others can dial this node, if `ips` returns those of its machine. */
   addressesAt(ips: () => readonly string[]): readonly string[];
   /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */

@@ -4,6 +4,7 @@
  */
 import type { Scope } from "../behaviours/scope.ts";
 import type { Registers } from "../coordination/registers.ts";
+import type { Relay } from "../network/transports.ts";
 import type { Replica } from "../objects/wire/replica.ts";
 import type { Instance } from "./instance.ts";
 import type { Outbox } from "./outbox.ts";
@@ -45,6 +46,11 @@ export interface DatabaseReplica extends Replica {
   readonly storageErrors: number;
 }
 
+/** A way to other nodes through the storage. */
+export interface DatabaseRelay extends Relay {
+  readonly counters: object;
+}
+
 /** The connection of one node to the storage. */
 export interface DatabaseBackend {
   /** Names the storage in messages, without its password. */
@@ -53,6 +59,8 @@ export interface DatabaseBackend {
   /** The instance of the storage to which all statements go. */
   readonly instance: Instance;
   readonly outbox: Outbox;
+  /** Does no I/O until the node listens on it. */
+  readonly relay?: DatabaseRelay;
   /** Resolves once the storage can be used. Waits while it is down, and rejects if waiting cannot help. */
   open(): Promise<void>;
   /** Replaces its connections, which may lead to an old primary. */

@@ -6,6 +6,7 @@ import type { Scope } from "../behaviours/scope.ts";
 import { internalsOf } from "../behaviours/scope_internals.ts";
 import { Condition } from "../common/condition.ts";
 import { ClosedError, reasonOf } from "../errors.ts";
+import type { Relay } from "../network/transports.ts";
 import { type Storage, StorageError } from "../storage/types.ts";
 import type { BackendContext, DatabaseBackend, Outage } from "./backend.ts";
 import { Discovery } from "./discovery.ts";
@@ -106,6 +107,10 @@ export class DatabaseConnection implements Discoverer {
     }, { needsNodes: true });
   }
 
+  get isRelayed(): boolean {
+    return this.backend.relay?.find !== undefined;
+  }
+
   get waitsFor(): string {
     const { title, outage } = this.backend;
     if (this.#isOpen) return `the other nodes that use ${title}`;
@@ -146,6 +151,7 @@ export class DatabaseConnection implements Discoverer {
       failedHeartbeats: this.roster.failures,
       instanceChanges: this.backend.instance.changes,
       databaseLosses: this.backend.instance.losses,
+      ...this.backend.relay?.counters,
     };
   }
 
@@ -179,7 +185,10 @@ export class DatabaseConnection implements Discoverer {
 
   async #open(): Promise<void> {
     const { clock, signal } = this.#scope;
+    const relay = this.#usableRelay();
     await this.backend.open();
+    const { node } = internalsOf(this.#scope);
+    if (relay) await node.addRelay(relay);
     while (!await this.roster.beat()) {
       const { outage, title } = this.backend;
       if (signal.aborted) {
@@ -191,10 +200,28 @@ export class DatabaseConnection implements Discoverer {
       await pause(clock, INTERVAL / 4, signal);
     }
     this.#isOpen = true;
-    const { node } = internalsOf(this.#scope);
     opened.set(node, [...databasesOf(this.#scope), this]);
     this.roster.keepBeating().catch((error) =>
       this.#scope.fault(error, "its heartbeats fail")
+    );
+  }
+
+  /**
+   * Returns the relay, if the node can use it. Even a node with a port listens there, for commands and for servers
+   * without one.
+   *
+   * @throws {TypeError} If the application has asked for it in vain.
+   */
+  #usableRelay(): Relay | undefined {
+    const { storage, whyNoRelay } = internalsOf(this.#scope).node;
+    const isOwn = connectionOf(this.#scope, storage) === this;
+    const why = isOwn
+      ? whyNoRelay
+      : "only a feature has this storage; pass it to createNode";
+    if (why === null) return this.backend.relay;
+    if (!this.isRelayed) return undefined;
+    throw new TypeError(
+      `Cannot use \`relay\` of ${this.backend.title}: ${why}`,
     );
   }
 }

@@ -88,7 +88,7 @@ export class Discovery {
       ? "this node has no `secret`, so it uses loopback only. Servers on different hosts need the same `secret`"
       : `${
         failure ?? "it does not answer"
-      }. Give all servers the same \`secret\`, and let them reach each other on their cluster port, or connect them with natsRouter()`;
+      }. Give all servers the same \`secret\`, and open their cluster port between them. If the platform isolates them, use postgres(url, { relay: true })`;
     return `node "${id}" uses the same database, but this node cannot reach it: ${cause}`;
   }
 

@@ -6,12 +6,7 @@
  * Other nodes report those addresses, so the number of such dials is limited, in total and by
  * host.
  */
-import type {
-  Address,
-  Connection,
-  HostAddress,
-  Transport,
-} from "@devts/transport";
+import type { Address, Connection, HostAddress } from "@devts/transport";
 import type { Introduced, Introduction, Refusal } from "@devts/protocol";
 import type { Clock, NodeId, Peer, Router } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
@@ -34,6 +29,7 @@ import type { Link } from "./link.ts";
 import { duplicate, type PendingDial } from "./link_admission.ts";
 import { close, isOutdated, type Links, type Refused } from "./links.ts";
 import { dialFault, isEncrypted, type SecurityPolicy } from "./security.ts";
+import type { Transports } from "./transports.ts";
 
 /** Time that a dial may take until the handshake begins, in ms. */
 const DIAL_TIMEOUT = 10_000;
@@ -57,7 +53,7 @@ export interface DialerOwner {
 
 /** Options of {@linkcode Dialer}. */
 export interface DialerOptions {
-  readonly transport: Transport;
+  readonly transport: Transports;
   readonly clock: Clock;
   readonly random: () => number;
   readonly limits: Required<NodeLimits>;
@@ -405,6 +401,7 @@ export class Dialer {
    * string if that is unknown. The dial ends as soon as it finds the link to the node.
    */
   async #faultAt(address: Address, id: NodeId): Promise<string | null> {
+    if (this.#options.transport.reroutes) return "";
     await this.#pace.enter();
     try {
       if (this.#closed || !this.#links.get(id)) return "";

@@ -23,6 +23,7 @@ import type { ListenersOwner } from "./listeners.ts";
 import type { LocalPeer } from "./local_peer.ts";
 import type { Members } from "./members.ts";
 import type { Peers } from "./peers.ts";
+import type { Transports } from "./transports.ts";
 
 /** Age below which a link that violates the protocol may have another router, in ms. */
 const YOUNG = 1_000;
@@ -37,6 +38,7 @@ export interface LinkHandlerParts {
   readonly members: Members;
   readonly bootstrap: Bootstrap;
   readonly dialer: Dialer;
+  readonly transports: Transports;
   readonly links: Links;
   readonly guests: GuestFilter;
   readonly ingress: Ingress;
@@ -102,8 +104,10 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
     const what = dialed ? "cannot link to" : "refused a connection from";
     const line = `${what} "${address}": ${reason}`;
     const fields = { address, reason };
-    // While this node leaves, others may still dial it.
-    const isExpected = expected || this.#context.isClosing();
+    // While this node leaves, others may still dial it. A command may end during a dial through the relay, which
+    // no stranger can reach.
+    const isExpected = expected || this.#context.isClosing() ||
+      !dialed && this.#parts.transports.isRelayed(address);
     if (isExpected) diagnostics.debug(line, fields);
     else if (dialed) diagnostics.warnSometimes(line, fields);
     else diagnostics.refused(line, fields);

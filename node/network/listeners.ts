@@ -35,6 +35,8 @@ export class Listeners {
   readonly #listeners = new Set<Listener>();
   /** Those that the transport of this node has opened, so that no other node is there. */
   readonly #bound = new WeakSet<Listener>();
+  /** Those whose addresses are not announced. */
+  readonly #hidden = new WeakSet<Listener>();
   readonly #serving = new Set<Promise<void>>();
   #closed = false;
 
@@ -43,9 +45,10 @@ export class Listeners {
     this.#options = options;
   }
 
-  /** Returns the addresses on which the node listens. */
+  /** Returns the addresses on which the node listens, without the hidden ones. */
   get addresses(): Address[] {
-    return [...this.#listeners].map(({ address }) => address);
+    return [...this.#listeners].filter((one) => !this.#hidden.has(one))
+      .map(({ address }) => address);
   }
 
   /** Returns those at which only this node answers. */
@@ -57,6 +60,7 @@ export class Listeners {
   /** Accepts connections on an address or from a listener. */
   async open(
     where: Address | Listener,
+    isHidden = false,
   ): Promise<{ address: Address; reach: AddressScope }> {
     // In JavaScript, it may also be `undefined`, from a missing environment variable, or a list.
     const given = typeof where === "object" && where !== null &&
@@ -84,6 +88,7 @@ export class Listeners {
       refused: (reason) => this.#owner.refused(reason),
     });
     this.#listeners.add(listener);
+    if (isHidden) this.#hidden.add(listener);
     if (listener !== where) this.#bound.add(listener);
     const serving = this.#serve(listener).finally(() =>
       this.#serving.delete(serving)

@@ -1,4 +1,5 @@
 import type { MemberEvent, NodeId, Peer, Router } from "@devts/routing";
+import { isCommandId } from "./command_ids.ts";
 import type { LocalPeer } from "./local_peer.ts";
 import type { PeerHistory } from "./peer_history.ts";
 import type { Peers } from "./peers.ts";
@@ -98,11 +99,14 @@ export class Members {
     else this.#set(member);
     if (this.#isMuted) return;
     if (event.type !== "leave") return diagnostics.fire("update", member);
-    diagnostics.info(`"${id}" is gone: ${event.reason} (${this.#size})`, {
-      peer: id,
-      reason: event.reason,
-      nodes: this.#members.size + 1,
-    });
+    diagnostics[levelOf(id)](
+      `"${id}" is gone: ${event.reason} (${this.#size})`,
+      {
+        peer: id,
+        reason: event.reason,
+        nodes: this.#members.size + 1,
+      },
+    );
     diagnostics.fire("leave", { member, reason: event.reason });
   }
 
@@ -182,7 +186,7 @@ export class Members {
     const { diagnostics } = this.#context;
     // Handlers of the event may send to the node.
     this.#options.peers.refresh();
-    diagnostics.info(`"${id}" joined (${this.#size})`, {
+    diagnostics[levelOf(id)](`"${id}" joined (${this.#size})`, {
       peer: id,
       nodes: this.#members.size + 1,
       ...member.addresses.length > 0 &&
@@ -205,4 +209,8 @@ export class Members {
     const nodes = this.#members.size + 1;
     return nodes === 1 ? "1 node" : `${nodes} nodes`;
   }
+}
+
+function levelOf(id: NodeId): "debug" | "info" {
+  return isCommandId(id) ? "debug" : "info";
 }

@@ -54,6 +54,7 @@ import { Peers } from "./peers.ts";
 import { RouterCallbacks, type RouterServices } from "./router_callbacks.ts";
 import { isDirect, isLinking, isQueueing } from "./router_features.ts";
 import { riskOf, type SecurityPolicy } from "./security.ts";
+import { type Relay, Transports } from "./transports.ts";
 import { writeMembership } from "../wire/membership_messages.ts";
 
 /** Time after which closing ends, whatever hangs, in ms. */
@@ -88,6 +89,10 @@ export class Network {
   readonly #isDirect: boolean;
   readonly #history: PeerHistory;
   readonly #handler: LinkHandler;
+  readonly #transports: Transports;
+  readonly #wrapTransport: NodeParts["wrapTransport"];
+  /** The schemes that the policy counts as encrypted. */
+  readonly #encrypted: string[];
   readonly #dialer: Dialer;
   readonly #listeners: Listeners;
   readonly #bootstrap: Bootstrap;
@@ -110,7 +115,14 @@ export class Network {
     const { limits, limitHits } = context;
     const { transport, insecure, lacksSecret = false, security = null } = parts;
     const history = this.#history = new PeerHistory(clock);
-    const policy = this.policy = { insecure, lacksSecret, security };
+    const encrypted = this.#encrypted = [...security?.encrypted ?? []];
+    const policy = this.policy = {
+      insecure,
+      lacksSecret,
+      security: security && { ...security, encrypted },
+    };
+    this.#transports = new Transports(transport);
+    this.#wrapTransport = parts.wrapTransport;
     this.#context = context;
     const localPeer = this.localPeer = new LocalPeer({
       ...parts,
@@ -143,7 +155,7 @@ export class Network {
       slowLink: parts.slowLink ?? "drop-newest",
     });
     this.#dialer = new Dialer(handler, {
-      transport,
+      transport: this.#transports,
       clock,
       random,
       limits,
@@ -245,6 +257,7 @@ export class Network {
       members,
       bootstrap,
       dialer: this.#dialer,
+      transports: this.#transports,
       links,
       guests,
       ingress,
@@ -273,6 +286,28 @@ export class Network {
     this.#logListening(address, reach);
     this.#setReady();
     return address;
+  }
+
+  /** Returns why this node cannot use a relay, or `null`. */
+  get whyNoRelay(): string | null {
+    if (this.linking) return "the router of this node opens its own links";
+    if (!this.#wrapTransport) {
+      return "the parts of this node lack `wrapTransport`";
+    }
+    return this.policy.security || this.policy.insecure
+      ? null
+      : "this node has no `secret`. Is an environment variable missing?";
+  }
+
+  /** Accepts connections through a relay, and dials through it. Only if `whyNoRelay` is `null`. */
+  async addRelay(relay: Relay): Promise<void> {
+    const transport = this.#wrapTransport?.(relay.transport);
+    if (!transport) return;
+    this.#encrypted.push(...transport.schemes);
+    this.#transports.add({ ...relay, transport });
+    const listener = await transport.listen(relay.address);
+    if (relay.find) await this.listen(listener);
+    else await this.#listeners.open(listener, true);
   }
 
   /** Dials entry nodes, or opens the links of the router. Returns how many nodes answered. */

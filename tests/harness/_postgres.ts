@@ -1,2 +1,7 @@
 /** The PostgreSQL of the tests, for benchmarks. */
-export { Postgres, POSTGRES_BIN, sql } from "../../devts/postgres/_server.ts";
+export {
+  PgBouncer,
+  Postgres,
+  POSTGRES_BIN,
+  sql,
+} from "../../devts/postgres/_server.ts";
