@@ -147,8 +147,8 @@ function inCluster(
       );
     }
     // `tail` prints the events of `emit`, too.
-    await using node = await joinCluster(options, name === "tail");
-    await work({ ...options, node, timeout });
+    await using joined = await joinCluster(options, name === "tail");
+    await work({ ...options, node: joined.node, timeout });
   };
   return [name, { args, about, run }];
 }

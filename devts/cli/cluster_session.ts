@@ -1,5 +1,7 @@
 /** Joins a cluster for a command of the command line, as its options say. */
 import { type Node, ReadyError } from "@devts/node";
+import { commandId, reasonOf } from "@devts/node/internal";
+import type { Secret } from "@devts/protocol/secret";
 import type { RouterFactory } from "@devts/routing";
 import { gossipRouter } from "@devts/routing/gossip";
 import { hopRouter } from "@devts/routing/hop";
@@ -13,6 +15,8 @@ import { readIdentityFile, readSecretFile } from "../compose/identity.ts";
 import { createNode } from "../compose/create_node.ts";
 import { exitOnSignal } from "../compose/shutdown.ts";
 import { type Arguments, hintFor, UsageError } from "./arguments.ts";
+import { secretsOfEnvironment, variable } from "./environment.ts";
+import { advised } from "./join_advice.ts";
 
 /** A node in the cluster, and the arguments of a command. */
 export interface Session extends Arguments {
@@ -46,127 +50,177 @@ const LOCAL = /^tcp:\/\/(?:127\.|localhost:|\[::1\])/;
 /** Time without a new member after which all are known, in ms. */
 const SETTLED = 300;
 
-/** Replaces errors that advise applications by advice for people at the command line. */
-const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
-  [
-    /; create this node .*/,
-    ": pass the secret of the cluster with --secret FILE",
-  ],
-  [
-    /it has another secret than this node.*/,
-    "it has another secret, or belongs to another cluster: check --secret and --cluster",
-  ],
-  [/; pass `secret` .*/, ": pass --secret FILE, or listen on 127.0.0.1"],
-  [/(already in use).*/, "$1: choose another port"],
-  [
-    / it may have another secret, or none.*/,
-    " it does not encrypt, so omit --secret, or it is no node of devts",
-  ],
-  [
-    /this node belongs to cluster .* it to cluster ("[^"]*").*/,
-    "it belongs to another cluster: use --cluster $1",
-  ],
-  [
-    /this node's router is ".*", its "nats".*/,
-    "it uses NATS: use --join nats://HOST:4222",
-  ],
-  [
-    /this node's router is ".*", its "(.*)"/,
-    "it uses another router: use --router $1",
-  ],
-  [
-    /(refused|timed out|unreachable|No route to host)( \(os error \d+\))?$/,
-    "$1: check --join, and that a node listens there",
-  ],
-  [
-    /connect (ECONNREFUSED|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH).*/,
-    "no answer ($1): check --join, and that a node listens there",
-  ],
-  [
-    /(failed to lookup address|getaddrinfo).*/,
-    "this host name does not exist: check --join",
-  ],
-  [/the transport of this node knows.*/, 'use "tcp://HOST:PORT" or "ws://…"'],
-];
+/** A node that has joined a cluster. */
+export interface Joined extends AsyncDisposable {
+  readonly node: Node;
+}
+
+/** What a command's node needs beside its options. */
+interface Access {
+  readonly cluster: string;
+  readonly secret: Secret | readonly Secret[] | undefined;
+  /** `true` if it may use the relay of a database without a secret. */
+  readonly mayBeOpen?: boolean;
+}
 
 /**
- * Creates a node and joins the cluster that the options name. The caller closes it.
+ * Creates a node and joins the cluster that the options name, or else the one of `DATABASE_URL`.
  *
  * @param isDialled `true` if other commands on this machine must reach the node.
  */
 export async function joinCluster(
   options: Arguments,
   isDialled: boolean,
-): Promise<Node> {
+): Promise<Joined> {
   const { text } = options;
-  const [join, cluster, listen] = [
-    text("join"),
-    text("cluster"),
-    text("listen"),
-  ];
+  const [join, cluster, listen] = ["join", "cluster", "listen"].map(text);
+  const url = (join ?? listen) === undefined && variable("DATABASE_URL");
+  if (url) return await joinThroughDatabase(options, url);
   if (cluster === undefined || (join ?? listen) === undefined) {
     throw new UsageError(
-      "This command needs --join ADDRESS and --cluster NAME, such as --join 7946 --cluster shop",
+      `This command needs --join ADDRESS and --cluster NAME, such as --join 7946 --cluster shop, or the variable DATABASE_URL${
+        typeof Deno === "undefined" ? "" : " and --allow-env"
+      }`,
     );
   }
-  const routerName = text("router") ?? "peer";
-  const router = ROUTERS.get(routerName);
-  if (router === undefined) {
-    const names = [...ROUTERS.keys()];
-    const hint = hintFor(routerName, names) || `: use ${names.join(", ")}`;
-    throw new UsageError(`Unknown router "${routerName}"${hint}`);
-  }
-  const isNats = NATS.test(join ?? "");
-  if (isNats && (text("router") ?? listen) !== undefined) {
-    throw new UsageError(
-      "A node that joins through NATS takes neither --router nor --listen",
+  const joinWith = (secret: Access["secret"]): Promise<Joined> =>
+    joined(
+      options,
+      { cluster, secret },
+      (node) => enterByAddress(node, options, isDialled),
     );
+  const isOpen = NATS.test(join ?? "") || LOCAL.test(addressOf(listen ?? "-"));
+  const isGiven = (text("secret") ?? text("identity")) !== undefined;
+  if (isOpen || isGiven) return await joinWith(await secretOfFile(options));
+  const secrets = secretsOfEnvironment();
+  return await joinWith(secrets).catch((error) => {
+    // The variable may be that of another cluster.
+    if (!secrets || !/does not encrypt/.test(reasonOf(error))) throw error;
+    return joinWith(undefined);
+  });
+}
+
+async function joinThroughDatabase(
+  options: Arguments,
+  url: string,
+): Promise<Joined> {
+  const secret = await secretOfFile(options) ?? secretsOfEnvironment();
+  const mayBeOpen = (secret ?? options.text("identity")) === undefined;
+  const { ClusterDatabase } = await import("./through_database.ts");
+  const database = await ClusterDatabase.open(url, options);
+  try {
+    const { cluster } = database;
+    const { node } = await joined(
+      options,
+      { cluster, secret, mayBeOpen },
+      async (node) => {
+        await database.enter(node).catch((error) => {
+          const why = reasonOf(error);
+          if (!mayBeOpen || !/closed|ended/.test(why)) throw error;
+          throw new Error(
+            `Cannot join "${cluster}": its servers have a secret. Set CLUSTER_SECRET`,
+          );
+        });
+        const ifAlone =
+          `Cannot join "${cluster}": it sends nothing: ${OTHER_ROUTER}`;
+        await meetMembers(node, timeoutOf(options), ifAlone);
+      },
+    );
+    return {
+      node,
+      async [Symbol.asyncDispose]() {
+        await node.close();
+        await database[Symbol.asyncDispose]();
+      },
+    };
+  } catch (error) {
+    await database[Symbol.asyncDispose]();
+    throw error;
   }
-  const [secret, identity, authority] = [
-    text("secret"),
-    text("identity"),
-    text("authority"),
-  ];
+}
+
+/** Creates the node of a command, and lets it enter its cluster. */
+async function joined(
+  options: Arguments,
+  { cluster, secret, mayBeOpen = false }: Access,
+  enter: (node: Node) => Promise<void>,
+): Promise<Joined> {
+  const { text } = options;
+  const [identity, authority, listen] = ["identity", "authority", "listen"]
+    .map(text);
   const node = createNode({
     cluster,
-    router: isNats
-      ? (await import("@devts/routing/nats")).natsRouter({
-        servers: join ?? "",
-        cluster,
-      })
-      : router(),
+    router: await routerOf(options, cluster),
     ...(identity && {
       identity: await readIdentityFile(identity, text("grant")),
     }),
-    // In the log of other nodes, the name says who has joined for a moment.
-    ...(!identity && !listen && { id: `cli-${randomId()}` }),
+    ...(!identity && !listen && { id: commandId(randomId()) }),
     ...(authority && { trust: { authorities: [authority] } }),
-    ...(secret && {
-      secret: await readSecretFile(secret).catch((error: Error) => {
-        throw new Error(`Cannot read the file of --secret: ${error.message}`);
-      }),
-    }),
+    ...(secret && { secret }),
+    ...(mayBeOpen && { insecure: true }),
     transport: combine(tcp(), websocket()),
     logLevel: listen === undefined ? "none" : "info",
   });
   exitOnSignal(node, { timeout: listen === undefined ? 1_000 : 10_000 });
   try {
-    if (isNats) await enterNats(node, options.number("timeout", 10_000));
-    else if (listen !== undefined) {
-      await node.listen(addressOf(listen));
-      // A relay may start before the others, and dials them until they answer.
-      if (join !== undefined) await node.join(addressOf(join));
-    } else if (join !== undefined) {
-      if (isDialled && LOCAL.test(addressOf(join))) {
-        await node.listen("tcp://127.0.0.1:0");
-      }
-      await enter(node, addressOf(join), options.number("timeout", 10_000));
-    }
+    await enter(node);
   } catch (error) {
     await node.close();
     throw new Error(advised(error));
   }
-  return node;
+  return { node, [Symbol.asyncDispose]: () => node.close() };
+}
+
+async function routerOf(
+  { text }: Arguments,
+  cluster: string,
+): Promise<RouterFactory> {
+  const name = text("router") ?? "peer";
+  const router = ROUTERS.get(name);
+  if (router === undefined) {
+    const names = [...ROUTERS.keys()];
+    const hint = hintFor(name, names) || `: use ${names.join(", ")}`;
+    throw new UsageError(`Unknown router "${name}"${hint}`);
+  }
+  const servers = text("join") ?? "";
+  if (!NATS.test(servers)) return router();
+  if ((text("router") ?? text("listen")) !== undefined) {
+    throw new UsageError(
+      "A node that joins through NATS takes neither --router nor --listen",
+    );
+  }
+  return (await import("@devts/routing/nats")).natsRouter({ servers, cluster });
+}
+
+async function secretOfFile({ text }: Arguments): Promise<string | undefined> {
+  const file = text("secret");
+  return file && await readSecretFile(file).catch((error: Error) => {
+    throw new Error(`Cannot read the file of --secret: ${error.message}`);
+  });
+}
+
+function timeoutOf(options: Arguments): number {
+  return options.number("timeout", 10_000);
+}
+
+/** Joins as `--join` and `--listen` say. */
+async function enterByAddress(
+  node: Node,
+  options: Arguments,
+  isDialled: boolean,
+): Promise<void> {
+  const [join, listen] = ["join", "listen"].map(options.text);
+  if (NATS.test(join ?? "")) await enterNats(node, timeoutOf(options));
+  else if (listen !== undefined) {
+    await node.listen(addressOf(listen));
+    // A relay may start before the others, and dials them until they answer.
+    if (join !== undefined) await node.join(addressOf(join));
+  } else if (join !== undefined) {
+    if (isDialled && LOCAL.test(addressOf(join))) {
+      await node.listen("tcp://127.0.0.1:0");
+    }
+    await enter(node, addressOf(join), timeoutOf(options));
+  }
 }
 
 /** Joins through a node. */
@@ -216,14 +270,6 @@ async function meetMembers(
     size = node.members.size;
     await new Promise((resolve) => setTimeout(resolve, SETTLED));
   }
-}
-
-function advised(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
-  for (const [pattern, advice] of ADVICE) {
-    if (pattern.test(text)) return text.replace(pattern, advice);
-  }
-  return text;
 }
 
 function randomId(): string {

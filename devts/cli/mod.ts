@@ -73,11 +73,15 @@ events that it may use: --emit NAMES --handle NAMES`,
   ...CLUSTER_COMMANDS,
 ]);
 
-const OPTIONS_USAGE = `Options of the commands that join a cluster:
+const OPTIONS_USAGE =
+  `With PostgreSQL, the variables DATABASE_URL and CLUSTER_SECRET are enough to join.
+
+Options of the commands that join a cluster:
   --join ADDRESS          a node of the cluster: a port, HOST:PORT, or an address;
                           or nats://HOST:PORT, the NATS server of the cluster
-  --cluster NAME          name of the cluster
-  --secret FILE           file with the secret
+  --cluster NAME          name of the cluster, unless its database has no other
+  --schema NAME           its schema, if the database has several of devts
+  --secret FILE           file with the secret, in place of CLUSTER_SECRET
   --identity FILE         file with a key, --grant FILE with its grant, and
                           --authority KEY, the public key of the authority
   --router NAME           router of the cluster: peer (default), hop, path, map, gossip
@@ -171,7 +175,8 @@ function usageOf([first = ""]: readonly string[]): string {
 
 ${lines(local)}
 
-Commands that join a cluster (in Deno with --allow-net, and --allow-read for files):
+Commands that join a cluster (in Deno with --allow-net, --allow-read for files,
+and --allow-env --allow-sys for PostgreSQL):
 ${lines(CLUSTER_COMMANDS)}
 
 ${OPTIONS_USAGE}`;
