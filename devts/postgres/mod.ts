@@ -70,8 +70,10 @@ export interface PostgresOptions {
    */
   readonly password?: string | (() => string | PromiseLike<string>) | undefined;
   /**
-   * `true` for a node that calls objects and adds jobs, but owns no keys, such as a script. Its calls need a
-   * running server.
+   * `true` for a node that owns no keys, such as a web server beside workers. It never runs the methods and alarms
+   * of objects, or the steps of workflows. It runs only the handlers that it passes to `work` and `consume`.
+   *
+   * It starts without the other servers. Calls of objects and sessions wait for one, and fail at their time limit.
    *
    * @default {false}
    */

@@ -1,6 +1,7 @@
 /** The errors of calls that got no result, with what to do about them. */
 import { listed } from "../../common/options.ts";
 import type { Lack } from "./outages.ts";
+import { NO_OWNER } from "./server_monitor.ts";
 import { InterruptedError, ObjectError, TimeoutError } from "../errors.ts";
 import { describeFreeze, type Freeze } from "../placement/freeze.ts";
 import { nodeOf, type PartitionEntry } from "../placement/table.ts";
@@ -98,9 +99,10 @@ export function timedOut(
 
 /** Says why nobody stores the objects yet. */
 function whyNoTable(
-  { id, failure, others, lack, voters, absent }: Situation,
+  { id, failure, others, lack, voters, absent, lacksServer }: Situation,
 ): string {
   if (failure !== null) return `this node stores no objects: ${failure}`;
+  if (lacksServer) return NO_OWNER;
   if (others !== "") return withoutObjects(others);
   if (lack !== null) {
     return `${
@@ -122,9 +124,7 @@ function whyNoAnswer(
   { entry, others, lack, absent, freeze, lacksServer }: Situation,
 ): string {
   if (freeze) return describeFreeze(freeze);
-  if (lacksServer) {
-    return "no running server can own the key; start one that has this feature, without `callOnly`";
-  }
+  if (lacksServer) return NO_OWNER;
   const start = absent.length > 0 ? `; start ${listed(absent)}` : "";
   const hint = `and have not lost their disks${start}`;
   if (others !== "") return withoutObjects(others);

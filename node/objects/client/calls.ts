@@ -42,6 +42,7 @@ import { ObjectError, type TimeoutError } from "../errors.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
 import { type OwnerMonitor, SUSPECT_AFTER } from "./owner_monitor.ts";
+import type { ServerMonitor } from "./server_monitor.ts";
 import type { CallRunner } from "../owner/call_runner.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
@@ -76,8 +77,8 @@ export interface CallOptions {
    */
   readonly timeout?: number;
   /**
-   * Time limit while a majority of the key's replicas is not in the cluster, in ms. Once they have been away
-   * for longer than that, it is a tenth of it.
+   * Time limit while a majority of the key's replicas is not in the cluster, or no server that can own it, in ms.
+   * Once they have been away for longer than that, it is a tenth of it.
    *
    * @default {timeout}
    */
@@ -110,6 +111,8 @@ export interface CallsContext {
   readonly needed: Needed;
   /** The connection to the database, if the keys are stored in one. */
   readonly database: DatabaseConnection | null;
+  /** `null` unless this node has `callOnly`. */
+  readonly servers: ServerMonitor | null;
   readonly tracer: Tracer | null;
 }
 
@@ -598,8 +601,8 @@ export class Calls implements CallTarget {
 
   /** Returns true if a voter or a host is not in the cluster, or the database fails. */
   #isAnyAway(): boolean {
-    const { table, needed, scope, database } = this.#context;
-    if (database?.outage) return true;
+    const { table, needed, scope, database, servers } = this.#context;
+    if (database?.outage || servers?.lack) return true;
     const hosts = (table.current?.hosts ?? []).map(nodeOf);
     return [...hosts, ...needed.ids ?? []].some((id) => isAway(scope, id));
   }
@@ -621,7 +624,8 @@ export class Calls implements CallTarget {
   /** Returns the missing voters, or else the missing servers with replicas, if the key cannot be used without them. */
   #lackOf({ key }: OpenCall): Lack | null {
     const { copies = [], owner = "" } = this.#entryOf(key) ?? {};
-    const { needed, scope } = this.#context;
+    const { needed, scope, servers } = this.#context;
+    if (servers?.lack) return servers.lack;
     const lack = this.#outages.among(copies.map(nodeOf));
     const isOwned = owner !== "" && !isAway(scope, nodeOf(owner));
     if (lack === null && isOwned) return null;
@@ -644,10 +648,7 @@ export class Calls implements CallTarget {
       others,
       voters,
       hasTable: table.current !== null,
-      lacksServer: Boolean(this.#context.database) &&
-        (table.current?.hosts ?? []).map(nodeOf).every((id) =>
-          id !== scope.id && !scope.members.has(id)
-        ),
+      lacksServer: Boolean(this.#context.servers?.lack),
       freeze: table.current?.freeze,
       lack: this.#lackOf(call),
       absent: voters.filter((id) => isAway(scope, id)),

@@ -14,6 +14,7 @@ import { NO_SERVER } from "./call_errors.ts";
 import { TimeoutError } from "../errors.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
+import { NO_OWNER, type ServerMonitor } from "./server_monitor.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import { nodeOf } from "../placement/table.ts";
@@ -30,6 +31,8 @@ export interface KeyListsContext {
   readonly table: SharedTable;
   readonly owned: ReadonlyMap<number, OwnedPartition>;
   readonly owners: OwnerMonitor;
+  /** `null` unless this node has `callOnly`. */
+  readonly servers: ServerMonitor | null;
   /** Name of the class. */
   readonly title: string;
   /** Time without an answer after which a list fails, in ms. */
@@ -52,15 +55,11 @@ export class KeyLists {
 
   /** Iterates over all keys that begin with a string. */
   async *all(start: string): AsyncGenerator<string> {
-    const { scope: { clock, signal }, table, title, timeout } = this.#context;
+    const { scope: { clock, signal }, table, timeout } = this.#context;
     const end = clock.now() + timeout;
     while (!table.current?.partitions.length) {
       signal.throwIfAborted();
-      if (clock.now() >= end) {
-        throw new TimeoutError(
-          `Cannot list the keys of ${title}: ${NO_SERVER}`,
-        );
-      }
+      if (clock.now() >= end) throw this.#timedOut(NO_SERVER);
       await pause(clock, RETRY, signal);
     }
     const { length } = table.current.partitions;
@@ -81,7 +80,7 @@ export class KeyLists {
     start: string,
     after: string,
   ): Promise<readonly string[]> {
-    const { scope, table, title, timeout } = this.#context;
+    const { scope, table, timeout } = this.#context;
     const { clock, signal } = scope;
     const end = clock.now() + timeout;
     for (;;) {
@@ -94,12 +93,19 @@ export class KeyLists {
     const { copies = [] } = table.current?.partitions[partition] ?? {};
     const nodes = copies.map(nodeOf);
     const absent = nodes.filter((node) => isAway(scope, node));
-    throw new TimeoutError(
-      `Cannot list the keys of ${title}: a majority of the replicas of some keys does not answer; ${
+    throw this.#timedOut(
+      `a majority of the replicas of some keys does not answer; ${
         absent.length > 0
           ? `start ${listed(absent)}`
           : `check that ${listed(nodes)} run, and have not lost their disks`
       }`,
+    );
+  }
+
+  #timedOut(why: string): TimeoutError {
+    const { title, servers } = this.#context;
+    return new TimeoutError(
+      `Cannot list the keys of ${title}: ${servers?.lack ? NO_OWNER : why}`,
     );
   }
 
