@@ -153,7 +153,7 @@ Deno.test({
       await assertRejects(
         () => caller.order("addOnce", "k", "second"),
         Error,
-        "no answer in time",
+        "a version of devts without idempotencyKey",
       );
       assertEquals(await old.order("sum", "k"), 2);
       await old.order("close");

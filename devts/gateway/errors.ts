@@ -128,8 +128,10 @@ function failureOf(error: unknown): Problem {
       "A server failed after a part of the call took effect: check the state before you call again";
     return { status: 500, code: "interrupted", message };
   }
+  // A deploy may bring a missing method while the client retries.
   const isBusy = error instanceof BusyError ||
-    name === "ObjectError" && (reason === "full" || reason === "closed") ||
+    name === "ObjectError" &&
+      (reason === "full" || reason === "closed" || reason === "method") ||
     name === "ClosedError" && constructor !== Error;
   if (isBusy) {
     const message =

@@ -260,12 +260,13 @@ Deno.test("only a failure that a retry can mend has status 503", async () => {
   assertEquals(
     [
       new ObjectError("full", ""),
+      new ObjectError("method", ""),
       new ObjectError("conflict", ""),
       // As from the method of an object, whose result is stored.
       thrown("ObjectError"),
       thrown("ClosedError"),
     ].map((error) => problems.of(error).status),
-    [503, 500, 500, 500],
+    [503, 503, 500, 500, 500],
   );
   const full = { add: () => Promise.reject(new JobError("1", "full")) };
   const api = gateway({

@@ -192,6 +192,7 @@ function partsOf(
     "jobs",
     singleObject(
       builtIn(Class, {
+        probesOwner: true,
         restore: RESTORE_RULES,
         pending,
         cold: coldRules(scope.codec, rules),

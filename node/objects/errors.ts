@@ -11,7 +11,7 @@ export type ObjectFailure =
   | "interrupted"
   /** Too many calls wait for the key. This one has not run. */
   | "full"
-  /** The class has no such method. */
+  /** No running server that may own the key has the method. */
   | "method"
   /**
    * The node has begun as the only voter, and other voters have objects of the same name. Its log says

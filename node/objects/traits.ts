@@ -55,6 +55,8 @@ export interface Traits {
    * result stored if the object changes meanwhile.
    */
   readonly idempotent?: ReadonlySet<string>;
+  /** `true` if callers find out the release of the owner, and abort the calls of methods that it lacks. */
+  readonly probesOwner?: boolean;
   /** Lets its keys be partly loaded. */
   readonly cold?: ColdRules;
   readonly lanes?: AlarmLanes;

@@ -19,7 +19,7 @@ interface CallTitle {
 /** Returns the error of a call that the node refuses to send. */
 export function refusedCall(
   { title, method }: CallTitle,
-  reason: "closed" | "conflict" | "full",
+  reason: "closed" | "conflict" | "full" | "method",
   why: string,
 ): ObjectError {
   return new ObjectError(reason, `Cannot call ${method}() of ${title}: ${why}`);

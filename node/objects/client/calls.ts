@@ -42,6 +42,7 @@ import { ObjectError, type TimeoutError } from "../errors.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
 import { type OwnerMonitor, SUSPECT_AFTER } from "./owner_monitor.ts";
+import type { MissingMethods } from "./missing_methods.ts";
 import type { ServerMonitor } from "./server_monitor.ts";
 import type { CallRunner } from "../owner/call_runner.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
@@ -63,6 +64,8 @@ const MIN_PAUSE = 10;
 const MAX_PAUSE = 500;
 /** Part of `outageTimeout` that a call waits if the missing servers have been away for longer than all of it. */
 const WAIT_FOR_MISSING = 0.1;
+/** Default time limit of a call, in ms. A call with a longer one is meant to outlast a deploy. */
+export const TIMEOUT = 30_000;
 /** Maximum number of calls that wait. */
 const MAX_CALLS = 100_000;
 
@@ -71,7 +74,8 @@ const NONE: readonly number[] = [];
 /** Options of a call. */
 export interface CallOptions {
   /**
-   * Time limit of a call with all its retries, in ms.
+   * Time limit of a call with all its retries, in ms. With more than the default, a call also waits for a deploy
+   * if no running server has its method.
    *
    * @default {30_000}
    */
@@ -113,6 +117,8 @@ export interface CallsContext {
   readonly database: DatabaseConnection | null;
   /** `null` unless this node has `callOnly`. */
   readonly servers: ServerMonitor | null;
+  /** `null` if the feature itself deals with owners that lack a method. */
+  readonly missing: MissingMethods | null;
   readonly tracer: Tracer | null;
 }
 
@@ -543,12 +549,27 @@ export class Calls implements CallTarget {
         const longest = backoff(++call.refusals, MIN_PAUSE, MAX_PAUSE);
         const pause = longest * (0.5 + this.#context.scope.random()) +
           (why === "missing" ? MAX_PAUSE : 0);
+        if (why === "missing") this.#judgeMissing(call);
         call.node = "";
         call.isMissing = why === "missing";
         call.cancel();
         call.cancel = this.#clock.after(pause, () => this.#send(call));
       }
     }
+  }
+
+  /** Rejects a call whose method the owner lacks, unless a deploy may bring it in time. */
+  #judgeMissing(call: OpenCall): void {
+    const { missing, scope } = this.#context;
+    const { method, isKeyed, node: owner, epoch, until, begun } = call;
+    const isPatient = Math.round(until - begun) > TIMEOUT;
+    missing?.judge({ method, isKeyed, owner }, isPatient).then((why) => {
+      // Another attempt may be under way.
+      const isRefused = call.node === "" && call.isMissing &&
+        this.#entryOf(call.key)?.epoch === epoch;
+      if (why === null || !isRefused) return;
+      this.#reject(call, refusedCall(this.#titleOf(call), "method", why));
+    }).catch((error) => scope.fault(error, "a call could not be handled"));
   }
 
   #reject(call: OpenCall, error: unknown): void {

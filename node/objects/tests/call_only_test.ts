@@ -1,50 +1,25 @@
 /** Nodes with `callOnly` on a database, while the servers come and go. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { MemoryDatabase } from "../../database/_memory.ts";
-import { databaseStorage } from "../../database/connection.ts";
 import { isSettled, pass, passFor, passUntil } from "../../tests/_support.ts";
-import { virtualWorld, type World } from "../../tests/_world.ts";
-import { KeyedObject, objects, TimeoutError } from "../mod.ts";
+import { virtualWorld } from "../../tests/_world.ts";
+import { TimeoutError } from "../mod.ts";
+import { Count, starterOf } from "./_tiers.ts";
 
 const CAUSE = "start one that has this feature, without `callOnly`";
-
-class Count extends KeyedObject {
-  add(): number {
-    const sum = (this.store.get<number>("sum") ?? 0) + 1;
-    this.store.set("sum", sum);
-    return sum;
-  }
-}
-
-/** Returns a function that starts a node on one database. Those whose ids start with "web" have `callOnly`. */
-function starterOf(world: World) {
-  const database = new MemoryDatabase(world.clock, 1);
-  return async (id: string) => {
-    const storage = databaseStorage(
-      "test",
-      (context) => database.connect(context),
-      id.startsWith("web"),
-    );
-    const { node, log } = world.add(id, { storage });
-    const counts = node.use("counts", objects(Count));
-    await passFor(world.clock, node.start({ listen: `memory://${id}` }));
-    return { node, log, counts };
-  };
-}
 
 Deno.test("a node with callOnly starts before any server has run, and its call waits for the first", async () => {
   await using world = virtualWorld();
   const { clock } = world;
   const start = starterOf(world);
   const begun = clock.now();
-  const { counts, log } = await start("web");
+  const { counts, log } = await start("web", Count);
   assert(clock.now() - begun < 1_000);
   const call = counts.get("a").add();
   await passUntil(clock, () => log.of("warn").length > 0);
   await pass(clock, 10_000);
   assertEquals(log.of("warn").map((line) => line.includes(CAUSE)), [true]);
   assertEquals(await isSettled(call), false);
-  await start("worker");
+  await start("worker", Count);
   assertEquals(await passFor(clock, call), 1);
   assertEquals(counts.counters.ownedPartitions, 0);
 });
@@ -55,8 +30,8 @@ for (const hasRun of [false, true]) {
     await using world = virtualWorld();
     const { clock } = world;
     const start = starterOf(world);
-    const worker = hasRun ? await start("worker") : null;
-    const { counts, node } = await start("web");
+    const worker = hasRun ? await start("worker", Count) : null;
+    const { counts, node } = await start("web", Count);
     if (worker) await passFor(clock, worker.node.close());
     await passUntil(clock, () => node.members.size === 0);
     const secondsOf = async (call: () => Promise<unknown>): Promise<number> => {
@@ -69,7 +44,7 @@ for (const hasRun of [false, true]) {
       await secondsOf(() => Array.fromAsync(counts.keys())),
       await secondsOf(() => counts.get("a").add()),
     ], [30, 30, 3]);
-    await start("next");
+    await start("next", Count);
     assertEquals(await passFor(clock, counts.get("a").add()), 1);
   });
 }

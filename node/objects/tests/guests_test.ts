@@ -177,3 +177,27 @@ Deno.test("a guest does not count as a replica of a map", async () => {
   );
   assertEquals(seen.get("tea"), 3);
 });
+
+Deno.test("a guest that calls a method which the servers lack logs the cause at once", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const { servers, guest, log } = await setUp(world, peerRouter);
+  for (const node of servers) {
+    const options = { voters: VOTERS, storage: memoryStorage() };
+    node.use("rooms", internalObjects(roomOf("server"), options, TIMES));
+  }
+  class NewRoom extends roomOf("guest") {
+    added(): void {}
+  }
+  const rooms = guest.use(
+    "rooms",
+    internalObjects(NewRoom, { voters: VOTERS }, TIMES),
+  );
+  await passFor(clock, rooms.ready);
+  await pass(clock, 5_000);
+  const call = () => rooms.get("lobby", { timeout: 3_000 }).added();
+  const failed = assertRejects(call, Error, "no such method");
+  await pass(clock, 500);
+  assertMatch(log.of("warn").join(), /added\(\).*has no such method/);
+  await passFor(clock, failed);
+});

@@ -18,6 +18,7 @@ import { memoryStorage } from "../../storage/mod.ts";
 import type { AnyEvents, NodeParts } from "../../types.ts";
 import {
   KeyedObject,
+  ObjectError,
   objects,
   type ObjectsOptions,
   TimeoutError,
@@ -104,7 +105,7 @@ Deno.test("a call of a method that the class of the owner lacks succeeds once th
   const waiting = counts.get("a", { timeout: 120_000 }).double();
   const hasty = (): Promise<number> =>
     counts.get("a", { timeout: 5_000 }).double();
-  await passFor(clock, assertRejects(hasty, TimeoutError, "no such method"));
+  await passFor(clock, assertRejects(hasty, ObjectError, "no such method"));
   assertEquals(await isSettled(waiting), false);
 
   const incarnations = incarnationsFrom(2 * START);
