@@ -16,6 +16,7 @@ import {
   checkObjectsOptions,
   offerTarget,
   type PendingData,
+  serverMonitorOf,
 } from "@devts/node/objects/internal";
 import type { ObjectCounters, Objects } from "@devts/node/objects";
 import { pendingJobs } from "./owner/backup.ts";
@@ -208,6 +209,7 @@ function partsOf(
     client,
     payloads,
     isOwner: () => queues.counters.ownedPartitions > 0,
+    servers: serverMonitorOf(queues),
     timeout: options.timeout ?? 30_000,
   });
   return {
@@ -558,9 +560,11 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
     if (this.#expectsWorkers) return;
     this.#expectsWorkers = true;
     const { clock, logger, name } = this.#scope;
-    const { client } = this.#parts;
+    const { client, queues } = this.#parts;
     const check = async (): Promise<void> => {
       if (this.#workers.size > 0 || client.isPaused) return;
+      // The log reports that outage, and a call would delay a drain.
+      if (serverMonitorOf(queues)?.lack) return;
       const { waiting, ...others } = await this.counts();
       if (waiting === 0 || Object.values(others).some((n) => n > 0)) return;
       logger.warn(

@@ -11,6 +11,7 @@ import {
   setBounded,
 } from "@devts/node/internal";
 import { ObjectError, TimeoutError } from "@devts/node/objects";
+import type { ServerMonitor } from "@devts/node/objects/internal";
 import { StorageError } from "@devts/node/storage";
 import { pause } from "@devts/routing/clock";
 import type { Mover } from "./mover.ts";
@@ -38,17 +39,28 @@ export async function mayRepeat(
 export interface OutboxRelayContext {
   readonly scope: Pick<
     Scope,
-    "clock" | "logger" | "name" | "signal" | "draining" | "wallClock"
+    "clock" | "logger" | "name" | "signal" | "draining" | "wallClock" | "hold"
   >;
   readonly connection: DatabaseConnection;
   readonly mover: Pick<Mover<unknown>, "move" | "moved">;
   /** Returns true if this node owns the object that takes the rows. */
   readonly isOwner: () => boolean;
+  /** `null` unless this node has `callOnly`. */
+  readonly servers: Pick<ServerMonitor, "orElse"> | null;
   /** Time limit of `flush`, in ms. */
   readonly timeout: number;
 }
 
 type Waiter = Omit<PromiseWithResolvers<number | null>, "promise">;
+
+/** An outbox that also takes rows without a transaction of the application. */
+interface Inserting {
+  insert(name: string, rows: readonly NewOutboxRow[]): Promise<string>;
+}
+
+function canInsert(outbox: object): outbox is Inserting {
+  return "insert" in outbox;
+}
 
 /** The outbox of one feature, on one node. */
 export class OutboxRelay {
@@ -87,10 +99,34 @@ export class OutboxRelay {
     transaction: unknown,
     rows: readonly NewOutboxRow[],
   ): Promise<void> {
-    const { scope: { name, clock }, connection } = this.#context;
+    const { scope: { name }, connection } = this.#context;
     await connection.open();
-    const id = await connection.backend.outbox.add(name, transaction, rows);
-    setBounded(this.#open, id, clock.now(), MAX_OPEN);
+    this.#expect(await connection.backend.outbox.add(name, transaction, rows));
+  }
+
+  /**
+   * Hands items to their owner with `call`. While no server runs, inserts their rows instead, and resolves to `null`.
+   * It also does so if the last server leaves during the call, so the feature must take no item twice.
+   */
+  callOrInsert<T>(
+    call: (signal?: AbortSignal) => Promise<T>,
+    rowsOf: () => readonly NewOutboxRow[],
+  ): Promise<T | null> {
+    const { scope, servers, connection: { backend: { outbox } } } =
+      this.#context;
+    if (!servers || !canInsert(outbox)) return call();
+    return servers.orElse<T | null>(call, async () => {
+      const rows = rowsOf();
+      if (rows.length === 0) return null;
+      this.#expect(await scope.hold(outbox.insert(scope.name, rows)));
+      return null;
+    });
+  }
+
+  /** Looks for the rows of a transaction until it has ended. */
+  #expect(transaction: string): void {
+    const now = this.#context.scope.clock.now();
+    setBounded(this.#open, transaction, now, MAX_OPEN);
     if (!this.#cancelLook) this.#look(0);
   }
 

@@ -73,7 +73,8 @@ export interface PostgresOptions {
    * `true` for a node that owns no keys, such as a web server beside workers. It never runs the methods and alarms
    * of objects, or the steps of workflows. It runs only the handlers that it passes to `work` and `consume`.
    *
-   * It starts without the other servers. Calls of objects and sessions wait for one, and fail at their time limit.
+   * It starts without the other servers. While none runs, new jobs, messages and runs wait in the database. Calls of
+   * objects and sessions wait for a server, and fail at their time limit.
    *
    * @default {false}
    */

@@ -22,6 +22,14 @@ export type Part = readonly [records: Uint8Array, expect: Expected | null];
 /** Names a call that publishes: the process, and a rising number. */
 export type CallName = readonly [publisher: string, call: number];
 
+/** Names a part of a call. */
+export type PartName = readonly [...CallName, index: number];
+
+/** A message from the outbox. With `part`, a call whose reply was lost may have appended it already. */
+export interface Committed extends Encoded {
+  readonly part?: PartName;
+}
+
 /** The position of the first record, those of all if some were duplicates, or why nothing was appended. */
 export type Appended = number | readonly number[] | "conflict" | "full";
 

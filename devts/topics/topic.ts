@@ -17,6 +17,7 @@ import {
   checkObjectsOptions,
   offerTarget,
   type PendingData,
+  serverMonitorOf,
 } from "@devts/node/objects/internal";
 import {
   checkChoice,
@@ -190,8 +191,9 @@ function partsOf(
   const objects = scope.use("topic", singleObject(Class, options, scope.name));
   const head = objects.get(HEAD);
   const isOwner = (): boolean => objects.counters.ownedPartitions > 0;
+  const servers = serverMonitorOf(objects);
   const outbox: TopicOutbox | null = connection &&
-    new TopicOutbox({ ...common, connection, head, encoder, isOwner });
+    new TopicOutbox({ ...common, connection, head, encoder, isOwner, servers });
   return {
     ...{ scope, rules, process, tracer, payloads, encoder, heartbeats },
     ...{ counters, objects, head, outbox },
@@ -199,7 +201,7 @@ function partsOf(
       items: "messages",
       command: "devts topics failed",
     }),
-    publisher: new Publisher({ ...common, head, outbox }),
+    publisher: new Publisher({ ...common, objects, head, outbox }),
     feed: new Feed(scope, objects),
   };
 }

@@ -277,7 +277,8 @@ export interface Topic<T, I = T> {
   ): Promise<void>;
   /**
    * Publishes a message, after all earlier ones of this node. Resolves to its position once it is committed; for a
-   * known `id`, to that of the first message.
+   * known `id`, to that of the first message. While no server runs, a node with `callOnly` commits it to the
+   * outbox, and resolves to -1.
    *
    * Rejects with a {@linkcode TopicError} if nothing was published. After a timeout, it may have been.
    */

@@ -16,6 +16,7 @@ import {
   AlarmLanes,
   builtIn,
   checkObjectsOptions,
+  serverMonitorOf,
 } from "@devts/node/objects/internal";
 import { FailureLog } from "../attempts/failure_log.ts";
 import { Payloads } from "../attempts/payloads.ts";
@@ -139,6 +140,7 @@ export function workflowWith<I, R>(
       mover,
       timeout,
       isOwner: () => lanes.owned.has(0),
+      servers: serverMonitorOf(runners),
     });
     wakeBlocked(scope, lanes, (key) => runners.get(key).recheck());
     const index = new RunIndex(scope, runners);

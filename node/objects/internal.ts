@@ -78,6 +78,10 @@ export {
   type WatchSource,
   watchSourceOf,
 } from "./client/watch_source.ts";
+export {
+  type ServerMonitor,
+  serverMonitorOf,
+} from "./client/server_monitor.ts";
 export { SHARE, type SharedCallOptions } from "./client/shares.ts";
 export type { ColdFollower, ColdRows } from "./cold/cold_rows.ts";
 export type { ColdPage, ColdRange } from "./cold/current_rows.ts";

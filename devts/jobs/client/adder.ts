@@ -4,6 +4,8 @@
  *
  * A call first moves the committed jobs out of the outbox, if it has a job that they affect. A plain job, without
  * a key and with a new id, neither meets nor must follow one of them, and pays no statement for that.
+ *
+ * While no server runs, a node with `callOnly` leaves its jobs in the outbox.
  */
 import type { Scope } from "@devts/node";
 import { JobError } from "../errors.ts";
@@ -119,25 +121,38 @@ export class Adder {
 
   async #send(batches: readonly Batch[]): Promise<void> {
     const last = this.#last;
-    const send = (blockedAt: number | null): Promise<boolean[]> =>
-      this.#client.call(
-        this.#what,
-        (queue) =>
-          queue.addBatches(batches.map(({ jobs }) => jobs), blockedAt !== null),
-        () => this.#sendSingly(batches),
-      );
-    const outbox = this.#outbox;
-    const mustFlush = outbox &&
-      (outbox.expectsJobs || batches.some((batch) => batch.followsOutbox));
+    const call = (signal?: AbortSignal): Promise<boolean[]> =>
+      this.#call(batches, signal);
+    const jobsOf = (): NewJob[] => batches.flatMap(({ jobs }) => jobs);
     try {
-      const added = await (mustFlush ? outbox.after(send) : send(null));
-      batches.forEach(({ resolve }, at) => resolve(added[at] === true));
+      const added = await (this.#outbox?.callOrInsert(call, jobsOf) ?? call());
+      batches.forEach(({ resolve }, at) =>
+        resolve(!added || added[at] === true)
+      );
     } catch (error) {
       // Jobs that have waited for the whole call fail with it, or a backlog would wait for many time limits.
       const later = this.#waiting.findIndex(({ number }) => number > last);
       const failed = [...batches, ...this.#take(later < 0 ? Infinity : later)];
       for (const { reject } of failed) reject(error);
     }
+  }
+
+  /** Resolves to whether the queue had room for each batch. */
+  #call(batches: readonly Batch[], signal?: AbortSignal): Promise<boolean[]> {
+    const all = batches.map(({ jobs }) => jobs);
+    const send = (blockedAt: number | null): Promise<boolean[]> =>
+      // Only a node on a database passes a signal, and no owner of 0.3.0 has a database.
+      signal
+        ? this.#client.until(signal).addBatches(all, blockedAt !== null)
+        : this.#client.call(
+          this.#what,
+          (queue) => queue.addBatches(all, blockedAt !== null),
+          () => this.#sendSingly(batches),
+        );
+    const outbox = this.#outbox;
+    const mustFlush = outbox &&
+      (outbox.expectsJobs || batches.some((batch) => batch.followsOutbox));
+    return mustFlush ? outbox.after(send, signal) : send(null);
   }
 
   /** Adds jobs with the method of 0.3.0, and rejects the batches that it cannot add as they are meant. */

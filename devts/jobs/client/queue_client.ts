@@ -65,6 +65,11 @@ export class QueueClient {
     return this.#queues.get(QUEUE_KEY, { timeout });
   }
 
+  /** Returns the queue for calls that end when a signal aborts. */
+  until(signal: AbortSignal): Remote<Queue> {
+    return this.#queues.get(QUEUE_KEY, { signal });
+  }
+
   /** Notes what an owner has sent at the start of a watch. */
   follow(state: QueueState | null): void {
     const before = this.#owner;

@@ -3,16 +3,17 @@
  * a call first moves them into the queue. If that is full, they stay in the outbox, and the call looks there.
  */
 import type { Scope } from "@devts/node";
-import type {
-  DatabaseConnection,
-  NewOutboxRow,
-  OutboxRow,
+import {
+  type DatabaseConnection,
+  type NewOutboxRow,
+  type OutboxRow,
+  unlessAborted,
 } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
 import { parseExactly } from "../../outbox/exact_json.ts";
 import { Mover } from "../../outbox/mover.ts";
 import type { Batch, Receipt } from "../../outbox/receipt.ts";
-import { OutboxRelay } from "../../outbox/relay.ts";
+import { OutboxRelay, type OutboxRelayContext } from "../../outbox/relay.ts";
 import { JobError, WAITS_FOR_ROOM } from "../errors.ts";
 import { countFitting, type NewJob, sizeOfJob } from "../messages.ts";
 import { checkJob } from "../options.ts";
@@ -32,6 +33,7 @@ export interface QueueOutboxContext {
   readonly client: QueueClient;
   readonly payloads: Payloads;
   readonly isOwner: () => boolean;
+  readonly servers: OutboxRelayContext["servers"];
   /** Time limit of a call, in ms. */
   readonly timeout: number;
 }
@@ -63,13 +65,25 @@ export class QueueOutbox {
     return this.#relay.add(transaction, jobs.map(outboxRowOf));
   }
 
+  /** See {@linkcode OutboxRelay.callOrInsert}. The queue drops a job whose id it knows. */
+  callOrInsert<V>(
+    call: (signal?: AbortSignal) => Promise<V>,
+    jobsOf: () => readonly NewJob[],
+  ): Promise<V | null> {
+    return this.#relay.callOrInsert(call, () => jobsOf().map(outboxRowOf));
+  }
+
   /**
    * Makes a call after all jobs that are committed by now. It gets `null`, or if the queue is full, the number of
    * the first row that still waits.
    */
-  after<V>(call: (blockedAt: number | null) => Promise<V>): Promise<V> {
+  after<V>(
+    call: (blockedAt: number | null) => Promise<V>,
+    signal?: AbortSignal,
+  ): Promise<V> {
+    const flushed = unlessAborted(this.#relay.flush(), signal);
     // A drain waits for calls of the queue, and this one has not begun.
-    return this.#context.scope.hold(this.#relay.flush().then(call));
+    return this.#context.scope.hold(flushed.then(call));
   }
 
   /** Resolves once the jobs that are committed by now are in the queue, but within a second in any case. */

@@ -1,13 +1,21 @@
 /**
  * Sends messages to the owner of their topic. One call is under way at a time, which keeps their order. Those that
  * come meanwhile share the next call, and so a commit.
+ *
+ * While no server runs, a node with `callOnly` leaves its messages in the outbox.
  */
 import type { Scope } from "@devts/node";
-import { type Remote, TimeoutError } from "@devts/node/objects";
+import { type Objects, type Remote, TimeoutError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { type Encoded, encodeRecords, sizeOf } from "../batch.ts";
 import { TOPIC_FULL, TopicError } from "../errors.ts";
-import type { Appended, Part } from "../messages.ts";
+import {
+  type Appended,
+  type CallName,
+  type Committed,
+  HEAD,
+  type Part,
+} from "../messages.ts";
 import type { Head } from "../owner/head.ts";
 import type { TopicOutbox } from "./topic_outbox.ts";
 
@@ -18,10 +26,13 @@ const MAX_WAITING = 256 * 2 ** 20;
 const OVERHEAD = 1_000;
 /** Pause while the owner catches up with its segments, in ms. */
 const BUSY = 25;
+/** Stands for the position of a message that waits in the outbox. */
+const NO_POSITION = -1;
 
 /** The dependencies of a {@linkcode Publisher}. */
 export interface PublisherContext {
   readonly scope: Scope;
+  readonly objects: Objects<Head>;
   readonly head: Remote<Head>;
   readonly outbox: TopicOutbox | null;
   /** Names this process. */
@@ -101,11 +112,7 @@ export class Publisher {
     while (this.#waiting.length > 0) {
       const groups = this.#take();
       try {
-        const results = await this.#send(groups);
-        if (results.length !== groups.length) {
-          throw new Error(`${this.what}the answer of its owner is malformed`);
-        }
-        results.forEach((result, i) => this.#settle(groups[i] ?? [], result));
+        await this.#publish(groups);
       } catch (error) {
         // The call may still take effect, so the messages that were published behind it must not overtake it.
         const failed = [...groups.flat(), ...this.#waiting.splice(0)];
@@ -139,16 +146,35 @@ export class Publisher {
     return groups;
   }
 
+  /** Publishes the messages of one call, and settles their promises. */
+  async #publish(groups: readonly Pending[][]): Promise<void> {
+    const { process, objects, head, outbox } = this.#context;
+    const call = [process, ++this.#calls] as const;
+    const send = (signal?: AbortSignal): Promise<readonly Appended[]> =>
+      this.#send(signal ? objects.get(HEAD, { signal }) : head, call, groups);
+    const results = await (
+      outbox?.callOrInsert(send, () => withoutExpect(call, groups)) ?? send()
+    );
+    if (results === null) return this.#settleInserted(groups.flat());
+    if (results.length !== groups.length) {
+      throw new Error(`${this.what}the answer of its owner is malformed`);
+    }
+    results.forEach((result, i) => this.#settle(groups[i] ?? [], result));
+  }
+
   /** Resolves to the result of each part. */
-  async #send(groups: readonly Pending[][]): Promise<readonly Appended[]> {
-    const { scope: { clock, signal }, head, outbox, timeout } = this.#context;
+  async #send(
+    head: Remote<Head>,
+    call: CallName,
+    groups: readonly Pending[][],
+  ): Promise<readonly Appended[]> {
+    const { scope: { clock, signal }, outbox, timeout } = this.#context;
     const parts = groups.map((group): Part => [
       encodeRecords(group.flatMap(({ records }) => records)),
       group[0]?.expect ?? null,
     ]);
     const followsOutbox = outbox &&
       (outbox.expectsMessages || groups.some((all) => all.some(isOrdered)));
-    const call = [this.#context.process, ++this.#calls] as const;
     for (let end = Infinity;;) {
       if (followsOutbox && !await outbox.flush()) {
         if (await head.isFull()) return parts.map(() => "full");
@@ -181,10 +207,35 @@ export class Publisher {
     }
   }
 
+  /** Only the owner can check `expect`. To wait for one would hold up all later messages. */
+  #settleInserted(all: readonly Pending[]): void {
+    for (const { records, expect, resolve, reject } of all) {
+      if (expect === null) resolve(records.map(() => NO_POSITION));
+      else {
+        reject(
+          new TimeoutError(
+            `${this.what}no running server can check \`expect\`; start one that has this topic, without \`callOnly\``,
+          ),
+        );
+      }
+    }
+  }
+
   #full(records: readonly Encoded[], why: string): TopicError {
     this.#context.counters.refusedMessages += records.length;
     return new TopicError("full", this.what + why);
   }
+}
+
+/** Returns the messages of a call that the outbox can take, each with its part. */
+function withoutExpect(
+  call: CallName,
+  groups: readonly Pending[][],
+): Committed[] {
+  return groups.flatMap((group, index) =>
+    group.flatMap(({ records, expect }) => expect === null ? records : [])
+      .map((record) => ({ ...record, part: [...call, index] as const }))
+  );
 }
 
 /** Returns true if a message that a transaction has committed may have to precede these, or have one of their ids. */

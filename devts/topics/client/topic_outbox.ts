@@ -6,6 +6,7 @@ import type { Scope } from "@devts/node";
 import {
   type DatabaseConnection,
   MAX_TRACE,
+  type NewOutboxRow,
   type OutboxRow,
 } from "@devts/node/internal";
 import type { Remote } from "@devts/node/objects";
@@ -13,8 +14,9 @@ import { countFitting } from "../../jobs/messages.ts";
 import { parseExactly } from "../../outbox/exact_json.ts";
 import { Mover } from "../../outbox/mover.ts";
 import type { Batch } from "../../outbox/receipt.ts";
-import { OutboxRelay } from "../../outbox/relay.ts";
+import { OutboxRelay, type OutboxRelayContext } from "../../outbox/relay.ts";
 import { checkFormat, type Encoded, FORMAT, sizeOf } from "../batch.ts";
+import type { Committed, PartName } from "../messages.ts";
 import type { Head } from "../owner/head.ts";
 import type { MessageEncoder } from "./encoder.ts";
 
@@ -25,6 +27,7 @@ export interface TopicOutboxContext {
   readonly head: Remote<Head>;
   readonly encoder: MessageEncoder;
   readonly isOwner: () => boolean;
+  readonly servers: OutboxRelayContext["servers"];
   /** Maximum length of the messages in a call, in bytes. */
   readonly maxLength: number;
   /** Time limit of a call, in ms. */
@@ -33,7 +36,7 @@ export interface TopicOutboxContext {
 
 /** The outbox of one topic. */
 export class TopicOutbox {
-  readonly #mover: Mover<Encoded>;
+  readonly #mover: Mover<Committed>;
   readonly #relay: OutboxRelay;
 
   constructor(context: TopicOutboxContext) {
@@ -53,12 +56,15 @@ export class TopicOutbox {
 
   /** Inserts messages in a transaction of the application. They reach the topic if that commits. */
   add(transaction: unknown, records: readonly Encoded[]): Promise<void> {
-    const rows = records.map(({ id, data, key, trace }) => ({
-      id,
-      bytes: data,
-      options: { message: FORMAT, key, ...trace && { trace } },
-    }));
-    return this.#relay.add(transaction, rows);
+    return this.#relay.add(transaction, records.map(outboxRowOf));
+  }
+
+  /** See {@linkcode OutboxRelay.callOrInsert}. The topic drops a record whose `part` it has appended. */
+  callOrInsert<V>(
+    call: (signal?: AbortSignal) => Promise<V>,
+    recordsOf: () => readonly Committed[],
+  ): Promise<V | null> {
+    return this.#relay.callOrInsert(call, () => recordsOf().map(outboxRowOf));
   }
 
   /** Moves the messages that are committed by now. Resolves to false if the topic has no room for all. */
@@ -72,11 +78,26 @@ export class TopicOutbox {
   }
 }
 
+function outboxRowOf({ id, data, key, trace, part }: Committed): NewOutboxRow {
+  const options = {
+    message: FORMAT,
+    key,
+    ...trace && { trace },
+    ...part && { part },
+  };
+  return { id, bytes: data, options };
+}
+
+function isPartName(value: unknown): value is PartName {
+  return Array.isArray(value) && typeof value[0] === "string" &&
+    Number.isInteger(value[1]) && Number.isInteger(value[2]);
+}
+
 /** @throws {Error} If the row is malformed. */
 function recordOf(
-  { id, data, options: { message, key, trace } }: OutboxRow,
+  { id, data, options: { message, key, trace, part } }: OutboxRow,
   encoder: MessageEncoder,
-): Encoded {
+): Committed {
   if (message === undefined) {
     throw new TypeError("it is a job, but this is a topic; call publish()");
   }
@@ -90,5 +111,6 @@ function recordOf(
     ...encoder.fields("", { key, id: id || undefined }),
     trace: isTraced ? trace : "",
     data: bytes,
+    ...isPartName(part) && { part },
   };
 }

@@ -24,6 +24,7 @@ import type {
   Announcement,
   Appended,
   CallName,
+  Committed,
   DeadTask,
   Grant,
   Page,
@@ -88,6 +89,7 @@ export function headClass(context: HeadContext): ObjectClass<Head> {
 export class Head extends KeyedObject<Announcement> {
   readonly #context: HeadContext;
   readonly #log: Log;
+  readonly #calls: LastCalls;
   readonly #appender: Appender;
   readonly #consumers: Consumers;
   readonly #retention: Retention;
@@ -123,7 +125,7 @@ export class Head extends KeyedObject<Announcement> {
       },
     }, tail);
     const ids = new RecentIds(store, log.tail);
-    const calls = new LastCalls(store, tail);
+    const calls = this.#calls = new LastCalls(store, tail);
     const consumers = this.#consumers = new Consumers(store, {
       ...common,
       log,
@@ -158,8 +160,12 @@ export class Head extends KeyedObject<Announcement> {
   }
 
   /** Takes messages from the outbox of the database. */
-  receive(before: number | null, batch: Batch<Encoded>): Receipt {
-    return this.#offer((accept) => receive(this.store, before, batch, accept));
+  receive(before: number | null, batch: Batch<Committed>): Receipt {
+    const isKnown = ({ part }: Committed): boolean =>
+      part !== undefined && this.#calls.hasAppended(part);
+    return this.#offer((accept) =>
+      receive(this.store, before, batch, (one) => isKnown(one) || accept(one))
+    );
   }
 
   /** Takes messages from the outboxes of objects. Each is a record. */

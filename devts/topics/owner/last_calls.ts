@@ -3,7 +3,7 @@
  * call under way, and numbers them. Most calls append one batch, whose row in the tail also names the call. So they
  * write one row, where the stored result of an ordinary method would add two changes.
  */
-import type { Appended, CallName } from "../messages.ts";
+import type { Appended, CallName, PartName } from "../messages.ts";
 import type { TailBatch } from "./log.ts";
 import { type HeadStore, PUBLISHER } from "./rows.ts";
 
@@ -43,6 +43,13 @@ export class LastCalls {
   resultsOf([publisher, call]: CallName): readonly Appended[] | undefined {
     const last = this.#all.get(publisher);
     return last && last.call >= call ? last.results : undefined;
+  }
+
+  /** Returns true if the last call of a publisher has appended a part. */
+  hasAppended([publisher, call, index]: PartName): boolean {
+    const last = this.#all.get(publisher);
+    const result = last?.call === call ? last.results[index] : undefined;
+    return result !== undefined && typeof result !== "string";
   }
 
   /** Notes a call that the row of the batch at a position names. */

@@ -1,6 +1,7 @@
 /** The methods of a workflow, on any node. */
 import {
   isUnderTestClock,
+  type NewOutboxRow,
   propertiesOf,
   quoted,
   warnOfUnknown,
@@ -82,23 +83,25 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   async #start(value: I, options: StartOptions): Promise<string> {
-    const { scope, payloads, tracer, relay } = this.#context;
+    const { scope, payloads, tracer, relay, runners } = this.#context;
     const what = `Cannot start a run of "${this.name}": `;
     const isTransactional = hasTransaction(what, options);
     warnOfUnknown(scope.logger, options, START_OPTIONS);
     const nonce = crypto.randomUUID();
     const { id = nonce } = options;
-    const runner = this.#runner(what, id);
+    checkText(`${what}its id`, id, 1);
     const input = payloads.encode(value, `${what}its input`);
     const origin = { nonce, trace: tracer?.inject() };
+    const rowsOf = (): NewOutboxRow[] => [outboxRowOf({ id, input, origin })];
     if (!isTransactional) {
-      // A committed start with the same id comes first.
-      if (id !== nonce && relay) await relay.flush();
-      await runner.start(input, origin);
+      const call = async (signal?: AbortSignal): Promise<void> => {
+        // A committed start with the same id comes first.
+        if (id !== nonce && relay) await relay.flush();
+        await runners.get(RUN + id, signal && { signal }).start(input, origin);
+      };
+      await (relay?.callOrInsert(call, rowsOf) ?? call());
     } else if (relay) {
-      await relay.add(options.transaction, [
-        outboxRowOf({ id, input, origin }),
-      ]);
+      await relay.add(options.transaction, rowsOf());
     } else {
       throw new TypeError(`${what}a transaction needs the storage postgres()`);
     }
