@@ -40,6 +40,8 @@ export interface StartOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Another runtime, which starts the copy of the example in `cwd`. @default {Deno} */
   readonly runtime?: string | undefined;
+  /** A command that runs it, such as `ip netns exec NAME`. @default {none} */
+  readonly through?: readonly string[];
 }
 
 /**
@@ -74,6 +76,7 @@ class ChildProcess implements Process {
       cwd = ".",
       env,
       runtime,
+      through = [],
     }: StartOptions,
   ) {
     this.#script = script;
@@ -85,8 +88,9 @@ class ChildProcess implements Process {
         import.meta.resolve(`../${script}`),
       ]
       : [script];
-    this.#child = new Deno.Command(runtime ?? Deno.execPath(), {
-      args: [...command, ...args],
+    const [program, ...rest] = [...through, runtime ?? Deno.execPath()];
+    this.#child = new Deno.Command(program, {
+      args: [...rest, ...command, ...args],
       cwd,
       // Colours are up to the program that prints these lines.
       env: { NO_COLOR: "1", DATABASE_URL: "", ...env },
