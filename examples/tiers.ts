@@ -32,8 +32,10 @@ import { z } from "zod";
 const [tier] = process.argv.slice(2);
 const { DATABASE_URL, CLUSTER_SECRET, CLUSTER_LISTEN } = process.env;
 const { HOST = "127.0.0.1", PORT = "8000" } = process.env;
-if (tier !== "web" && tier !== "worker" || !DATABASE_URL) {
-  console.error("Set DATABASE_URL, and pass the tier: web or worker");
+if (tier !== "web" && tier !== "worker" || !DATABASE_URL || !CLUSTER_SECRET) {
+  console.error(
+    "Set DATABASE_URL and CLUSTER_SECRET, and pass the tier: web or worker",
+  );
   process.exit(2);
 }
 
