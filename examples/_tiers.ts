@@ -1,9 +1,14 @@
 /** Runs the processes of `tiers.ts`, and uses its web tier as a client does. */
 import { createSecret, encodeSecret } from "@devts/devts/protocol/secret";
 import { z } from "zod";
-import { eventually } from "../node/tests/_support.ts";
 import { linesOf } from "./lib/lines.ts";
 import { type Process, start } from "./lib/process.ts";
+
+/** Time in which workers must do their work, in ms. */
+const PATIENCE = 120_000;
+
+const pause = (): Promise<void> =>
+  new Promise((resolve) => setTimeout(resolve, 50));
 
 /** Where a process runs. */
 export interface Place {
@@ -75,7 +80,7 @@ export class Web {
     const ended = (async () => {
       while (!signal.aborted) {
         await read().catch(() => {});
-        await new Promise((resolve) => setTimeout(resolve, 100));
+        await pause();
       }
     })();
     return {
@@ -137,9 +142,13 @@ export class Tiers implements AsyncDisposable {
       const ran = new Set(this.workers.flatMap(ranBy));
       return work.filter((one) => !ran.has(one));
     };
-    await eventually(() => missing().length === 0).catch((cause) => {
-      throw new Error(`No worker ran ${missing()}:\n${this.log}`, { cause });
-    });
+    const end = performance.now() + PATIENCE;
+    while (missing().length > 0) {
+      if (performance.now() > end) {
+        throw new Error(`No worker ran ${missing()}:\n${this.log}`);
+      }
+      await pause();
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,11 +1,11 @@
 /** A web tier of this version calls methods that its workers of 0.4.0 lack. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
+import { fastifySessionStore } from "@devts/devts/adapters/express-session";
 import { KeyedObject, ObjectError, objects } from "@devts/devts/objects";
 import { sessions } from "@devts/devts/sessions";
 import { postgres } from "@devts/devts/storage/postgres";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
-import { hasConditionalSaves, SAVE_IF } from "../devts/sessions/conditional.ts";
 import { eventually, Log } from "../node/tests/_support.ts";
 import { checkoutOf } from "./harness/released.ts";
 
@@ -57,9 +57,13 @@ Deno.test({
     const rooms = node.use("rooms", objects(Room));
     const logins = node.use("logins", sessions());
     await node.start({ listen: "tcp://127.0.0.1:0" });
-    assert(hasConditionalSaves(logins));
 
-    const condition = { path: [], oneOf: [] };
+    const store = fastifySessionStore(logins);
+    const session = { cookie: { originalMaxAge: 60_000 } };
+    const save = (): Promise<unknown> =>
+      new Promise((_, reject) =>
+        store.compareAndSet("ada", "ada", session, reject)
+      );
     const errors = await Promise.all([
       assertRejects(
         () => rooms.get("lobby").added(),
@@ -67,7 +71,7 @@ Deno.test({
         "has no such method",
       ),
       assertRejects(
-        () => logins[SAVE_IF]("ada", condition, { data: {} }, 60_000),
+        save,
         ObjectError,
         "upgrade devts on all servers",
       ),

@@ -1,7 +1,8 @@
+/** The example `tiers.ts`, as processes on PostgreSQL. */
 import { assertEquals } from "@std/assert";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { ranBy, stop, Tiers } from "../examples/_tiers.ts";
 import { eventually } from "../node/tests/_support.ts";
-import { ranBy, stop, Tiers } from "./_tiers.ts";
 
 Deno.test({
   name: "workers run all work, and each tier goes on while the other is down",
