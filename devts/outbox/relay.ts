@@ -53,15 +53,6 @@ export interface OutboxRelayContext {
 
 type Waiter = Omit<PromiseWithResolvers<number | null>, "promise">;
 
-/** An outbox that also takes rows without a transaction of the application. */
-interface Inserting {
-  insert(name: string, rows: readonly NewOutboxRow[]): Promise<string>;
-}
-
-function canInsert(outbox: object): outbox is Inserting {
-  return "insert" in outbox;
-}
-
 /** The outbox of one feature, on one node. */
 export class OutboxRelay {
   readonly #context: OutboxRelayContext;
@@ -114,7 +105,7 @@ export class OutboxRelay {
   ): Promise<T | null> {
     const { scope, servers, connection: { backend: { outbox } } } =
       this.#context;
-    if (!servers || !canInsert(outbox)) return call();
+    if (!servers) return call();
     return servers.orElse<T | null>(call, async () => {
       const rows = rowsOf();
       if (rows.length === 0) return null;

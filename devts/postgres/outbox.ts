@@ -69,11 +69,7 @@ export class PostgresOutbox implements Outbox {
       JSON.stringify({
         cluster,
         queue,
-        rows: rows.map(({ id, options, bytes }) => ({
-          id: escape(id),
-          options,
-          bytes: base64(bytes),
-        })),
+        rows: rows.map(storedRow),
       }),
     );
     if (!this.#hasWarned && transaction.isAutocommit()) {
@@ -87,6 +83,14 @@ export class PostgresOutbox implements Outbox {
     return typeof result === "string" && /^\d{1,19}$/.test(result)
       ? result
       : "0";
+  }
+
+  insert(queue: string, rows: readonly NewOutboxRow[]): Promise<string> {
+    return this.#call(
+      "insert_outbox",
+      { queue, rows: rows.map(storedRow) },
+      string,
+    );
   }
 
   async look(
@@ -155,4 +159,8 @@ export class PostgresOutbox implements Outbox {
       shape,
     });
   }
+}
+
+function storedRow({ id, options, bytes }: NewOutboxRow): object {
+  return { id: escape(id), options, bytes: base64(bytes) };
 }

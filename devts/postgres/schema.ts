@@ -14,6 +14,7 @@ import { SELECT } from "./migrations/003_select.ts";
 import { PUBLISHING_FUNCTIONS, TOPICS } from "./migrations/003_topics.ts";
 import { WORKFLOWS } from "./migrations/003_workflows.ts";
 import { RELAY } from "./migrations/004_relay.ts";
+import { TIERS } from "./migrations/004_tiers.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -25,6 +26,7 @@ interface Migration {
 // The check of the stamp comes first: it limits how long the statement waits for locks.
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
 const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS, WORKFLOWS];
+const FOURTH: readonly Part[] = [RELAY, TIERS];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];
@@ -34,7 +36,7 @@ const MIGRATIONS: readonly Migration[] = [
   { sql: TABLES + FUNCTIONS + VIEWS, usableSince: 1 },
   { sql: migrationOf(2, SECOND), usableSince: 1 },
   { sql: migrationOf(3, THIRD, SECOND), usableSince: 1 },
-  { sql: migrationOf(4, [RELAY], [...SECOND, ...THIRD]), usableSince: 1 },
+  { sql: migrationOf(4, FOURTH, [...SECOND, ...THIRD]), usableSince: 1 },
 ];
 
 /** The schema version that this release needs. */

@@ -3,6 +3,7 @@ import type { Outbox } from "./outbox.ts";
 
 export const EMPTY_OUTBOX: Outbox = {
   add: () => Promise.reject(new TypeError("It has no transactions")),
+  insert: () => Promise.reject(new TypeError("It has no transactions")),
   look: () => Promise.resolve({ last: null, open: [] }),
   take: () => Promise.resolve([]),
   read: () => Promise.resolve([]),

@@ -69,6 +69,8 @@ export interface Outbox {
     transaction: unknown,
     rows: readonly NewOutboxRow[],
   ): Promise<string>;
+  /** Inserts rows in a transaction of their own, and returns its id once it has committed. */
+  insert(name: string, rows: readonly NewOutboxRow[]): Promise<string>;
   /** Returns the number of the last row that waits, and those of some transactions that have not ended. */
   look(
     name: string,

@@ -1,4 +1,4 @@
-/** Schema version 4: the relay, and what commands need to find a cluster. `relay/README.md` explains the protocol. */
+/** The part of schema version 4 for the relay and for commands. `relay/README.md` explains the protocol. */
 import type { Part } from "./part.ts";
 
 const TABLES = `
