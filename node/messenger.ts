@@ -34,6 +34,7 @@ import {
   type EventReport,
   largestOf,
   type NodeReport,
+  overdueAlarmsOf,
   stateReport,
 } from "./report.ts";
 import { CheckedStream } from "./streams/checked_stream.ts";
@@ -302,7 +303,9 @@ export class Messenger implements ScopeHost {
     );
     const counted = [...behaviours.results].flatMap(([name, value]) => {
       const counters = countersOf(value);
-      return counters ? { name, counters, ...largestOf(value) } : [];
+      return counters
+        ? { name, counters, ...largestOf(value), ...overdueAlarmsOf(value) }
+        : [];
     });
     return {
       state: this.#state(),

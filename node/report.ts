@@ -2,6 +2,7 @@
  * A snapshot of a node for operators: its links, the events that it sends, its replicated
  * state and its last warnings. `@devts/devts/inspect` serves the snapshots of all nodes.
  */
+import { propertiesOf } from "./common/properties.ts";
 import type { WarningReport } from "./diagnostics.ts";
 import type { LinkReport } from "./network/explain.ts";
 
@@ -33,6 +34,8 @@ export interface NodeReport {
       readonly key: string;
       readonly size: number;
     }[];
+    /** Number of its alarms that are 10 s late or more, and the longest delay in ms, if it owns objects. */
+    readonly overdueAlarms?: { readonly count: number; readonly delay: number };
   }[];
   /** The last warnings and errors that the node logged: at most 50, the oldest one first. */
   readonly warnings: readonly WarningReport[];
@@ -85,4 +88,14 @@ export function largestOf(value: unknown): Pick<
   if (typeof value !== "object" || value === null) return {};
   if (!("largest" in value) || !Array.isArray(value.largest)) return {};
   return { largest: value.largest };
+}
+
+/** Returns the overdue alarms of the result of a behaviour, if it owns objects. */
+export function overdueAlarmsOf(value: unknown): Pick<
+  NodeReport["behaviours"][number],
+  "overdueAlarms"
+> {
+  const { count, delay } = propertiesOf(propertiesOf(value).overdueAlarms);
+  if (typeof count !== "number" || typeof delay !== "number") return {};
+  return { overdueAlarms: { count, delay } };
 }

@@ -155,6 +155,21 @@ export class Alarms {
     else if (this.#queue.peek() === alarm) this.#wait();
   }
 
+  /** Returns the number of overdue alarms in memory that wait for their turn or a retry, and the longest delay in ms. */
+  overdue(): { count: number; delay: number } {
+    const now = this.#scope.wallClock();
+    const overdue = { count: 0, delay: 0 };
+    const add = ({ at }: PendingAlarm): void => {
+      const delay = now - this.#timeOf(at);
+      if (delay < BACKLOG_DELAY) return;
+      overdue.count++;
+      overdue.delay = Math.max(overdue.delay, delay);
+    };
+    for (const alarms of this.#partitions.values()) alarms.forEach(add);
+    for (const alarm of this.#running) if (alarm.failures > 0) add(alarm);
+    return overdue;
+  }
+
   /** Forgets the alarms of a partition. */
   delete(partition: number): void {
     this.#partitions.delete(partition);
