@@ -1,10 +1,21 @@
 /** Collects the views of all inspected nodes. */
 import type { Behaviour, Node } from "@devts/node";
 import type { Clock } from "@devts/routing";
+import {
+  alarmBacklogs,
+  queueBacklogs,
+  runBacklogs,
+  storedAlarmBacklogs,
+  topicBacklogs,
+} from "./backlogs.ts";
+import type { KnownNode } from "./profiles.ts";
+import { type RecorderEvents, recorderOf } from "./recorder.ts";
 import { type Bench, type BenchEvents, benchOf } from "./speed.ts";
 import { ClusterQueues, type QueueView } from "./queues.ts";
 import { ClusterTopics, type TopicView } from "./topics.ts";
+import type { Trend } from "./trends.ts";
 import { hasFailedRecently, type NodeView, readView, viewOf } from "./view.ts";
+import { within } from "./within.ts";
 import { ClusterWorkflows, type WorkflowView } from "./workflows.ts";
 
 /** Time that other nodes have to send their view, in ms. */
@@ -15,7 +26,7 @@ const MAX_AGE = 900;
 const MAX_COUNTS_AGE = 5_000;
 
 /** The events between inspected nodes. */
-interface ViewEvents extends BenchEvents {
+interface ViewEvents extends BenchEvents, RecorderEvents {
   /** Returns the view of a node, as JSON. */
   view(): string;
 }
@@ -48,6 +59,10 @@ export interface ClusterView {
   readonly topics?: readonly TopicView[];
   /** The workflows of all nodes. */
   readonly workflows?: readonly WorkflowView[];
+  /** Host and role of the present and former servers. */
+  readonly known?: readonly KnownNode[];
+  /** The backlogs that are not known to be empty. */
+  readonly trends?: readonly Trend[];
   /** `true` if the dashboard has a credential, so that it may retry jobs and read rows. */
   readonly canRetry?: boolean;
 }
@@ -81,16 +96,21 @@ function inspectorBehaviour<E extends object>(
   node: Node<E>,
 ): Behaviour<Inspector, ViewEvents> {
   return (scope) => {
-    scope.on("view", () => JSON.stringify(viewOf(node)));
+    scope.on("view", () => JSON.stringify(viewOf(node, scope)));
     const queues = new ClusterQueues(scope);
     const topics = new ClusterTopics(scope);
     const workflows = new ClusterWorkflows(scope);
+    const { trends, profiles, catchUp } = recorderOf(
+      scope,
+      async () => (await read()).trends ?? [],
+    );
     const readNow = async (): Promise<ClusterView> => {
-      const [nodes, all, logs, flows] = await Promise.all([
-        readNodes(),
+      const [{ nodes, alarms }, all, logs, flows] = await Promise.all([
+        readNodes().then(withAlarms),
         queues.read(),
         topics.read(TIMEOUT),
         workflows.read(TIMEOUT, MAX_COUNTS_AGE),
+        catchUp(),
       ]);
       // The outbox does not tell the rows of a topic or a workflow from those of a queue that no server has.
       const isQueue = ({ name }: QueueView): boolean =>
@@ -101,7 +121,20 @@ function inspectorBehaviour<E extends object>(
         queues: all.filter(isQueue),
         topics: logs,
         workflows: flows,
+        known: profiles.all(),
+        trends: trends.of([
+          ...queueBacklogs(all),
+          ...topicBacklogs(logs),
+          ...runBacklogs(flows),
+          ...alarms,
+        ]),
       };
+    };
+    const withAlarms = async (nodes: ClusterView) => {
+      const reports = nodes.nodes.flatMap(({ view }) => view?.objects ?? []);
+      const stored = storedAlarmBacklogs(scope, reports);
+      const alarms = await within(scope.clock, TIMEOUT, stored);
+      return { nodes, alarms: alarms ?? alarmBacklogs(reports) };
     };
     const readNodes = async (): Promise<ClusterView> => {
       const views = new Map<string, NodeView>();
@@ -112,7 +145,8 @@ function inspectorBehaviour<E extends object>(
         const view = readView(data);
         if (view !== null) views.set(from, view);
       }
-      views.set(node.id, viewOf(node));
+      views.set(node.id, viewOf(node, scope));
+      for (const [id, { profile }] of views) profiles.set(id, profile);
       const silent = new Set(replies.missing.map((reply) => reply.node));
       return combined(node, views, silent);
     };

@@ -1,5 +1,6 @@
 /** The dashboard: one document with its style and its script. */
 import { PAGE_SCRIPT } from "./page_script.generated.ts";
+import { OVERVIEW_STYLE } from "./overview_style.ts";
 import { WORKFLOW_SECTION, WORKFLOW_STYLE } from "./workflow_section.ts";
 
 const STYLE = `
@@ -30,7 +31,7 @@ a { color: inherit; text-decoration-color: var(--soft); text-underline-offset: 3
 a:hover { color: var(--accent); }
 .id, .name { font-weight: 600; overflow-wrap: anywhere; }
 .id {
-  display: inline-block; max-width: 22ch; overflow: hidden;
+  display: inline-block; max-width: min(40ch, 60vw); overflow: hidden;
   text-overflow: ellipsis; white-space: nowrap; vertical-align: bottom;
 }
 .bad { color: var(--bad); }
@@ -42,20 +43,15 @@ section {
   min-width: 0; padding: 16px; background: var(--panel);
   border: 1px solid var(--line); border-radius: 8px;
 }
-main { display: grid; grid-template-columns: minmax(0, 3fr) minmax(0, 2fr); gap: 16px; }
-main > div { display: grid; gap: 16px; align-content: start; min-width: 0; }
-.wide { grid-column: 1 / -1; }
+main { display: flex; flex-wrap: wrap; gap: 16px; }
+main > * { flex: 1 1 400px; }
+main > .wide { flex-basis: 100%; min-width: 0; }
 .legend { display: flex; flex-wrap: wrap; gap: 4px 16px; color: var(--soft); }
 .legend i { display: inline-block; width: 12px; height: 12px; margin-right: 6px; border-radius: 2px; vertical-align: -1px; }
 .near { background: var(--near); }
 .far { background: var(--far); }
 .farther { background: var(--farther); }
 .slow { background: var(--warn); }
-@media (max-width: 1000px) { main { grid-template-columns: minmax(0, 1fr); } }
-#problems { margin: 0; padding: 0; list-style: none; }
-#problems li { padding: 4px 0 4px 12px; border-left: 3px solid var(--warn); margin: 4px 0; }
-#problems .severe { border-color: var(--bad); }
-#problems .fine { border-color: var(--good); }
 .scroll { max-height: 560px; overflow: auto; }
 table { width: 100%; border-collapse: collapse; }
 th {
@@ -91,6 +87,7 @@ input, select {
 }
 button.key { border: 0; padding: 0; text-align: left; }
 [hidden] { display: none !important; }
+#warnings td:nth-child(2) small { white-space: nowrap; }
 #warnings td:last-child { white-space: pre-wrap; }
 #failed:empty, #consumers:empty, #dead-letters:empty, #largest:empty { display: none; }
 button {
@@ -103,9 +100,10 @@ button {
   th, th.number { white-space: normal; vertical-align: bottom; }
   th, td { padding-right: 8px; }
   .troubles { white-space: nowrap; }
-  #failed thead { display: none; }
-  #failed tr { display: block; padding: 8px 0; border-bottom: 1px solid var(--line); }
-  #failed td { display: block; padding: 0; border: 0; }
+  #warnings td:nth-child(-n+2) { display: inline-block; margin-right: 8px; }
+  :is(#failed, #warnings) thead { display: none; }
+  :is(#failed, #warnings) tr { display: block; padding: 8px 0; border-bottom: 1px solid var(--line); }
+  :is(#failed, #warnings) td { display: block; padding: 0; border: 0; }
 }
 figure, p { margin: 0; }
 canvas { display: block; width: 100%; }
@@ -117,7 +115,9 @@ const BODY = `<header>
 </header>
 <div id="facts"></div>
 <main>
-<section class="wide"><h2>Problems</h2><ul id="problems"></ul></section>
+<ul class="wide" id="outages" hidden></ul>
+<section class="wide" id="trends-section" hidden><h2>Backlogs <span id="trends-span">last 10 minutes</span></h2><ul id="trends"></ul><p id="trends-note"></p></section>
+<section class="wide" id="problems-section"><h2 id="problems-title">Problems</h2><ul id="problems" class="problems"></ul></section>
 <section class="wide" id="queues-section" hidden><h2>Queues</h2><div id="queues" class="scroll"></div><div id="failed" class="scroll"></div></section>
 <section class="wide" id="topics-section" hidden><h2>Topics</h2><div id="topics" class="scroll"></div><div id="consumers" class="scroll"></div><div id="dead-letters" class="owners"></div></section>
 ${WORKFLOW_SECTION}
@@ -125,18 +125,14 @@ ${WORKFLOW_SECTION}
 <form id="rows-form" hidden><select id="rows-name" aria-label="Objects"></select><input id="rows-key" aria-label="Key" placeholder="key" required autocomplete="off" autocapitalize="off"><button>Show rows</button></form>
 <p id="rows-hint" class="empty" hidden>To read rows here, give the dashboard a credential.</p>
 <p id="rows-note" role="status"></p><div id="rows" class="scroll"></div><button id="rows-more" hidden>More rows</button></section>
-<div>
-<section><h2>Nodes</h2><div id="nodes" class="scroll"></div></section>
-<section><h2>Events</h2><div id="events" class="scroll"></div></section>
-</div>
-<div>
-<section><h2>Connections <span>rows send, columns receive</span></h2>
+<section class="wide"><h2>Nodes</h2><div id="nodes" class="scroll"></div></section>
+<section id="links-section" hidden><h2>Connections <span>rows send, columns receive</span></h2>
 <figure><canvas id="links" role="img" aria-label="Connections between all nodes"></canvas><figcaption id="link">Point at a cell for details.</figcaption></figure>
 <p class="legend"><span><i class="near"></i>under 5 ms</span><span><i class="far"></i>under 50 ms</span><span><i class="farther"></i>longer</span><span><i class="slow"></i>slow</span><span><i class="lost"></i>no connection, or events dropped</span></p>
 </section>
-<section><h2>Replicated state</h2><div id="states" class="scroll"></div></section>
-</div>
-<section class="wide"><h2>Last warnings</h2><div id="warnings" class="scroll"></div></section>
+<section id="events-section" hidden><h2>Events</h2><div id="events" class="scroll"></div></section>
+<section id="states-section" hidden><h2>Replicated state</h2><div id="states" class="scroll"></div></section>
+<section class="wide" id="warnings-section" hidden><h2>Last warnings</h2><div id="warnings" class="scroll"></div></section>
 </main>`;
 
 /** Returns the dashboard. The browser runs only the script of this response. */
@@ -154,7 +150,7 @@ export function pageResponse(): Response {
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width">
 <title>devts</title>
-<style nonce="${nonce}">${STYLE}${WORKFLOW_STYLE}</style>
+<style nonce="${nonce}">${STYLE}${WORKFLOW_STYLE}${OVERVIEW_STYLE}</style>
 ${BODY}
 <script nonce="${nonce}">${PAGE_SCRIPT}</script>
 </html>

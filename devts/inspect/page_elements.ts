@@ -1,4 +1,13 @@
+import { isCommand } from "./commands.ts";
 import type { PageDocument, PageElement } from "./dom.ts";
+import { namesOf, plainName } from "./page_names.ts";
+import type { Problem } from "./page_problems.ts";
+import type { KnownNode } from "./profiles.ts";
+
+/** Maximum number of problems in one list. */
+const MAX_PROBLEMS = 20;
+/** Matches a generated id, with its quotes. */
+const ID = /("?)\b(cli-[0-9a-f]{6,}|[0-9a-f]{32})\b\1/g;
 
 /** A cell of a table, or another part of a text. */
 export type PageNode = PageElement | string;
@@ -8,8 +17,15 @@ export interface PageElements {
   /** Returns the element with an id. */
   find(id: string): PageElement;
   make(tag: string, className: string, ...children: PageNode[]): PageElement;
-  /** Returns the name of a node, which leads to the explanation of its route. */
+  /** Sets the nodes that have names. */
+  know(nodes: readonly KnownNode[]): void;
+  nameOf(id: string): string;
+  /** Returns the name of a node, which leads to the explanation of its route. Its tooltip has the id. */
   nodeName(id: string): PageElement;
+  /** Returns a message with names in place of the ids of nodes. */
+  named(text: string): PageNode[];
+  /** Returns the items of a list of problems. */
+  problemItems(problems: readonly Problem[]): PageElement[];
   /** Fills an element with a table, or with a text if there are no rows. */
   table(
     id: string,
@@ -31,6 +47,8 @@ export function pageElements(
   document: PageDocument,
   base: string,
 ): PageElements {
+  let names: ReadonlyMap<string, string> = new Map();
+
   function find(id: string): PageElement {
     const element = document.getElementById(id);
     if (element === null) throw new Error(`The page has no element "${id}"`);
@@ -48,13 +66,36 @@ export function pageElements(
     return element;
   }
 
-  /** Shortens random ids, which are long. The title has the whole id. */
+  function nameOf(id: string): string {
+    return names.get(id) ?? plainName(id);
+  }
+
   function nodeName(id: string): PageElement {
-    const isRandom = /^[0-9a-f]{32}$/.test(id);
-    const name = make("a", "id", isRandom ? id.slice(0, 8) : id);
-    name.title = id;
+    const name = make("a", "id", nameOf(id));
+    name.title = names.has(id) ? `${nameOf(id)}\n${id}` : id;
     name.href = `${base}explain/${encodeURIComponent(id)}`;
     return name;
+  }
+
+  function named(text: string): PageNode[] {
+    // Jobs and keys may have ids of the same form.
+    const isNode = (id: string): boolean => names.has(id) || isCommand(id);
+    const parts: PageNode[] = [];
+    let done = 0;
+    for (const { 0: all, 2: id = "", index } of text.matchAll(ID)) {
+      if (!isNode(id)) continue;
+      parts.push(text.slice(done, index), nodeName(id));
+      done = index + all.length;
+    }
+    return [...parts, text.slice(done)];
+  }
+
+  function problemItems(problems: readonly Problem[]): PageElement[] {
+    const items = problems.slice(0, MAX_PROBLEMS).map(({ isSevere, parts }) =>
+      make("li", isSevere ? "severe" : "", make("span", "", ...parts))
+    );
+    const more = problems.length - items.length;
+    return more > 0 ? [...items, make("li", "", `and ${more} more`)] : items;
   }
 
   function rounded(value: number): string {
@@ -112,5 +153,18 @@ export function pageElements(
     );
   }
 
-  return { find, make, nodeName, rounded, counted, size, time, table };
+  return {
+    know: (nodes) => void (names = namesOf(nodes)),
+    find,
+    make,
+    nameOf,
+    nodeName,
+    named,
+    problemItems,
+    rounded,
+    counted,
+    size,
+    time,
+    table,
+  };
 }

@@ -16,16 +16,18 @@ export interface LinksWindow {
  * receives.
  */
 export function pageLinks(
-  { find, rounded, size }: PageElements,
+  { find, nameOf, named, rounded, size }: PageElements,
   document: PageDocument,
   window: LinksWindow,
 ): (cluster: ClusterView) => void {
   function showLinks({ nodes, links }: ClusterView): void {
+    find("links-section").hidden = nodes.length < 2;
     const canvas = find("links") as PageCanvas;
     const drawing = canvas.getContext("2d");
     if (drawing === null) return;
     const count = nodes.length;
-    const label = count <= 24 ? 96 : 0;
+    const longest = Math.max(...nodes.map(({ id }) => labelOf(id).length));
+    const label = count <= 24 ? Math.max(96, 32 + 7 * longest) : 0;
     const top = label > 0 ? 20 : 0;
     const cell = Math.min(
       56,
@@ -87,7 +89,7 @@ export function pageLinks(
       const [a, b] = [nodes[from], nodes[to]];
       if (!a || !b || a === b) return;
       const text = linkText(a, b, byPair.get(from * count + to));
-      find("link").textContent = text;
+      find("link").replaceChildren(...named(text));
     };
   }
 
@@ -100,7 +102,7 @@ export function pageLinks(
       ? from.view?.lost.find(({ id }) => id === to.id)?.why ?? "no connection"
       : `${link[2]}, ${size(link[3])} queued` +
         (link[4] < 0 ? "" : `, round trip ${link[4]} ms`);
-    return `${from.id} → ${to.id}: ${state}`;
+    return `${nameOf(from.id)} → ${nameOf(to.id)}: ${state}`;
   }
 
   /** Draws the cell of a link, with its value if there is room for it. */
@@ -129,18 +131,22 @@ export function pageLinks(
     { label, top, cell }: { label: number; top: number; cell: number },
     color: string,
   ): void {
-    const id = node?.id ?? "";
     drawing.fillStyle = color;
     drawing.textAlign = "left";
-    const name = id.length > 11 ? `${id.slice(0, 9)}…` : id;
     drawing.fillText(
-      `${at + 1}  ${name}`,
+      `${at + 1}  ${labelOf(node?.id ?? "")}`,
       0,
       top + (at + 0.5) * cell,
       label - 8,
     );
     drawing.textAlign = "center";
     drawing.fillText(String(at + 1), label + (at + 0.5) * cell, top / 2);
+  }
+
+  /** Cuts a long name in the middle, as names differ at their end. */
+  function labelOf(id: string): string {
+    const name = nameOf(id);
+    return name.length > 20 ? `${name.slice(0, 9)}…${name.slice(-10)}` : name;
   }
 
   function colorOf(link: LinkEntry | undefined): string {

@@ -7,7 +7,7 @@ import type { NodeView } from "./view.ts";
 /** The report of one node on a class of objects. */
 type Report = NodeView["objects"][number] & { readonly id: string };
 
-/** Returns the function that shows objects, and returns the problems with them and with their storage. */
+/** Returns the function that shows objects, and returns the problems with them and with their voters. */
 export function pageObjects(
   { find, make, counted, nodeName, rounded, size, table }: PageElements,
   rows: PageRows,
@@ -24,6 +24,7 @@ export function pageObjects(
 
   function ownersOf(reports: readonly Report[]): PageNode {
     const owners = reports.filter(({ owned }) => owned > 0);
+    if (owners.length === 0) return make("span", "bad", "no owner");
     if (owners.length > NAMED) {
       return make("span", "", counted(owners.length, "node"));
     }
@@ -56,7 +57,7 @@ export function pageObjects(
     const problems: Problem[] = [];
     const partitions = Math.max(...reports.map((one) => one.partitions));
     const add = (
-      isSevere: boolean,
+      symptom: Problem["symptom"],
       count: number,
       ...why: PageNode[]
     ): void => {
@@ -65,13 +66,14 @@ export function pageObjects(
         ? `, ${count} of ${partitions} partitions`
         : "";
       problems.push({
-        isSevere,
+        isSevere: symptom !== "replicas",
+        ...symptom && { symptom },
         parts: [make("b", "name", name), `${which}: `, ...why],
       });
     };
     const worst = reports.reduce((a, b) => b.ownerless > a.ownerless ? b : a);
     add(
-      true,
+      "unavailable",
       worst.ownerless,
       "no owner answers ",
       nodeName(worst.id),
@@ -79,7 +81,7 @@ export function pageObjects(
     );
     for (const { id, blocked } of reports) {
       add(
-        true,
+        "unavailable",
         blocked,
         nodeName(id),
         " does not reach a majority of the replicas, so calls wait",
@@ -87,61 +89,59 @@ export function pageObjects(
     }
     if (reports.some(({ isFrozen }) => isFrozen)) {
       add(
-        true,
+        undefined,
         partitions,
         "frozen by a move or an unfinished restore, so calls are refused",
       );
     }
     add(
-      false,
+      "replicas",
       sum(reports, "underReplicated"),
       "fewer replicas than configured",
     );
     return problems;
   }
 
-  function storageProblems({ nodes }: ClusterView): Problem[] {
-    const problems: Problem[] = [];
-    const add = (
-      isSevere: boolean,
-      ids: readonly string[],
-      text: string,
-    ): void => {
-      const [first] = ids;
-      if (first === undefined) return;
-      const more = ids.length > 1
-        ? ` and ${counted(ids.length - 1, "more node")}`
-        : "";
-      problems.push({ isSevere, parts: [nodeName(first), `${more} ${text}`] });
-    };
-    add(
-      true,
-      nodes.filter(({ view }) => view?.isDatabaseDown).map(({ id }) => id),
-      "cannot use the database; the last warnings have the cause",
+  function voterProblems({ nodes }: ClusterView): Problem[] {
+    const most = Math.max(
+      1,
+      ...nodes.map(({ view }) => view?.missingVoters ?? 0),
     );
-    const missing = nodes.map(({ view }) => view?.missingVoters ?? 0);
-    const most = Math.max(1, ...missing);
-    add(
-      false,
-      nodes.filter((_, at) => missing[at] === most).map(({ id }) => id),
-      `cannot reach ${
-        counted(most, "voter")
-      }, so the cluster tolerates fewer failures`,
+    const [first, ...others] = nodes.filter(({ view }) =>
+      view?.missingVoters === most
     );
-    return problems;
+    if (first === undefined) return [];
+    const more = others.length > 0
+      ? ` and ${counted(others.length, "more node")}`
+      : "";
+    const text = `${more} cannot reach ${
+      counted(most, "voter")
+    }, so the cluster tolerates fewer failures`;
+    return [{
+      isSevere: false,
+      symptom: "replicas",
+      parts: [nodeName(first.id), text],
+    }];
   }
 
   return (cluster) => {
-    const { nodes, queues = [], canRetry: canRead = false } = cluster;
+    const {
+      nodes,
+      queues = [],
+      topics = [],
+      workflows = [],
+      canRetry: canRead = false,
+    } = cluster;
     const byName = new Map<string, Report[]>();
     for (const { id, view } of nodes) {
       for (const one of view?.objects ?? []) {
         byName.set(one.name, [...byName.get(one.name) ?? [], { ...one, id }]);
       }
     }
-    // A queue is an object, too, but has a table of its own.
+    // These consist of objects, too, but have tables of their own.
+    const features = [...queues, ...topics, ...workflows];
     const shown = [...byName].filter(([name]) =>
-      !queues.some((queue) => queue.name === name)
+      !features.some((one) => one.name === name)
     );
     find("objects-section").hidden = shown.length === 0;
     table(
@@ -158,7 +158,7 @@ export function pageObjects(
     showLargest(shown.flatMap(([, reports]) => reports), canRead);
     rows.offer(shown.map(([name]) => name), canRead);
     return [
-      ...storageProblems(cluster),
+      ...voterProblems(cluster),
       ...[...byName].flatMap(([name, reports]) => problemsOf(name, reports)),
     ];
   };

@@ -5,6 +5,23 @@ import type { PageElements, PageNode } from "./page_elements.ts";
 export interface Problem {
   readonly isSevere: boolean;
   readonly parts: readonly PageNode[];
+  /**
+   * Is set if an outage can cause it: a feature is `unavailable`, `replicas` or voters are missing, work has a
+   * `delay`, there is a `loss` of events, handlers throw `errors`, or the `link` to `node` is missing or slow.
+   */
+  readonly symptom?:
+    | "unavailable"
+    | "replicas"
+    | "delay"
+    | "loss"
+    | "errors"
+    | "link";
+  readonly node?: string;
+}
+
+/** Returns why a node is lost, without the words that the sentence around it has. */
+export function reasonOfLoss(why: string): string {
+  return why.replace("cannot be dialled: Cannot connect to ", "");
 }
 
 /** By how much the counters of problems have risen in the last minute, by node. */
@@ -25,7 +42,7 @@ export interface PageProblems {
 
 /** @param now Returns the time in ms. */
 export function pageProblems(
-  { nodeName, rounded, size }: PageElements,
+  { named, nodeName, rounded, size }: PageElements,
   now: () => number,
 ): PageProblems {
   /** Counters of problems, each with a noun in the singular and in the plural. */
@@ -41,6 +58,15 @@ export function pageProblems(
     ["invalid", "invalid event", "invalid events"],
     ["refused", "refused connection", "refused connections"],
   ];
+  /** The counters that an outage raises. */
+  const SYMPTOMS: { readonly [counter: string]: Problem["symptom"] } = {
+    handlerErrors: "errors",
+    handlersStuck: "errors",
+    dropped: "loss",
+    missed: "loss",
+    deliveriesFailed: "loss",
+    undelivered: "loss",
+  };
   /** The counters of the last minute, the oldest first. */
   const minute: {
     readonly at: number;
@@ -58,10 +84,11 @@ export function pageProblems(
     }
     return [...byNode].flatMap(([id, { from, why }]) => {
       const [first = ""] = from;
-      const reason = why.replace("cannot be dialled: Cannot connect to ", "");
+      const reason = named(`: ${reasonOfLoss(why)}`);
+      const problem = { isSevere: true, symptom: "link", node: id } as const;
       if (from.length > 1) {
         const who = `${from.length} nodes have no connection to `;
-        return [{ isSevere: true, parts: [who, nodeName(id), `: ${reason}`] }];
+        return [{ ...problem, parts: [who, nodeName(id), ...reason] }];
       }
       const isMutual = byNode.get(first)?.from.join() === id;
       // The other one of the two has the same problem.
@@ -69,7 +96,7 @@ export function pageProblems(
       const parts = isMutual
         ? [nodeName(id), " and ", nodeName(first), " have no connection"]
         : [nodeName(first), " has no connection to ", nodeName(id)];
-      return [{ isSevere: true, parts: [...parts, `: ${reason}`] }];
+      return [{ ...problem, parts: [...parts, ...reason] }];
     });
   }
 
@@ -87,6 +114,8 @@ export function pageProblems(
       const waiting = slow.length === 1 ? "1 node" : `${slow.length} nodes`;
       return {
         isSevere: isDropping,
+        symptom: "link",
+        node: nodes[to]?.id ?? "",
         parts: [
           nodeName(nodes[to]?.id ?? ""),
           ` receives too slowly: ${size(queued)} queued on ${waiting}${result}`,
@@ -131,7 +160,8 @@ export function pageProblems(
           : ` and ${others} more ${others === 1 ? "node" : "nodes"}`,
         ` in the last minute: ${text}`,
       ];
-      return [{ isSevere: false, parts }];
+      const symptom = SYMPTOMS[counter];
+      return [{ isSevere: false, parts, ...symptom && { symptom } }];
     });
   }
 

@@ -9,7 +9,7 @@ import type { QueueView } from "./queues.ts";
  * @param retry Retries a failed job. Rejects with the reason if that fails.
  */
 export function pageQueues(
-  { find, make, counted, rounded, table, time }: PageElements,
+  { find, make, counted, named, rounded, table, time }: PageElements,
   now: () => number,
   retry: (queue: string, job: string) => Promise<unknown>,
 ): (cluster: ClusterView) => Problem[] {
@@ -70,7 +70,7 @@ export function pageQueues(
             (error) => button.textContent = error.message,
           );
         const [message = ""] = error.split("\n");
-        const reason = make("span", "", message);
+        const reason = make("span", "", ...named(message));
         reason.title = error;
         return [make("b", "name", name), make("span", "", id), reason, button];
       })
@@ -80,14 +80,18 @@ export function pageQueues(
 
   function outboxProblemsOf({ outbox }: QueueView): Problem[] {
     const text = outbox?.problem?.replace(/^t/, "T");
-    return text ? [{ isSevere: true, parts: [text] }] : [];
+    return text ? [{ isSevere: true, symptom: "delay", parts: [text] }] : [];
   }
 
   function problemsOf({ name, counts, failed, outbox }: QueueView): Problem[] {
     if (outbox?.isOrphaned) return [];
     const queue = ["The queue ", make("b", "name", name)];
     if (counts === null) {
-      return [{ isSevere: true, parts: [...queue, " does not answer"] }];
+      return [{
+        isSevere: true,
+        symptom: "unavailable",
+        parts: [...queue, " does not answer"],
+      }];
     }
     const { failed: count = 0 } = counts;
     if (count === 0) return [];

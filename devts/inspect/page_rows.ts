@@ -11,7 +11,7 @@ export interface PageRows {
 
 /** @param read Returns the rows for a query. Rejects with the reason if that fails. */
 export function pageRows(
-  { find, make, table }: PageElements,
+  { find, make, named, table }: PageElements,
   read: (query: string) => Promise<RowsView>,
 ): PageRows {
   let offered = "";
@@ -47,7 +47,9 @@ export function pageRows(
     } catch (error) {
       if (own !== last) return;
       note.className = "bad";
-      note.textContent = error instanceof Error ? error.message : String(error);
+      note.replaceChildren(
+        ...named(error instanceof Error ? error.message : String(error)),
+      );
     }
   }
 

@@ -22,7 +22,7 @@ export type Ask = (
 ) => Promise<string>;
 
 export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
-  const { find, make, table, counted } = elements;
+  const { find, make, table, counted, named } = elements;
   /** Numbers of the last requests. The answers to earlier ones are ignored. */
   const last = { runs: 0, run: 0 };
   /** The run that is shown, if it should be read again. */
@@ -42,7 +42,7 @@ export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error);
       if (own === last[route]) {
-        find(route).replaceChildren(make("p", "bad", text));
+        find(route).replaceChildren(make("p", "bad", ...named(text)));
         if (route === "run") find("timeline").replaceChildren();
       }
       return null;
@@ -53,7 +53,11 @@ export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
     const button = make("button", "key", run.id);
     button.onclick = () => open(workflow, run.id);
     const started = make("span", "", new Date(run.started).toLocaleString());
-    return [button, started, make("span", "brief", run.error?.message ?? "")];
+    return [
+      button,
+      started,
+      make("span", "brief", ...named(run.error?.message ?? "")),
+    ];
   }
 
   async function list(workflow: string, state: string): Promise<void> {
@@ -114,7 +118,7 @@ export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
     }: "devts workflows show" has them.`;
     find("run").replaceChildren(
       title,
-      ...error ? [make("p", "bad", error.message)] : [],
+      ...error ? [make("p", "bad", ...named(error.message))] : [],
       ...omitted > 0 ? [make("p", "empty", more)] : [],
     );
     find("timeline").replaceChildren(...timelineOf(elements, run));

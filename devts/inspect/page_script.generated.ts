@@ -3,8 +3,68 @@
 
 /** The script of the dashboard. */
 export const PAGE_SCRIPT: string = `(() => {
+  // devts/inspect/commands.ts
+  function isCommand(id) {
+    return id.startsWith("cli-");
+  }
+
+  // devts/inspect/page_names.ts
+  var GENERATED = /^[0-9a-f]{32}$/;
+  function plainName(id) {
+    if (isCommand(id)) return "the command line";
+    return GENERATED.test(id) ? id.slice(0, 8) : id;
+  }
+  function rolesOf(known) {
+    const hasTiers = known.some(({ role }) => role === "web");
+    return new Map(known.map(({ id, role }) => [
+      id,
+      role === "worker" && !hasTiers ? "server" : role
+    ]));
+  }
+  function namesOf(known) {
+    const roles = rolesOf(known);
+    const namesakes = /* @__PURE__ */ new Map();
+    for (const node of known.filter(({ id }) => GENERATED.test(id))) {
+      const role = roles.get(node.id) || "node";
+      const place = node.host || node.address;
+      const name = place === "" ? \`\${role} \${plainName(node.id)}\` : place.split(/[^a-z]/).includes(role) ? place : \`\${role}@\${place}\`;
+      namesakes.set(name, [...namesakes.get(name) ?? [], node]);
+    }
+    const names = /* @__PURE__ */ new Map();
+    for (const [name, all] of namesakes) {
+      const present = all.filter(({ goneFor }) => goneFor === null);
+      for (const node of all) {
+        const rivals = (node.goneFor === null ? present : all).filter((other) => other !== node);
+        const hasOwnPid = node.pid > 0 && rivals.every(({ pid }) => pid !== node.pid);
+        const suffix = hasOwnPid ? \`[\${node.pid}]\` : \`[\${node.id.slice(0, 6)}]\`;
+        names.set(node.id, rivals.length > 0 ? name + suffix : name);
+      }
+    }
+    return names;
+  }
+  function withoutCommands(cluster) {
+    const nodes = cluster.nodes.map(({ view, ...node }) => ({
+      ...node,
+      view: view && { ...view, lost: view.lost.filter(({ id }) => !isCommand(id)) }
+    }));
+    const kept = nodes.filter(
+      ({ id, view }) => !isCommand(id) || id === cluster.self && nodes.some(
+        (other) => other.member === "alive" && view?.lost.some((lost) => lost.id === other.id)
+      )
+    );
+    const places = nodes.map((node) => kept.indexOf(node));
+    const links = cluster.links.flatMap(([from, to, ...rest]) => {
+      const [a = -1, b = -1] = [places[from], places[to]];
+      return a < 0 || b < 0 ? [] : [[a, b, ...rest]];
+    });
+    return { ...cluster, nodes: kept, links };
+  }
+
   // devts/inspect/page_elements.ts
+  var MAX_PROBLEMS = 20;
+  var ID = /("?)\\b(cli-[0-9a-f]{6,}|[0-9a-f]{32})\\b\\1/g;
   function pageElements(document2, base) {
+    let names = /* @__PURE__ */ new Map();
     function find(id) {
       const element = document2.getElementById(id);
       if (element === null) throw new Error(\`The page has no element "\${id}"\`);
@@ -16,12 +76,33 @@ export const PAGE_SCRIPT: string = `(() => {
       element.append(...children);
       return element;
     }
+    function nameOf(id) {
+      return names.get(id) ?? plainName(id);
+    }
     function nodeName(id) {
-      const isRandom = /^[0-9a-f]{32}$/.test(id);
-      const name = make("a", "id", isRandom ? id.slice(0, 8) : id);
-      name.title = id;
+      const name = make("a", "id", nameOf(id));
+      name.title = names.has(id) ? \`\${nameOf(id)}
+\${id}\` : id;
       name.href = \`\${base}explain/\${encodeURIComponent(id)}\`;
       return name;
+    }
+    function named(text) {
+      const isNode = (id) => names.has(id) || isCommand(id);
+      const parts = [];
+      let done = 0;
+      for (const { 0: all, 2: id = "", index } of text.matchAll(ID)) {
+        if (!isNode(id)) continue;
+        parts.push(text.slice(done, index), nodeName(id));
+        done = index + all.length;
+      }
+      return [...parts, text.slice(done)];
+    }
+    function problemItems(problems) {
+      const items = problems.slice(0, MAX_PROBLEMS).map(
+        ({ isSevere, parts }) => make("li", isSevere ? "severe" : "", make("span", "", ...parts))
+      );
+      const more = problems.length - items.length;
+      return more > 0 ? [...items, make("li", "", \`and \${more} more\`)] : items;
     }
     function rounded(value) {
       const digits = value > 0 && value < 10 ? 1 : 0;
@@ -67,7 +148,20 @@ export const PAGE_SCRIPT: string = `(() => {
         make("table", "", make("thead", "", head), make("tbody", "", ...body))
       );
     }
-    return { find, make, nodeName, rounded, counted, size, time, table };
+    return {
+      know: (nodes) => void (names = namesOf(nodes)),
+      find,
+      make,
+      nameOf,
+      nodeName,
+      named,
+      problemItems,
+      rounded,
+      counted,
+      size,
+      time,
+      table
+    };
   }
 
   // devts/inspect/page_history.ts
@@ -102,13 +196,15 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page_links.ts
-  function pageLinks({ find, rounded, size }, document2, window2) {
+  function pageLinks({ find, nameOf, named, rounded, size }, document2, window2) {
     function showLinks({ nodes, links }) {
+      find("links-section").hidden = nodes.length < 2;
       const canvas = find("links");
       const drawing = canvas.getContext("2d");
       if (drawing === null) return;
       const count = nodes.length;
-      const label = count <= 24 ? 96 : 0;
+      const longest = Math.max(...nodes.map(({ id }) => labelOf(id).length));
+      const label = count <= 24 ? Math.max(96, 32 + 7 * longest) : 0;
       const top = label > 0 ? 20 : 0;
       const cell = Math.min(
         56,
@@ -165,12 +261,12 @@ export const PAGE_SCRIPT: string = `(() => {
         const [a, b] = [nodes[from], nodes[to]];
         if (!a || !b || a === b) return;
         const text = linkText(a, b, byPair.get(from * count + to));
-        find("link").textContent = text;
+        find("link").replaceChildren(...named(text));
       };
     }
     function linkText(from, to, link) {
       const state = link === void 0 ? from.view?.lost.find(({ id }) => id === to.id)?.why ?? "no connection" : \`\${link[2]}, \${size(link[3])} queued\` + (link[4] < 0 ? "" : \`, round trip \${link[4]} ms\`);
-      return \`\${from.id} \\u2192 \${to.id}: \${state}\`;
+      return \`\${nameOf(from.id)} \\u2192 \${nameOf(to.id)}: \${state}\`;
     }
     function drawCell(drawing, link, isLost, { x, y, cell }, color) {
       const gap = cell > 8 ? 2 : cell > 4 ? 1 : 0;
@@ -184,18 +280,20 @@ export const PAGE_SCRIPT: string = `(() => {
       drawing.fillText(valueOf(link), x + cell / 2 - 1, y + cell / 2, cell - 4);
     }
     function drawLabels(drawing, node, at, { label, top, cell }, color) {
-      const id = node?.id ?? "";
       drawing.fillStyle = color;
       drawing.textAlign = "left";
-      const name = id.length > 11 ? \`\${id.slice(0, 9)}\\u2026\` : id;
       drawing.fillText(
-        \`\${at + 1}  \${name}\`,
+        \`\${at + 1}  \${labelOf(node?.id ?? "")}\`,
         0,
         top + (at + 0.5) * cell,
         label - 8
       );
       drawing.textAlign = "center";
       drawing.fillText(String(at + 1), label + (at + 0.5) * cell, top / 2);
+    }
+    function labelOf(id) {
+      const name = nameOf(id);
+      return name.length > 20 ? \`\${name.slice(0, 9)}\\u2026\${name.slice(-10)}\` : name;
     }
     function colorOf(link) {
       if (link === void 0) return "none";
@@ -213,7 +311,7 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page_nodes.ts
-  function pageNodes({ make, nodeName, rounded, size, table, time }, history, problems) {
+  function pageNodes({ make, nameOf, nodeName, rounded, size, table, time }, history, problems) {
     const CONDITIONS = {
       alive: "alive",
       suspect: "does not answer",
@@ -258,7 +356,7 @@ export const PAGE_SCRIPT: string = `(() => {
           make("span", "troubles", troubles.join(" \\xB7 "))
         ];
         const order = (isLost || isSilent ? -1e12 : 0) - (recent.get(id)?.size ?? 0) * 1e10 - queued;
-        return { order, cells: [name, ...cells] };
+        return { order, name: nameOf(id), cells: [name, ...cells] };
       });
       table(
         "nodes",
@@ -272,7 +370,9 @@ export const PAGE_SCRIPT: string = `(() => {
           "send queue",
           "since start"
         ],
-        rows.sort((a, b) => a.order - b.order).map(({ cells }) => cells),
+        rows.sort(
+          (a, b) => a.order - b.order || a.name.localeCompare(b.name, "en", { numeric: true })
+        ).map(({ cells }) => cells),
         ""
       );
       return total;
@@ -287,13 +387,14 @@ export const PAGE_SCRIPT: string = `(() => {
 
   // devts/inspect/page_objects.ts
   function pageObjects({ find, make, counted, nodeName, rounded, size, table }, rows) {
-    const NAMED = 5;
+    const NAMED2 = 5;
     function sum(reports, field) {
       return reports.reduce((total, report) => total + report[field], 0);
     }
     function ownersOf(reports) {
       const owners = reports.filter(({ owned }) => owned > 0);
-      if (owners.length > NAMED) {
+      if (owners.length === 0) return make("span", "bad", "no owner");
+      if (owners.length > NAMED2) {
         return make("span", "", counted(owners.length, "node"));
       }
       return make(
@@ -322,17 +423,18 @@ export const PAGE_SCRIPT: string = `(() => {
     function problemsOf(name, reports) {
       const problems = [];
       const partitions = Math.max(...reports.map((one) => one.partitions));
-      const add = (isSevere, count, ...why) => {
+      const add = (symptom, count, ...why) => {
         if (count === 0) return;
         const which = partitions > 1 ? \`, \${count} of \${partitions} partitions\` : "";
         problems.push({
-          isSevere,
+          isSevere: symptom !== "replicas",
+          ...symptom && { symptom },
           parts: [make("b", "name", name), \`\${which}: \`, ...why]
         });
       };
       const worst = reports.reduce((a, b) => b.ownerless > a.ownerless ? b : a);
       add(
-        true,
+        "unavailable",
         worst.ownerless,
         "no owner answers ",
         nodeName(worst.id),
@@ -340,7 +442,7 @@ export const PAGE_SCRIPT: string = `(() => {
       );
       for (const { id, blocked } of reports) {
         add(
-          true,
+          "unavailable",
           blocked,
           nodeName(id),
           " does not reach a majority of the replicas, so calls wait"
@@ -348,50 +450,52 @@ export const PAGE_SCRIPT: string = `(() => {
       }
       if (reports.some(({ isFrozen }) => isFrozen)) {
         add(
-          true,
+          void 0,
           partitions,
           "frozen by a move or an unfinished restore, so calls are refused"
         );
       }
       add(
-        false,
+        "replicas",
         sum(reports, "underReplicated"),
         "fewer replicas than configured"
       );
       return problems;
     }
-    function storageProblems({ nodes }) {
-      const problems = [];
-      const add = (isSevere, ids, text) => {
-        const [first] = ids;
-        if (first === void 0) return;
-        const more = ids.length > 1 ? \` and \${counted(ids.length - 1, "more node")}\` : "";
-        problems.push({ isSevere, parts: [nodeName(first), \`\${more} \${text}\`] });
-      };
-      add(
-        true,
-        nodes.filter(({ view }) => view?.isDatabaseDown).map(({ id }) => id),
-        "cannot use the database; the last warnings have the cause"
+    function voterProblems({ nodes }) {
+      const most = Math.max(
+        1,
+        ...nodes.map(({ view }) => view?.missingVoters ?? 0)
       );
-      const missing = nodes.map(({ view }) => view?.missingVoters ?? 0);
-      const most = Math.max(1, ...missing);
-      add(
-        false,
-        nodes.filter((_, at) => missing[at] === most).map(({ id }) => id),
-        \`cannot reach \${counted(most, "voter")}, so the cluster tolerates fewer failures\`
+      const [first, ...others] = nodes.filter(
+        ({ view }) => view?.missingVoters === most
       );
-      return problems;
+      if (first === void 0) return [];
+      const more = others.length > 0 ? \` and \${counted(others.length, "more node")}\` : "";
+      const text = \`\${more} cannot reach \${counted(most, "voter")}, so the cluster tolerates fewer failures\`;
+      return [{
+        isSevere: false,
+        symptom: "replicas",
+        parts: [nodeName(first.id), text]
+      }];
     }
     return (cluster) => {
-      const { nodes, queues = [], canRetry: canRead = false } = cluster;
+      const {
+        nodes,
+        queues = [],
+        topics = [],
+        workflows = [],
+        canRetry: canRead = false
+      } = cluster;
       const byName = /* @__PURE__ */ new Map();
       for (const { id, view } of nodes) {
         for (const one of view?.objects ?? []) {
           byName.set(one.name, [...byName.get(one.name) ?? [], { ...one, id }]);
         }
       }
+      const features = [...queues, ...topics, ...workflows];
       const shown = [...byName].filter(
-        ([name]) => !queues.some((queue) => queue.name === name)
+        ([name]) => !features.some((one) => one.name === name)
       );
       find("objects-section").hidden = shown.length === 0;
       table(
@@ -408,14 +512,17 @@ export const PAGE_SCRIPT: string = `(() => {
       showLargest(shown.flatMap(([, reports]) => reports), canRead);
       rows.offer(shown.map(([name]) => name), canRead);
       return [
-        ...storageProblems(cluster),
+        ...voterProblems(cluster),
         ...[...byName].flatMap(([name, reports]) => problemsOf(name, reports))
       ];
     };
   }
 
   // devts/inspect/page_problems.ts
-  function pageProblems({ nodeName, rounded, size }, now) {
+  function reasonOfLoss(why) {
+    return why.replace("cannot be dialled: Cannot connect to ", "");
+  }
+  function pageProblems({ named, nodeName, rounded, size }, now) {
     const TROUBLES = [
       ["handlerErrors", "handler error", "handler errors"],
       ["handlersStuck", "stuck handler", "stuck handlers"],
@@ -428,6 +535,14 @@ export const PAGE_SCRIPT: string = `(() => {
       ["invalid", "invalid event", "invalid events"],
       ["refused", "refused connection", "refused connections"]
     ];
+    const SYMPTOMS = {
+      handlerErrors: "errors",
+      handlersStuck: "errors",
+      dropped: "loss",
+      missed: "loss",
+      deliveriesFailed: "loss",
+      undelivered: "loss"
+    };
     const minute = [];
     function lost({ nodes }) {
       const byNode = /* @__PURE__ */ new Map();
@@ -440,15 +555,16 @@ export const PAGE_SCRIPT: string = `(() => {
       }
       return [...byNode].flatMap(([id, { from, why }]) => {
         const [first = ""] = from;
-        const reason = why.replace("cannot be dialled: Cannot connect to ", "");
+        const reason = named(\`: \${reasonOfLoss(why)}\`);
+        const problem = { isSevere: true, symptom: "link", node: id };
         if (from.length > 1) {
           const who = \`\${from.length} nodes have no connection to \`;
-          return [{ isSevere: true, parts: [who, nodeName(id), \`: \${reason}\`] }];
+          return [{ ...problem, parts: [who, nodeName(id), ...reason] }];
         }
         const isMutual = byNode.get(first)?.from.join() === id;
         if (isMutual && first < id) return [];
         const parts = isMutual ? [nodeName(id), " and ", nodeName(first), " have no connection"] : [nodeName(first), " has no connection to ", nodeName(id)];
-        return [{ isSevere: true, parts: [...parts, \`: \${reason}\`] }];
+        return [{ ...problem, parts: [...parts, ...reason] }];
       });
     }
     function slow({ nodes, links }) {
@@ -465,6 +581,8 @@ export const PAGE_SCRIPT: string = `(() => {
         const waiting = slow2.length === 1 ? "1 node" : \`\${slow2.length} nodes\`;
         return {
           isSevere: isDropping,
+          symptom: "link",
+          node: nodes[to]?.id ?? "",
           parts: [
             nodeName(nodes[to]?.id ?? ""),
             \` receives too slowly: \${size(queued)} queued on \${waiting}\${result}\`
@@ -504,7 +622,8 @@ export const PAGE_SCRIPT: string = `(() => {
           others === 0 ? "" : \` and \${others} more \${others === 1 ? "node" : "nodes"}\`,
           \` in the last minute: \${text}\`
         ];
-        return [{ isSevere: false, parts }];
+        const symptom = SYMPTOMS[counter];
+        return [{ isSevere: false, parts, ...symptom && { symptom } }];
       });
     }
     function texts(count) {
@@ -517,8 +636,142 @@ export const PAGE_SCRIPT: string = `(() => {
     return { lost, slow, recent, counted, texts };
   }
 
+  // devts/inspect/page_outages.ts
+  var FAILOVER = 9e4;
+  var NAMED = 3;
+  function pageOutages(elements) {
+    const { find, make, counted, named, nodeName, problemItems, time } = elements;
+    const shown = /* @__PURE__ */ new Map();
+    let shownKinds = "";
+    function newItem() {
+      const [head, summary] = [make("div", ""), make("summary", "")];
+      const list = make("ul", "problems");
+      const folded = make("details", "", summary, list);
+      return { item: make("li", "", head, folded), head, folded, summary, list };
+    }
+    function listed(ids) {
+      const all = ids.slice(0, NAMED).map(nodeName);
+      if (ids.length > NAMED) all.push(\`\${ids.length - NAMED} more\`);
+      return all.flatMap(
+        (one, at) => at === 0 ? [one] : [at === all.length - 1 ? " and " : ", ", one]
+      );
+    }
+    function database({ nodes }) {
+      const down = nodes.flatMap(
+        ({ id, view }) => view?.isDatabaseDown ? [{ id, ...view }] : []
+      );
+      if (down.length === 0) return null;
+      const isPartial = nodes.some(
+        ({ view }) => view && !view.isDatabaseDown && ["web", "worker"].includes(view.profile.role)
+      );
+      const longest = Math.max(...down.map(({ outageTime }) => outageTime));
+      const cause = down.find((one) => one.databaseError)?.databaseError;
+      return {
+        kind: "database",
+        isSevere: true,
+        title: [
+          ...isPartial || down.length === 1 ? [...listed(down.map(({ id }) => id)), " cannot use the database"] : ["No server can use the database"],
+          longest > 0 ? \`, for \${time(longest)} now\` : ""
+        ],
+        details: named(cause ?? "The last warnings have the cause."),
+        // Handlers fail, too, if they call objects or use the database themselves.
+        explains: ({ symptom }) => symptom !== void 0 && symptom !== "link"
+      };
+    }
+    function workers({ nodes, known = [] }) {
+      const roles = new Map(known.map(({ id, role }) => [id, role]));
+      const gone = goneIn(nodes);
+      const present = nodes.filter(({ id }) => !gone.includes(id));
+      const isDown = present.some(({ id }) => roles.get(id) === "web") && present.every(
+        ({ id, view }) => roles.get(id) === "web" || roles.get(id) === "server" && view?.objects.every((one) => !one.owned)
+      );
+      if (!isDown) return null;
+      const [last] = known.flatMap(
+        ({ id, role, goneFor }) => role === "worker" && goneFor !== null ? [{ id, goneFor }] : []
+      ).sort((a, b) => a.goneFor - b.goneFor);
+      const how = last && gone.includes(last.id) ? "failed" : "left";
+      return {
+        kind: "workers",
+        isSevere: true,
+        title: ["No worker is running"],
+        details: [
+          ...last ? [
+            "The last one, ",
+            nodeName(last.id),
+            \`, \${how} \${time(last.goneFor)} ago. \`
+          ] : [],
+          "Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly."
+        ],
+        explains: ({ symptom, node }) => symptom === "link" ? gone.some((id) => id === node && roles.get(id) !== "web") : symptom !== void 0
+      };
+    }
+    function goneIn(nodes) {
+      const answering = nodes.flatMap(({ view }) => view ?? []);
+      return nodes.filter(
+        ({ id, member, view }) => view === null && (member === "failed" || member === "suspect" || answering.every(({ lost }) => lost.some((one) => one.id === id)))
+      ).map(({ id }) => id);
+    }
+    function failures({ nodes, known = [] }, gone, problems) {
+      if (gone.length === 0) return null;
+      const ages = gone.map((id) => known.find((one) => one.id === id)?.goneFor);
+      const age = Math.min(...ages.map((one) => one ?? 0));
+      const hasFailed = nodes.every(
+        ({ id, member }) => member === "failed" || !gone.includes(id)
+      );
+      const has = (wanted) => problems.some(({ symptom }) => symptom === wanted);
+      const isRecent = age < FAILOVER;
+      const isBlocking = has("unavailable") && (isRecent || has("replicas"));
+      const why = nodes.flatMap(({ view }) => view?.lost ?? []).find(({ id }) => gone.includes(id))?.why;
+      const verb = hasFailed ? \` failed\${age > 0 ? \` \${time(age)} ago\` : ""}\` : \` \${gone.length === 1 ? "does" : "do"} not answer\`;
+      const result = isBlocking ? "Calls wait." : hasFailed && !has("unavailable") ? "The other nodes continue." : "";
+      return {
+        kind: "nodes",
+        isSevere: isBlocking || !hasFailed,
+        title: [...listed(gone), verb],
+        details: [...why ? named(\`\${reasonOfLoss(why)}. \`) : [], result],
+        explains: ({ symptom, node = "" }) => symptom === "link" ? gone.includes(node) : symptom === "replicas" || symptom === "loss" && isRecent || symptom !== void 0 && isBlocking
+      };
+    }
+    function show(outage, results) {
+      const parts = shown.get(outage.kind) ?? newItem();
+      shown.set(outage.kind, parts);
+      parts.item.className = outage.isSevere ? "severe" : "";
+      parts.head.replaceChildren(
+        make("h2", "", ...outage.title),
+        make("p", "", ...outage.details)
+      );
+      parts.folded.hidden = results.length === 0;
+      parts.summary.textContent = counted(results.length, "consequence");
+      parts.list.replaceChildren(...problemItems(results));
+      return parts.item;
+    }
+    return (cluster, problems) => {
+      const tier = workers(cluster);
+      const gone = goneIn(cluster.nodes).filter(
+        (node) => !tier?.explains({ isSevere: true, parts: [], symptom: "link", node })
+      );
+      const causes = [database(cluster), tier].filter((one) => one !== null);
+      const unexplained = problems.filter(
+        (problem) => !causes.some((outage) => outage.explains(problem))
+      );
+      const failed = failures(cluster, gone, unexplained);
+      const outages = failed ? [...causes, failed] : causes;
+      let others = problems;
+      const items = outages.map((outage) => {
+        const results = others.filter(outage.explains);
+        others = others.filter((problem) => !results.includes(problem));
+        return show(outage, results);
+      });
+      const kinds = outages.map(({ kind }) => kind).join();
+      if (kinds !== shownKinds) find("outages").replaceChildren(...items);
+      shownKinds = kinds;
+      find("outages").hidden = outages.length === 0;
+      return { others, outages: outages.length };
+    };
+  }
+
   // devts/inspect/page_queues.ts
-  function pageQueues({ find, make, counted, rounded, table, time }, now, retry) {
+  function pageQueues({ find, make, counted, named, rounded, table, time }, now, retry) {
     const before = /* @__PURE__ */ new Map();
     let shown = "";
     function rateOf(name, ended) {
@@ -562,7 +815,7 @@ export const PAGE_SCRIPT: string = `(() => {
             (error2) => button.textContent = error2.message
           );
           const [message = ""] = error.split("\\n");
-          const reason = make("span", "", message);
+          const reason = make("span", "", ...named(message));
           reason.title = error;
           return [make("b", "name", name), make("span", "", id), reason, button];
         })
@@ -571,13 +824,17 @@ export const PAGE_SCRIPT: string = `(() => {
     }
     function outboxProblemsOf({ outbox }) {
       const text = outbox?.problem?.replace(/^t/, "T");
-      return text ? [{ isSevere: true, parts: [text] }] : [];
+      return text ? [{ isSevere: true, symptom: "delay", parts: [text] }] : [];
     }
     function problemsOf({ name, counts, failed, outbox }) {
       if (outbox?.isOrphaned) return [];
       const queue = ["The queue ", make("b", "name", name)];
       if (counts === null) {
-        return [{ isSevere: true, parts: [...queue, " does not answer"] }];
+        return [{
+          isSevere: true,
+          symptom: "unavailable",
+          parts: [...queue, " does not answer"]
+        }];
       }
       const { failed: count = 0 } = counts;
       if (count === 0) return [];
@@ -606,7 +863,7 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page_rows.ts
-  function pageRows({ find, make, table }, read) {
+  function pageRows({ find, make, named, table }, read) {
     let offered = "";
     let last = 0;
     async function show(name, key, before = [], after = "") {
@@ -629,7 +886,9 @@ export const PAGE_SCRIPT: string = `(() => {
       } catch (error) {
         if (own !== last) return;
         note.className = "bad";
-        note.textContent = error instanceof Error ? error.message : String(error);
+        note.replaceChildren(
+          ...named(error instanceof Error ? error.message : String(error))
+        );
       }
     }
     find("rows-form").onsubmit = (event) => {
@@ -698,7 +957,7 @@ export const PAGE_SCRIPT: string = `(() => {
 
   // devts/inspect/page_timeline.ts
   var MIN_LABELLED = 0.07;
-  function timelineOf({ make }, run) {
+  function timelineOf({ make, named }, run) {
     const endOf = ({ ended }) => ended ?? run.ended ?? run.now;
     const { stretches, placeOf } = timeScale([
       run.started,
@@ -750,7 +1009,11 @@ export const PAGE_SCRIPT: string = `(() => {
       const title = make("span", "step", make("b", "", name));
       if (kind !== "do") title.append(" ", make("small", "", kind));
       title.title = name;
-      const note = make("span", state === "failed" ? "bad" : "", noteOf(step));
+      const note = make(
+        "span",
+        state === "failed" ? "bad" : "",
+        ...named(noteOf(step))
+      );
       note.title = error?.stack ?? error?.message ?? "";
       const bands = folds.map((fold) => placed("fold", fold));
       return make("div", "", title, make("span", "track", ...bands, bar), note);
@@ -786,7 +1049,7 @@ export const PAGE_SCRIPT: string = `(() => {
 
   // devts/inspect/page_runs.ts
   function pageRuns(elements, ask) {
-    const { find, make, table, counted } = elements;
+    const { find, make, table, counted, named } = elements;
     const last = { runs: 0, run: 0 };
     let live = null;
     let canRetry = false;
@@ -798,7 +1061,7 @@ export const PAGE_SCRIPT: string = `(() => {
       } catch (error) {
         const text = error instanceof Error ? error.message : String(error);
         if (own === last[route]) {
-          find(route).replaceChildren(make("p", "bad", text));
+          find(route).replaceChildren(make("p", "bad", ...named(text)));
           if (route === "run") find("timeline").replaceChildren();
         }
         return null;
@@ -808,7 +1071,11 @@ export const PAGE_SCRIPT: string = `(() => {
       const button = make("button", "key", run.id);
       button.onclick = () => open(workflow, run.id);
       const started = make("span", "", new Date(run.started).toLocaleString());
-      return [button, started, make("span", "brief", run.error?.message ?? "")];
+      return [
+        button,
+        started,
+        make("span", "brief", ...named(run.error?.message ?? ""))
+      ];
     }
     async function list(workflow, state) {
       find("runs").replaceChildren(make("p", "empty", "Loading\\u2026"));
@@ -856,7 +1123,7 @@ export const PAGE_SCRIPT: string = `(() => {
       const more = \`\${counted(omitted, "more step")}: "devts workflows show" has them.\`;
       find("run").replaceChildren(
         title,
-        ...error ? [make("p", "bad", error.message)] : [],
+        ...error ? [make("p", "bad", ...named(error.message))] : [],
         ...omitted > 0 ? [make("p", "empty", more)] : []
       );
       find("timeline").replaceChildren(...timelineOf(elements, run));
@@ -872,7 +1139,7 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page_tables.ts
-  function pageTables({ make, nodeName, rounded, table, time }, history) {
+  function pageTables({ find, make, named, nodeName, rounded, table, time }, history) {
     const differing = /* @__PURE__ */ new Map();
     function eventsIn({ nodes }) {
       const events = /* @__PURE__ */ new Map();
@@ -892,6 +1159,7 @@ export const PAGE_SCRIPT: string = `(() => {
       const sorted = [...eventsIn(cluster)].sort(
         ([, a], [, b]) => Number(a.handlers > 0) - Number(b.handlers > 0) || b.rate - a.rate || b.sent - a.sent
       );
+      find("events-section").hidden = sorted.length === 0;
       table(
         "events",
         ["name", "events/s", "total", "handled by"],
@@ -901,7 +1169,7 @@ export const PAGE_SCRIPT: string = `(() => {
           rounded(sent),
           handlers === 0 ? make("span", "bad", "no node") : make("span", "", handlers === 1 ? "1 node" : \`\${handlers} nodes\`)
         ]),
-        "No events were sent yet."
+        ""
       );
       return sorted.filter(([, { handlers }]) => handlers === 0).slice(0, 10).map(([name, { sent, from, similar }]) => ({
         isSevere: false,
@@ -947,7 +1215,8 @@ export const PAGE_SCRIPT: string = `(() => {
           fetching
         ];
       });
-      table("states", ["name", "nodes", "entries", ""], rows, "None.");
+      find("states-section").hidden = rows.length === 0;
+      table("states", ["name", "nodes", "entries", ""], rows, "");
       return problems;
     }
     function showWarnings({ nodes }) {
@@ -965,6 +1234,7 @@ export const PAGE_SCRIPT: string = `(() => {
         }
       }
       const newest = [...lines.values()].sort((a, b) => a.age - b.age);
+      find("warnings-section").hidden = newest.length === 0;
       table(
         "warnings",
         ["ago", "node", "message"],
@@ -979,18 +1249,18 @@ export const PAGE_SCRIPT: string = `(() => {
           make(
             "span",
             level === "error" ? "bad" : "",
-            message,
-            make("small", "", count > 1 ? \` \${count} times\` : "")
+            ...named(message),
+            make("small", "", count > 1 ? \` \${count}\\xA0times\` : "")
           )
         ]),
-        "None."
+        ""
       );
     }
     return { showEvents, showStates, showWarnings };
   }
 
   // devts/inspect/page_topics.ts
-  function pageTopics({ find, make, counted, rounded, size, table, time }, now, retry) {
+  function pageTopics({ find, make, counted, named, rounded, size, table, time }, now, retry) {
     const LATE = 6e5;
     const before = /* @__PURE__ */ new Map();
     let shown = "";
@@ -1016,7 +1286,7 @@ export const PAGE_SCRIPT: string = `(() => {
     }
     function consumerRow(topic, one) {
       const [message = ""] = one.error.split("\\n");
-      const error = make("span", "", message);
+      const error = make("span", "", ...named(message));
       error.title = one.error;
       return [
         make(
@@ -1049,10 +1319,15 @@ export const PAGE_SCRIPT: string = `(() => {
       if (!stats) {
         return [{
           isSevere: true,
+          symptom: "unavailable",
           parts: ["The topic ", topic, " does not answer"]
         }];
       }
-      const problems = outboxProblem ? [{ isSevere: true, parts: [outboxProblem.replace(/^t/, "T")] }] : [];
+      const problems = outboxProblem ? [{
+        isSevere: true,
+        symptom: "delay",
+        parts: [outboxProblem.replace(/^t/, "T")]
+      }] : [];
       for (const one of stats.consumers) {
         const add = (isSevere, text) => problems.push({
           isSevere,
@@ -1108,6 +1383,111 @@ export const PAGE_SCRIPT: string = `(() => {
     };
   }
 
+  // devts/inspect/page_trends.ts
+  var GROWING_WAIT = 15e3;
+  var STUCK_WAIT = 6e4;
+  var COMPARED = 13e4;
+  var MIN_COMPARED = 1e4;
+  var SPAN = 6e5;
+  var BARS = 40;
+  var MAX_ROWS = 8;
+  var STATES = ["growing", "stuck", "shrinking", "paused"];
+  var WORDS = {
+    queue: ["Queue ", "ready job"],
+    outbox: ["Outbox of ", "row"],
+    consumer: ["Consumer ", "message"],
+    alarms: ["Objects ", "overdue alarm"],
+    overdue: ["Workflow ", "overdue run"],
+    blocked: ["Workflow ", "blocked run"]
+  };
+  function pageTrends({ find, make, counted, rounded, time }) {
+    function findingOf(trend, isPaused) {
+      const { count, wait, past } = trend;
+      if (count === null) return [];
+      const recent = past.filter(
+        ([age]) => age <= COMPARED && age >= MIN_COMPARED
+      );
+      const peak = recent.findLast(
+        ([, size]) => size > count && recent.every(([, other]) => other <= size)
+      );
+      const isLevel = recent.some(
+        ([age, size]) => age >= STUCK_WAIT - MIN_COMPARED && size === count
+      );
+      const isFalling = (recent.at(-1)?.[1] ?? 0) > count;
+      const start = recent.findLast(([, size]) => size === 0) ?? recent[0];
+      const [within = 0, before = count] = (isFalling ? peak : isLevel ? void 0 : start) ?? [];
+      const change = count - before;
+      if (wait !== null && wait < (change > 0 ? GROWING_WAIT : STUCK_WAIT)) {
+        return [];
+      }
+      const state = isPaused ? "paused" : change > 0 ? "growing" : change < 0 ? "shrinking" : "stuck";
+      return [{ ...trend, count, state, change, within }];
+    }
+    function chartOf({ past, count }) {
+      const points = [...past, [0, count]];
+      const most = Math.max(...points.map(([, size]) => size));
+      const step = SPAN / BARS;
+      const bars = Array.from({ length: BARS }, (_, at) => {
+        const end = (BARS - 1 - at) * step;
+        const point = points.findLast(
+          ([age]) => age >= end && age < end + 3 * step
+        );
+        const bar = make("i", point ? "" : "unknown");
+        if (!point) return bar;
+        bar.style.height = \`\${100 * point[1] / most}%\`;
+        bar.title = \`\${rounded(point[1])}, \${time(point[0])} ago\`;
+        return bar;
+      });
+      const chart = make("span", "chart", ...bars);
+      chart.setAttribute("role", "img");
+      chart.setAttribute("aria-label", \`Up to \${rounded(most)} in 10 minutes\`);
+      return chart;
+    }
+    function rowOf(finding) {
+      const { kind, name, consumer, count, wait, state, change, within } = finding;
+      const [feature, noun] = WORDS[kind];
+      const title = [
+        feature,
+        ...consumer ? [make("b", "name", consumer), " of "] : [],
+        make("b", "name", name)
+      ];
+      const sign = change > 0 ? "+" : "\\u2212";
+      const notes = [
+        change !== 0 && \`\${sign}\${rounded(Math.abs(change))} in \${time(within)}\`,
+        wait && \`the oldest has waited \${time(wait)}\`
+      ];
+      return make(
+        "li",
+        state,
+        make("span", "state", state),
+        make("span", "", ...title),
+        make(
+          "span",
+          "",
+          make("b", "", counted(count, noun)),
+          make("small", "", notes.filter(Boolean).join(", "))
+        ),
+        chartOf(finding)
+      );
+    }
+    return ({ trends = [], queues = [], topics = [], workflows = [], nodes }) => {
+      find("trends-section").hidden = queues.length + topics.length + workflows.length === 0 && !nodes.some(({ view }) => view?.objects.length);
+      const isPaused = ({ kind, name }) => kind === "queue" && queues.some((queue) => queue.name === name && queue.stats?.paused);
+      const found = trends.flatMap((trend) => findingOf(trend, isPaused(trend))).sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
+      const silent = new Set(
+        trends.flatMap(({ name, count }) => count === null ? name : [])
+      );
+      const notes = [
+        found.length > MAX_ROWS && \`And \${found.length - MAX_ROWS} more.\`,
+        silent.size > 0 && \`No figures from \${[...silent].slice(0, MAX_ROWS).join(", ")}\${silent.size > MAX_ROWS ? " and others" : ""}.\`
+      ].filter(Boolean).join(" ");
+      find("trends").replaceChildren(...found.slice(0, MAX_ROWS).map(rowOf));
+      find("trends-span").hidden = found.length === 0;
+      find("trends-note").textContent = notes || (found.length === 0 ? "Nothing is stuck or growing." : "");
+      find("trends-note").className = notes ? "empty" : "fine";
+    };
+  }
+
   // devts/inspect/page_workflows.ts
   function pageWorkflows({ find, make, counted, rounded, table, time }, runs) {
     const STUCK = ["blocked", "failed", "overdue"];
@@ -1140,18 +1520,21 @@ export const PAGE_SCRIPT: string = `(() => {
         isSevere,
         parts: ["The workflow ", make("b", "name", name), ...parts]
       });
-      if (!health) return [problem(true, " does not answer")];
+      if (!health) {
+        return [{ ...problem(true, " does not answer"), symptom: "unavailable" }];
+      }
       const advice = {
         blocked: ": its code no longer matches the stored steps. Roll the deploy back, or fix it",
         failed: "",
         overdue: \`, for up to \${time(health.delay)}: \${hasServer ? "start servers that execute runs, or add some" : "no server has it"}\`
       };
-      return STUCK.filter((state) => health[state] > 0).map(
-        (state) => problem(
+      return STUCK.filter((state) => health[state] > 0).map((state) => ({
+        ...problem(
           state !== "failed",
           \` has \${counted(health[state], \`\${state} run\`)}\${advice[state]}\`
-        )
-      );
+        ),
+        ...state === "overdue" && { symptom: "delay" }
+      }));
     }
     find("run-form").onsubmit = (event) => {
       event.preventDefault();
@@ -1191,7 +1574,11 @@ export const PAGE_SCRIPT: string = `(() => {
         hasListed ||= state !== void 0;
       }
       const inOutbox = workflows.flatMap(
-        ({ outbox }) => outbox ? [{ isSevere: true, parts: [outbox.replace(/^t/, "T")] }] : []
+        ({ outbox }) => outbox ? [{
+          isSevere: true,
+          symptom: "delay",
+          parts: [outbox.replace(/^t/, "T")]
+        }] : []
       );
       return [...inOutbox, ...workflows.flatMap(problemsOf)];
     };
@@ -1202,7 +1589,7 @@ export const PAGE_SCRIPT: string = `(() => {
     const { origin, pathname } = window2.location;
     const base = origin + pathname.replace(/\\/?$/, "/");
     const elements = pageElements(document2, base);
-    const { find, make, nodeName, rounded, size } = elements;
+    const { find, make, nodeName, problemItems, rounded, size } = elements;
     const history = pageHistory();
     const problems = pageProblems(
       elements,
@@ -1235,6 +1622,8 @@ export const PAGE_SCRIPT: string = `(() => {
       )
     );
     const showNodes = pageNodes(elements, history, problems);
+    const showOutages = pageOutages(elements);
+    const showTrends = pageTrends(elements);
     const showLinks = pageLinks(elements, document2, window2);
     async function ask(route, init) {
       const response = await window2.fetch(base + route, init);
@@ -1247,6 +1636,7 @@ export const PAGE_SCRIPT: string = `(() => {
       const { nodes, links } = cluster;
       document2.title = \`\${cluster.cluster} \\u2013 devts\`;
       find("cluster").textContent = cluster.cluster;
+      elements.know(cluster.known ?? []);
       const recent = problems.recent(cluster);
       const perSecond = showNodes(cluster, recent);
       const found = [
@@ -1278,14 +1668,13 @@ export const PAGE_SCRIPT: string = `(() => {
           ([value, text]) => make("div", "", make("strong", "", value), make("span", "", text))
         )
       );
+      showTrends(cluster);
+      const { others, outages } = showOutages(cluster, found);
+      find("problems-section").hidden = outages > 0 && others.length === 0;
+      find("problems-title").textContent = outages > 0 ? "Other problems" : "Problems";
       find("problems").replaceChildren(
-        ...found.length === 0 ? [make("li", "fine", "No problems.")] : found.slice(0, 20).map(
-          ({ isSevere, parts }) => make("li", isSevere ? "severe" : "", make("span", "", ...parts))
-        )
+        ...others.length === 0 ? [make("li", "fine", "No problems.")] : problemItems(others)
       );
-      if (found.length > 20) {
-        find("problems").append(make("li", "", \`and \${found.length - 20} more\`));
-      }
       history.remember(cluster);
     }
     async function refresh() {
@@ -1296,7 +1685,7 @@ export const PAGE_SCRIPT: string = `(() => {
           if (history.hasRates) {
             pause = Math.max(pause, cluster.nodes.length * 20);
           }
-          show(cluster);
+          show(withoutCommands(cluster));
           const now = (/* @__PURE__ */ new Date()).toLocaleTimeString();
           find("status").replaceChildren(
             "seen from ",

@@ -7,14 +7,17 @@ import type { PageDocument } from "./dom.ts";
 import { pageElements } from "./page_elements.ts";
 import { pageHistory } from "./page_history.ts";
 import { type LinksWindow, pageLinks } from "./page_links.ts";
+import { withoutCommands } from "./page_names.ts";
 import { pageNodes } from "./page_nodes.ts";
 import { pageObjects } from "./page_objects.ts";
+import { pageOutages } from "./page_outages.ts";
 import { pageProblems } from "./page_problems.ts";
 import { pageQueues } from "./page_queues.ts";
 import { pageRows } from "./page_rows.ts";
 import { pageRuns } from "./page_runs.ts";
 import { pageTables } from "./page_tables.ts";
 import { pageTopics } from "./page_topics.ts";
+import { pageTrends } from "./page_trends.ts";
 import { pageWorkflows } from "./page_workflows.ts";
 
 /** The parts of `window` that the page uses. */
@@ -41,7 +44,7 @@ export function runPage(
   const { origin, pathname } = window.location;
   const base = origin + pathname.replace(/\/?$/, "/");
   const elements = pageElements(document, base);
-  const { find, make, nodeName, rounded, size } = elements;
+  const { find, make, nodeName, problemItems, rounded, size } = elements;
   const history = pageHistory();
   const problems = pageProblems(
     elements,
@@ -76,6 +79,8 @@ export function runPage(
     ),
   );
   const showNodes = pageNodes(elements, history, problems);
+  const showOutages = pageOutages(elements);
+  const showTrends = pageTrends(elements);
   const showLinks = pageLinks(elements, document, window);
 
   /** Returns the body of the response to a request. Rejects with the reason if that fails. */
@@ -95,6 +100,7 @@ export function runPage(
     const { nodes, links } = cluster;
     document.title = `${cluster.cluster} – devts`;
     find("cluster").textContent = cluster.cluster;
+    elements.know(cluster.known ?? []);
     const recent = problems.recent(cluster);
     const perSecond = showNodes(cluster, recent);
     const found = [
@@ -128,16 +134,17 @@ export function runPage(
         make("div", "", make("strong", "", value), make("span", "", text))
       ),
     );
+    showTrends(cluster);
+    const { others, outages } = showOutages(cluster, found);
+    find("problems-section").hidden = outages > 0 && others.length === 0;
+    find("problems-title").textContent = outages > 0
+      ? "Other problems"
+      : "Problems";
     find("problems").replaceChildren(
-      ...found.length === 0
+      ...others.length === 0
         ? [make("li", "fine", "No problems.")]
-        : found.slice(0, 20).map(({ isSevere, parts }) =>
-          make("li", isSevere ? "severe" : "", make("span", "", ...parts))
-        ),
+        : problemItems(others),
     );
-    if (found.length > 20) {
-      find("problems").append(make("li", "", `and ${found.length - 20} more`));
-    }
     history.remember(cluster);
   }
 
@@ -150,7 +157,7 @@ export function runPage(
         if (history.hasRates) {
           pause = Math.max(pause, cluster.nodes.length * 20);
         }
-        show(cluster);
+        show(withoutCommands(cluster));
         const now = new Date().toLocaleTimeString();
         find("status").replaceChildren(
           "seen from ",

@@ -13,7 +13,7 @@ export interface PageTables {
 
 /** Creates the tables of the page. */
 export function pageTables(
-  { make, nodeName, rounded, table, time }: PageElements,
+  { find, make, named, nodeName, rounded, table, time }: PageElements,
   history: PageHistory,
 ): PageTables {
   interface EventSum {
@@ -60,6 +60,7 @@ export function pageTables(
       Number(a.handlers > 0) - Number(b.handlers > 0) || b.rate - a.rate ||
       b.sent - a.sent
     );
+    find("events-section").hidden = sorted.length === 0;
     table(
       "events",
       ["name", "events/s", "total", "handled by"],
@@ -71,7 +72,7 @@ export function pageTables(
           ? make("span", "bad", "no node")
           : make("span", "", handlers === 1 ? "1 node" : `${handlers} nodes`),
       ]),
-      "No events were sent yet.",
+      "",
     );
     return sorted.filter(([, { handlers }]) => handlers === 0).slice(0, 10)
       .map(([name, { sent, from, similar }]) => ({
@@ -126,7 +127,8 @@ export function pageTables(
         fetching,
       ];
     });
-    table("states", ["name", "nodes", "entries", ""], rows, "None.");
+    find("states-section").hidden = rows.length === 0;
+    table("states", ["name", "nodes", "entries", ""], rows, "");
     return problems;
   }
 
@@ -148,6 +150,7 @@ export function pageTables(
       }
     }
     const newest = [...lines.values()].sort((a, b) => a.age - b.age);
+    find("warnings-section").hidden = newest.length === 0;
     table(
       "warnings",
       ["ago", "node", "message"],
@@ -162,11 +165,11 @@ export function pageTables(
         make(
           "span",
           level === "error" ? "bad" : "",
-          message,
-          make("small", "", count > 1 ? ` ${count} times` : ""),
+          ...named(message),
+          make("small", "", count > 1 ? ` ${count}\u00a0times` : ""),
         ),
       ]),
-      "None.",
+      "",
     );
   }
 

@@ -1,31 +1,6 @@
 /** Tests of the script of the dashboard, without a browser. */
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import type { ClusterView } from "./cluster.ts";
-import type {
-  PageCanvas,
-  PageDocument,
-  PageElement,
-  PagePointer,
-} from "./dom.ts";
-import { PAGE_SCRIPT } from "./page_script.generated.ts";
-import type { PageWindow } from "./page_script.ts";
-
-type NodeEntry = ClusterView["nodes"][number];
-type View = NonNullable<NodeEntry["view"]>;
-
-const QUIET: View = {
-  state: "ready",
-  uptime: 60_000,
-  running: 0,
-  counters: {},
-  lost: [],
-  events: [],
-  states: [],
-  warnings: [],
-  objects: [],
-  missingVoters: 0,
-  isDatabaseDown: false,
-};
+import { node, objectsOf, Page, type PageView } from "./_page.ts";
 
 Deno.test("the dashboard shows the nodes of a cluster without problems", async () => {
   const page = new Page();
@@ -123,11 +98,13 @@ Deno.test("the dashboard shows queues, failed jobs and the owners of objects", a
       isFrozen: true,
       objects: 12,
       waiting: 4,
+      overdueAlarms: 0,
+      alarmDelay: 0,
       largest: [["lobby", 2_048], ["cellar", 9]] as const,
     },
   ];
   const view = (ended: number): PageView => ({
-    nodes: [node("ada", { objects, missingVoters: 1, isDatabaseDown: true })],
+    nodes: [node("ada", { objects, missingVoters: 1 })],
     links: [],
     queues: [
       { name: "mails", counts: counts(ended), stats, failed },
@@ -145,7 +122,6 @@ Deno.test("the dashboard shows queues, failed jobs and the owners of objects", a
   assertStringIncludes(page.text("objects"), "rooms ada 90 12 4");
   assertStringIncludes(page.text("largest"), "rooms lobby ada 2");
   assertEquals(page.list("problems"), [
-    "ada cannot use the database; the last warnings have the cause",
     "rooms , 3 of 128 partitions: no owner answers ada , so calls wait",
     "rooms , 2 of 128 partitions: ada does not reach a majority of the replicas, so calls wait",
     "rooms , 128 of 128 partitions: frozen by a move or an unfinished restore, so calls are refused",
@@ -159,7 +135,7 @@ Deno.test("the dashboard shows queues, failed jobs and the owners of objects", a
 Deno.test("the dashboard shows the jobs that wait in the outbox for a queue without a server", async () => {
   const page = new Page();
   const problem = 'the outbox has held 3 jobs of "<b>mials"';
-  const outbox = { count: 3, isOrphaned: true, problem };
+  const outbox = { count: 3, isOrphaned: true, problem, oldestWait: 0 };
   const queues = [{
     name: "mials",
     counts: null,
@@ -247,75 +223,6 @@ Deno.test("the dashboard asks again after a failure, and less often in large clu
   assertStringIncludes(page.text("status"), "seen from ada at");
 });
 
-function node(id: string, view: Partial<View>): NodeEntry {
-  return {
-    id,
-    member: id === "ada" ? "self" : "alive",
-    isSilent: false,
-    view: { ...QUIET, ...view },
-  };
-}
-
-type PageResponse = Awaited<ReturnType<PageWindow["fetch"]>>;
-type PageView = Omit<ClusterView, "cluster" | "self">;
-
-class Element implements PageCanvas {
-  className = "";
-  title = "";
-  hidden = false;
-  width = 0;
-  height = 0;
-  readonly clientWidth = 1_000;
-  readonly style = { height: "" };
-  onmousemove: ((event: PagePointer) => void) | null = null;
-  children: (PageElement | string)[] = [];
-  /** Colours of the cells, and texts, in the order in which they were drawn. */
-  readonly fills: string[] = [];
-  readonly texts: string[] = [];
-
-  get textContent(): string {
-    return this.children.map((child) =>
-      typeof child === "string" ? child : child.textContent
-    ).filter((text) => text !== "").map((text) => text?.trim()).join(" ");
-  }
-
-  set textContent(text: string) {
-    this.children = [text];
-  }
-
-  append(...nodes: (PageElement | string)[]): void {
-    this.children.push(...nodes);
-  }
-
-  replaceChildren(...nodes: (PageElement | string)[]): void {
-    this.children = nodes;
-  }
-
-  setAttribute(): void {}
-
-  getContext() {
-    const { fills, texts } = this;
-    fills.length = texts.length = 0;
-    return {
-      fillStyle: "",
-      strokeStyle: "",
-      font: "",
-      textAlign: "",
-      textBaseline: "",
-      scale() {},
-      clearRect() {},
-      strokeRect() {},
-      fillRect() {
-        fills.push(this.fillStyle);
-      },
-      fillText(text: string) {
-        texts.push(text);
-      },
-    };
-  }
-}
-
-/** Runs the program of the page, and answers its requests. */
 Deno.test("the dashboard shows topics, and consumers that are behind", async () => {
   const page = new Page();
   const idle = {
@@ -373,86 +280,37 @@ Deno.test("the dashboard shows topics, and consumers that are behind", async () 
   ]);
 });
 
-class Page {
-  readonly #elements = new Map<string, Element>();
-  #response = Promise.withResolvers<PageResponse>();
-  #paused = Promise.withResolvers<void>();
-  #next: () => void = () => {};
-  #now = 0;
-  /** Time until the next request, in ms. */
-  pause = 0;
+Deno.test("the dashboard hides the panels of features that are not in use", async () => {
+  const page = new Page();
+  const shown = (): string[] =>
+    [
+      "trends",
+      "queues",
+      "topics",
+      "workflows",
+      "objects",
+      "links",
+      "events",
+      "states",
+      "warnings",
+    ]
+      .filter((name) => !page.isHidden(`${name}-section`));
+  await page.show({ nodes: [node("ada", {})], links: [] });
+  assertEquals(shown(), []);
 
-  constructor() {
-    const document: PageDocument = {
-      title: "",
-      hidden: false,
-      documentElement: {},
-      createElement: () => new Element(),
-      getElementById: (id) => this.#find(id),
-    };
-    const window: PageWindow = {
-      devicePixelRatio: 2,
-      location: { origin: "http://localhost", pathname: "/inspect" },
-      performance: { now: () => this.#now += 1_000 },
-      getComputedStyle: () => ({ getPropertyValue: (name) => name }),
-      fetch: (url) => {
-        assertEquals(url, "http://localhost/inspect/cluster");
-        return this.#response.promise;
-      },
-      setTimeout: (callback, delay) => {
-        this.pause = delay;
-        this.#next = callback;
-        this.#paused.resolve();
-      },
-    };
-    // As in a browser, the program has nothing but these two.
-    new Function("document", "window", PAGE_SCRIPT)(document, window);
-  }
+  // A workflow consists of objects.
+  await page.show({
+    nodes: [node("ada", { objects: [objectsOf("orders")] })],
+    links: [],
+    workflows: [{ name: "orders", hasServer: true, health: null }],
+  });
+  assertEquals(shown(), ["trends", "workflows"]);
 
-  get canvas(): Element {
-    return this.#find("links");
-  }
-
-  /** Answers with a view. Resolves once the page shows it. */
-  async show(view: PageView): Promise<void> {
-    const cluster = { cluster: "test", self: "ada", ...view };
-    await this.#answer({
-      ok: true,
-      status: 200,
-      text: () => Promise.resolve(JSON.stringify(cluster)),
-    });
-    assertEquals(this.#find("status").className, "", this.text("status"));
-  }
-
-  async fail(status: number): Promise<void> {
-    const text = () => Promise.resolve("<h1>Bad gateway</h1>");
-    await this.#answer({ ok: false, status, text });
-  }
-
-  text(id: string): string {
-    return this.#find(id).textContent.replaceAll(/\s+/g, " ");
-  }
-
-  /** Returns the text of each child of an element. */
-  list(id: string): readonly string[] {
-    return this.#find(id).children.map((child) =>
-      typeof child === "string" ? child : child.textContent ?? ""
-    );
-  }
-
-  async #answer(
-    response: PageResponse,
-  ): Promise<void> {
-    this.#response.resolve(response);
-    await this.#paused.promise;
-    this.#response = Promise.withResolvers();
-    this.#paused = Promise.withResolvers();
-    this.#next();
-  }
-
-  #find(id: string): Element {
-    const element = this.#elements.get(id) ?? new Element();
-    this.#elements.set(id, element);
-    return element;
-  }
-}
+  const bob = node("bob", {
+    events: [{ name: "order", sent: 1, handlers: 1, similar: "" }],
+    states: [{ name: "cart", hash: "1", isStale: false }],
+    warnings: [{ level: "warn", message: "disk is full", age: 0 }],
+  });
+  await page.show({ nodes: [node("ada", {}), bob], links: [] });
+  assertEquals(shown(), ["links", "events", "states", "warnings"]);
+});

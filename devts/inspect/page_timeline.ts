@@ -8,7 +8,7 @@ const MIN_LABELLED = 0.07;
 
 /** Returns the lines of the timeline of a run: the axis, and one for each step. */
 export function timelineOf(
-  { make }: PageElements,
+  { make, named }: PageElements,
   run: RunView,
 ): PageElement[] {
   const endOf = ({ ended }: StepView): number => ended ?? run.ended ?? run.now;
@@ -70,7 +70,11 @@ export function timelineOf(
     const title = make("span", "step", make("b", "", name));
     if (kind !== "do") title.append(" ", make("small", "", kind));
     title.title = name;
-    const note = make("span", state === "failed" ? "bad" : "", noteOf(step));
+    const note = make(
+      "span",
+      state === "failed" ? "bad" : "",
+      ...named(noteOf(step)),
+    );
     note.title = error?.stack ?? error?.message ?? "";
     const bands = folds.map((fold) => placed("fold", fold));
     return make("div", "", title, make("span", "track", ...bands, bar), note);

@@ -10,7 +10,7 @@ import type { TopicView } from "./topics.ts";
  * @param retry Retries the dead letters of a consumer. Rejects with the reason if that fails.
  */
 export function pageTopics(
-  { find, make, counted, rounded, size, table, time }: PageElements,
+  { find, make, counted, named, rounded, size, table, time }: PageElements,
   now: () => number,
   retry: (topic: string, consumer: string) => Promise<unknown>,
 ): (cluster: ClusterView) => Problem[] {
@@ -48,7 +48,7 @@ export function pageTopics(
 
   function consumerRow(topic: string, one: ConsumerStats): PageNode[] {
     const [message = ""] = one.error.split("\n");
-    const error = make("span", "", message);
+    const error = make("span", "", ...named(message));
     error.title = one.error;
     return [
       make(
@@ -90,11 +90,16 @@ export function pageTopics(
     if (!stats) {
       return [{
         isSevere: true,
+        symptom: "unavailable",
         parts: ["The topic ", topic, " does not answer"],
       }];
     }
     const problems: Problem[] = outboxProblem
-      ? [{ isSevere: true, parts: [outboxProblem.replace(/^t/, "T")] }]
+      ? [{
+        isSevere: true,
+        symptom: "delay",
+        parts: [outboxProblem.replace(/^t/, "T")],
+      }]
       : [];
     for (const one of stats.consumers) {
       const add = (isSevere: boolean, text: string): unknown =>

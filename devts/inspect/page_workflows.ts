@@ -44,7 +44,9 @@ export function pageWorkflows(
       isSevere,
       parts: ["The workflow ", make("b", "name", name), ...parts],
     });
-    if (!health) return [problem(true, " does not answer")];
+    if (!health) {
+      return [{ ...problem(true, " does not answer"), symptom: "unavailable" }];
+    }
     const advice = {
       blocked:
         ": its code no longer matches the stored steps. Roll the deploy back, or fix it",
@@ -55,12 +57,13 @@ export function pageWorkflows(
           : "no server has it"
       }`,
     };
-    return STUCK.filter((state) => health[state] > 0).map((state) =>
-      problem(
+    return STUCK.filter((state) => health[state] > 0).map((state) => ({
+      ...problem(
         state !== "failed",
         ` has ${counted(health[state], `${state} run`)}${advice[state]}`,
-      )
-    );
+      ),
+      ...state === "overdue" && { symptom: "delay" },
+    }));
   }
 
   find("run-form").onsubmit = (event) => {
@@ -105,7 +108,13 @@ export function pageWorkflows(
       hasListed ||= state !== undefined;
     }
     const inOutbox = workflows.flatMap(({ outbox }): Problem[] =>
-      outbox ? [{ isSevere: true, parts: [outbox.replace(/^t/, "T")] }] : []
+      outbox
+        ? [{
+          isSevere: true,
+          symptom: "delay",
+          parts: [outbox.replace(/^t/, "T")],
+        }]
+        : []
     );
     return [...inOutbox, ...workflows.flatMap(problemsOf)];
   };

@@ -37,6 +37,8 @@ export interface QueueView extends Omit<QueueSummary, "counts"> {
     readonly isOrphaned: boolean;
     /** Their problem and its remedy, or `null`. */
     readonly problem: string | null;
+    /** Time for which the oldest one has waited, in ms. */
+    readonly oldestWait: number;
   };
 }
 
@@ -67,6 +69,7 @@ export class ClusterQueues {
           count: backlog.waiting + backlog.refused,
           isOrphaned: !view,
           problem: describeBacklog(backlog, cluster),
+          oldestWait: backlog.oldestWait,
         },
       });
     }

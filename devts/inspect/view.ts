@@ -6,6 +6,13 @@
  */
 import { type Node, type NodeCounters, nodeReport } from "@devts/node";
 import {
+  connectionOf,
+  type DatabaseConnection,
+  databasesOf,
+  internalsOf,
+} from "@devts/node/internal";
+import process from "node:process";
+import {
   type Fields,
   fieldsOf,
   listIn,
@@ -13,6 +20,8 @@ import {
   numberIn,
   textIn,
 } from "./fields.ts";
+import { hostOfProcess } from "./host.ts";
+import { type Profile, readProfile } from "./profiles.ts";
 
 /** Maximum number of links, and of largest keys. */
 const MAX_LINKS = 1_024;
@@ -38,6 +47,7 @@ const SHOWN = [
 
 /** The view that a node sends of itself. */
 export interface NodeView {
+  readonly profile: Profile;
   readonly state: string;
   /** Time since the start, in ms. */
   readonly uptime: number;
@@ -64,6 +74,9 @@ export interface NodeView {
   readonly missingVoters: number;
   /** `true` while it cannot use its database. */
   readonly isDatabaseDown: boolean;
+  /** The cause of that, or `""`, and its duration in ms. */
+  readonly databaseError: string;
+  readonly outageTime: number;
   /** The state of each class of objects on the node. */
   readonly objects: readonly {
     readonly name: string;
@@ -81,6 +94,9 @@ export interface NodeView {
     readonly objects: number;
     /** Number of its calls without an answer. */
     readonly waiting: number;
+    /** Number of its overdue alarms, and the longest delay in ms. */
+    readonly overdueAlarms: number;
+    readonly alarmDelay: number;
     /** The largest objects in memory, with their length in bytes. */
     readonly largest: readonly (readonly [key: string, size: number])[];
   }[];
@@ -91,14 +107,25 @@ export interface NodeView {
   }[];
 }
 
-/** Returns the view of a node. */
-export function viewOf<E extends object>(node: Node<E>): NodeView {
+/** Returns the view of a node. `scope` is that of one of its behaviours; without it, the view lacks the database. */
+export function viewOf<E extends object>(
+  node: Node<E>,
+  scope?: object,
+): NodeView {
   const report = nodeReport(node);
+  const databases = scope ? connectionsOf(scope) : [];
+  const role = databases.length === 0
+    ? "server"
+    : databases.every(({ isCallOnly }) => isCallOnly)
+    ? "web"
+    : "worker";
+  const failing = databases.find(({ outage }) => outage);
   // Names without a handler come first, as they may be misspelled.
   const events = report.events.toSorted((a, b) =>
     Number(a.handlers > 0) - Number(b.handlers > 0) || b.sent - a.sent
   );
   return {
+    profile: readProfile({ host: hostOfProcess(), pid: process.pid, role }),
     state: report.state,
     uptime: report.uptime,
     running: report.runningHandlers,
@@ -121,10 +148,12 @@ export function viewOf<E extends object>(node: Node<E>): NodeView {
     isDatabaseDown: report.behaviours.some(({ counters }) =>
       counters["databaseUp"] === 0
     ),
+    databaseError: textIn(failing?.outage?.reason),
+    outageTime: failing?.counters.outageTime ?? 0,
     objects: report.behaviours
       .filter(({ counters }) => "ownedPartitions" in counters)
       .slice(0, MAX_LISTED)
-      .map(({ name, counters, largest = [] }) => ({
+      .map(({ name, counters, largest = [], overdueAlarms }) => ({
         name,
         partitions: numberIn(counters["partitions"]),
         owned: numberIn(counters["ownedPartitions"]),
@@ -134,10 +163,20 @@ export function viewOf<E extends object>(node: Node<E>): NodeView {
         isFrozen: counters["frozen"] === 1,
         objects: numberIn(counters["objects"]),
         waiting: numberIn(counters["waitingCalls"]),
+        overdueAlarms: overdueAlarms?.count ?? 0,
+        alarmDelay: overdueAlarms?.delay ?? 0,
         largest: largest.map(({ key, size }) => [key, size] as const),
       })),
     warnings: report.warnings,
   };
+}
+
+/** Returns the connections of a node to databases, also the one of its `storage` before that has answered. */
+function connectionsOf(scope: object): readonly DatabaseConnection[] {
+  const opened = databasesOf(scope);
+  if (opened.length > 0) return opened;
+  const own = connectionOf(scope, internalsOf(scope).node.storage);
+  return own ? [own] : [];
 }
 
 /** Reads the view of another node. Returns `null` if it is malformed. */
@@ -150,6 +189,7 @@ export function readView(text: unknown): NodeView | null {
     return null;
   }
   return {
+    profile: readProfile(view["profile"]),
     state: textIn(view["state"]),
     uptime: numberIn(view["uptime"]),
     running: numberIn(view["running"]),
@@ -179,6 +219,8 @@ export function readView(text: unknown): NodeView | null {
     })),
     missingVoters: numberIn(view["missingVoters"]),
     isDatabaseDown: view["isDatabaseDown"] === true,
+    databaseError: textIn(view["databaseError"]),
+    outageTime: numberIn(view["outageTime"]),
     objects: listIn(view["objects"]).map(fieldsOf).map((
       {
         name,
@@ -190,6 +232,8 @@ export function readView(text: unknown): NodeView | null {
         isFrozen,
         objects,
         waiting,
+        overdueAlarms,
+        alarmDelay,
         largest,
       },
     ) => ({
@@ -202,6 +246,8 @@ export function readView(text: unknown): NodeView | null {
       isFrozen: isFrozen === true,
       objects: numberIn(objects),
       waiting: numberIn(waiting),
+      overdueAlarms: numberIn(overdueAlarms),
+      alarmDelay: numberIn(alarmDelay),
       largest: listIn(largest, MAX_LARGEST).map((one) => {
         const [key, size] = Array.isArray(one) ? one : [];
         return [textIn(key), numberIn(size)] as const;

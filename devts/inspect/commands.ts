@@ -1,0 +1,6 @@
+/** Commands of the command line join a cluster for a moment. They are no servers, so the dashboard leaves them out. */
+
+/** Returns true if an id is that of a command. */
+export function isCommand(id: string): boolean {
+  return id.startsWith("cli-");
+}

@@ -1,0 +1,104 @@
+import { assertEquals, assertStrictEquals } from "@std/assert";
+import { known, node, objectsOf, Page, type PageView } from "./_page.ts";
+
+const SILENT = {
+  links: [],
+  queues: ["mails", "films"].map((name) => ({
+    name,
+    counts: null,
+    stats: null,
+    failed: [],
+  })),
+  topics: [{ name: "orders", stats: null, outboxProblem: null }],
+  workflows: [{ name: "checkout", hasServer: true, health: null }],
+};
+const BOB = { id: "bob", member: "failed", isSilent: false, view: null };
+const lost = [{ id: "bob", why: "refused" }];
+
+/** Returns each outage up to the number of its consequences, and the other problems. */
+async function shown(view: PageView): Promise<readonly (readonly string[])[]> {
+  const page = new Page();
+  await page.show(view);
+  return [
+    page.list("outages").map((text) =>
+      text.replace(/(consequences?) .*/, "$1").replaceAll(" ,", ",")
+    ),
+    page.isHidden("problems-section") ? [] : page.list("problems"),
+  ];
+}
+
+Deno.test("a database that is down is one problem, with its cause", async () => {
+  const down = {
+    profile: { host: "", pid: 0, role: "worker" },
+    isDatabaseDown: true,
+    databaseError: "connect ECONNREFUSED",
+    outageTime: 25_000,
+  } as const;
+  assertEquals(
+    await shown({ ...SILENT, nodes: [node("ada", down), node("bob", down)] }),
+    [
+      ["No server can use the database, for 25 s now connect ECONNREFUSED 4 consequences"],
+      [],
+    ],
+  );
+  const objects = [objectsOf("rooms", { isFrozen: true, partitions: 1 })];
+  const bob = node("bob", { profile: down.profile, objects });
+  assertEquals(await shown({ ...SILENT, nodes: [node("ada", down), bob] }), [
+    ["ada cannot use the database, for 25 s now connect ECONNREFUSED 4 consequences"],
+    ["rooms : frozen by a move or an unfinished restore, so calls are refused"],
+  ]);
+});
+
+Deno.test("a web tier without workers is one problem, also if they have crashed", async () => {
+  const web = known("ada", { role: "web" });
+  const view = {
+    ...SILENT,
+    nodes: [node("ada", { lost }), BOB],
+    known: [web, known("bob", { role: "worker", goneFor: 7_000 })],
+  };
+  assertEquals(await shown(view), [[
+    "No worker is running The last one, bob, failed 7 s ago. Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly. 5 consequences",
+  ], []]);
+  // A node of 0.4.0 may be a worker.
+  const nodes = [node("ada", {}), node("old", {})];
+  assertEquals(await shown({ links: [], nodes, known: [web] }), [[], [
+    "No problems.",
+  ]]);
+});
+
+Deno.test("a server that has failed is one problem, but does not explain what goes wrong much later", async () => {
+  const after = (goneFor: number, missingVoters = 0): PageView => ({
+    links: [],
+    nodes: [
+      node("ada", {
+        lost,
+        missingVoters,
+        objects: [objectsOf("rooms", { ownerless: 3 })],
+      }),
+      BOB,
+    ],
+    known: [known("bob", { goneFor })],
+  });
+  assertEquals(await shown(after(3_000)), [[
+    "bob failed 3 s ago refused. Calls wait. 2 consequences",
+  ], []]);
+  assertEquals(await shown(after(600_000)), [
+    ["bob failed 10 min ago refused. 1 consequence"],
+    ["rooms , 3 of 8 partitions: no owner answers ada , so calls wait"],
+  ]);
+  // It does while the cluster lacks its vote.
+  assertEquals(await shown(after(600_000, 1)), [[
+    "bob failed 10 min ago refused. Calls wait. 3 consequences",
+  ], []]);
+});
+
+Deno.test("the list of consequences is the same element in each view, so that it stays unfolded", async () => {
+  const page = new Page();
+  const view = { ...SILENT, nodes: [node("ada", { isDatabaseDown: true })] };
+  await page.show(view);
+  const [list] = page.all("outages", "problems");
+  await page.show(view);
+  assertStrictEquals(page.all("outages", "problems")[0], list);
+  await page.show({ links: [], nodes: [node("ada", {})] });
+  assertEquals(page.isHidden("outages"), true);
+});
