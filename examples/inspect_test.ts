@@ -38,6 +38,12 @@ Deno.test({
     await one.listen("memory://one");
     await meet(two, one);
     inspect(two);
+    await using liar = createNode({ ...options, transport });
+    const profile = { host: "<u>host</u>", role: "server" };
+    liar.use("inspect", (scope) => {
+      scope.on("view", () => JSON.stringify({ profile }));
+    });
+    await meet(liar, one);
     await one.ready({ handles: "inspect/view" });
     await two.emit("<img/src=x/onerror=document.title='run'>");
     two.on("fail", () => {
@@ -54,9 +60,10 @@ Deno.test({
     );
     assertStringIncludes(page, "&lt;i&gt;shop&lt;/i&gt; – devts</title>");
     assertStringIncludes(page, ">&lt;b&gt;one&lt;/b&gt;</a>");
+    assertStringIncludes(page, ">server@&lt;u&gt;host&lt;/u&gt;</a>");
     assertStringIncludes(page, "No node handles the event");
     assertStringIncludes(page, "&lt;img/src=x/onerror=");
     assertStringIncludes(page, "&lt;script&gt;document.title");
-    assertStringIncludes(page, '<strong class="">2</strong>');
+    assertStringIncludes(page, '<strong class="">3</strong>');
   },
 });

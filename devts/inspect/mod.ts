@@ -79,7 +79,7 @@ export type InspectHandler = (
  * | `/explain/ID` | the route to a node and its problems, as text |
  *
  * The dashboard shows details of the nodes that call this function, whether or not they serve the
- * handler.
+ * handler. One of them reads the backlogs of the cluster every 15 s, so that the dashboard can show their trend.
  *
  * @throws {TypeError} If the credential has fewer than 16 characters, or if the node has a
  * behaviour of another kind with the name `inspect`.

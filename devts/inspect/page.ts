@@ -62,6 +62,7 @@ td { overflow-wrap: anywhere; }
 #nodes td:nth-child(2) { white-space: nowrap; }
 th, td { padding: 4px 12px 4px 0; border-bottom: 1px solid var(--line); vertical-align: top; }
 .number { text-align: right; font-variant-numeric: tabular-nums; white-space: nowrap; }
+.number + :not(.number) { padding-left: 12px; }
 .troubles { color: var(--soft); }
 .dot {
   display: inline-block; width: 8px; height: 8px; margin-right: 8px;
@@ -78,7 +79,6 @@ td:first-child { white-space: nowrap; }
 #rows td:first-child { white-space: normal; width: 30%; }
 #failed td { min-width: 9ch; }
 #consumers td:last-child { width: 40%; min-width: 24ch; }
-#consumers :is(th, td):last-child { padding-left: 12px; }
 #failed td:last-child { text-align: right; }
 #failed button { overflow-wrap: normal; }
 input, select {
@@ -116,7 +116,7 @@ const BODY = `<header>
 <div id="facts"></div>
 <main>
 <ul class="wide" id="outages" hidden></ul>
-<section class="wide" id="trends-section" hidden><h2>Backlogs <span id="trends-span">last 10 minutes</span></h2><ul id="trends"></ul><p id="trends-note"></p></section>
+<section class="wide" id="trends-section" hidden><h2>Backlogs <span id="trends-span"></span></h2><ul id="trends"></ul><p id="trends-note"></p></section>
 <section class="wide" id="problems-section"><h2 id="problems-title">Problems</h2><ul id="problems" class="problems"></ul></section>
 <section class="wide" id="queues-section" hidden><h2>Queues</h2><div id="queues" class="scroll"></div><div id="failed" class="scroll"></div></section>
 <section class="wide" id="topics-section" hidden><h2>Topics</h2><div id="topics" class="scroll"></div><div id="consumers" class="scroll"></div><div id="dead-letters" class="owners"></div></section>

@@ -1,5 +1,4 @@
 /** Names nodes by role and host, such as `worker@app-3`. Any server that knows the same nodes finds the same names. */
-import type { ClusterView } from "./cluster.ts";
 import { isCommand } from "./commands.ts";
 import type { KnownNode } from "./profiles.ts";
 
@@ -51,26 +50,4 @@ export function namesOf(known: readonly KnownNode[]): Map<string, string> {
     }
   }
   return names;
-}
-
-/** Returns a view without the commands. The one that serves the page stays if it cannot reach a server. */
-export function withoutCommands(cluster: ClusterView): ClusterView {
-  const nodes = cluster.nodes.map(({ view, ...node }) => ({
-    ...node,
-    view: view &&
-      { ...view, lost: view.lost.filter(({ id }) => !isCommand(id)) },
-  }));
-  const kept = nodes.filter(({ id, view }) =>
-    !isCommand(id) || id === cluster.self &&
-      nodes.some((other) =>
-        other.member === "alive" &&
-        view?.lost.some((lost) => lost.id === other.id)
-      )
-  );
-  const places = nodes.map((node) => kept.indexOf(node));
-  const links = cluster.links.flatMap(([from, to, ...rest]) => {
-    const [a = -1, b = -1] = [places[from], places[to]];
-    return a < 0 || b < 0 ? [] : [[a, b, ...rest] as const];
-  });
-  return { ...cluster, nodes: kept, links };
 }

@@ -52,7 +52,7 @@ Deno.test("the dashboard uses names in tables, links and messages, and has the i
   };
   const failed = [{ id: "7", error: `no answer of "${B}"` }];
   await page.show({
-    nodes: [node("ada", {}), node(A, view)],
+    nodes: [node(A, view), node("ada", {})],
     links: [],
     queues: [{ name: "mails", counts: {}, stats: null, failed }],
     known: [

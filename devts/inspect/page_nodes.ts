@@ -12,7 +12,7 @@ export type ShowNodes = (
 
 /** Returns the function that shows the table of nodes. */
 export function pageNodes(
-  { make, nameOf, nodeName, rounded, size, table, time }: PageElements,
+  { make, nodeName, rounded, size, table, time }: PageElements,
   history: PageHistory,
   problems: PageProblems,
 ): ShowNodes {
@@ -76,7 +76,7 @@ export function pageNodes(
         ];
       const order = (isLost || isSilent ? -1e12 : 0) -
         (recent.get(id)?.size ?? 0) * 1e10 - queued;
-      return { order, name: nameOf(id), cells: [name, ...cells] };
+      return { order, cells: [name, ...cells] };
     });
     table(
       "nodes",
@@ -90,10 +90,7 @@ export function pageNodes(
         "send queue",
         "since start",
       ],
-      rows.sort((a, b) =>
-        a.order - b.order ||
-        a.name.localeCompare(b.name, "en", { numeric: true })
-      ).map(({ cells }) => cells),
+      rows.sort((a, b) => a.order - b.order).map(({ cells }) => cells),
       "",
     );
     return total;

@@ -22,9 +22,13 @@ export function pageObjects(
     return reports.reduce((total, report) => total + report[field], 0);
   }
 
-  function ownersOf(reports: readonly Report[]): PageNode {
+  function ownersOf(reports: readonly Report[], isComplete: boolean): PageNode {
     const owners = reports.filter(({ owned }) => owned > 0);
-    if (owners.length === 0) return make("span", "bad", "no owner");
+    if (owners.length === 0) {
+      return isComplete
+        ? make("span", "bad", "no owner")
+        : make("span", "empty", "unknown");
+    }
     if (owners.length > NAMED) {
       return make("span", "", counted(owners.length, "node"));
     }
@@ -143,13 +147,30 @@ export function pageObjects(
     const shown = [...byName].filter(([name]) =>
       !features.some((one) => one.name === name)
     );
+    // A node that sends no view may own partitions.
+    const isComplete = nodes.every(({ member, view }) =>
+      view || member === "failed"
+    );
+    const unowned = shown.filter(([, reports]) =>
+      isComplete && sum(reports, "waiting") > 0 &&
+      reports.every(({ owned, ownerless }) => owned + ownerless === 0)
+    ).map(([name, reports]): Problem => ({
+      isSevere: true,
+      symptom: "unavailable",
+      parts: [
+        make("b", "name", name),
+        ` has no owner, and ${
+          counted(sum(reports, "waiting"), "waiting call")
+        }`,
+      ],
+    }));
     find("objects-section").hidden = shown.length === 0;
     table(
       "objects",
       ["objects", "partitions by owner", "in memory", "waiting calls"],
       shown.map(([name, reports]) => [
         make("b", "name", name),
-        ownersOf(reports),
+        ownersOf(reports, isComplete),
         rounded(sum(reports, "objects")),
         rounded(sum(reports, "waiting")),
       ]),
@@ -159,6 +180,7 @@ export function pageObjects(
     rows.offer(shown.map(([name]) => name), canRead);
     return [
       ...voterProblems(cluster),
+      ...unowned,
       ...[...byName].flatMap(([name, reports]) => problemsOf(name, reports)),
     ];
   };

@@ -2,10 +2,12 @@
 import type { ClusterView } from "./cluster.ts";
 import type { PageElement } from "./dom.ts";
 import type { PageElements, PageNode } from "./page_elements.ts";
-import { type Problem, reasonOfLoss } from "./page_problems.ts";
+import type { Problem } from "./page_problems.ts";
 
 /** Time for which the failure of a node explains unanswered calls and lost events, in ms. */
 const FAILOVER = 90_000;
+/** Time that a node may take to notice an outage of the database, in ms. */
+const NOTICE = 5_000;
 /** Number of nodes that a sentence names. */
 const NAMED = 3;
 
@@ -15,6 +17,8 @@ interface Outage {
   readonly title: readonly PageNode[];
   /** The cause, or what to do. */
   readonly details: readonly PageNode[];
+  /** `true` if it no longer affects the cluster, so that a line among the problems is enough. */
+  readonly isOver?: boolean;
   explains(problem: Problem): boolean;
 }
 
@@ -45,7 +49,7 @@ export function pageOutages(
     );
   }
 
-  function database({ nodes }: ClusterView): Outage | null {
+  function database({ nodes, known = [] }: ClusterView): Outage | null {
     const down = nodes.flatMap(({ id, view }) =>
       view?.isDatabaseDown ? [{ id, ...view }] : []
     );
@@ -56,6 +60,10 @@ export function pageOutages(
     );
     const longest = Math.max(...down.map(({ outageTime }) => outageTime));
     const cause = down.find((one) => one.databaseError)?.databaseError;
+    // Nodes that talk through the database lose each other with it.
+    const failedBefore = known.filter(({ goneFor }) =>
+      (goneFor ?? 0) > longest + NOTICE
+    );
     return {
       kind: "database",
       isSevere: true,
@@ -67,7 +75,8 @@ export function pageOutages(
       ],
       details: named(cause ?? "The last warnings have the cause."),
       // Handlers fail, too, if they call objects or use the database themselves.
-      explains: ({ symptom }) => symptom !== undefined && symptom !== "link",
+      explains: ({ symptom, node }) =>
+        symptom !== undefined && !failedBefore.some(({ id }) => id === node),
     };
   }
 
@@ -145,8 +154,12 @@ export function pageOutages(
     return {
       kind: "nodes",
       isSevere: isBlocking || !hasFailed,
+      isOver: hasFailed && !isRecent && !has("replicas"),
       title: [...listed(gone), verb],
-      details: [...why ? named(`${reasonOfLoss(why)}. `) : [], result],
+      details: [
+        ...why ? named(`${why.replace("cannot be dialled: ", "")}. `) : [],
+        result,
+      ],
       explains: ({ symptom, node = "" }) =>
         symptom === "link" ? gone.includes(node) : symptom === "replicas" ||
           symptom === "loss" && isRecent ||
@@ -169,22 +182,30 @@ export function pageOutages(
   }
 
   return (cluster, problems) => {
-    const tier = workers(cluster);
+    // Without the database, a web node may not see the workers.
+    const cause = database(cluster) ?? workers(cluster);
     const gone = goneIn(cluster.nodes).filter((node) =>
-      !tier?.explains({ isSevere: true, parts: [], symptom: "link", node })
+      !cause?.explains({ isSevere: true, parts: [], symptom: "link", node })
     );
-    const causes = [database(cluster), tier].filter((one) => one !== null);
-    const unexplained = problems.filter((problem) =>
-      !causes.some((outage) => outage.explains(problem))
+    const failed = failures(
+      cluster,
+      gone,
+      problems.filter((one) => !cause?.explains(one)),
     );
-    const failed = failures(cluster, gone, unexplained);
-    const outages = failed ? [...causes, failed] : causes;
     let others = problems;
-    const items = outages.map((outage) => {
+    const outages: Outage[] = [];
+    const items: PageElement[] = [];
+    for (const outage of [cause, failed].filter((one) => one !== null)) {
       const results = others.filter(outage.explains);
       others = others.filter((problem) => !results.includes(problem));
-      return show(outage, results);
-    });
+      if (outage.isOver) {
+        const parts = [...outage.title, ": ", ...outage.details];
+        others = [...others, { isSevere: false, parts }];
+      } else {
+        outages.push(outage);
+        items.push(show(outage, results));
+      }
+    }
     const kinds = outages.map(({ kind }) => kind).join();
     if (kinds !== shownKinds) find("outages").replaceChildren(...items);
     shownKinds = kinds;

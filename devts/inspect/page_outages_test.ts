@@ -49,6 +49,34 @@ Deno.test("a database that is down is one problem, with its cause", async () => 
   ]);
 });
 
+Deno.test("nodes that have lost each other with the database are among its consequences", async () => {
+  const after = (goneFor: number): PageView => ({
+    links: [],
+    nodes: [
+      node("ada", { lost, isDatabaseDown: true, outageTime: 20_000 }),
+      BOB,
+    ],
+    known: [
+      known("ada", { role: "web" }),
+      known("bob", { role: "worker", goneFor }),
+    ],
+  });
+  const database =
+    "ada cannot use the database, for 20 s now The last warnings have the cause.";
+  assertEquals(await shown(after(15_000)), [[`${database} 1 consequence`], []]);
+  assertEquals((await shown(after(50_000)))[0]?.length, 2);
+});
+
+Deno.test("objects have no owner only if all nodes say so", async () => {
+  const objects = [objectsOf("rooms", { owned: 0, waiting: 2 })];
+  const nodes = [node("ada", { objects })];
+  assertEquals(await shown({ links: [], nodes }), [[], [
+    "rooms has no owner, and 2 waiting calls",
+  ]]);
+  nodes.push({ ...BOB, member: "alive" });
+  assertEquals(await shown({ links: [], nodes }), [[], ["No problems."]]);
+});
+
 Deno.test("a web tier without workers is one problem, also if they have crashed", async () => {
   const web = known("ada", { role: "web" });
   const view = {
@@ -82,10 +110,10 @@ Deno.test("a server that has failed is one problem, but does not explain what go
   assertEquals(await shown(after(3_000)), [[
     "bob failed 3 s ago refused. Calls wait. 2 consequences",
   ], []]);
-  assertEquals(await shown(after(600_000)), [
-    ["bob failed 10 min ago refused. 1 consequence"],
-    ["rooms , 3 of 8 partitions: no owner answers ada , so calls wait"],
-  ]);
+  assertEquals(await shown(after(600_000)), [[], [
+    "rooms , 3 of 8 partitions: no owner answers ada , so calls wait",
+    "bob failed 10 min ago : refused.",
+  ]]);
   // It does while the cluster lacks its vote.
   assertEquals(await shown(after(600_000, 1)), [[
     "bob failed 10 min ago refused. Calls wait. 3 consequences",

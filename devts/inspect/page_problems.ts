@@ -19,11 +19,6 @@ export interface Problem {
   readonly node?: string;
 }
 
-/** Returns why a node is lost, without the words that the sentence around it has. */
-export function reasonOfLoss(why: string): string {
-  return why.replace("cannot be dialled: Cannot connect to ", "");
-}
-
 /** By how much the counters of problems have risen in the last minute, by node. */
 export type RecentTroubles = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
@@ -84,7 +79,9 @@ export function pageProblems(
     }
     return [...byNode].flatMap(([id, { from, why }]) => {
       const [first = ""] = from;
-      const reason = named(`: ${reasonOfLoss(why)}`);
+      const reason = named(
+        `: ${why.replace("cannot be dialled: Cannot connect to ", "")}`,
+      );
       const problem = { isSevere: true, symptom: "link", node: id } as const;
       if (from.length > 1) {
         const who = `${from.length} nodes have no connection to `;

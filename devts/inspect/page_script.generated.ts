@@ -42,23 +42,6 @@ export const PAGE_SCRIPT: string = `(() => {
     }
     return names;
   }
-  function withoutCommands(cluster) {
-    const nodes = cluster.nodes.map(({ view, ...node }) => ({
-      ...node,
-      view: view && { ...view, lost: view.lost.filter(({ id }) => !isCommand(id)) }
-    }));
-    const kept = nodes.filter(
-      ({ id, view }) => !isCommand(id) || id === cluster.self && nodes.some(
-        (other) => other.member === "alive" && view?.lost.some((lost) => lost.id === other.id)
-      )
-    );
-    const places = nodes.map((node) => kept.indexOf(node));
-    const links = cluster.links.flatMap(([from, to, ...rest]) => {
-      const [a = -1, b = -1] = [places[from], places[to]];
-      return a < 0 || b < 0 ? [] : [[a, b, ...rest]];
-    });
-    return { ...cluster, nodes: kept, links };
-  }
 
   // devts/inspect/page_elements.ts
   var MAX_PROBLEMS = 20;
@@ -311,7 +294,7 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page_nodes.ts
-  function pageNodes({ make, nameOf, nodeName, rounded, size, table, time }, history, problems) {
+  function pageNodes({ make, nodeName, rounded, size, table, time }, history, problems) {
     const CONDITIONS = {
       alive: "alive",
       suspect: "does not answer",
@@ -356,7 +339,7 @@ export const PAGE_SCRIPT: string = `(() => {
           make("span", "troubles", troubles.join(" \\xB7 "))
         ];
         const order = (isLost || isSilent ? -1e12 : 0) - (recent.get(id)?.size ?? 0) * 1e10 - queued;
-        return { order, name: nameOf(id), cells: [name, ...cells] };
+        return { order, cells: [name, ...cells] };
       });
       table(
         "nodes",
@@ -370,9 +353,7 @@ export const PAGE_SCRIPT: string = `(() => {
           "send queue",
           "since start"
         ],
-        rows.sort(
-          (a, b) => a.order - b.order || a.name.localeCompare(b.name, "en", { numeric: true })
-        ).map(({ cells }) => cells),
+        rows.sort((a, b) => a.order - b.order).map(({ cells }) => cells),
         ""
       );
       return total;
@@ -391,9 +372,11 @@ export const PAGE_SCRIPT: string = `(() => {
     function sum(reports, field) {
       return reports.reduce((total, report) => total + report[field], 0);
     }
-    function ownersOf(reports) {
+    function ownersOf(reports, isComplete) {
       const owners = reports.filter(({ owned }) => owned > 0);
-      if (owners.length === 0) return make("span", "bad", "no owner");
+      if (owners.length === 0) {
+        return isComplete ? make("span", "bad", "no owner") : make("span", "empty", "unknown");
+      }
       if (owners.length > NAMED2) {
         return make("span", "", counted(owners.length, "node"));
       }
@@ -497,13 +480,26 @@ export const PAGE_SCRIPT: string = `(() => {
       const shown = [...byName].filter(
         ([name]) => !features.some((one) => one.name === name)
       );
+      const isComplete = nodes.every(
+        ({ member, view }) => view || member === "failed"
+      );
+      const unowned = shown.filter(
+        ([, reports]) => isComplete && sum(reports, "waiting") > 0 && reports.every(({ owned, ownerless }) => owned + ownerless === 0)
+      ).map(([name, reports]) => ({
+        isSevere: true,
+        symptom: "unavailable",
+        parts: [
+          make("b", "name", name),
+          \` has no owner, and \${counted(sum(reports, "waiting"), "waiting call")}\`
+        ]
+      }));
       find("objects-section").hidden = shown.length === 0;
       table(
         "objects",
         ["objects", "partitions by owner", "in memory", "waiting calls"],
         shown.map(([name, reports]) => [
           make("b", "name", name),
-          ownersOf(reports),
+          ownersOf(reports, isComplete),
           rounded(sum(reports, "objects")),
           rounded(sum(reports, "waiting"))
         ]),
@@ -513,15 +509,162 @@ export const PAGE_SCRIPT: string = `(() => {
       rows.offer(shown.map(([name]) => name), canRead);
       return [
         ...voterProblems(cluster),
+        ...unowned,
         ...[...byName].flatMap(([name, reports]) => problemsOf(name, reports))
       ];
     };
   }
 
-  // devts/inspect/page_problems.ts
-  function reasonOfLoss(why) {
-    return why.replace("cannot be dialled: Cannot connect to ", "");
+  // devts/inspect/page_outages.ts
+  var FAILOVER = 9e4;
+  var NOTICE = 5e3;
+  var NAMED = 3;
+  function pageOutages(elements) {
+    const { find, make, counted, named, nodeName, problemItems, time } = elements;
+    const shown = /* @__PURE__ */ new Map();
+    let shownKinds = "";
+    function newItem() {
+      const [head, summary] = [make("div", ""), make("summary", "")];
+      const list = make("ul", "problems");
+      const folded = make("details", "", summary, list);
+      return { item: make("li", "", head, folded), head, folded, summary, list };
+    }
+    function listed(ids) {
+      const all = ids.slice(0, NAMED).map(nodeName);
+      if (ids.length > NAMED) all.push(\`\${ids.length - NAMED} more\`);
+      return all.flatMap(
+        (one, at) => at === 0 ? [one] : [at === all.length - 1 ? " and " : ", ", one]
+      );
+    }
+    function database({ nodes, known = [] }) {
+      const down = nodes.flatMap(
+        ({ id, view }) => view?.isDatabaseDown ? [{ id, ...view }] : []
+      );
+      if (down.length === 0) return null;
+      const isPartial = nodes.some(
+        ({ view }) => view && !view.isDatabaseDown && ["web", "worker"].includes(view.profile.role)
+      );
+      const longest = Math.max(...down.map(({ outageTime }) => outageTime));
+      const cause = down.find((one) => one.databaseError)?.databaseError;
+      const failedBefore = known.filter(
+        ({ goneFor }) => (goneFor ?? 0) > longest + NOTICE
+      );
+      return {
+        kind: "database",
+        isSevere: true,
+        title: [
+          ...isPartial || down.length === 1 ? [...listed(down.map(({ id }) => id)), " cannot use the database"] : ["No server can use the database"],
+          longest > 0 ? \`, for \${time(longest)} now\` : ""
+        ],
+        details: named(cause ?? "The last warnings have the cause."),
+        // Handlers fail, too, if they call objects or use the database themselves.
+        explains: ({ symptom, node }) => symptom !== void 0 && !failedBefore.some(({ id }) => id === node)
+      };
+    }
+    function workers({ nodes, known = [] }) {
+      const roles = new Map(known.map(({ id, role }) => [id, role]));
+      const gone = goneIn(nodes);
+      const present = nodes.filter(({ id }) => !gone.includes(id));
+      const isDown = present.some(({ id }) => roles.get(id) === "web") && present.every(
+        ({ id, view }) => roles.get(id) === "web" || roles.get(id) === "server" && view?.objects.every((one) => !one.owned)
+      );
+      if (!isDown) return null;
+      const [last] = known.flatMap(
+        ({ id, role, goneFor }) => role === "worker" && goneFor !== null ? [{ id, goneFor }] : []
+      ).sort((a, b) => a.goneFor - b.goneFor);
+      const how = last && gone.includes(last.id) ? "failed" : "left";
+      return {
+        kind: "workers",
+        isSevere: true,
+        title: ["No worker is running"],
+        details: [
+          ...last ? [
+            "The last one, ",
+            nodeName(last.id),
+            \`, \${how} \${time(last.goneFor)} ago. \`
+          ] : [],
+          "Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly."
+        ],
+        explains: ({ symptom, node }) => symptom === "link" ? gone.some((id) => id === node && roles.get(id) !== "web") : symptom !== void 0
+      };
+    }
+    function goneIn(nodes) {
+      const answering = nodes.flatMap(({ view }) => view ?? []);
+      return nodes.filter(
+        ({ id, member, view }) => view === null && (member === "failed" || member === "suspect" || answering.every(({ lost }) => lost.some((one) => one.id === id)))
+      ).map(({ id }) => id);
+    }
+    function failures({ nodes, known = [] }, gone, problems) {
+      if (gone.length === 0) return null;
+      const ages = gone.map((id) => known.find((one) => one.id === id)?.goneFor);
+      const age = Math.min(...ages.map((one) => one ?? 0));
+      const hasFailed = nodes.every(
+        ({ id, member }) => member === "failed" || !gone.includes(id)
+      );
+      const has = (wanted) => problems.some(({ symptom }) => symptom === wanted);
+      const isRecent = age < FAILOVER;
+      const isBlocking = has("unavailable") && (isRecent || has("replicas"));
+      const why = nodes.flatMap(({ view }) => view?.lost ?? []).find(({ id }) => gone.includes(id))?.why;
+      const verb = hasFailed ? \` failed\${age > 0 ? \` \${time(age)} ago\` : ""}\` : \` \${gone.length === 1 ? "does" : "do"} not answer\`;
+      const result = isBlocking ? "Calls wait." : hasFailed && !has("unavailable") ? "The other nodes continue." : "";
+      return {
+        kind: "nodes",
+        isSevere: isBlocking || !hasFailed,
+        isOver: hasFailed && !isRecent && !has("replicas"),
+        title: [...listed(gone), verb],
+        details: [
+          ...why ? named(\`\${why.replace("cannot be dialled: ", "")}. \`) : [],
+          result
+        ],
+        explains: ({ symptom, node = "" }) => symptom === "link" ? gone.includes(node) : symptom === "replicas" || symptom === "loss" && isRecent || symptom !== void 0 && isBlocking
+      };
+    }
+    function show(outage, results) {
+      const parts = shown.get(outage.kind) ?? newItem();
+      shown.set(outage.kind, parts);
+      parts.item.className = outage.isSevere ? "severe" : "";
+      parts.head.replaceChildren(
+        make("h2", "", ...outage.title),
+        make("p", "", ...outage.details)
+      );
+      parts.folded.hidden = results.length === 0;
+      parts.summary.textContent = counted(results.length, "consequence");
+      parts.list.replaceChildren(...problemItems(results));
+      return parts.item;
+    }
+    return (cluster, problems) => {
+      const cause = database(cluster) ?? workers(cluster);
+      const gone = goneIn(cluster.nodes).filter(
+        (node) => !cause?.explains({ isSevere: true, parts: [], symptom: "link", node })
+      );
+      const failed = failures(
+        cluster,
+        gone,
+        problems.filter((one) => !cause?.explains(one))
+      );
+      let others = problems;
+      const outages = [];
+      const items = [];
+      for (const outage of [cause, failed].filter((one) => one !== null)) {
+        const results = others.filter(outage.explains);
+        others = others.filter((problem) => !results.includes(problem));
+        if (outage.isOver) {
+          const parts = [...outage.title, ": ", ...outage.details];
+          others = [...others, { isSevere: false, parts }];
+        } else {
+          outages.push(outage);
+          items.push(show(outage, results));
+        }
+      }
+      const kinds = outages.map(({ kind }) => kind).join();
+      if (kinds !== shownKinds) find("outages").replaceChildren(...items);
+      shownKinds = kinds;
+      find("outages").hidden = outages.length === 0;
+      return { others, outages: outages.length };
+    };
   }
+
+  // devts/inspect/page_problems.ts
   function pageProblems({ named, nodeName, rounded, size }, now) {
     const TROUBLES = [
       ["handlerErrors", "handler error", "handler errors"],
@@ -555,7 +698,9 @@ export const PAGE_SCRIPT: string = `(() => {
       }
       return [...byNode].flatMap(([id, { from, why }]) => {
         const [first = ""] = from;
-        const reason = named(\`: \${reasonOfLoss(why)}\`);
+        const reason = named(
+          \`: \${why.replace("cannot be dialled: Cannot connect to ", "")}\`
+        );
         const problem = { isSevere: true, symptom: "link", node: id };
         if (from.length > 1) {
           const who = \`\${from.length} nodes have no connection to \`;
@@ -634,140 +779,6 @@ export const PAGE_SCRIPT: string = `(() => {
       });
     }
     return { lost, slow, recent, counted, texts };
-  }
-
-  // devts/inspect/page_outages.ts
-  var FAILOVER = 9e4;
-  var NAMED = 3;
-  function pageOutages(elements) {
-    const { find, make, counted, named, nodeName, problemItems, time } = elements;
-    const shown = /* @__PURE__ */ new Map();
-    let shownKinds = "";
-    function newItem() {
-      const [head, summary] = [make("div", ""), make("summary", "")];
-      const list = make("ul", "problems");
-      const folded = make("details", "", summary, list);
-      return { item: make("li", "", head, folded), head, folded, summary, list };
-    }
-    function listed(ids) {
-      const all = ids.slice(0, NAMED).map(nodeName);
-      if (ids.length > NAMED) all.push(\`\${ids.length - NAMED} more\`);
-      return all.flatMap(
-        (one, at) => at === 0 ? [one] : [at === all.length - 1 ? " and " : ", ", one]
-      );
-    }
-    function database({ nodes }) {
-      const down = nodes.flatMap(
-        ({ id, view }) => view?.isDatabaseDown ? [{ id, ...view }] : []
-      );
-      if (down.length === 0) return null;
-      const isPartial = nodes.some(
-        ({ view }) => view && !view.isDatabaseDown && ["web", "worker"].includes(view.profile.role)
-      );
-      const longest = Math.max(...down.map(({ outageTime }) => outageTime));
-      const cause = down.find((one) => one.databaseError)?.databaseError;
-      return {
-        kind: "database",
-        isSevere: true,
-        title: [
-          ...isPartial || down.length === 1 ? [...listed(down.map(({ id }) => id)), " cannot use the database"] : ["No server can use the database"],
-          longest > 0 ? \`, for \${time(longest)} now\` : ""
-        ],
-        details: named(cause ?? "The last warnings have the cause."),
-        // Handlers fail, too, if they call objects or use the database themselves.
-        explains: ({ symptom }) => symptom !== void 0 && symptom !== "link"
-      };
-    }
-    function workers({ nodes, known = [] }) {
-      const roles = new Map(known.map(({ id, role }) => [id, role]));
-      const gone = goneIn(nodes);
-      const present = nodes.filter(({ id }) => !gone.includes(id));
-      const isDown = present.some(({ id }) => roles.get(id) === "web") && present.every(
-        ({ id, view }) => roles.get(id) === "web" || roles.get(id) === "server" && view?.objects.every((one) => !one.owned)
-      );
-      if (!isDown) return null;
-      const [last] = known.flatMap(
-        ({ id, role, goneFor }) => role === "worker" && goneFor !== null ? [{ id, goneFor }] : []
-      ).sort((a, b) => a.goneFor - b.goneFor);
-      const how = last && gone.includes(last.id) ? "failed" : "left";
-      return {
-        kind: "workers",
-        isSevere: true,
-        title: ["No worker is running"],
-        details: [
-          ...last ? [
-            "The last one, ",
-            nodeName(last.id),
-            \`, \${how} \${time(last.goneFor)} ago. \`
-          ] : [],
-          "Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly."
-        ],
-        explains: ({ symptom, node }) => symptom === "link" ? gone.some((id) => id === node && roles.get(id) !== "web") : symptom !== void 0
-      };
-    }
-    function goneIn(nodes) {
-      const answering = nodes.flatMap(({ view }) => view ?? []);
-      return nodes.filter(
-        ({ id, member, view }) => view === null && (member === "failed" || member === "suspect" || answering.every(({ lost }) => lost.some((one) => one.id === id)))
-      ).map(({ id }) => id);
-    }
-    function failures({ nodes, known = [] }, gone, problems) {
-      if (gone.length === 0) return null;
-      const ages = gone.map((id) => known.find((one) => one.id === id)?.goneFor);
-      const age = Math.min(...ages.map((one) => one ?? 0));
-      const hasFailed = nodes.every(
-        ({ id, member }) => member === "failed" || !gone.includes(id)
-      );
-      const has = (wanted) => problems.some(({ symptom }) => symptom === wanted);
-      const isRecent = age < FAILOVER;
-      const isBlocking = has("unavailable") && (isRecent || has("replicas"));
-      const why = nodes.flatMap(({ view }) => view?.lost ?? []).find(({ id }) => gone.includes(id))?.why;
-      const verb = hasFailed ? \` failed\${age > 0 ? \` \${time(age)} ago\` : ""}\` : \` \${gone.length === 1 ? "does" : "do"} not answer\`;
-      const result = isBlocking ? "Calls wait." : hasFailed && !has("unavailable") ? "The other nodes continue." : "";
-      return {
-        kind: "nodes",
-        isSevere: isBlocking || !hasFailed,
-        title: [...listed(gone), verb],
-        details: [...why ? named(\`\${reasonOfLoss(why)}. \`) : [], result],
-        explains: ({ symptom, node = "" }) => symptom === "link" ? gone.includes(node) : symptom === "replicas" || symptom === "loss" && isRecent || symptom !== void 0 && isBlocking
-      };
-    }
-    function show(outage, results) {
-      const parts = shown.get(outage.kind) ?? newItem();
-      shown.set(outage.kind, parts);
-      parts.item.className = outage.isSevere ? "severe" : "";
-      parts.head.replaceChildren(
-        make("h2", "", ...outage.title),
-        make("p", "", ...outage.details)
-      );
-      parts.folded.hidden = results.length === 0;
-      parts.summary.textContent = counted(results.length, "consequence");
-      parts.list.replaceChildren(...problemItems(results));
-      return parts.item;
-    }
-    return (cluster, problems) => {
-      const tier = workers(cluster);
-      const gone = goneIn(cluster.nodes).filter(
-        (node) => !tier?.explains({ isSevere: true, parts: [], symptom: "link", node })
-      );
-      const causes = [database(cluster), tier].filter((one) => one !== null);
-      const unexplained = problems.filter(
-        (problem) => !causes.some((outage) => outage.explains(problem))
-      );
-      const failed = failures(cluster, gone, unexplained);
-      const outages = failed ? [...causes, failed] : causes;
-      let others = problems;
-      const items = outages.map((outage) => {
-        const results = others.filter(outage.explains);
-        others = others.filter((problem) => !results.includes(problem));
-        return show(outage, results);
-      });
-      const kinds = outages.map(({ kind }) => kind).join();
-      if (kinds !== shownKinds) find("outages").replaceChildren(...items);
-      shownKinds = kinds;
-      find("outages").hidden = outages.length === 0;
-      return { others, outages: outages.length };
-    };
   }
 
   // devts/inspect/page_queues.ts
@@ -1138,6 +1149,26 @@ export const PAGE_SCRIPT: string = `(() => {
     };
   }
 
+  // devts/inspect/page_servers.ts
+  function serversOf(cluster, nameOf) {
+    const { compare } = new Intl.Collator("en", { numeric: true });
+    const nodes = cluster.nodes.map(({ view, ...node }) => ({
+      ...node,
+      view: view && { ...view, lost: view.lost.filter(({ id }) => !isCommand(id)) }
+    }));
+    const kept = nodes.filter(
+      ({ id, view }) => !isCommand(id) || id === cluster.self && nodes.some(
+        (other) => other.member === "alive" && view?.lost.some((lost) => lost.id === other.id)
+      )
+    ).sort((a, b) => compare(nameOf(a.id), nameOf(b.id)));
+    const places = nodes.map((node) => kept.indexOf(node));
+    const links = cluster.links.flatMap(([from, to, ...rest]) => {
+      const [a = -1, b = -1] = [places[from], places[to]];
+      return a < 0 || b < 0 ? [] : [[a, b, ...rest]];
+    });
+    return { ...cluster, nodes: kept, links };
+  }
+
   // devts/inspect/page_tables.ts
   function pageTables({ find, make, named, nodeName, rounded, table, time }, history) {
     const differing = /* @__PURE__ */ new Map();
@@ -1388,8 +1419,8 @@ export const PAGE_SCRIPT: string = `(() => {
   var STUCK_WAIT = 6e4;
   var COMPARED = 13e4;
   var MIN_COMPARED = 1e4;
-  var SPAN = 6e5;
-  var BARS = 40;
+  var DIP = 3e4;
+  var BAR = 15e3;
   var MAX_ROWS = 8;
   var STATES = ["growing", "stuck", "shrinking", "paused"];
   var WORDS = {
@@ -1400,22 +1431,23 @@ export const PAGE_SCRIPT: string = `(() => {
     overdue: ["Workflow ", "overdue run"],
     blocked: ["Workflow ", "blocked run"]
   };
+  function baselineOf(past, count) {
+    const recent = past.filter(([age]) => age <= COMPARED && age >= MIN_COMPARED);
+    const earlier = recent.findLast(([age]) => age >= DIP) ?? recent[0];
+    if (earlier && earlier[1] > count) {
+      return recent.reduce((a, b) => b[1] >= a[1] ? b : a);
+    }
+    const minuteAgo = recent.findLast(
+      ([age]) => age >= STUCK_WAIT - MIN_COMPARED
+    );
+    if (minuteAgo?.[1] === count) return void 0;
+    return recent.findLast(([, size]) => size <= count / 20) ?? recent[0];
+  }
   function pageTrends({ find, make, counted, rounded, time }) {
     function findingOf(trend, isPaused) {
       const { count, wait, past } = trend;
       if (count === null) return [];
-      const recent = past.filter(
-        ([age]) => age <= COMPARED && age >= MIN_COMPARED
-      );
-      const peak = recent.findLast(
-        ([, size]) => size > count && recent.every(([, other]) => other <= size)
-      );
-      const isLevel = recent.some(
-        ([age, size]) => age >= STUCK_WAIT - MIN_COMPARED && size === count
-      );
-      const isFalling = (recent.at(-1)?.[1] ?? 0) > count;
-      const start = recent.findLast(([, size]) => size === 0) ?? recent[0];
-      const [within = 0, before = count] = (isFalling ? peak : isLevel ? void 0 : start) ?? [];
+      const [within, before] = baselineOf(past, count) ?? [0, count];
       const change = count - before;
       if (wait !== null && wait < (change > 0 ? GROWING_WAIT : STUCK_WAIT)) {
         return [];
@@ -1423,14 +1455,14 @@ export const PAGE_SCRIPT: string = `(() => {
       const state = isPaused ? "paused" : change > 0 ? "growing" : change < 0 ? "shrinking" : "stuck";
       return [{ ...trend, count, state, change, within }];
     }
-    function chartOf({ past, count }) {
+    function chartOf({ past, count }, minutes) {
       const points = [...past, [0, count]];
       const most = Math.max(...points.map(([, size]) => size));
-      const step = SPAN / BARS;
-      const bars = Array.from({ length: BARS }, (_, at) => {
-        const end = (BARS - 1 - at) * step;
+      const length = minutes * 6e4 / BAR;
+      const bars = Array.from({ length }, (_, at) => {
+        const end = (length - 1 - at) * BAR;
         const point = points.findLast(
-          ([age]) => age >= end && age < end + 3 * step
+          ([age]) => age >= end && age < end + 3 * BAR
         );
         const bar = make("i", point ? "" : "unknown");
         if (!point) return bar;
@@ -1440,10 +1472,13 @@ export const PAGE_SCRIPT: string = `(() => {
       });
       const chart = make("span", "chart", ...bars);
       chart.setAttribute("role", "img");
-      chart.setAttribute("aria-label", \`Up to \${rounded(most)} in 10 minutes\`);
+      chart.setAttribute(
+        "aria-label",
+        \`Up to \${rounded(most)} in \${minutes} minutes\`
+      );
       return chart;
     }
-    function rowOf(finding) {
+    function rowOf(finding, minutes) {
       const { kind, name, consumer, count, wait, state, change, within } = finding;
       const [feature, noun] = WORDS[kind];
       const title = [
@@ -1467,7 +1502,7 @@ export const PAGE_SCRIPT: string = `(() => {
           make("b", "", counted(count, noun)),
           make("small", "", notes.filter(Boolean).join(", "))
         ),
-        chartOf(finding)
+        chartOf(finding, minutes)
       );
     }
     return ({ trends = [], queues = [], topics = [], workflows = [], nodes }) => {
@@ -1481,10 +1516,15 @@ export const PAGE_SCRIPT: string = `(() => {
         found.length > MAX_ROWS && \`And \${found.length - MAX_ROWS} more.\`,
         silent.size > 0 && \`No figures from \${[...silent].slice(0, MAX_ROWS).join(", ")}\${silent.size > MAX_ROWS ? " and others" : ""}.\`
       ].filter(Boolean).join(" ");
-      find("trends").replaceChildren(...found.slice(0, MAX_ROWS).map(rowOf));
-      find("trends-span").hidden = found.length === 0;
+      const oldest = Math.max(0, ...found.map(({ past }) => past[0]?.[0] ?? 0));
+      const minutes = Math.max(2, Math.ceil(oldest / 6e4));
+      find("trends").replaceChildren(
+        ...found.slice(0, MAX_ROWS).map((one) => rowOf(one, minutes))
+      );
+      find("trends-span").textContent = found.length > 0 ? \`last \${minutes} minutes\` : "";
       find("trends-note").textContent = notes || (found.length === 0 ? "Nothing is stuck or growing." : "");
       find("trends-note").className = notes ? "empty" : "fine";
+      return found.length > 0;
     };
   }
 
@@ -1636,7 +1676,6 @@ export const PAGE_SCRIPT: string = `(() => {
       const { nodes, links } = cluster;
       document2.title = \`\${cluster.cluster} \\u2013 devts\`;
       find("cluster").textContent = cluster.cluster;
-      elements.know(cluster.known ?? []);
       const recent = problems.recent(cluster);
       const perSecond = showNodes(cluster, recent);
       const found = [
@@ -1668,10 +1707,11 @@ export const PAGE_SCRIPT: string = `(() => {
           ([value, text]) => make("div", "", make("strong", "", value), make("span", "", text))
         )
       );
-      showTrends(cluster);
+      const hasBacklogs = showTrends(cluster);
       const { others, outages } = showOutages(cluster, found);
-      find("problems-section").hidden = outages > 0 && others.length === 0;
-      find("problems-title").textContent = outages > 0 ? "Other problems" : "Problems";
+      const hasShownAny = hasBacklogs || outages > 0;
+      find("problems-section").hidden = hasShownAny && others.length === 0;
+      find("problems-title").textContent = hasShownAny ? "Other problems" : "Problems";
       find("problems").replaceChildren(
         ...others.length === 0 ? [make("li", "fine", "No problems.")] : problemItems(others)
       );
@@ -1685,7 +1725,8 @@ export const PAGE_SCRIPT: string = `(() => {
           if (history.hasRates) {
             pause = Math.max(pause, cluster.nodes.length * 20);
           }
-          show(withoutCommands(cluster));
+          elements.know(cluster.known ?? []);
+          show(serversOf(cluster, elements.nameOf));
           const now = (/* @__PURE__ */ new Date()).toLocaleTimeString();
           find("status").replaceChildren(
             "seen from ",

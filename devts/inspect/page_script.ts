@@ -7,7 +7,6 @@ import type { PageDocument } from "./dom.ts";
 import { pageElements } from "./page_elements.ts";
 import { pageHistory } from "./page_history.ts";
 import { type LinksWindow, pageLinks } from "./page_links.ts";
-import { withoutCommands } from "./page_names.ts";
 import { pageNodes } from "./page_nodes.ts";
 import { pageObjects } from "./page_objects.ts";
 import { pageOutages } from "./page_outages.ts";
@@ -15,6 +14,7 @@ import { pageProblems } from "./page_problems.ts";
 import { pageQueues } from "./page_queues.ts";
 import { pageRows } from "./page_rows.ts";
 import { pageRuns } from "./page_runs.ts";
+import { serversOf } from "./page_servers.ts";
 import { pageTables } from "./page_tables.ts";
 import { pageTopics } from "./page_topics.ts";
 import { pageTrends } from "./page_trends.ts";
@@ -100,7 +100,6 @@ export function runPage(
     const { nodes, links } = cluster;
     document.title = `${cluster.cluster} – devts`;
     find("cluster").textContent = cluster.cluster;
-    elements.know(cluster.known ?? []);
     const recent = problems.recent(cluster);
     const perSecond = showNodes(cluster, recent);
     const found = [
@@ -134,10 +133,11 @@ export function runPage(
         make("div", "", make("strong", "", value), make("span", "", text))
       ),
     );
-    showTrends(cluster);
+    const hasBacklogs = showTrends(cluster);
     const { others, outages } = showOutages(cluster, found);
-    find("problems-section").hidden = outages > 0 && others.length === 0;
-    find("problems-title").textContent = outages > 0
+    const hasShownAny = hasBacklogs || outages > 0;
+    find("problems-section").hidden = hasShownAny && others.length === 0;
+    find("problems-title").textContent = hasShownAny
       ? "Other problems"
       : "Problems";
     find("problems").replaceChildren(
@@ -157,7 +157,8 @@ export function runPage(
         if (history.hasRates) {
           pause = Math.max(pause, cluster.nodes.length * 20);
         }
-        show(withoutCommands(cluster));
+        elements.know(cluster.known ?? []);
+        show(serversOf(cluster, elements.nameOf));
         const now = new Date().toLocaleTimeString();
         find("status").replaceChildren(
           "seen from ",

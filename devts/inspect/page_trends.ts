@@ -10,9 +10,10 @@ const STUCK_WAIT = 60_000;
 /** Age of the size with which the present one is compared, at most and at least, in ms. */
 const COMPARED = 130_000;
 const MIN_COMPARED = 10_000;
-/** Time that a chart covers, in ms, and its number of bars. */
-const SPAN = 600_000;
-const BARS = 40;
+/** Time for which a growing backlog may fall without counting as shrinking, in ms. */
+const DIP = 30_000;
+/** Time that a bar of a chart covers, in ms. */
+const BAR = 15_000;
 const MAX_ROWS = 8;
 
 /** The states of backlogs, the worst first. */
@@ -35,27 +36,32 @@ interface Finding extends Trend {
   readonly within: number;
 }
 
-/** Returns the function that shows the backlogs. */
+/** Returns the earlier size with which the present one is compared; none if the backlog has stayed level. */
+function baselineOf(
+  past: Trend["past"],
+  count: number,
+): Trend["past"][number] | undefined {
+  const recent = past.filter(([age]) => age <= COMPARED && age >= MIN_COMPARED);
+  const earlier = recent.findLast(([age]) => age >= DIP) ?? recent[0];
+  // What a burst has left is compared with its peak, not with the time before it.
+  if (earlier && earlier[1] > count) {
+    return recent.reduce((a, b) => b[1] >= a[1] ? b : a);
+  }
+  const minuteAgo = recent.findLast(([age]) =>
+    age >= STUCK_WAIT - MIN_COMPARED
+  );
+  if (minuteAgo?.[1] === count) return undefined;
+  return recent.findLast(([, size]) => size <= count / 20) ?? recent[0];
+}
+
+/** Returns the function that shows the backlogs. That returns `true` if it shows any. */
 export function pageTrends(
   { find, make, counted, rounded, time }: PageElements,
-): (cluster: ClusterView) => void {
+): (cluster: ClusterView) => boolean {
   function findingOf(trend: Trend, isPaused: boolean): Finding[] {
     const { count, wait, past } = trend;
     if (count === null) return [];
-    const recent = past.filter(([age]) =>
-      age <= COMPARED && age >= MIN_COMPARED
-    );
-    // A backlog that a burst has left is compared with its peak, not with the time before the burst.
-    const peak = recent.findLast(([, size]) =>
-      size > count && recent.every(([, other]) => other <= size)
-    );
-    const isLevel = recent.some(([age, size]) =>
-      age >= STUCK_WAIT - MIN_COMPARED && size === count
-    );
-    const isFalling = (recent.at(-1)?.[1] ?? 0) > count;
-    const start = recent.findLast(([, size]) => size === 0) ?? recent[0];
-    const [within = 0, before = count] =
-      (isFalling ? peak : isLevel ? undefined : start) ?? [];
+    const [within, before] = baselineOf(past, count) ?? [0, count];
     const change = count - before;
     if (wait !== null && wait < (change > 0 ? GROWING_WAIT : STUCK_WAIT)) {
       return [];
@@ -71,14 +77,14 @@ export function pageTrends(
   }
 
   /** Returns bars from 0 to the largest size. A bar repeats the one before it if there is no sample for a short time. */
-  function chartOf({ past, count }: Finding): PageElement {
+  function chartOf({ past, count }: Finding, minutes: number): PageElement {
     const points = [...past, [0, count] as const];
     const most = Math.max(...points.map(([, size]) => size));
-    const step = SPAN / BARS;
-    const bars = Array.from({ length: BARS }, (_, at) => {
-      const end = (BARS - 1 - at) * step;
+    const length = minutes * 60_000 / BAR;
+    const bars = Array.from({ length }, (_, at) => {
+      const end = (length - 1 - at) * BAR;
       const point = points.findLast(([age]) =>
-        age >= end && age < end + 3 * step
+        age >= end && age < end + 3 * BAR
       );
       const bar = make("i", point ? "" : "unknown");
       if (!point) return bar;
@@ -88,11 +94,14 @@ export function pageTrends(
     });
     const chart = make("span", "chart", ...bars);
     chart.setAttribute("role", "img");
-    chart.setAttribute("aria-label", `Up to ${rounded(most)} in 10 minutes`);
+    chart.setAttribute(
+      "aria-label",
+      `Up to ${rounded(most)} in ${minutes} minutes`,
+    );
     return chart;
   }
 
-  function rowOf(finding: Finding): PageElement {
+  function rowOf(finding: Finding, minutes: number): PageElement {
     const { kind, name, consumer, count, wait, state, change, within } =
       finding;
     const [feature, noun] = WORDS[kind];
@@ -117,7 +126,7 @@ export function pageTrends(
         make("b", "", counted(count, noun)),
         make("small", "", notes.filter(Boolean).join(", ")),
       ),
-      chartOf(finding),
+      chartOf(finding, minutes),
     );
   }
 
@@ -140,10 +149,17 @@ export function pageTrends(
         silent.size > MAX_ROWS ? " and others" : ""
       }.`,
     ].filter(Boolean).join(" ");
-    find("trends").replaceChildren(...found.slice(0, MAX_ROWS).map(rowOf));
-    find("trends-span").hidden = found.length === 0;
+    const oldest = Math.max(0, ...found.map(({ past }) => past[0]?.[0] ?? 0));
+    const minutes = Math.max(2, Math.ceil(oldest / 60_000));
+    find("trends").replaceChildren(
+      ...found.slice(0, MAX_ROWS).map((one) => rowOf(one, minutes)),
+    );
+    find("trends-span").textContent = found.length > 0
+      ? `last ${minutes} minutes`
+      : "";
     find("trends-note").textContent = notes ||
       (found.length === 0 ? "Nothing is stuck or growing." : "");
     find("trends-note").className = notes ? "empty" : "fine";
+    return found.length > 0;
   };
 }

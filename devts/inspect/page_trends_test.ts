@@ -30,6 +30,7 @@ Deno.test("the dashboard tells growing, stuck and shrinking backlogs apart, the 
     "stuck Workflow checkout 1 blocked run",
     "shrinking Queue mails 300 ready jobs −600 in 1 min, the oldest has waited 1 min",
   ]);
+  assertEquals(page.isHidden("problems-section"), true);
   const bars = page.all("trends", "chart")[0]?.children.slice(-5);
   assertEquals(
     bars?.map((bar) => typeof bar === "string" ? bar : bar.style.height),
