@@ -146,6 +146,7 @@ function inspectorBehaviour<E extends object>(
         if (view !== null) views.set(from, view);
       }
       views.set(node.id, viewOf(node, scope));
+      profiles.locate(node);
       for (const [id, { profile }] of views) profiles.set(id, profile);
       const silent = new Set(replies.missing.map((reply) => reply.node));
       return combined(node, views, silent);

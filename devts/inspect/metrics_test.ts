@@ -110,7 +110,7 @@ Deno.test("the metrics of three servers count each job once, and show a missing 
   const later = await scrape();
   assertEquals(valuesOf(later, "devts_under_replicated").sort(), [0, 1]);
   assertEquals(valuesOf(later, "devts_missing_voters"), [1, 1]);
-  const views = nodes.map(viewOf);
+  const views = nodes.map((node) => viewOf(node));
   assertEquals(views.map(({ missingVoters }) => missingVoters), [1, 1]);
   assertEquals(views.map(({ objects }) => objects[0]?.underReplicated).sort(), [
     0,

@@ -1,11 +1,8 @@
 import { isCommand } from "./commands.ts";
 import type { PageDocument, PageElement } from "./dom.ts";
 import { namesOf, plainName } from "./page_names.ts";
-import type { Problem } from "./page_problems.ts";
 import type { KnownNode } from "./profiles.ts";
 
-/** Maximum number of problems in one list. */
-const MAX_PROBLEMS = 20;
 /** Matches a generated id, with its quotes. */
 const ID = /("?)\b(cli-[0-9a-f]{6,}|[0-9a-f]{32})\b\1/g;
 
@@ -24,8 +21,6 @@ export interface PageElements {
   nodeName(id: string): PageElement;
   /** Returns a message with names in place of the ids of nodes. */
   named(text: string): PageNode[];
-  /** Returns the items of a list of problems. */
-  problemItems(problems: readonly Problem[]): PageElement[];
   /** Fills an element with a table, or with a text if there are no rows. */
   table(
     id: string,
@@ -90,14 +85,6 @@ export function pageElements(
     return [...parts, text.slice(done)];
   }
 
-  function problemItems(problems: readonly Problem[]): PageElement[] {
-    const items = problems.slice(0, MAX_PROBLEMS).map(({ isSevere, parts }) =>
-      make("li", isSevere ? "severe" : "", make("span", "", ...parts))
-    );
-    const more = problems.length - items.length;
-    return more > 0 ? [...items, make("li", "", `and ${more} more`)] : items;
-  }
-
   function rounded(value: number): string {
     const digits = value > 0 && value < 10 ? 1 : 0;
     return value.toLocaleString("en", { maximumFractionDigits: digits });
@@ -160,7 +147,6 @@ export function pageElements(
     nameOf,
     nodeName,
     named,
-    problemItems,
     rounded,
     counted,
     size,

@@ -2,7 +2,7 @@
 import type { ClusterView } from "./cluster.ts";
 import type { PageElement } from "./dom.ts";
 import type { PageElements, PageNode } from "./page_elements.ts";
-import type { Problem } from "./page_problems.ts";
+import { type Problem, problemItems } from "./page_problems.ts";
 
 /** Time for which the failure of a node explains unanswered calls and lost events, in ms. */
 const FAILOVER = 90_000;
@@ -29,7 +29,7 @@ export function pageOutages(
   cluster: ClusterView,
   problems: readonly Problem[],
 ) => { readonly others: readonly Problem[]; readonly outages: number } {
-  const { find, make, counted, named, nodeName, problemItems, time } = elements;
+  const { find, make, counted, named, nodeName, time } = elements;
   /** The elements of each kind of outage. They stay, so that an unfolded list stays open. */
   const shown = new Map<string, ReturnType<typeof newItem>>();
   let shownKinds = "";
@@ -177,7 +177,7 @@ export function pageOutages(
     );
     parts.folded.hidden = results.length === 0;
     parts.summary.textContent = counted(results.length, "consequence");
-    parts.list.replaceChildren(...problemItems(results));
+    parts.list.replaceChildren(...problemItems(elements, results));
     return parts.item;
   }
 

@@ -1,5 +1,9 @@
 import type { ClusterView } from "./cluster.ts";
+import type { PageElement } from "./dom.ts";
 import type { PageElements, PageNode } from "./page_elements.ts";
+
+/** Maximum number of problems in one list. */
+const MAX_PROBLEMS = 20;
 
 /** A problem with the text that describes it. */
 export interface Problem {
@@ -17,6 +21,18 @@ export interface Problem {
     | "errors"
     | "link";
   readonly node?: string;
+}
+
+/** Returns the items of a list of problems. */
+export function problemItems(
+  { make }: PageElements,
+  problems: readonly Problem[],
+): PageElement[] {
+  const items = problems.slice(0, MAX_PROBLEMS).map(({ isSevere, parts }) =>
+    make("li", isSevere ? "severe" : "", make("span", "", ...parts))
+  );
+  const more = problems.length - items.length;
+  return more > 0 ? [...items, make("li", "", `and ${more} more`)] : items;
 }
 
 /** By how much the counters of problems have risen in the last minute, by node. */

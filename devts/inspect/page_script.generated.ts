@@ -44,7 +44,6 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page_elements.ts
-  var MAX_PROBLEMS = 20;
   var ID = /("?)\\b(cli-[0-9a-f]{6,}|[0-9a-f]{32})\\b\\1/g;
   function pageElements(document2, base) {
     let names = /* @__PURE__ */ new Map();
@@ -79,13 +78,6 @@ export const PAGE_SCRIPT: string = `(() => {
         done = index + all.length;
       }
       return [...parts, text.slice(done)];
-    }
-    function problemItems(problems) {
-      const items = problems.slice(0, MAX_PROBLEMS).map(
-        ({ isSevere, parts }) => make("li", isSevere ? "severe" : "", make("span", "", ...parts))
-      );
-      const more = problems.length - items.length;
-      return more > 0 ? [...items, make("li", "", \`and \${more} more\`)] : items;
     }
     function rounded(value) {
       const digits = value > 0 && value < 10 ? 1 : 0;
@@ -138,7 +130,6 @@ export const PAGE_SCRIPT: string = `(() => {
       nameOf,
       nodeName,
       named,
-      problemItems,
       rounded,
       counted,
       size,
@@ -515,156 +506,15 @@ export const PAGE_SCRIPT: string = `(() => {
     };
   }
 
-  // devts/inspect/page_outages.ts
-  var FAILOVER = 9e4;
-  var NOTICE = 5e3;
-  var NAMED = 3;
-  function pageOutages(elements) {
-    const { find, make, counted, named, nodeName, problemItems, time } = elements;
-    const shown = /* @__PURE__ */ new Map();
-    let shownKinds = "";
-    function newItem() {
-      const [head, summary] = [make("div", ""), make("summary", "")];
-      const list = make("ul", "problems");
-      const folded = make("details", "", summary, list);
-      return { item: make("li", "", head, folded), head, folded, summary, list };
-    }
-    function listed(ids) {
-      const all = ids.slice(0, NAMED).map(nodeName);
-      if (ids.length > NAMED) all.push(\`\${ids.length - NAMED} more\`);
-      return all.flatMap(
-        (one, at) => at === 0 ? [one] : [at === all.length - 1 ? " and " : ", ", one]
-      );
-    }
-    function database({ nodes, known = [] }) {
-      const down = nodes.flatMap(
-        ({ id, view }) => view?.isDatabaseDown ? [{ id, ...view }] : []
-      );
-      if (down.length === 0) return null;
-      const isPartial = nodes.some(
-        ({ view }) => view && !view.isDatabaseDown && ["web", "worker"].includes(view.profile.role)
-      );
-      const longest = Math.max(...down.map(({ outageTime }) => outageTime));
-      const cause = down.find((one) => one.databaseError)?.databaseError;
-      const failedBefore = known.filter(
-        ({ goneFor }) => (goneFor ?? 0) > longest + NOTICE
-      );
-      return {
-        kind: "database",
-        isSevere: true,
-        title: [
-          ...isPartial || down.length === 1 ? [...listed(down.map(({ id }) => id)), " cannot use the database"] : ["No server can use the database"],
-          longest > 0 ? \`, for \${time(longest)} now\` : ""
-        ],
-        details: named(cause ?? "The last warnings have the cause."),
-        // Handlers fail, too, if they call objects or use the database themselves.
-        explains: ({ symptom, node }) => symptom !== void 0 && !failedBefore.some(({ id }) => id === node)
-      };
-    }
-    function workers({ nodes, known = [] }) {
-      const roles = new Map(known.map(({ id, role }) => [id, role]));
-      const gone = goneIn(nodes);
-      const present = nodes.filter(({ id }) => !gone.includes(id));
-      const isDown = present.some(({ id }) => roles.get(id) === "web") && present.every(
-        ({ id, view }) => roles.get(id) === "web" || roles.get(id) === "server" && view?.objects.every((one) => !one.owned)
-      );
-      if (!isDown) return null;
-      const [last] = known.flatMap(
-        ({ id, role, goneFor }) => role === "worker" && goneFor !== null ? [{ id, goneFor }] : []
-      ).sort((a, b) => a.goneFor - b.goneFor);
-      const how = last && gone.includes(last.id) ? "failed" : "left";
-      return {
-        kind: "workers",
-        isSevere: true,
-        title: ["No worker is running"],
-        details: [
-          ...last ? [
-            "The last one, ",
-            nodeName(last.id),
-            \`, \${how} \${time(last.goneFor)} ago. \`
-          ] : [],
-          "Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly."
-        ],
-        explains: ({ symptom, node }) => symptom === "link" ? gone.some((id) => id === node && roles.get(id) !== "web") : symptom !== void 0
-      };
-    }
-    function goneIn(nodes) {
-      const answering = nodes.flatMap(({ view }) => view ?? []);
-      return nodes.filter(
-        ({ id, member, view }) => view === null && (member === "failed" || member === "suspect" || answering.every(({ lost }) => lost.some((one) => one.id === id)))
-      ).map(({ id }) => id);
-    }
-    function failures({ nodes, known = [] }, gone, problems) {
-      if (gone.length === 0) return null;
-      const ages = gone.map((id) => known.find((one) => one.id === id)?.goneFor);
-      const age = Math.min(...ages.map((one) => one ?? 0));
-      const hasFailed = nodes.every(
-        ({ id, member }) => member === "failed" || !gone.includes(id)
-      );
-      const has = (wanted) => problems.some(({ symptom }) => symptom === wanted);
-      const isRecent = age < FAILOVER;
-      const isBlocking = has("unavailable") && (isRecent || has("replicas"));
-      const why = nodes.flatMap(({ view }) => view?.lost ?? []).find(({ id }) => gone.includes(id))?.why;
-      const verb = hasFailed ? \` failed\${age > 0 ? \` \${time(age)} ago\` : ""}\` : \` \${gone.length === 1 ? "does" : "do"} not answer\`;
-      const result = isBlocking ? "Calls wait." : hasFailed && !has("unavailable") ? "The other nodes continue." : "";
-      return {
-        kind: "nodes",
-        isSevere: isBlocking || !hasFailed,
-        isOver: hasFailed && !isRecent && !has("replicas"),
-        title: [...listed(gone), verb],
-        details: [
-          ...why ? named(\`\${why.replace("cannot be dialled: ", "")}. \`) : [],
-          result
-        ],
-        explains: ({ symptom, node = "" }) => symptom === "link" ? gone.includes(node) : symptom === "replicas" || symptom === "loss" && isRecent || symptom !== void 0 && isBlocking
-      };
-    }
-    function show(outage, results) {
-      const parts = shown.get(outage.kind) ?? newItem();
-      shown.set(outage.kind, parts);
-      parts.item.className = outage.isSevere ? "severe" : "";
-      parts.head.replaceChildren(
-        make("h2", "", ...outage.title),
-        make("p", "", ...outage.details)
-      );
-      parts.folded.hidden = results.length === 0;
-      parts.summary.textContent = counted(results.length, "consequence");
-      parts.list.replaceChildren(...problemItems(results));
-      return parts.item;
-    }
-    return (cluster, problems) => {
-      const cause = database(cluster) ?? workers(cluster);
-      const gone = goneIn(cluster.nodes).filter(
-        (node) => !cause?.explains({ isSevere: true, parts: [], symptom: "link", node })
-      );
-      const failed = failures(
-        cluster,
-        gone,
-        problems.filter((one) => !cause?.explains(one))
-      );
-      let others = problems;
-      const outages = [];
-      const items = [];
-      for (const outage of [cause, failed].filter((one) => one !== null)) {
-        const results = others.filter(outage.explains);
-        others = others.filter((problem) => !results.includes(problem));
-        if (outage.isOver) {
-          const parts = [...outage.title, ": ", ...outage.details];
-          others = [...others, { isSevere: false, parts }];
-        } else {
-          outages.push(outage);
-          items.push(show(outage, results));
-        }
-      }
-      const kinds = outages.map(({ kind }) => kind).join();
-      if (kinds !== shownKinds) find("outages").replaceChildren(...items);
-      shownKinds = kinds;
-      find("outages").hidden = outages.length === 0;
-      return { others, outages: outages.length };
-    };
-  }
-
   // devts/inspect/page_problems.ts
+  var MAX_PROBLEMS = 20;
+  function problemItems({ make }, problems) {
+    const items = problems.slice(0, MAX_PROBLEMS).map(
+      ({ isSevere, parts }) => make("li", isSevere ? "severe" : "", make("span", "", ...parts))
+    );
+    const more = problems.length - items.length;
+    return more > 0 ? [...items, make("li", "", \`and \${more} more\`)] : items;
+  }
   function pageProblems({ named, nodeName, rounded, size }, now) {
     const TROUBLES = [
       ["handlerErrors", "handler error", "handler errors"],
@@ -779,6 +629,155 @@ export const PAGE_SCRIPT: string = `(() => {
       });
     }
     return { lost, slow, recent, counted, texts };
+  }
+
+  // devts/inspect/page_outages.ts
+  var FAILOVER = 9e4;
+  var NOTICE = 5e3;
+  var NAMED = 3;
+  function pageOutages(elements) {
+    const { find, make, counted, named, nodeName, time } = elements;
+    const shown = /* @__PURE__ */ new Map();
+    let shownKinds = "";
+    function newItem() {
+      const [head, summary] = [make("div", ""), make("summary", "")];
+      const list = make("ul", "problems");
+      const folded = make("details", "", summary, list);
+      return { item: make("li", "", head, folded), head, folded, summary, list };
+    }
+    function listed(ids) {
+      const all = ids.slice(0, NAMED).map(nodeName);
+      if (ids.length > NAMED) all.push(\`\${ids.length - NAMED} more\`);
+      return all.flatMap(
+        (one, at) => at === 0 ? [one] : [at === all.length - 1 ? " and " : ", ", one]
+      );
+    }
+    function database({ nodes, known = [] }) {
+      const down = nodes.flatMap(
+        ({ id, view }) => view?.isDatabaseDown ? [{ id, ...view }] : []
+      );
+      if (down.length === 0) return null;
+      const isPartial = nodes.some(
+        ({ view }) => view && !view.isDatabaseDown && ["web", "worker"].includes(view.profile.role)
+      );
+      const longest = Math.max(...down.map(({ outageTime }) => outageTime));
+      const cause = down.find((one) => one.databaseError)?.databaseError;
+      const failedBefore = known.filter(
+        ({ goneFor }) => (goneFor ?? 0) > longest + NOTICE
+      );
+      return {
+        kind: "database",
+        isSevere: true,
+        title: [
+          ...isPartial || down.length === 1 ? [...listed(down.map(({ id }) => id)), " cannot use the database"] : ["No server can use the database"],
+          longest > 0 ? \`, for \${time(longest)} now\` : ""
+        ],
+        details: named(cause ?? "The last warnings have the cause."),
+        // Handlers fail, too, if they call objects or use the database themselves.
+        explains: ({ symptom, node }) => symptom !== void 0 && !failedBefore.some(({ id }) => id === node)
+      };
+    }
+    function workers({ nodes, known = [] }) {
+      const roles = new Map(known.map(({ id, role }) => [id, role]));
+      const gone = goneIn(nodes);
+      const present = nodes.filter(({ id }) => !gone.includes(id));
+      const isDown = present.some(({ id }) => roles.get(id) === "web") && present.every(
+        ({ id, view }) => roles.get(id) === "web" || roles.get(id) === "server" && view?.objects.every((one) => !one.owned)
+      );
+      if (!isDown) return null;
+      const [last] = known.flatMap(
+        ({ id, role, goneFor }) => role === "worker" && goneFor !== null ? [{ id, goneFor }] : []
+      ).sort((a, b) => a.goneFor - b.goneFor);
+      const how = last && gone.includes(last.id) ? "failed" : "left";
+      return {
+        kind: "workers",
+        isSevere: true,
+        title: ["No worker is running"],
+        details: [
+          ...last ? [
+            "The last one, ",
+            nodeName(last.id),
+            \`, \${how} \${time(last.goneFor)} ago. \`
+          ] : [],
+          "Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly."
+        ],
+        explains: ({ symptom, node }) => symptom === "link" ? gone.some((id) => id === node && roles.get(id) !== "web") : symptom !== void 0
+      };
+    }
+    function goneIn(nodes) {
+      const answering = nodes.flatMap(({ view }) => view ?? []);
+      return nodes.filter(
+        ({ id, member, view }) => view === null && (member === "failed" || member === "suspect" || answering.every(({ lost }) => lost.some((one) => one.id === id)))
+      ).map(({ id }) => id);
+    }
+    function failures({ nodes, known = [] }, gone, problems) {
+      if (gone.length === 0) return null;
+      const ages = gone.map((id) => known.find((one) => one.id === id)?.goneFor);
+      const age = Math.min(...ages.map((one) => one ?? 0));
+      const hasFailed = nodes.every(
+        ({ id, member }) => member === "failed" || !gone.includes(id)
+      );
+      const has = (wanted) => problems.some(({ symptom }) => symptom === wanted);
+      const isRecent = age < FAILOVER;
+      const isBlocking = has("unavailable") && (isRecent || has("replicas"));
+      const why = nodes.flatMap(({ view }) => view?.lost ?? []).find(({ id }) => gone.includes(id))?.why;
+      const verb = hasFailed ? \` failed\${age > 0 ? \` \${time(age)} ago\` : ""}\` : \` \${gone.length === 1 ? "does" : "do"} not answer\`;
+      const result = isBlocking ? "Calls wait." : hasFailed && !has("unavailable") ? "The other nodes continue." : "";
+      return {
+        kind: "nodes",
+        isSevere: isBlocking || !hasFailed,
+        isOver: hasFailed && !isRecent && !has("replicas"),
+        title: [...listed(gone), verb],
+        details: [
+          ...why ? named(\`\${why.replace("cannot be dialled: ", "")}. \`) : [],
+          result
+        ],
+        explains: ({ symptom, node = "" }) => symptom === "link" ? gone.includes(node) : symptom === "replicas" || symptom === "loss" && isRecent || symptom !== void 0 && isBlocking
+      };
+    }
+    function show(outage, results) {
+      const parts = shown.get(outage.kind) ?? newItem();
+      shown.set(outage.kind, parts);
+      parts.item.className = outage.isSevere ? "severe" : "";
+      parts.head.replaceChildren(
+        make("h2", "", ...outage.title),
+        make("p", "", ...outage.details)
+      );
+      parts.folded.hidden = results.length === 0;
+      parts.summary.textContent = counted(results.length, "consequence");
+      parts.list.replaceChildren(...problemItems(elements, results));
+      return parts.item;
+    }
+    return (cluster, problems) => {
+      const cause = database(cluster) ?? workers(cluster);
+      const gone = goneIn(cluster.nodes).filter(
+        (node) => !cause?.explains({ isSevere: true, parts: [], symptom: "link", node })
+      );
+      const failed = failures(
+        cluster,
+        gone,
+        problems.filter((one) => !cause?.explains(one))
+      );
+      let others = problems;
+      const outages = [];
+      const items = [];
+      for (const outage of [cause, failed].filter((one) => one !== null)) {
+        const results = others.filter(outage.explains);
+        others = others.filter((problem) => !results.includes(problem));
+        if (outage.isOver) {
+          const parts = [...outage.title, ": ", ...outage.details];
+          others = [...others, { isSevere: false, parts }];
+        } else {
+          outages.push(outage);
+          items.push(show(outage, results));
+        }
+      }
+      const kinds = outages.map(({ kind }) => kind).join();
+      if (kinds !== shownKinds) find("outages").replaceChildren(...items);
+      shownKinds = kinds;
+      find("outages").hidden = outages.length === 0;
+      return { others, outages: outages.length };
+    };
   }
 
   // devts/inspect/page_queues.ts
@@ -1488,8 +1487,8 @@ export const PAGE_SCRIPT: string = `(() => {
       ];
       const sign = change > 0 ? "+" : "\\u2212";
       const notes = [
-        change !== 0 && \`\${sign}\${rounded(Math.abs(change))} in \${time(within)}\`,
-        wait && \`the oldest has waited \${time(wait)}\`
+        change !== 0 && \`\${sign}\${rounded(Math.abs(change))} in \${duration(Math.round(within / 5e3) * 5e3)}\`,
+        wait && \`oldest \${time(wait)}\`
       ];
       return make(
         "li",
@@ -1629,7 +1628,7 @@ export const PAGE_SCRIPT: string = `(() => {
     const { origin, pathname } = window2.location;
     const base = origin + pathname.replace(/\\/?$/, "/");
     const elements = pageElements(document2, base);
-    const { find, make, nodeName, problemItems, rounded, size } = elements;
+    const { find, make, nodeName, rounded, size } = elements;
     const history = pageHistory();
     const problems = pageProblems(
       elements,
@@ -1713,7 +1712,7 @@ export const PAGE_SCRIPT: string = `(() => {
       find("problems-section").hidden = hasShownAny && others.length === 0;
       find("problems-title").textContent = hasShownAny ? "Other problems" : "Problems";
       find("problems").replaceChildren(
-        ...others.length === 0 ? [make("li", "fine", "No problems.")] : problemItems(others)
+        ...others.length === 0 ? [make("li", "fine", "No problems.")] : problemItems(elements, others)
       );
       history.remember(cluster);
     }

@@ -10,7 +10,7 @@ import { type LinksWindow, pageLinks } from "./page_links.ts";
 import { pageNodes } from "./page_nodes.ts";
 import { pageObjects } from "./page_objects.ts";
 import { pageOutages } from "./page_outages.ts";
-import { pageProblems } from "./page_problems.ts";
+import { pageProblems, problemItems } from "./page_problems.ts";
 import { pageQueues } from "./page_queues.ts";
 import { pageRows } from "./page_rows.ts";
 import { pageRuns } from "./page_runs.ts";
@@ -44,7 +44,7 @@ export function runPage(
   const { origin, pathname } = window.location;
   const base = origin + pathname.replace(/\/?$/, "/");
   const elements = pageElements(document, base);
-  const { find, make, nodeName, problemItems, rounded, size } = elements;
+  const { find, make, nodeName, rounded, size } = elements;
   const history = pageHistory();
   const problems = pageProblems(
     elements,
@@ -143,7 +143,7 @@ export function runPage(
     find("problems").replaceChildren(
       ...others.length === 0
         ? [make("li", "fine", "No problems.")]
-        : problemItems(others),
+        : problemItems(elements, others),
     );
     history.remember(cluster);
   }

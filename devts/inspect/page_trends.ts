@@ -2,6 +2,7 @@
 import type { ClusterView } from "./cluster.ts";
 import type { PageElement } from "./dom.ts";
 import type { PageElements, PageNode } from "./page_elements.ts";
+import { duration } from "./page_time_scale.ts";
 import type { Trend } from "./trends.ts";
 
 /** Wait of the oldest item from which a backlog is shown, in ms: if it grows, and otherwise. Busy queues stay below. */
@@ -43,7 +44,7 @@ function baselineOf(
 ): Trend["past"][number] | undefined {
   const recent = past.filter(([age]) => age <= COMPARED && age >= MIN_COMPARED);
   const earlier = recent.findLast(([age]) => age >= DIP) ?? recent[0];
-  // What a burst has left is compared with its peak, not with the time before it.
+  // After a burst, the peak says more than the size before it.
   if (earlier && earlier[1] > count) {
     return recent.reduce((a, b) => b[1] >= a[1] ? b : a);
   }
@@ -112,8 +113,11 @@ export function pageTrends(
     ];
     const sign = change > 0 ? "+" : "−";
     const notes = [
-      change !== 0 && `${sign}${rounded(Math.abs(change))} in ${time(within)}`,
-      wait && `the oldest has waited ${time(wait)}`,
+      change !== 0 &&
+      `${sign}${rounded(Math.abs(change))} in ${
+        duration(Math.round(within / 5_000) * 5_000)
+      }`,
+      wait && `oldest ${time(wait)}`,
     ];
     return make(
       "li",

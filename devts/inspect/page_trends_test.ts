@@ -25,10 +25,10 @@ Deno.test("the dashboard tells growing, stuck and shrinking backlogs apart, the 
     { kind: "blocked", name: "checkout", count: 1, wait: null, past: [] },
   );
   assertEquals(page.list("trends"), [
-    "growing Queue mails 80 ready jobs +80 in 1 min, the oldest has waited 20 s",
-    "stuck Queue mails 5 ready jobs the oldest has waited 1 min",
+    "growing Queue mails 80 ready jobs +80 in 1 min, oldest 20 s",
+    "stuck Queue mails 5 ready jobs oldest 1 min",
     "stuck Workflow checkout 1 blocked run",
-    "shrinking Queue mails 300 ready jobs −600 in 1 min, the oldest has waited 1 min",
+    "shrinking Queue mails 300 ready jobs −600 in 1 min, oldest 1 min",
   ]);
   assertEquals(page.isHidden("problems-section"), true);
   const bars = page.all("trends", "chart")[0]?.children.slice(-5);

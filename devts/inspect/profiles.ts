@@ -1,4 +1,4 @@
-/** Remembers where each node runs and what it does, so that the dashboard can name it, also after it has gone. */
+/** Remembers the host and role of each node, so that the dashboard can name it, also after it has gone. */
 import type { Member, Scope } from "@devts/node";
 import { setBounded } from "@devts/node/internal";
 import { isCommand } from "./commands.ts";
@@ -12,7 +12,7 @@ const MAX_HOST = 64;
 const MAX_AGE = 86_400_000;
 const ROLES = ["web", "worker", "server"] as const;
 
-/** What a node says about itself. Nodes of 0.4.0 say nothing. */
+/** The host and role that a node reports. Nodes of 0.4.0 report none. */
 export interface Profile {
   /** `""` if it is unknown. */
   readonly host: string;
@@ -48,27 +48,27 @@ function hostIn(value: unknown): string {
   return textIn(value, MAX_HOST).replace(/\p{C}/gu, "");
 }
 
-/** The nodes that this one has met or heard of. */
+/** The present and former nodes of a cluster. */
 export class Profiles {
   readonly #scope: Pick<Scope, "id" | "clock" | "members">;
   readonly #entries = new Map<string, Entry>();
 
   constructor(scope: Pick<Scope, "id" | "clock" | "members" | "onSystem">) {
     this.#scope = scope;
-    for (const member of scope.members.values()) this.#met(member);
-    scope.onSystem("join", (member) => this.#met(member));
-    scope.onSystem("update", (member) => this.#met(member));
+    for (const member of scope.members.values()) this.locate(member);
+    scope.onSystem("join", (member) => this.locate(member));
+    scope.onSystem("update", (member) => this.locate(member));
     scope.onSystem("leave", ({ member: { id } }) => {
       this.#change(id, { goneAt: scope.clock.now() });
     });
   }
 
-  /** Records what a node has said about itself. */
+  /** Records the profile that a node has reported. */
   set(id: string, profile: Profile): void {
     if (profile.role !== "") this.#change(id, profile);
   }
 
-  /** Adds the result of `all` on another node. What this node knows itself counts more. */
+  /** Adds the result of `all` on another node. Entries of this node take precedence. */
   adopt(nodes: unknown): void {
     const { id: self, clock, members } = this.#scope;
     for (const one of listIn(nodes, MAX_NODES).map(fieldsOf)) {
@@ -95,7 +95,8 @@ export class Profiles {
     }));
   }
 
-  #met({ id, addresses }: Member): void {
+  /** Records the address of a present node. */
+  locate({ id, addresses }: Pick<Member, "id" | "addresses">): void {
     // An address such as `relay://NAME` names no machine.
     const places = addresses.map((one) => /:\/\/([^/]+:\d+)/.exec(one)?.[1]);
     this.#change(id, { address: hostIn(places.find(Boolean)), goneAt: null });

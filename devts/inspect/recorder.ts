@@ -38,7 +38,7 @@ export interface RecorderEvents {
 export interface Recorder {
   readonly trends: Trends;
   readonly profiles: Profiles;
-  /** Fetches what others have recorded before this node started, unless it has that. Never rejects. */
+  /** Fetches the earlier samples and nodes from other servers, until one has answered. Never rejects. */
   catchUp(): Promise<void>;
 }
 

@@ -53,6 +53,14 @@ Deno.test("the first view of a new node has the past of a backlog, and the profi
   assert((gone?.goneFor ?? 0) >= 120_000);
 });
 
+Deno.test("a node knows its own address, which names it if its host is unknown", async () => {
+  await using world = virtualWorld();
+  const { node } = world.add("a", { advertise: ["tcp://10.0.0.7:7000"] });
+  await passFor(world.clock, node.listen("memory://a"));
+  const { known } = await read(world, node);
+  assertEquals(known?.[0]?.address, "10.0.0.7:7000");
+});
+
 Deno.test("one node records for all, and never a command", async () => {
   await using world = virtualWorld();
   const { node } = world.add("probe");
