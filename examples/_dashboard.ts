@@ -19,8 +19,9 @@ import { findChromium, openPage } from "./_chromium.ts";
 const [PICTURE = "docs/dashboard.png", WIDTH = "920"] = Deno.args;
 const VOTERS = ["app-0", "app-1", "app-2"];
 const CREDENTIAL = crypto.randomUUID();
-/** Time for which the page measures rates before the picture is taken, in ms. */
-const MEASURING = 12_000;
+/** Time for which a backlog grows before the page opens, and for which the page then measures rates, in ms. */
+const GROWING = 170_000;
+const MEASURING = 5_000;
 
 class Room extends KeyedObject {
   say(line: string): void {
@@ -42,12 +43,14 @@ async function serve(id: string, ...others: string[]) {
     // A stack would put the paths of this machine into the picture.
     throw Object.assign(new Error("no such address"), { stack: "" });
   });
+  const images = node.use("images", jobs<number>(data));
+  images.work(() => pause(4_000), { concurrency: 1 });
   node.on("order.new", () => {});
   node.on("price", () => 3);
   const page = inspect(node, { credential: CREDENTIAL });
   const address = await node.listen("tcp://127.0.0.1:0");
   await node.join(...others);
-  return { node, address, page, prices, rooms, mails };
+  return { node, address, page, prices, rooms, mails, images };
 }
 
 /** Returns a picture of a whole page, as a PNG. */
@@ -70,18 +73,21 @@ const first = await serve("app-0");
 const all = [first];
 for (const id of VOTERS.slice(1)) all.push(await serve(id, first.address));
 await Promise.all(
-  all.flatMap(({ rooms, mails }) => [rooms.ready, mails.ready]),
+  all.flatMap((
+    { rooms, mails, images },
+  ) => [rooms.ready, mails.ready, images.ready]),
 );
 await first.prices.set("tea", 3);
 await first.mails.add("ada", { id: "welcome-ada" });
 
 let isBusy = true;
-const work = all.map(async ({ node, rooms, mails }) => {
+const work = all.map(async ({ node, rooms, mails, images }) => {
   for (let i = 0; isBusy; i++) {
     await node.emit("order.new", i);
     await node.call("price", "tea");
     await rooms.get(i % 2 ? "lobby" : "support").say("hello");
     if (i % 12 === 0) await mails.add("bob@example.com");
+    if (i % 16 === 0) await images.add(i);
     await pause(70);
   }
 });
@@ -91,6 +97,7 @@ const server = Deno.serve(options, (request) => {
   const headers = { authorization: `Bearer ${CREDENTIAL}` };
   return first.page(new Request(request.url, { headers }));
 });
+await pause(GROWING);
 const picture = await pictureOf(`http://127.0.0.1:${server.addr.port}/`);
 await Deno.writeFile(
   new URL(PICTURE, new URL("../", import.meta.url)),
