@@ -100,11 +100,13 @@ function inspectorBehaviour<E extends object>(
     const queues = new ClusterQueues(scope);
     const topics = new ClusterTopics(scope);
     const workflows = new ClusterWorkflows(scope);
-    const { trends, profiles, catchUp } = recorderOf(
+    const { trends, profiles, catchUp, start } = recorderOf(
       scope,
       async () => (await read()).trends ?? [],
     );
+    if (node.addresses.length + node.members.size > 0) start();
     const readNow = async (): Promise<ClusterView> => {
+      start();
       const [{ nodes, alarms }, all, logs, flows] = await Promise.all([
         readNodes().then(withAlarms),
         queues.read(),

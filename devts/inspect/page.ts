@@ -74,7 +74,7 @@ th, td { padding: 4px 12px 4px 0; border-bottom: 1px solid var(--line); vertical
 td:first-child { white-space: nowrap; }
 #failed, #consumers, #dead-letters, #largest, #rows-form, #rows-hint, #rows-more { margin-top: 12px; }
 #rows-form, .owners { display: flex; flex-wrap: wrap; gap: 4px 12px; }
-.owners span { white-space: nowrap; }
+.owners > * { white-space: nowrap; }
 #rows-note { margin: 4px 0; }
 #rows td:first-child { white-space: normal; width: 30%; }
 #failed td { min-width: 9ch; }
@@ -106,7 +106,7 @@ button {
   :is(#failed, #warnings) td { display: block; padding: 0; border: 0; }
 }
 figure, p { margin: 0; }
-canvas { display: block; width: 100%; }
+canvas { display: block; width: 100%; object-fit: contain; object-position: 0 0; }
 figcaption { min-height: 42px; margin-top: 8px; overflow-wrap: anywhere; }
 `;
 

@@ -40,9 +40,11 @@ export interface Recorder {
   readonly profiles: Profiles;
   /** Fetches the earlier samples and nodes from other servers, until one has answered. Never rejects. */
   catchUp(): Promise<void>;
+  /** Starts to record, unless it has. Its timer keeps the process alive, so a node that is not in use must not call it. */
+  start(): void;
 }
 
-/** Starts to record. `read` returns the present backlogs, and updates the profiles. */
+/** Returns a recorder that starts once the node is ready. `read` returns the present backlogs, and updates the profiles. */
 export function recorderOf<E extends RecorderEvents>(
   scope: Scope<E>,
   read: () => Promise<readonly Backlog[]>,
@@ -101,6 +103,10 @@ export function recorderOf(
     });
   }
 
+  function start(): void {
+    if (due === Infinity) plan(timeAfter(AFTER_JOIN));
+  }
+
   async function record(): Promise<void> {
     const samples = [sampleOf(await read())];
     trends.add(samples);
@@ -120,6 +126,6 @@ export function recorderOf(
     if (!isCommand(id)) plan(Math.min(due, timeAfter(AFTER_JOIN)));
   });
   draining.addEventListener("abort", () => cancel());
-  plan(timeAfter(AFTER_JOIN));
-  return { trends, profiles, catchUp };
+  scope.onSystem("ready", start);
+  return { trends, profiles, catchUp, start };
 }

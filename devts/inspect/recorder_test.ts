@@ -104,3 +104,15 @@ Deno.test("alarms that keep failing are overdue, but not one whose handler takes
   ]);
   assert((trend?.wait ?? 0) >= 20_000);
 });
+
+Deno.test("a node records once it listens, and has no timer before, which would keep its process alive", async () => {
+  await using world = virtualWorld();
+  const { node } = world.add("a");
+  const mails = node.use("mails", jobs<number>(stored()));
+  inspectorOf(node);
+  await passFor(world.clock, mails.add(1));
+  await pass(world.clock, 60_000);
+  await passFor(world.clock, node.listen("memory://a"));
+  await pass(world.clock, 20_000);
+  assertEquals((await read(world, node)).trends?.[0]?.past.length, 2);
+});
