@@ -12,7 +12,8 @@
  * curl localhost:8000/workflows/orders --json '{"data":"tea"}'
  * ```
  *
- * Stop the workers, and the last three still succeed. `CLUSTER_LISTEN` replaces the default address of the node.
+ * Stop the workers, and the last three still succeed. Where the processes cannot reach each other, set `RELAY=true`.
+ * `CLUSTER_LISTEN` replaces the default address of the node.
  *
  * In a project of your own: `npm install @devts/devts pg zod`, then `node tiers.ts web`.
  *
@@ -31,7 +32,7 @@ import { z } from "zod";
 
 const [tier] = process.argv.slice(2);
 const { DATABASE_URL, CLUSTER_SECRET, CLUSTER_LISTEN } = process.env;
-const { HOST = "127.0.0.1", PORT = "8000" } = process.env;
+const { HOST = "127.0.0.1", PORT = "8000", RELAY } = process.env;
 if (tier !== "web" && tier !== "worker" || !DATABASE_URL || !CLUSTER_SECRET) {
   console.error(
     "Set DATABASE_URL and CLUSTER_SECRET, and pass the tier: web or worker",
@@ -58,7 +59,10 @@ class Cart extends KeyedObject<string> {
   }
 }
 
-const storage = postgres(DATABASE_URL, { callOnly: tier === "web" });
+const storage = postgres(DATABASE_URL, {
+  callOnly: tier === "web",
+  relay: RELAY === "true",
+});
 const node = createNode({ cluster: "shop", secret: CLUSTER_SECRET, storage });
 exitOnSignal(node, { timeout: 8_000 });
 

@@ -2,5 +2,6 @@
 
 /** Returns true if an id is that of a command. */
 export function isCommand(id: string): boolean {
-  return id.startsWith("cli-");
+  // The script of the page imports no package, so this repeats `isCommandId`.
+  return /^cli-[0-9a-f]{8}$/.test(id);
 }

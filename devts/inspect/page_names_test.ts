@@ -75,13 +75,13 @@ Deno.test("the dashboard uses names in tables, links and messages, and has the i
 
 Deno.test("commands are no nodes, and their end is no problem", async () => {
   const page = new Page();
-  const lost = [{ id: "cli-2", why: "refused" }];
+  const lost = [{ id: "cli-00000002", why: "refused" }];
   await page.show({
     nodes: [
-      node("cli-1", {}),
+      node("cli-00000001", {}),
       node("ada", { lost }),
       node("bob", {}),
-      { id: "cli-2", member: "failed", isSilent: false, view: null },
+      { id: "cli-00000002", member: "failed", isSilent: false, view: null },
     ],
     links: [[0, 1, "open", 0, 1], [1, 2, "open", 0, 70]],
   });

@@ -5,7 +5,7 @@
 export const PAGE_SCRIPT: string = `(() => {
   // devts/inspect/commands.ts
   function isCommand(id) {
-    return id.startsWith("cli-");
+    return /^cli-[0-9a-f]{8}$/.test(id);
   }
 
   // devts/inspect/page_names.ts

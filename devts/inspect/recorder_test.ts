@@ -69,7 +69,9 @@ Deno.test("one node records for all, and never a command", async () => {
     scope.on("view", (_, { from }) => void askers.push(from));
   });
   await passFor(world.clock, node.listen("memory://probe"));
-  for (const id of ["f", "e", "d", "cli-1"]) await start(world, id, "probe");
+  for (const id of ["f", "e", "d", "cli-00000001"]) {
+    await start(world, id, "probe");
+  }
   await pass(world.clock, 60_000);
   askers.length = 0;
   await pass(world.clock, 60_000);

@@ -245,7 +245,11 @@ export class Postgres extends Service {
 
 /** PgBouncer in transaction mode. */
 export class PgBouncer extends Service {
-  static async start(server: Postgres): Promise<PgBouncer> {
+  /** @param hosts The addresses to listen on, with commas. */
+  static async start(
+    server: Postgres,
+    hosts = "127.0.0.1",
+  ): Promise<PgBouncer> {
     const pooler = new PgBouncer(await Service.makeFolder());
     await Deno.writeTextFile(
       `${pooler.folder}/users`,
@@ -256,7 +260,7 @@ export class PgBouncer extends Service {
       `[databases]
 * = host=127.0.0.1 port=${server.port}
 [pgbouncer]
-listen_addr = 127.0.0.1
+listen_addr = ${hosts}
 listen_port = ${pooler.port}
 unix_socket_dir =
 auth_type = md5
