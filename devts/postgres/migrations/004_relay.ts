@@ -39,12 +39,14 @@ begin
   set local synchronous_commit = off;
   for i in 0..jsonb_array_length(a->'taken') - 1 loop
     _item = a->'taken'->i;
-    delete from relay_packets where inbox = _inbox and sender = _item->>0 and n <= (_item->>1)::bigint;
+    delete from relay_packets where inbox = _inbox and sender = _item->>0 and n = (_item->>1)::bigint;
   end loop;
   for i in 0..jsonb_array_length(a->'send') - 1 loop
     _item = a->'send'->i;
     insert into relay_packets values (_item->>0, _inbox, (a->>'n')::bigint, decode(_item->>1, 'base64')) on conflict do nothing;
-    perform pg_notify('devts ' || name, '') from relay_inboxes where name = _item->>0 and listener is not null;
+    perform pg_notify('devts ' || name,
+        case when octet_length(_item->>1) <= 2000 then concat_ws(' ', _inbox, a->>'n', _item->>1) else '' end)
+      from relay_inboxes where name = _item->>0 and listener is not null;
   end loop;
   if a ? 'peers' then
     _was_overdue = renew_inbox(a);

@@ -10,6 +10,8 @@ import type {
 
 /** Time after which an inbox expires, in ms. */
 const TTL = 4_000;
+/** Length up to which a notification has its packet, in bytes. */
+const SHORT = 150;
 
 /** What happens to a statement. `late` fails now, and takes effect later. */
 export type Fate = "answered" | "refused" | "unanswered" | "late";
@@ -90,22 +92,25 @@ export class MemoryRelay {
   }
 
   #run(name: string, { n, send, taken, renewal }: Exchange): Delivery {
-    const last = new Map(taken);
     this.#packets = this.#packets.filter((one) =>
-      one.inbox !== name || one.n > (last.get(one.peer) ?? 0)
+      one.inbox !== name ||
+      !taken.some(([peer, n]) => one.peer === peer && one.n === n)
     );
     for (const { peer: inbox, bytes } of send) {
       const isStored = this.#packets.some((one) =>
         one.inbox === inbox && one.peer === name && one.n === n
       );
       if (!isStored) this.#packets.push({ inbox, peer: name, n, bytes });
-      if (this.#inboxes.get(inbox)?.listens) this.#notify(inbox, "arrived");
+      const short = bytes.length <= SHORT ? { peer: name, n, bytes } : null;
+      if (this.#inboxes.get(inbox)?.listens) {
+        this.#notify(inbox, (to) => to.arrived(short));
+      }
     }
     const wasOverdue = renewal !== undefined && this.#age(name) >= TTL / 2;
     if (renewal) {
       const listens = renewal.listener !== null;
       this.#inboxes.set(name, { seen: this.#now, listens });
-      if (renewal.probe) this.#notify(name, "probed");
+      if (renewal.probe) this.#notify(name, (to) => to.probed());
     }
     return {
       packets: this.#packets.filter(({ inbox }) => inbox === name)
@@ -128,9 +133,12 @@ export class MemoryRelay {
     return this.#age(name) < TTL;
   }
 
-  #notify(name: string, event: "arrived" | "probed"): void {
+  #notify(name: string, tell: (listener: InboxListener) => void): void {
     if (!this.notifies) return;
-    this.#delay(2).then(() => this.#listeners.get(name)?.[event]());
+    this.#delay(2).then(() => {
+      const listener = this.#listeners.get(name);
+      if (listener) tell(listener);
+    });
   }
 
   #delay(longest: number): Promise<void> {

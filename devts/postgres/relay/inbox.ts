@@ -8,7 +8,7 @@ import { pause } from "@devts/routing/clock";
 import { backoff } from "@devts/routing/internal";
 import { Notifications } from "./notifications.ts";
 import { PollPace } from "./poll_pace.ts";
-import type { Delivery, Exchange, RelayStore } from "./store.ts";
+import type { Delivery, Exchange, RelayStore, StoredPacket } from "./store.ts";
 import type { RelayStream } from "./stream.ts";
 import { Streams } from "./streams.ts";
 
@@ -24,6 +24,8 @@ const SWEEP_SIZE = 16_777_216;
 /** Shortest and longest pause before a retry, in ms. */
 const MIN_PAUSE = 20;
 const MAX_PAUSE = 500;
+/** Number of packets from notifications after which a statement deletes them. */
+const MAX_TAKEN = 64;
 /** Time for the last statements, in ms. */
 const CLOSE_TIMEOUT = 1_000;
 
@@ -44,7 +46,8 @@ export class Inbox {
   #running: Promise<void> | null = null;
   #isDue = false;
   #exchanges = 0;
-  #taken = new Map<string, number>();
+  /** The packets that the next statement deletes. */
+  readonly #taken: [peer: string, n: number][] = [];
   /** When the inbox was last renewed, in ms; `null` before the first time. */
   #renewedAt: number | null = null;
   #isRenewalDue = false;
@@ -60,7 +63,7 @@ export class Inbox {
     this.#sleeps = sleeps;
     this.#open.abort();
     this.#notifications = new Notifications(store, clock, {
-      arrived: () => this.wake(),
+      arrived: (packet) => this.#arrived(packet),
       changed: () => {
         this.#pollEnd = clock.now() + OVERLAP;
         this.#renew();
@@ -142,7 +145,7 @@ export class Inbox {
   }
 
   get #hasWork(): boolean {
-    return this.#isDue || !this.streams.isEmpty || this.#taken.size > 0 ||
+    return this.#isDue || !this.streams.isEmpty || this.#taken.length > 0 ||
       !this.#sleeps && this.#users > 0;
   }
 
@@ -190,7 +193,7 @@ export class Inbox {
   async #exchange(signal: AbortSignal): Promise<void> {
     const n = ++this.#exchanges;
     const send = this.streams.drain();
-    const taken = [...this.#taken];
+    const taken = this.#taken.splice(0);
     this.#isDue = false;
     for (let attempt = 0; !signal.aborted; attempt++) {
       const now = this.#clock.now();
@@ -219,10 +222,22 @@ export class Inbox {
   }
 
   #deliver({ packets, hasMore }: Delivery): void {
-    this.#taken = new Map(packets.map(({ peer, n }) => [peer, n]));
-    for (const packet of packets) this.streams.receive(packet);
+    for (const packet of packets) this.#take(packet);
     if (packets.length > 0) this.#pace.note(this.#clock.now());
     this.#isDue ||= hasMore;
+  }
+
+  /** A packet that comes with its notification saves a statement. */
+  #arrived(packet: StoredPacket | null): void {
+    const isNext = packet && this.#taken.length < MAX_TAKEN &&
+      this.streams.isNext(packet);
+    if (isNext) this.#take(packet);
+    else this.wake();
+  }
+
+  #take(packet: StoredPacket): void {
+    this.#taken.push([packet.peer, packet.n]);
+    this.streams.receive(packet);
   }
 
   #renewed(at: number, { gone, wasOverdue, hasMore }: Delivery): void {

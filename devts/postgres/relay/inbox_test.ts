@@ -99,13 +99,14 @@ const RULES: Readonly<
       assertEquals(pair.table.size, 0);
     },
     "inbox.ts",
-    "const taken = [...this.#taken];",
+    "const taken = this.#taken.splice(0);",
     "const taken = [];",
   ],
   "3: a lost packet breaks its stream": [
     async ({ clock, table, two, names, dialled, accepted }) => {
       table.fate = (inbox) => inbox === names.two ? "refused" : "answered";
-      await dialled.write(Uint8Array.of(1));
+      await clock.pass(10);
+      await dialled.write(new Uint8Array(1_000));
       await clock.pass(50);
       table.crash();
       await dialled.write(Uint8Array.of(2));
@@ -200,6 +201,27 @@ const RULES: Readonly<
     "inbox.ts",
     "this.#sleeps = sleeps;",
     "this.#sleeps = false;",
+  ],
+  "9: a packet in a notification needs no statement, but overtakes no other": [
+    async (pair) => {
+      const { clock, table, dialled, accepted } = pair;
+      await clock.pass(1_000);
+      const before = table.statements;
+      for (let i = 0; i < 20; i++) await roundTrip(pair);
+      assert(table.statements - before <= 42, `${table.statements - before}`);
+      table.notifies = false;
+      await dialled.write(Uint8Array.of(1));
+      await clock.pass(10);
+      table.notifies = true;
+      await dialled.write(Uint8Array.of(2));
+      assertEquals(
+        await clock.settle(readAll(accepted, 2)),
+        Uint8Array.of(1, 2),
+      );
+    },
+    "stream.ts",
+    " && n === this.#nextIn",
+    "",
   ],
 };
 

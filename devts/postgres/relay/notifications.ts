@@ -5,7 +5,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { backoff } from "@devts/routing/internal";
-import type { RelayStore } from "./store.ts";
+import type { InboxListener, RelayStore } from "./store.ts";
 
 /** Time between two probes, and in which one must arrive after its commit, in ms. */
 const PROBE_INTERVAL = 5_000;
@@ -17,9 +17,7 @@ const MAX_PAUSE = 600_000;
 const MAX_PAUSE_IF_PROVEN = 10_000;
 
 /** The relay, as its notifications use it. */
-export interface NotificationsOwner {
-  /** A packet has arrived. */
-  arrived(): void;
+export interface NotificationsOwner extends Pick<InboxListener, "arrived"> {
   /** `listener` or `isProbeDue` has changed. */
   changed(): void;
 }
@@ -92,7 +90,7 @@ export class Notifications {
     this.#subscription = subscription;
     try {
       subscription.pid = await listen({
-        arrived: () => this.#owner.arrived(),
+        arrived: (packet) => this.#owner.arrived(packet),
         probed: () => {
           if (subscription.probes++ > 0) return;
           this.#failures = 0;

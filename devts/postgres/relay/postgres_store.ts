@@ -13,7 +13,7 @@ import {
   string,
   tuple,
 } from "../results.ts";
-import type { Delivery, Exchange, RelayStore } from "./store.ts";
+import type { Delivery, Exchange, RelayStore, StoredPacket } from "./store.ts";
 
 const DELIVERY = tuple(
   array(tuple(string, integer, bytes)),
@@ -42,7 +42,9 @@ export class PostgresStore implements RelayStore {
       ((listener, signal) =>
         subscribe(`devts ${this.name}`, {
           notified: (text) =>
-            text === "probe" ? listener.probed() : listener.arrived(),
+            text === "probe"
+              ? listener.probed()
+              : listener.arrived(packetIn(text)),
           ended: () => listener.ended(),
         }, signal));
   }
@@ -106,4 +108,10 @@ export class PostgresStore implements RelayStore {
       isUnstamped: true,
     }).catch(() => {});
   }
+}
+
+/** Returns the packet in a notification, if it has one. */
+function packetIn(text: string): StoredPacket | null {
+  const [, peer, n, encoded] = /^(\w+) (\d{1,15}) (\S+)$/.exec(text) ?? [];
+  return peer ? { peer, n: Number(n), bytes: bytes(encoded) } : null;
 }

@@ -16,7 +16,7 @@ export interface Exchange {
   /** Numbers its packets. Rises with each exchange. */
   readonly n: number;
   readonly send: readonly Packet[];
-  /** The last packet that has arrived of each sender. It and those before are deleted. */
+  /** The packets that have arrived, and are deleted. */
   readonly taken: readonly (readonly [peer: string, n: number])[];
   /** Renews the own inbox, and checks those of `peers`. */
   readonly renewal?: {
@@ -41,8 +41,8 @@ export interface Delivery {
 
 /** Receives the notifications of an inbox. */
 export interface InboxListener {
-  /** A packet has arrived. */
-  arrived(): void;
+  /** A packet is in the table. A short one comes with the notification. */
+  arrived(packet: StoredPacket | null): void;
   /** A probe has arrived. */
   probed(): void;
   /** The connection has ended. */

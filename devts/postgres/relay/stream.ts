@@ -115,6 +115,11 @@ export class RelayStream implements ByteStream {
     if (this.#isKnownToPeer) this.#send("reset");
   }
 
+  /** Returns true if all segments before this one have arrived. */
+  isNext({ kind, n }: Segment): boolean {
+    return kind !== "reset" && n === this.#nextIn;
+  }
+
   /** Handles a segment of the other end. */
   receive({ kind, n, body }: Segment): void {
     if (this.isOver) return;

@@ -82,6 +82,15 @@ export class Streams {
     }
   }
 
+  /** Returns true if a packet continues one stream, so that it need not wait for other packets. */
+  isNext({ peer, bytes }: Packet): boolean {
+    const [first, ...rest] = readPacket(bytes) ?? [];
+    if (!first) return false;
+    const key = keyOf(idOf(peer, first));
+    return this.#streams.get(key)?.isNext(first) === true &&
+      rest.every((segment) => keyOf(idOf(peer, segment)) === key);
+  }
+
   /** Handles a packet. */
   receive({ peer, bytes }: Packet): void {
     this.counters.relayReceivedBytes += bytes.length;
@@ -91,8 +100,8 @@ export class Streams {
       return this.break("a packet is malformed", peer);
     }
     for (const segment of segments) {
-      const { kind, stream: number, isFromDialer, body } = segment;
-      const id = { peer, number, isDialer: !isFromDialer };
+      const { kind, isFromDialer, body } = segment;
+      const id = idOf(peer, segment);
       const stream = this.#streams.get(keyOf(id));
       if (stream) stream.receive(segment);
       else if (kind === "open" && isFromDialer) {
@@ -150,6 +159,10 @@ export class Streams {
     this.#streams.set(keyOf(id), stream);
     return stream;
   }
+}
+
+function idOf(peer: string, { stream, isFromDialer }: Segment): StreamId {
+  return { peer, number: stream, isDialer: !isFromDialer };
 }
 
 function keyOf({ peer, number, isDialer }: StreamId): string {
