@@ -38,6 +38,36 @@ Deno.test("the replica in PostgreSQL", async (test) => {
     await backend.close("");
   });
 
+  await test.step("renews in one statement the leases of the partitions that it still holds", async () => {
+    const operations: string[] = [];
+    const backend = await database.backend(database.newSchema(), (driver) => ({
+      title: driver.title,
+      close: () => driver.close(),
+      query(text, values, signal) {
+        operations.push(values[0] ?? "");
+        return driver.query(text, values, signal);
+      },
+    }));
+    const owner = backend.replica("n", "a", signal);
+    const terms = [1, 2, 3].map((partition) => ({ ...FIRST, partition }));
+    for (const term of terms) await owner.seal(term, true);
+    await backend.replica("n", "b", signal).seal(
+      { ...SECOND, partition: 2 },
+      true,
+    );
+    operations.length = 0;
+    const ok = { ok: true } as const;
+    assertEquals(
+      await Promise.all([
+        owner.confirmAll?.([...terms, { ...SECOND, partition: 3 }]),
+        owner.confirm({ ...FIRST, partition: 1 }),
+      ]),
+      [[ok, null, ok, null], ok],
+    );
+    assertEquals(operations, ["held"]);
+    await backend.close("");
+  });
+
   await test.step("returns a key above 1 GiB only in parts", async () => {
     const backend = await database.backend(database.newSchema());
     const replica = backend.replica("n", "a", signal);

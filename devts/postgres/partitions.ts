@@ -1,15 +1,19 @@
 /** Sends the statements about the partitions of one feature, and reads their fences from each answer. */
 import type { Answer, Refusal, Term } from "@devts/node/objects/internal";
-import type { Database } from "./database.ts";
+import { call, type Database } from "./database.ts";
 import { array, boolean, integer, type Shape, tuple } from "./results.ts";
 
 /** Maximum number of questions in a statement. */
 const MAX_ITEMS = 256;
 
 /** The statements that leave a receipt. So a database that cannot commit renews no lease. */
-const COMMITS: readonly string[] = ["write", "seal", "confirm"];
+const COMMITS: readonly string[] = ["write", "seal", "confirm", "held"];
 
 const FENCES = array(tuple(integer, integer, boolean));
+const HELD = tuple(array(integer), array(integer));
+
+/** The epoch of each partition whose fence names a holder. */
+type Held = ReadonlyMap<number, number>;
 
 /** A statement about some partitions. */
 export interface Statement<T> {
@@ -48,6 +52,9 @@ export class Partitions {
   readonly #database: Database;
   readonly #names: { readonly feature: string; readonly holder: string };
   readonly #signal: AbortSignal;
+  /** The last statement about all fences, and the next one unless it has left. */
+  #lastHeld: Promise<unknown> = Promise.resolve();
+  #nextHeld: Promise<Held> | null = null;
 
   constructor(
     database: Database,
@@ -70,7 +77,7 @@ export class Partitions {
         args: (attempt) => ({ ...this.#names, items, ...more?.(attempt) }),
         shape: tuple(FENCES, array(shape)),
         size,
-        lane: COMMITS.includes(op) ? `${op} ${this.#names.feature}` : undefined,
+        lane: this.#laneOf(op),
       },
       this.#signal,
       () => this.errors++,
@@ -91,6 +98,29 @@ export class Partitions {
         return stored === epoch && isOwn ? undefined : { above: stored };
       },
     };
+  }
+
+  /** Resolves to the partitions of this holder at some moment after the call. There are none if the feature has ended. */
+  held(): Promise<Held> {
+    return this.#nextHeld ??= this.#lastHeld.then(() => {
+      this.#nextHeld = null;
+      return this.#lastHeld = this.#readHeld();
+    });
+  }
+
+  async #readHeld(): Promise<Held> {
+    const answer = await this.#database.retry(
+      { ...call("held", this.#names, HELD), lane: this.#laneOf("held") },
+      this.#signal,
+      () => this.errors++,
+    );
+    if (typeof answer === "string") return new Map();
+    const [parts, epochs] = answer;
+    return new Map(parts.map((part, i) => [part, epochs[i] ?? 0]));
+  }
+
+  #laneOf(op: string): string | undefined {
+    return COMMITS.includes(op) ? `${op} ${this.#names.feature}` : undefined;
   }
 
   /** Returns a function whose questions share statements, of which one runs at a time. */

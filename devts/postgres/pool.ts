@@ -9,8 +9,8 @@ import type { Driver, Subscribe } from "./driver.ts";
 import { integer } from "./results.ts";
 import type { Target } from "./url.ts";
 
-/** Time after which an unused connection closes, in ms. */
-const IDLE_TIMEOUT = 10_000;
+/** Time after which an unused connection closes, in ms. A new one costs the database as much as ten writes. */
+const IDLE_TIMEOUT = 240_000;
 /** Time in which an open connection must begin to listen, in ms. */
 const LISTEN_TIMEOUT = 5_000;
 

@@ -25,6 +25,7 @@ import { Writer } from "./writer.ts";
 
 const ROWS = nullable(array(tuple(escaped, bytes)));
 const SELECTED = tuple(array(tuple(escaped, nullable(bytes))), boolean);
+const OK = { ok: true } as const;
 const DUE = nullable(number);
 
 /** Returns the keys of a feature. */
@@ -49,7 +50,17 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
       return partitions.errors;
     },
     seal: async (term) => mapOk(await seal(term), () => true),
-    confirm: async (term) => mapOk(await confirm(term), () => true),
+    // It shares the statement that renews the other leases. Only a refusal takes a second one, for its reason.
+    confirm: async (term) =>
+      (await partitions.held()).get(term.partition) === term.epoch
+        ? OK
+        : mapOk(await confirm(term), () => true),
+    async confirmAll(terms) {
+      const held = await partitions.held();
+      return terms.map(({ partition, epoch }) =>
+        held.get(partition) === epoch ? OK : null
+      );
+    },
     head: async (term, key) =>
       mapOk(await load(term, { key: escape(key) }), (found) => {
         const [epoch, n, size, due, rows] = found ?? [0, 0, 0, null, null];

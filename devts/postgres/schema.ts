@@ -13,6 +13,7 @@ import { JOBS } from "./migrations/003_jobs.ts";
 import { SELECT } from "./migrations/003_select.ts";
 import { PUBLISHING_FUNCTIONS, TOPICS } from "./migrations/003_topics.ts";
 import { WORKFLOWS } from "./migrations/003_workflows.ts";
+import { LEASES } from "./migrations/004_leases.ts";
 import { RELAY } from "./migrations/004_relay.ts";
 import { TIERS } from "./migrations/004_tiers.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
@@ -26,7 +27,7 @@ interface Migration {
 // The check of the stamp comes first: it limits how long the statement waits for locks.
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
 const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS, WORKFLOWS];
-const FOURTH: readonly Part[] = [RELAY, TIERS];
+const FOURTH: readonly Part[] = [RELAY, TIERS, LEASES];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];

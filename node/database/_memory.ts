@@ -164,6 +164,8 @@ export class MemoryDatabase {
       op?: string,
     ): Promise<Answer<T>> =>
       retry((contents) => fenced(contents, term, work), op);
+    const renewal = (op: string): string | undefined =>
+      this.faults.has("renews leases without a commit") ? undefined : op;
     /** The last write. The next one waits for it. */
     let written: Promise<unknown> = Promise.resolve();
     return {
@@ -176,13 +178,11 @@ export class MemoryDatabase {
           }
           return fenced(contents, term, () => OK);
         }, "seal"),
-      confirm: (term) =>
-        ask(
-          term,
-          () => OK,
-          this.faults.has("renews leases without a commit")
-            ? undefined
-            : "confirm",
+      confirm: (term) => ask(term, () => OK, renewal("confirm")),
+      confirmAll: (terms) =>
+        retry(
+          (contents) => terms.map((term) => fenced(contents, term, () => OK)),
+          renewal("held"),
         ),
       head: (term, key) =>
         ask(term, ({ keys }) => ({ ok: keys.get(key)?.head ?? NO_HEAD })),

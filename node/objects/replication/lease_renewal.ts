@@ -13,15 +13,10 @@ export function renewLeases(
 ): void {
   const byHost = new Map<string, Quorum[]>();
   for (const quorum of quorums) {
-    const { hosts, isUsed } = quorum.startRenewal(now);
-    for (const host of hosts) {
-      if (replicaOf(host).confirmAll) {
-        const due = byHost.get(host) ?? [];
-        due.push(quorum);
-        byHost.set(host, due);
-      } else if (isUsed) {
-        quorum.ask(host, (replica, term) => replica.confirm(term), true);
-      }
+    for (const host of quorum.startRenewal(now)) {
+      const due = byHost.get(host) ?? [];
+      due.push(quorum);
+      byHost.set(host, due);
     }
   }
   for (const [host, due] of byHost) {

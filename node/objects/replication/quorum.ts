@@ -58,16 +58,9 @@ export interface QuorumContext {
   readonly changes: ChangeQueue;
   /** Calls `renewLeases` for all partitions that this host owns. */
   renewAll(now: number): void;
+  /** Is called when the ownership of a partition ends. */
+  onLost?(): void;
 }
-
-/** The hosts to ask for a new lease. */
-interface Renewal {
-  readonly hosts: readonly string[];
-  /** `true` if a call has relied on the lease since the last renewal. */
-  readonly isUsed: boolean;
-}
-
-const NO_RENEWAL: Renewal = { hosts: [], isUsed: false };
 
 /** Is thrown inside this folder after a failover or a handoff. */
 export class MovedError extends Error {}
@@ -105,8 +98,6 @@ export class Quorum {
   readonly #sealing = new Set<string>();
   readonly #leases = new Map<string, number>();
   #leaseEnd = 0;
-  /** `true` if the owner has answered reads since it asked for leases. */
-  #isRead = false;
   /** When it may ask for leases again. */
   #renewsAt = 0;
   /** Called after each change: of the answers, of the hosts, and at the end. */
@@ -165,6 +156,7 @@ export class Quorum {
   lose(): void {
     if (this.isLost) return;
     this.isLost = true;
+    this.#context.onLost?.();
     this.#changed();
   }
 
@@ -245,28 +237,22 @@ export class Quorum {
     return now < this.#leaseEnd && !this.isLost;
   }
 
-  /** Notes that a call relies on the lease, and renews all leases if it ends soon. Idle nodes let them expire. */
+  /** Renews all leases if this one ends soon, as a call relies on it. Idle nodes let them expire. */
   keepLease(now: number = this.#context.clock.now()): void {
     const left = this.#leaseEnd - now;
     if (left <= 0) return;
-    this.#isRead = true;
     const isDue = left < RENEW * this.#context.lease && now >= this.#renewsAt;
     if (isDue) this.#context.renewAll(now);
   }
 
   /** Returns the hosts to ask for a new lease: none unless the present one ends soon. */
-  startRenewal(now: number): Renewal {
+  startRenewal(now: number): readonly string[] {
     const { lease, self } = this.#context;
     const isDue = this.#leaseEnd - now < RENEW_TOO * lease &&
       now >= this.#renewsAt;
-    if (!isDue || !this.isOpen || this.isLost) return NO_RENEWAL;
-    const isUsed = this.#isRead;
-    this.#isRead = false;
+    if (!isDue || !this.isOpen || this.isLost) return [];
     this.#renewsAt = now + RETRY;
-    const hosts = this.members.filter((host) =>
-      host !== self && this.isAlive(host)
-    );
-    return { hosts, isUsed };
+    return this.members.filter((host) => host !== self && this.isAlive(host));
   }
 
   /** Handles an answer that comes with a lease if it agrees. `asked` is a time before the question. */

@@ -3,7 +3,7 @@ import type { Clock } from "@devts/routing";
 import { VirtualClock } from "@devts/routing/testing";
 import { pass } from "../../tests/_support.ts";
 import { ChangeQueue } from "./change_queue.ts";
-import type { Answer, Replica } from "../wire/replica.ts";
+import type { Answer, Replica, Term } from "../wire/replica.ts";
 import { LeaseClock } from "../../common/lease_clock.ts";
 import { renewLeases } from "./lease_renewal.ts";
 import { Quorum } from "./quorum.ts";
@@ -14,9 +14,10 @@ const HOSTS = { copies: ["a#1", "b#1", "c#1"], next: null };
 /** A host that agrees to everything, and notes when it was asked to confirm the owner. */
 class AgreeingHost implements Replica {
   readonly #clock: VirtualClock;
-  readonly #asked: number[];
+  /** The times of the questions about each partition. */
+  readonly #asked: number[][];
 
-  constructor(clock: VirtualClock, asked: number[]) {
+  constructor(clock: VirtualClock, asked: number[][]) {
     this.#clock = clock;
     this.#asked = asked;
   }
@@ -24,9 +25,12 @@ class AgreeingHost implements Replica {
   seal(): Promise<Answer<true>> {
     return Promise.resolve({ ok: true });
   }
-  confirm(): Promise<Answer<true>> {
-    this.#asked.push(this.#clock.now());
+  confirm({ partition }: Term): Promise<Answer<true>> {
+    this.#asked[partition]?.push(this.#clock.now());
     return Promise.resolve({ ok: true });
+  }
+  confirmAll(terms: readonly Term[]): Promise<Answer<true>[]> {
+    return Promise.all(terms.map((term) => this.confirm(term)));
   }
   head(): Promise<null> {
     return Promise.resolve(null);
@@ -47,8 +51,8 @@ async function start(
 ): Promise<{ readonly quorums: Quorum[]; readonly asked: number[][] }> {
   const quorums: Quorum[] = [];
   const asked: number[][] = [[], []];
-  for (const [partition, times] of asked.entries()) {
-    const host = new AgreeingHost(clock, times);
+  const host = new AgreeingHost(clock, asked);
+  for (const partition of asked.keys()) {
     const quorum = new Quorum(
       {
         clock: ownerClock,

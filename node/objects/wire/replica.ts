@@ -130,8 +130,8 @@ export interface Replica {
   /** Lets the host confirm that there is no later owner, and that there is none for a while. */
   confirm(term: Term): Promise<Answer<true>>;
   /**
-   * As `confirm`, for many partitions at the cost of one. Resolves to an answer for each, or to `null`. Without
-   * it, an owner renews only the leases of partitions that are in use.
+   * As `confirm`, for many partitions at the cost of one. Resolves to an answer for each, or to `null`. The
+   * replica on the owner's own disk needs none.
    */
   confirmAll?(terms: readonly Term[]): Promise<readonly Answer<true>[] | null>;
   /** Returns the head of a key. */
