@@ -534,7 +534,13 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
     id: string,
     { signal }: { readonly signal?: AbortSignal },
   ): Promise<R> {
-    const { client, payloads, outbox } = this.#parts;
+    const { client, payloads, outbox, rules } = this.#parts;
+    if (rules.keep === 0) {
+      throw new JobError(
+        id,
+        `Cannot await the job "${id}": with \`keep: 0\`, the queue keeps no results`,
+      );
+    }
     await outbox?.left(id, signal);
     for (;;) {
       signal?.throwIfAborted();

@@ -145,7 +145,15 @@ export function rulesOf(options: JobsOptions): QueueRules {
   checkNumber(`${what}backoff`, backoff, 1, Infinity, " of ms");
   checkNumber(`${what}lease`, lease, 1, Infinity, " of ms");
   // A result has to be there for those who wait for it.
-  checkNumber(`${what}keep`, keep, 1_000, Infinity, " of ms");
+  if (keep !== 0) {
+    checkNumber(
+      `${what}keep, unless it is 0,`,
+      keep,
+      1_000,
+      Infinity,
+      " of ms",
+    );
+  }
   checkNumber(`${what}keepFailed`, keepFailed, 1_000, Infinity, " of ms");
   checkRunTimeout(`${what}runTimeout`, runTimeout);
   if (maxJobs !== undefined) checkNumber(`${what}maxJobs`, maxJobs, 1);

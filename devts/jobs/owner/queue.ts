@@ -320,7 +320,11 @@ export class Queue extends KeyedObject<QueueEvent> {
     const own = owner === worker ? assignment : undefined;
     const started = own?.started ?? 0;
     const node = own?.node ?? parseWorker(worker)[0];
-    if ("result" in outcome) {
+    if ("result" in outcome && this.#rules.keep === 0) {
+      this.#ended++;
+      this.#jobs.delete(id);
+      this.#announceEnd(id);
+    } else if ("result" in outcome) {
       const { result } = outcome;
       this.#finish(
         id,

@@ -391,6 +391,52 @@ Deno.test("remove deletes a job in any state, aborts it, and ends the wait for i
   assertEquals(await wait(queue.removeAll("delayed")), 1_200);
 });
 
+Deno.test("with keep: 0, a done job is deleted at once, a failed one stays, and result says why it cannot work", async () => {
+  const { queue, clock, wait } = await start({ keep: 0, attempts: 1 }, "Aw");
+  const ran: string[] = [];
+  queue.work((data) => {
+    if (data === "bad") throw new Error("bad");
+    ran.push(data);
+    return data;
+  });
+  await wait(queue.add("bad", { id: "bad" }));
+  for (const data of ["first", "second"]) {
+    await wait(queue.add(data, { id: "same" }));
+    await clock.pass(1_000);
+    assertEquals(await wait(queue.get("same")), null);
+  }
+  assertEquals(ran, ["first", "second"]);
+  assertEquals(await wait(queue.counts()), {
+    waiting: 0,
+    running: 0,
+    done: 0,
+    failed: 1,
+  });
+  await wait(
+    assertRejects(() => queue.result("same"), JobError, "keeps no results"),
+  );
+  assertThrows(() => jobs({ keep: 5 }), RangeError, "unless it is 0");
+});
+
+Deno.test("in a backlog, no slot of a worker waits for a call of the queue", async () => {
+  const { queue, clock, wait } = await start();
+  await wait(
+    queue.addMany(Array.from({ length: 2_000 }, () => ({ data: "" }))),
+  );
+  let busy = 0;
+  let started = 0;
+  queue.work(async () => {
+    const time = 35 + started++ % 11;
+    await new Promise<void>((resolve) => clock.after(time, resolve));
+    busy += time;
+    return "";
+  }, { concurrency: 10 });
+  await clock.pass(1_000);
+  busy = 0;
+  await clock.pass(4_000);
+  assert(busy > 0.98 * 10 * 4_000, `the slots were busy for ${busy} ms`);
+});
+
 Deno.test("a cancelled job is not counted as failed, and the id of any finished job is free after keep", async () => {
   const { queue, clock, wait } = await start(
     { keep: 10_000, attempts: 1 },

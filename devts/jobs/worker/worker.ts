@@ -31,6 +31,8 @@ const MAX_CONCURRENCY = 1_000;
 /** Maximum number of jobs that are prefetched for each one that runs: long and short ones. */
 const MAX_LONG_AHEAD = 1;
 const MAX_AHEAD = 24;
+/** Time for which the prefetched jobs keep a worker busy, if that takes no more of them than it runs, in ms. */
+const AHEAD_TIME = 50;
 /** Duration of short jobs, in ms: to repeat one costs less than to send its result at once. */
 const SHORT = 5;
 /** Time limit of a call of the queue, in ms. Afterwards, the worker calls again. */
@@ -58,7 +60,7 @@ export class Worker implements Work {
   readonly #queue: Remote<Queue>;
   /** The running attempts of the jobs that this worker has. */
   readonly #attempts = new Map<string, Attempt>();
-  /** Jobs that it starts next. Those that are shorter than a call are prefetched. */
+  /** Jobs that it starts next. They are prefetched, so that no slot waits for a call. */
   readonly #next = new Map<string, Task>();
   /** The last of these at the previous tick. */
   #lastPrefetched: Task | undefined;
@@ -315,11 +317,21 @@ export class Worker implements Work {
     if (this.#isClosing || client.isHeld) return 0;
     const isLong = this.#duration > SHORT;
     // Under a rate limit, a job starts when the queue counts it.
-    const ahead = rules.rate || rules.ratePerKey ? 0 : Math.min(
-      isLong ? MAX_LONG_AHEAD : MAX_AHEAD,
-      Math.floor(this.#latency / this.#duration),
+    const ahead = rules.rate || rules.ratePerKey ? 0 : Math.max(
+      Math.min(
+        isLong ? MAX_LONG_AHEAD : MAX_AHEAD,
+        Math.floor(this.#latency / this.#duration),
+      ),
+      // This part of the running jobs ends before the answer to the next call.
+      Math.min(
+        MAX_LONG_AHEAD,
+        Math.max(2 * this.#latency, AHEAD_TIME) / this.#duration,
+      ),
     );
-    const most = Math.min(MAX_CONCURRENCY, this.#concurrency * (1 + ahead));
+    const most = Math.min(
+      MAX_CONCURRENCY,
+      Math.floor(this.#concurrency * (1 + ahead)),
+    );
     return Math.max(0, most - this.#running.size - this.#next.size);
   }
 
