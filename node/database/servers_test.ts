@@ -131,6 +131,34 @@ Deno.test("an idle server sends one statement a second", async () => {
   assert(world.database.statements - before <= 2 * 60);
 });
 
+Deno.test("calls at a moderate rate rarely wait for a lease", async () => {
+  const world = new World();
+  const { clock, database } = world;
+  const { counts, addAll } = await world.start("a");
+  await clock.settle(addAll());
+  await clock.pass(2_000);
+  const before = database.statements;
+  for (const key of KEYS) {
+    await clock.settle(counts.get(key).add());
+    await clock.pass(50);
+  }
+  // In 2 s: the writes, and a few heartbeats and renewals.
+  const others = database.statements - before - KEYS.length;
+  assert(others <= 10, `${others} statements`);
+});
+
+Deno.test("the only server answers soon after a crash", async () => {
+  const world = new World();
+  const { clock } = world;
+  const old = await world.start("a");
+  await clock.settle(old.addAll());
+  old.machine.crash();
+  const begun = clock.now();
+  const fresh = await world.start("b");
+  assertEquals((await clock.settle(fresh.addAll())).sums, [2]);
+  assert(clock.now() - begun < 2_800, `${clock.now() - begun} ms`);
+});
+
 Deno.test("a stale row is dialled once, and does not delay a start", async () => {
   const world = new World();
   world.database.addStale("gone", ["virtual://gone"], 1_500);

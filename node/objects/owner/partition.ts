@@ -142,9 +142,12 @@ export class OwnedPartition {
     return this.#objects.size;
   }
 
-  /** `true` if {@linkcode clean} has nothing to do, now or later. */
-  get isClean(): boolean {
-    return this.#objects.size === 0 && this.#evicted.size === 0;
+  /** Returns false if {@linkcode clean} has nothing to do. */
+  needsCleaning(before: number): boolean {
+    for (const { used } of this.#objects.values()) {
+      if (used <= before) return true;
+    }
+    return this.#evicted.size > 0;
   }
 
   /** Returns the length of the data of all objects in memory. */

@@ -8,6 +8,7 @@
 import { pause } from "@devts/routing/clock";
 import type { DatabaseReplica } from "../../database/backend.ts";
 import type { DatabaseConnection } from "../../database/connection.ts";
+import { INTERVAL } from "../../database/roster.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import { isOk, type Replica } from "../wire/replica.ts";
 import { AbsentHosts } from "./absent_hosts.ts";
@@ -31,6 +32,8 @@ const STORAGE = "storage#0";
 const REPLICAS: Hosts = { copies: [STORAGE], next: null };
 /** Time after which a host that is down leaves the table, in ms. It never comes back under this name. */
 const AWAY = 10_000;
+/** Age at which a heartbeat should long have been followed by another, in ms. */
+const OVERDUE = 1.5 * INTERVAL;
 
 /** The dependencies of a {@linkcode DatabasePlacement}. */
 export interface DatabasePlacementContext extends PlacementContext {
@@ -58,6 +61,8 @@ export class DatabasePlacement implements Placement {
   } = { of: "", hosts: [] };
   /** The instance whose table has this host, and epochs above those of earlier instances. */
   #joined = 0;
+  /** When this host began, in ms. */
+  readonly #begun: number;
   #mayJoin = false;
   #isExcluded = false;
 
@@ -70,6 +75,7 @@ export class DatabasePlacement implements Placement {
     const { clock, signal } = scope;
     this.#context = context;
     this.#connection = connection;
+    this.#begun = clock.now();
     this.self = hostOf(
       scope.id,
       1 + Math.floor(scope.random() * (2 ** 48 - 1)),
@@ -170,14 +176,16 @@ export class DatabasePlacement implements Placement {
 
   /**
    * A host runs apart if it is no member, but has sent a heartbeat since it left. Two such hosts would take
-   * partitions from each other for ever.
+   * partitions from each other for ever. One without a heartbeat since this host began has most likely crashed,
+   * and gets less time: nobody else answers for it meanwhile.
    */
   runsApart(host: string): boolean {
     const { scope, table, hosts } = this.#context;
     const node = nodeOf(host);
     if (node === scope.id || scope.members.has(node)) return false;
     const at = this.#connection.roster.running.get(node)?.at ?? -Infinity;
-    return at > hosts.leftAt(node) &&
+    const hasCrashed = at < this.#begun && scope.clock.now() - at > OVERDUE;
+    return !hasCrashed && at > hosts.leftAt(node) &&
       table.current?.hosts.includes(host) === true;
   }
 

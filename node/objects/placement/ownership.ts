@@ -43,7 +43,7 @@ const RETRY = 1_000;
 /** Interval at which partitions are checked, in ms, and the one while nothing happens. */
 const TICK = 100;
 const CALM_TICK = 1_000;
-/** Interval at which an idle host checks the whole table, in ms. */
+/** Interval at which a host without objects in memory checks the whole table, in ms. */
 const FULL_CHECK = 10_000;
 /** Time for which a host leaves a partition to a member that has taken it, even if that seems to hang, in ms. */
 const RECLAIM_DELAY = 60_000;
@@ -171,18 +171,24 @@ export class Ownership implements HostFollower {
   /** Checks the partitions at intervals, until the behaviour ends. */
   async run(): Promise<void> {
     const { scope: { clock, signal }, ownerClock, idle } = this.#context;
-    for (let round = 0; !signal.aborted; round++) {
+    let evictedAt = -Infinity;
+    while (!signal.aborted) {
+      const before = this.ticks.now;
       const now = this.ticks.now = clock.now();
       // The lease clock has to be read at short intervals.
       ownerClock.now();
       const isIdle = this.#isIdle;
       if (!isIdle || now >= this.#checkAt) {
         // The first idle tick may be the first one that is calm enough to rebalance.
-        this.#checkAt = isIdle ? now + FULL_CHECK : 0;
+        this.#checkAt = isIdle && this.#isUnused ? now + FULL_CHECK : 0;
         this.#check();
         this.#maintenance ??= this.#guarded(this.#maintain())
           .finally(() => this.#maintenance = null);
-        if (round % 10 === 0) this.#evict(now - idle);
+      }
+      if (now - evictedAt >= CALM_TICK - TICK / 2) {
+        evictedAt = now;
+        // An object that has the time of a tick may have been used until the next one.
+        this.#evict(before + TICK - idle);
       }
       this.#changed.notify();
       await this.#sleep.take(clock, isIdle ? CALM_TICK : TICK, signal);
@@ -213,6 +219,11 @@ export class Ownership implements HostFollower {
 
   useChanged(): void {
     this.#changed.notify();
+  }
+
+  /** A replica has shown a later epoch of a partition. */
+  fenced(): void {
+    this.#sleep.wake();
   }
 
   /** Stops serving a partition, as another host has a later epoch. */
@@ -568,22 +579,26 @@ export class Ownership implements HostFollower {
     return scope.clock.now() - this.#restlessAt > times.calm;
   }
 
-  /** `true` if no partition needs anything, and no object is in memory. */
+  /** `true` if no partition needs anything. */
   get #isIdle(): boolean {
     const { counters, times, scope, owned } = this.#context;
     if (this.#phase !== "serving") return false;
     if (counters.partitionsWithoutOwner > 0) return false;
     if (scope.clock.now() - this.#restlessAt <= times.calm + TICK) return false;
     return owned.values().every((own) =>
-      own.isClean && own.quorum.isOpen && !own.quorum.isLost &&
+      own.quorum.isOpen && !own.quorum.isLost &&
       !own.isBusy && !this.#placement.needsWork(own)
     );
+  }
+
+  get #isUnused(): boolean {
+    return this.#context.owned.values().every(({ size }) => size === 0);
   }
 
   /** Evicts the objects that were not used since a time. */
   #evict(before: number): void {
     for (const own of this.#context.owned.values()) {
-      this.#guarded(own.clean(before));
+      if (own.needsCleaning(before)) this.#guarded(own.clean(before));
     }
   }
 

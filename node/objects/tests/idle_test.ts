@@ -16,7 +16,7 @@ class Note extends KeyedObject {
   }
 }
 
-Deno.test("idle nodes with objects set a few timers a second", async () => {
+Deno.test("idle nodes with objects in memory set a few timers a second", async () => {
   await using world = virtualWorld();
   const voters = ["a", "b", "c"];
   let timers = 0;
@@ -29,7 +29,7 @@ Deno.test("idle nodes with objects set a few timers a second", async () => {
         callback();
       }),
   };
-  const notes = [];
+  const notes: Objects<Note>[] = [];
   for (const id of voters) {
     const { node } = world.add(id, { clock });
     await passFor(world.clock, node.listen(`memory://${id}`));
@@ -45,9 +45,15 @@ Deno.test("idle nodes with objects set a few timers a second", async () => {
   }
   await passFor(world.clock, Promise.all(notes.map(({ ready }) => ready)));
   await pass(world.clock, 30_000);
+  const keys = Array.from({ length: 30 }, (_, n) => `note ${n}`);
+  await passFor(
+    world.clock,
+    Promise.all(keys.map((key) => notes[0]?.get(key).read())),
+  );
   timers = 0;
-  await pass(world.clock, 60_000);
-  const rate = timers / 60 / voters.length;
+  await pass(world.clock, 20_000);
+  assert(notes.every(({ counters }) => counters.objects > 0));
+  const rate = timers / 20 / voters.length;
   assert(rate < 6, `${rate.toFixed(1)} timers a second`);
 });
 
