@@ -16,6 +16,7 @@ import {
 import { BACKUP_COMMANDS } from "./backup.ts";
 import { runBench } from "./bench.ts";
 import { joinCluster, type Session } from "./cluster_session.ts";
+import { causeInCluster } from "./failure_cause.ts";
 import { freezesOf } from "./freezes.ts";
 import { JOB_COMMANDS } from "./jobs.ts";
 import { readValue, writeMap } from "./map_file.ts";
@@ -148,7 +149,16 @@ function inCluster(
     }
     // `tail` prints the events of `emit`, too.
     await using joined = await joinCluster(options, name === "tail");
-    await work({ ...options, node: joined.node, timeout });
+    const { node } = joined;
+    await work({ ...options, node, timeout }).catch(async (error) => {
+      const cause = error instanceof UsageError
+        ? null
+        : await causeInCluster(node);
+      if (cause && error instanceof Error && !error.message.includes(cause)) {
+        throw new Error(`${error.message}\n${cause}`);
+      }
+      throw error;
+    });
   };
   return [name, { args, about, run }];
 }

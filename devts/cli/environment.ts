@@ -20,7 +20,9 @@ export function variable(
  */
 export function secretsOfEnvironment(): Uint8Array[] | undefined {
   try {
-    return variable("CLUSTER_SECRET")?.split(",").map(parseSecret);
+    // `docker run --env-file` keeps the quotes.
+    const text = variable("CLUSTER_SECRET")?.replace(/^(["'])(.*)\1$/s, "$2");
+    return text?.replace(/,\s*$/, "").split(",").map(parseSecret);
   } catch (cause) {
     throw new Error(`CLUSTER_SECRET is wrong. ${reasonOf(cause)}`, { cause });
   }

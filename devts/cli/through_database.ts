@@ -2,7 +2,7 @@
 
 /** Joins a cluster through its PostgreSQL, which lists the servers and relays to them. */
 import type { Logger, Node, Scope } from "@devts/node";
-import { internalsOf, printable, reasonOf } from "@devts/node/internal";
+import { internalsOf, isCommandId, printable } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
 import { type Server, Visitor } from "../postgres/visitor.ts";
 import { type Arguments, hintFor, UsageError } from "./arguments.ts";
@@ -43,12 +43,7 @@ export class ClusterDatabase implements AsyncDisposable {
     } catch (error) {
       await visitor?.[Symbol.asyncDispose]();
       if (error instanceof UsageError) throw error;
-      throw new Error(
-        reasonOf(error).replace("this server", "this machine").replace(
-          "Install it: npm install pg",
-          "Run the command in the folder of the application, or as: npx -p pg -p @devts/devts devts",
-        ),
-      );
+      throw new Error(forCommands(error));
     }
   }
 
@@ -74,21 +69,24 @@ export class ClusterDatabase implements AsyncDisposable {
 
   /** Resolves to why each server does not answer, or to `null` for those that do. */
   async #dialAll(scope: Scope): Promise<Map<string, string | null>> {
-    const servers = (await this.#visitor.list()).servers
-      .filter(({ cluster }) => cluster === this.cluster);
+    const listed = await this.#visitor.list();
+    const isNew = ({ cluster, id }: Server): boolean =>
+      cluster === this.cluster && id !== scope.id && !scope.members.has(id);
+    const servers = listed.servers.filter(isNew);
+    // `tail` prints the events of `emit`.
+    const others = listed.commands.filter(isNew).map((one) => dial(scope, one));
     const failures = new Map<string, string | null>(
       servers.map(({ id }) => [id, "it does not answer"]),
     );
     const done = new AbortController();
     const first = Promise.withResolvers<void>();
-    Promise.all(servers.map(async (server) => {
+    const dials = servers.map(async (server) => {
       const failure = await dial(scope, server);
       if (!done.signal.aborted) failures.set(server.id, failure);
       if (failure === null) first.resolve();
-    })).finally(() => {
-      done.abort();
-      first.resolve();
     });
+    Promise.all(dials).finally(() => first.resolve());
+    Promise.all([...dials, ...others]).finally(() => done.abort());
     await first.promise;
     await pause(scope.clock, STRAGGLERS, done.signal);
     done.abort();
@@ -102,9 +100,21 @@ export class ClusterDatabase implements AsyncDisposable {
       await pause(clock, REDIAL, signal);
       if (signal.aborted) return;
       // The relay reports an outage.
-      if (members.size === 0) await this.#dialAll(scope).catch(() => {});
+      if (members.keys().every(isCommandId)) {
+        await this.#dialAll(scope).catch(() => {});
+      }
     }
   }
+}
+
+/** Returns the message of an error of the database, with advice for commands instead of servers. */
+function forCommands(error: unknown): string {
+  return (error instanceof Error ? error.message : String(error))
+    .replace("this server", "this machine")
+    .replace(
+      "Install it: npm install pg",
+      "Run the command in the folder of the application, or as: npx -p pg -p @devts/devts devts",
+    );
 }
 
 /** Resolves to `null` once there is a link, and otherwise to the reason. */

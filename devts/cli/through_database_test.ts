@@ -143,7 +143,7 @@ test(
         /another secret.*CLUSTER_SECRET/,
       );
       await fails({}, ["--cluster", "shpo"], /did you mean shop/);
-      const both = { ...variables, CLUSTER_SECRET: `${other},${SECRET}` };
+      const both = { ...variables, CLUSTER_SECRET: `"${other},${SECRET}"` };
       assertStringIncludes((await run(both, "members")).out, shop.node.id);
     }
     await fails({}, [], /Cannot join "shop": no server runs/);
@@ -215,7 +215,19 @@ test(
         return printed.out.includes(seat);
       });
     await shows("first seat");
+    await run(variables, "emit", "sold", "by a command");
+    await eventually(() => printed.out.includes("by a command"));
     await server.crash();
+    const join = ["--join", shop.node.addresses[0] ?? "", "--cluster", "shop"];
+    const { errors } = await run(
+      variables,
+      "jobs",
+      "list",
+      ...join,
+      "--timeout",
+      "2000",
+    );
+    assertMatch(errors, /PostgreSQL .* fails: .*Check that the database runs/);
     await eventually(() =>
       /cannot use PostgreSQL/.test(printed.errors) &&
       shop.node.members.size === 0
@@ -224,5 +236,34 @@ test(
     await shows("second seat");
     tail.kill("SIGINT");
     await reading;
+  },
+);
+
+test(
+  "a command with --join says how to reach the servers on the relay",
+  async ({ url }, variables) => {
+    await using direct = await serve(url);
+    const storage = postgres(url, { relay: true });
+    await using relayed = createNode({
+      cluster: "shop",
+      secret: SECRET,
+      storage,
+      logLevel: "none",
+    });
+    await relayed.start();
+    const join = [
+      "--join",
+      direct.node.addresses[0] ?? "",
+      "--cluster",
+      "shop",
+    ];
+    const { errors } = await run(
+      variables,
+      "request",
+      relayed.id,
+      "any",
+      ...join,
+    );
+    assertMatch(errors, /set DATABASE_URL, and omit --join/);
   },
 );

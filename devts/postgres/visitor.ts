@@ -1,16 +1,21 @@
 /** A database as a command uses it: to find the servers, and to reach them. It changes no schema, and sends no heartbeats. */
 import type { Logger } from "@devts/node";
-import type { BackendContext, Relay } from "@devts/node/internal";
+import {
+  type BackendContext,
+  isCommandId,
+  type Relay,
+} from "@devts/node/internal";
 import { systemClock } from "@devts/routing/clock";
 import { call, Database } from "./database.ts";
 import { clusterOf } from "./feature_names.ts";
 import { OwnPool } from "./pool.ts";
 import { PostgresRelay } from "./relay/mod.ts";
+import { relayAddress } from "./relay/transport.ts";
 import { array, escaped, integer, string, tuple } from "./results.ts";
 import { DEFAULT_SCHEMA, RELAY_VERSION, schemasSql } from "./schema.ts";
 import { parseUrl } from "./url.ts";
 
-/** A server with a recent heartbeat. */
+/** A server with a recent heartbeat, or a command with an open inbox. */
 export interface Server {
   readonly cluster: string;
   readonly id: string;
@@ -19,6 +24,7 @@ export interface Server {
 
 const SERVERS = tuple(
   array(tuple(string, string, array(string))),
+  array(tuple(string, string, string)),
   array(escaped),
 );
 
@@ -63,18 +69,26 @@ export class Visitor implements AsyncDisposable {
     return this.#database.title;
   }
 
-  /** Resolves to the running servers, and to the names of all clusters that have data or servers. */
-  async list(): Promise<{ servers: Server[]; clusters: string[] }> {
-    const [rows, features] = await this.#database.once({
+  /** Resolves to the running servers and commands, and to the names of all clusters that have data or servers. */
+  async list(): Promise<
+    { servers: Server[]; commands: Server[]; clusters: string[] }
+  > {
+    const [rows, inboxes, features] = await this.#database.once({
       ...call("list_servers", {}, SERVERS),
       isUnstamped: true,
     });
     const servers = rows.map(([cluster, id, addresses]) => (
       { cluster, id, addresses }
     ));
+    const commands = inboxes.filter(([, id]) => isCommandId(id))
+      .map(([cluster, id, name]) => ({
+        cluster,
+        id,
+        addresses: [relayAddress(name)],
+      }));
     const running = servers.map(({ cluster }) => cluster);
     const clusters = new Set([...running, ...features.map(clusterOf)]);
-    return { servers, clusters: [...clusters].sort() };
+    return { servers, commands, clusters: [...clusters].sort() };
   }
 
   /** Returns a relay through which a node reaches the servers. */

@@ -99,6 +99,10 @@ export class DatabaseConnection implements Discoverer {
     this.roster = new Roster(scope, node, backend);
     this.discovery = new Discovery(scope, node, this.roster);
     new OutboxMonitor(scope, backend.outbox, this.roster);
+    scope.on("outage", (_, { from }) => {
+      const isDown = this.outage !== null && !internalsOf(scope).isGuest(from);
+      return isDown ? this.explain(scope.id) : null;
+    });
     scope.defer(async () => {
       // Features release their locks as they end.
       await this.#released.until(() => this.#users.size === 0);

@@ -124,7 +124,10 @@ export class Members {
     this.#join(id);
     const { clock } = this.#context;
     const { router } = this.#options;
-    if (addresses.length === 0 || router.nodes.has(id)) return;
+    // A command may have ended before it was dialled.
+    if (addresses.length === 0 || router.nodes.has(id) || isCommandId(id)) {
+      return;
+    }
     const warn = (advice: string): void =>
       this.#context.diagnostics.warnSometimes(
         `cannot reach node "${id}" at ${addresses.join(", ")}: ${reason}; ` +

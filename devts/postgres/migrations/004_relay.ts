@@ -81,15 +81,14 @@ begin
   -- Others wait behind this statement while it waits.
   set local lock_timeout = 50;
   -- Vacuum comes once a minute, and not at all during a long transaction. Only "read committed" sees all rows.
-  if _size > 1e6 and current_setting('transaction_isolation') = 'read committed' then
+  if _size > 1e6 and current_setting('transaction_isolation') = 'read committed' then begin
     lock table relay_packets;
-    _kept = array(select packet from relay_packets packet
-      where exists (select from relay_inboxes own where name = inbox and is_live(own)));
+    _kept = array(select packet from relay_packets packet);
     truncate relay_packets;
     insert into relay_packets select * from unnest(_kept);
-  else
-    delete from relay_packets where not exists (select from relay_inboxes own where name = inbox and is_live(own));
-  end if;
+  exception when lock_not_available then null;
+  end; end if;
+  delete from relay_packets where not exists (select from relay_inboxes own where name = inbox and is_live(own));
   delete from relay_inboxes where seen not between now() - interval '1 minute' and now() + interval '1 minute';
   return 'null';
 exception when lock_not_available then return 'null';
@@ -101,12 +100,14 @@ create function remove_inbox(a jsonb) returns json language sql as $$
   delete from relay_packets where inbox = a->>'inbox';
   select 'null'::json $$;
 
--- Returns [[cluster, id, addresses] of each running server, the clusters that have data].
+-- Returns [[cluster, id, addresses] of each running server, [cluster, id, inbox] of each open inbox, the
+-- clusters that have data].
 create function list_servers() returns json language sql as $$
   select json_build_array(
     array(select json_build_array(cluster, id, addresses) from members
       where abs(extract(epoch from clock_timestamp() - seen)) < 4
         and instance = extract(epoch from pg_postmaster_start_time()) || ' ' || current_database() order by seen desc),
+    array(select json_build_array(cluster, id, name) from relay_inboxes own where is_live(own)),
     array(select distinct split_part(feature, '/', 1) from fences)) $$;
 `;
 
