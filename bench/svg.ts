@@ -53,7 +53,15 @@ export function bars(
       y += BAR;
     }
   }
-  const height = y + MARGIN;
+  return picture(title, y + MARGIN, lines);
+}
+
+/** Returns an image with a title above its elements. */
+export function picture(
+  title: string,
+  height: number,
+  lines: readonly string[],
+): string {
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${
     escaped(title)
   }" font-family="system-ui, sans-serif" font-size="13">
@@ -80,7 +88,8 @@ function drawn(
   ];
 }
 
-function text(
+/** Returns a text element at a position, which with `end` is its right end. */
+export function text(
   { x, y, bold = false, end = false }: {
     x: number;
     y: number;

@@ -3,7 +3,7 @@
 /**
  * Measures workflows in Node.js, on one PostgreSQL with `fsync`. CPU times include the database.
  *
- * - `steps`: runs of empty steps beside DBOS, in alternating turns.
+ * - `steps`: a run of 2,000 parallel steps beside DBOS, in alternating turns.
  * - `sleepers [COUNT]`: a deploy with no runs, and with a million that sleep.
  * - `kill`: the time from `kill -9` until the last run of that server has resumed.
  *
@@ -24,11 +24,7 @@ import { cpuOf, cpuOfTree } from "./processes.ts";
 import { now, pause } from "./serve.ts";
 
 const TURNS = 7;
-const WORKS = {
-  "one run at a time": { runs: 100, width: 1, steps: 10 },
-  "100 runs at a time": { runs: 500, width: 100, steps: 10 },
-  "2,000 parallel steps": { runs: 1, width: 1, steps: 2_000 },
-};
+const WIDE = { runs: 1, width: 1, steps: 2_000 };
 /** Number of sleeping runs that really start. SQL copies them up to the count. */
 const STARTED = 50_000;
 
@@ -72,26 +68,24 @@ function print(
 
 async function steps(): Promise<void> {
   const servers = { devts: await serve(), DBOS: await serve("dbos") };
-  for (const [title, work] of Object.entries(WORKS)) {
-    const turns = new Map<string, Record<string, number>[]>();
-    // The first turns warm up.
-    for (let turn = -2; turn < TURNS; turn++) {
-      for (const [name, server] of Object.entries(servers)) {
-        const before = [cpuOf(server.pid), cpuOfTree(database.pid)] as const;
-        const answer = await server.ask("run", work);
-        const perStep = 1_000 / (work.runs * work.steps);
-        const own = perStep * (cpuOf(server.pid) - before[0]);
-        const figures = {
-          "ms per run": answer.number("median"),
-          "µs of CPU per step": own +
-            perStep * (cpuOfTree(database.pid) - before[1]),
-          "of them in the server": own,
-        };
-        if (turn >= 0) turns.set(name, [...turns.get(name) ?? [], figures]);
-      }
+  const turns = new Map<string, Record<string, number>[]>();
+  // The first turns warm up.
+  for (let turn = -2; turn < TURNS; turn++) {
+    for (const [name, server] of Object.entries(servers)) {
+      const before = [cpuOf(server.pid), cpuOfTree(database.pid)] as const;
+      const answer = await server.ask("run", WIDE);
+      const perStep = 1_000 / WIDE.steps;
+      const own = perStep * (cpuOf(server.pid) - before[0]);
+      const figures = {
+        "ms per run": answer.number("median"),
+        "µs of CPU per step": own +
+          perStep * (cpuOfTree(database.pid) - before[1]),
+        "of them in the server": own,
+      };
+      if (turn >= 0) turns.set(name, [...turns.get(name) ?? [], figures]);
     }
-    for (const [name, all] of turns) print(`${title}, ${name}`, all);
   }
+  for (const [name, all] of turns) print(name, all);
 }
 
 /** Resolves once each server owns about its share. */

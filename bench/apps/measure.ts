@@ -2,7 +2,12 @@
 import { fitting, median } from "../figures.ts";
 import { cpuOfTree } from "../processes.ts";
 import type { Running } from "./setups.ts";
-import type { Run, Turn, Work } from "./works.ts";
+import type { Run, Turn, Work } from "./work.ts";
+
+/** Time after which a warm-up ends early, in ms. */
+const WARM_UP = 4_000;
+/** Number of parts of a warm-up. */
+const PARTS = 12;
 
 export interface Plan {
   readonly turns: number;
@@ -15,26 +20,29 @@ export interface Result {
   readonly setup: string;
   /** Operations per second in each turn. */
   readonly rates: readonly number[];
-  /** Jobs of a backlog per second. */
-  readonly drained: number;
+  /** Statements that the database gets for an operation. */
+  readonly statements: number;
   /** Time of one operation, in ms. */
   readonly latency: number;
   /** CPU time of servers and database for an operation, in µs. */
   readonly cpu: number;
   /** The share of the database in `cpu`, in µs. */
   readonly databaseCpu: number;
+  /** What a reader needs to judge the figures. */
+  readonly note: string;
 }
 
 /** Returns the results of the setups, in their order. */
 export async function measure(
   work: Work,
   setups: ReadonlyMap<string, Running>,
-  { turns, seconds }: Plan,
+  plan: Plan,
 ): Promise<Result[]> {
+  const turns = Math.min(plan.turns, work.maxTurns ?? Infinity);
   await using stack = new AsyncDisposableStack();
   const entrants = await Promise.all(
     [...setups].map(async ([setup, running]) => {
-      const run = await work.prepare(running.servers, stack, setup);
+      const run = await work.prepare(running, stack, setup);
       const done: Turn[] = [];
       return { setup, running, run, done, count: 0 };
     }),
@@ -47,7 +55,7 @@ export async function measure(
     else for (const entrant of order) await step(entrant);
   };
   await each(async (entrant) =>
-    entrant.count = await warmUp(work, entrant.run, seconds)
+    entrant.count = await warmUp(work, entrant.run, plan.seconds)
   );
   // CPU time also counts between a setup's turns, so that work which it defers is included.
   const before = entrants.map(({ running }) => cpuTimes(running));
@@ -65,10 +73,11 @@ export async function measure(
     return {
       setup,
       rates: done.map(({ time = NaN }) => 1_000 * count / time),
-      drained: median(done.map(({ drain = NaN }) => 1_000 * count / drain)),
+      statements: median(done.map(({ statements = NaN }) => statements)),
       latency: median(done.map(({ latency = NaN }) => latency)),
       cpu: servers + databases,
       databaseCpu: databases,
+      note: done.at(-1)?.note ?? running.postgres?.note ?? "",
     };
   });
 }
@@ -76,10 +85,18 @@ export async function measure(
 /** Runs a workload until its code is optimized. Returns the number of operations for a turn. */
 async function warmUp(work: Work, run: Run, seconds: number): Promise<number> {
   // Short turns are for trying things out.
-  const count = Math.ceil(work.warmUp * Math.min(1, seconds) / 4);
-  await run(3 * count);
-  const { time = NaN } = await run(count);
-  return fitting(work.pace ?? 1_000 * count / time, 1_000 * seconds);
+  const scale = Math.min(1, seconds);
+  const parts = work.figure === "rate" ? 2 : Math.min(PARTS, work.warmUp);
+  const count = Math.ceil(work.warmUp * scale / parts);
+  const end = performance.now() + WARM_UP * scale;
+  let rate = NaN;
+  for (let part = 0; part < parts && performance.now() < end; part++) {
+    rate = 1_000 * count / ((await run(count)).time ?? NaN);
+  }
+  return Math.min(
+    work.maxCount ?? Infinity,
+    fitting(work.pace ?? rate, 1_000 * seconds),
+  );
 }
 
 /** Returns the CPU times of the servers and of the databases, in ms. */

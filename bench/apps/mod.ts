@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console -- prints its results
 
 /**
- * `deno task bench:apps` compares objects, jobs, sessions, rate limits and documents with packages for Redis
+ * `deno task bench:apps` compares objects, jobs, topics, workflows and more with packages for Redis
  * and PostgreSQL at equal durability, and prints Markdown. A complete run also writes `bench/results/`.
  *
  * @module
@@ -10,7 +10,8 @@ import { parseArgs } from "@std/cli/parse-args";
 import { platform } from "../versions.ts";
 import { install, versions } from "./install.ts";
 import { measure, type Plan } from "./measure.ts";
-import { chart, page, rows, type Table } from "./report.ts";
+import { chart } from "./chart.ts";
+import { page, rows, type Table } from "./report.ts";
 import {
   type Group,
   GROUPS,
@@ -18,7 +19,8 @@ import {
   type Setup,
   SETUPS,
 } from "./setups.ts";
-import { type Work, WORKS } from "./works.ts";
+import type { Work } from "./work.ts";
+import { WORKS } from "./works.ts";
 
 const USAGE = `Usage: deno task bench:apps [OPTION]...
 
@@ -26,42 +28,76 @@ const USAGE = `Usage: deno task bench:apps [OPTION]...
 --setup NAME  a group (${
   Object.keys(GROUPS).join(", ")
 }), or one of its setups, such as three/devts
---turns N     number of turns of each setup (5)
---seconds N   duration of a turn (1.5)
+--turns N     number of turns of each setup (3)
+--seconds N   duration of a turn (1)
 --built       uses the last build of devts
 
 --work and --setup take several names with commas.`;
 
-/** Measures the setups of one group. Each keeps its processes for all workloads. */
-async function measureGroup(
-  group: Group,
-  setups: readonly Setup[],
-  works: readonly Work[],
+/** A workload, and the setups of one group that run it. */
+interface Step {
+  readonly group: Group;
+  readonly work: Work;
+  readonly setups: readonly Setup[];
+}
+
+function stepsOf(works: readonly Work[], all: readonly Setup[]): Step[] {
+  return [...Map.groupBy(all, ({ group }) => group)].flatMap(([group, some]) =>
+    works.filter(({ groups }) => groups.includes(group)).map((work) => ({
+      group,
+      work,
+      setups: some.filter(({ only }) => only?.includes(work.name) ?? true),
+    }))
+  ).filter(({ setups }) => setups.length > 0);
+}
+
+/** Measures all steps. A setup keeps its processes from its first step to its last. */
+async function measureAll(
+  steps: readonly Step[],
   plan: Plan,
 ): Promise<Table[]> {
-  await using stack = new AsyncDisposableStack();
-  const started = new Map<string, Running>();
+  await using all = new AsyncDisposableStack();
+  const started = new Map<
+    Setup,
+    { running: Running; stack: AsyncDisposableStack }
+  >();
   const tables: Table[] = [];
-  for (const work of works.filter(({ groups }) => groups.includes(group))) {
-    const entrants = new Map<string, Running>();
-    for (const { name, only, start } of setups) {
-      if (only && !only.includes(work.name)) continue;
-      const running = started.get(name) ?? await start(stack);
-      started.set(name, running);
-      entrants.set(name, running);
-    }
-    if (entrants.size === 0) continue;
+  for (const [at, { group, work, setups }] of steps.entries()) {
+    const seconds = (performance.now() / 1_000).toFixed(0);
+    console.error(
+      `[${at + 1}/${steps.length}, ${seconds} s] ${group}: ${work.name}`,
+    );
     try {
+      const entrants = new Map<string, Running>();
+      for (const setup of setups) {
+        let one = started.get(setup);
+        if (!one) {
+          const stack = all.use(new AsyncDisposableStack());
+          started.set(
+            setup,
+            one = { stack, running: await setup.start(stack) },
+          );
+        }
+        entrants.set(setup.name, one.running);
+      }
+      const { title, figure } = work;
       const table = {
         group,
-        title: work.title,
+        title,
+        figure,
         results: await measure(work, entrants, plan),
       };
-      for (const row of rows(table)) console.error(`${group} ${row}`);
+      for (const row of rows(table)) console.error(row);
       tables.push(table);
     } catch (error) {
       console.error(`Cannot measure ${work.name} in ${group}:`, error);
       Deno.exitCode = 1;
+    }
+    const needed = steps.slice(at + 1).flatMap(({ setups }) => setups);
+    for (const setup of setups) {
+      if (!needed.includes(setup)) {
+        await started.get(setup)?.stack.disposeAsync();
+      }
     }
   }
   return tables;
@@ -79,7 +115,7 @@ async function main(args: string[]): Promise<void> {
   const flags = parseArgs(args, {
     boolean: ["built", "help"],
     string: ["work", "setup", "turns", "seconds"],
-    default: { work: "", setup: "", turns: "5", seconds: "1.5" },
+    default: { work: "", setup: "", turns: "3", seconds: "1" },
     unknown: (text) => void unknown.push(text),
   });
   const plan = {
@@ -111,6 +147,10 @@ async function main(args: string[]): Promise<void> {
   if (!(Number.isFinite(plan.seconds) && plan.seconds > 0)) {
     unknown.push(`--seconds ${flags.seconds}`);
   }
+  const steps = stepsOf(works, setups);
+  if (steps.length === 0 && unknown.length === 0) {
+    unknown.push(`--work ${flags.work} --setup ${flags.setup}`);
+  }
   if (flags.help || unknown.length > 0) {
     for (const text of unknown) console.error(`Cannot use "${text}"`);
     console.error(USAGE);
@@ -119,15 +159,12 @@ async function main(args: string[]): Promise<void> {
   }
   if (!flags.built) await install();
   const loads = [Deno.loadavg()[0]];
-  const tables: Table[] = [];
-  for (const [group, some] of Map.groupBy(setups, ({ group }) => group)) {
-    tables.push(...await measureGroup(group, some, works, plan));
-    loads.push(Deno.loadavg()[0]);
-  }
+  const tables = await measureAll(steps, plan);
+  loads.push(Deno.loadavg()[0]);
   const all = Object.entries({ ...await platform(), ...await versions() });
   const text = page(
     tables,
-    `Measured in ${plan.turns} turns of ${plan.seconds} s. Load average at the start and after each group: ${
+    `Measured in ${plan.turns} turns of ${plan.seconds} s. Load average at the start and at the end: ${
       loads.map((load) => load?.toFixed(1)).join(", ")
     }. ${all.map((entry) => entry.join(" ")).join(", ")}.`,
   );

@@ -1,18 +1,22 @@
 /** The setups of `bench:apps`: servers of an application, with their database if they have one. */
-import { Postgres, POSTGRES_BIN, sql } from "../../tests/harness/_postgres.ts";
+import { createSecret, encodeSecret } from "@devts/protocol/secret";
+import { sql } from "../../tests/harness/_postgres.ts";
 import type { Child } from "../child.ts";
 import { newFolder } from "../folder.ts";
 import { freePort, startRedisServer } from "../peers/broker.ts";
 import { installServer } from "../peers/install.ts";
 import { startPeer } from "../peers/program.ts";
 import type { Named } from "../values.ts";
+import { type Database, startDatabase } from "./database.ts";
 
 /** The groups of setups with equal durability, and their titles. */
 export const GROUPS = {
   postgres: "Three servers on PostgreSQL",
+  distant: "Three servers, with PostgreSQL 1 ms away",
   three: "Three SQLite servers, beside Redis with two replicas",
   one: "One SQLite server, beside one Redis",
   memory: "Three servers in memory, beside Redis without a log",
+  faults: "Crashes and deploys",
 } as const;
 
 export type Group = keyof typeof GROUPS;
@@ -22,6 +26,7 @@ export interface Running {
   readonly servers: readonly Child[];
   /** Process ids of Redis or PostgreSQL. */
   readonly databases: readonly number[];
+  readonly postgres?: Database;
 }
 
 /** Starts a setup. It ends with the stack. */
@@ -35,30 +40,76 @@ export interface Setup {
   readonly only?: readonly string[];
 }
 
-const WRITES = ["quiet", "write", "latency"];
-const QUEUES = ["backlog", "start"];
+const COUNTERS = [
+  "quiet",
+  "write",
+  "latency",
+  "slow-read",
+  "slow-write",
+  "statements",
+  "new-key",
+];
+const SESSIONS = ["sessions", "visits"];
+const QUEUES = ["jobs", "start", "backlog"];
+const BUSY_QUEUES = ["idle", "backlog-keep0", "backlog-10ms", "long-queue"];
+const TOPICS = ["topic", "topic-latency"];
+const WORKFLOWS = ["workflows", "workflow-latency"];
 
-/** All setups. The first of each group is devts. */
+/** All setups. The first one that runs a workload is devts. */
 export const SETUPS: readonly Setup[] = [
-  { group: "postgres", name: "devts", start: devtsOnPostgres },
-  { group: "postgres", name: "SQL", start: onPostgres(""), only: WRITES },
+  ...(["postgres", "distant"] as const).flatMap((group): Setup[] => {
+    const isDistant = group === "distant";
+    return [
+      {
+        group,
+        name: "devts",
+        start: devtsOnPostgres(isDistant),
+        only: [...COUNTERS, ...SESSIONS, ...QUEUES, ...BUSY_QUEUES],
+      },
+      { group, name: "SQL", start: onPostgres("", isDistant), only: COUNTERS },
+      {
+        group,
+        name: "graphile-worker",
+        start: onPostgres("graphile-worker", isDistant),
+        only: [...QUEUES, ...BUSY_QUEUES],
+      },
+    ];
+  }),
   {
     group: "postgres",
     name: "connect-pg-simple",
     start: onPostgres(""),
-    only: ["sessions", "visits"],
-  },
-  {
-    group: "postgres",
-    name: "graphile-worker",
-    start: onPostgres("graphile-worker"),
-    only: QUEUES,
+    only: SESSIONS,
   },
   {
     group: "postgres",
     name: "pg-boss",
     start: onPostgres("pg-boss"),
     only: QUEUES,
+  },
+  {
+    group: "postgres",
+    name: "devts",
+    start: topics("topics_devts.ts"),
+    only: TOPICS,
+  },
+  {
+    group: "postgres",
+    name: "SQL",
+    start: topics("topics_others.ts"),
+    only: TOPICS,
+  },
+  {
+    group: "postgres",
+    name: "devts",
+    start: workflows("devts"),
+    only: WORKFLOWS,
+  },
+  {
+    group: "postgres",
+    name: "DBOS",
+    start: workflows("dbos"),
+    only: WORKFLOWS,
   },
   { group: "three", name: "devts", start: devts(3, "disk") },
   { group: "three", name: "Redis", start: redis(3, "disk", "batch") },
@@ -72,6 +123,12 @@ export const SETUPS: readonly Setup[] = [
   { group: "one", name: "Redis", start: redis(1, "disk") },
   { group: "memory", name: "devts", start: devts(3, "memory") },
   { group: "memory", name: "Redis", start: redis(3, "memory") },
+  // These workloads start and kill their own processes.
+  {
+    group: "faults",
+    name: "devts",
+    start: () => Promise.resolve({ servers: [], databases: [] }),
+  },
 ];
 
 const IDS = ["a", "b", "c"];
@@ -95,16 +152,22 @@ function devts(count: 1 | 3, medium: "disk" | "memory"): Start {
   };
 }
 
-async function devtsOnPostgres(stack: AsyncDisposableStack): Promise<Running> {
-  const { url, pid } = await startPostgres(stack);
-  const args = {
-    storage: url,
-    voters: "",
-    listen: "tcp://127.0.0.1:0",
-    join: "",
+/** Returns the arguments with which `apps_devts.ts` needs no other addresses. */
+export function argsOfStorage(storage: string): Named {
+  return { storage, voters: "", listen: "tcp://127.0.0.1:0", join: "" };
+}
+
+function devtsOnPostgres(isDistant: boolean): Start {
+  return async (stack) => {
+    const postgres = await startDatabase(stack, isDistant);
+    const servers = await open(
+      stack,
+      "apps_devts.ts",
+      3,
+      () => argsOfStorage(postgres.url),
+    );
+    return { servers, databases: [postgres.pid], postgres };
   };
-  const servers = await open(stack, "apps_devts.ts", 3, () => args);
-  return { servers, databases: [pid] };
 }
 
 /** With `wait`, Redis has two replicas, and writes wait for one: in batches, or each by itself. */
@@ -132,9 +195,10 @@ function redis(
   };
 }
 
-function onPostgres(queue: string): Start {
+function onPostgres(queue: string, isDistant = false): Start {
   return async (stack) => {
-    const { url, pid } = await startPostgres(stack);
+    const postgres = await startDatabase(stack, isDistant);
+    const { url, pid } = postgres;
     await sql(url, TABLES);
     const servers = await open(
       stack,
@@ -142,17 +206,34 @@ function onPostgres(queue: string): Start {
       3,
       () => ({ url, queue }),
     );
+    return { servers, databases: [pid], postgres };
+  };
+}
+
+function topics(program: string): Start {
+  return async (stack) => {
+    const { url, pid } = await startDatabase(stack);
+    const servers = IDS.map(() => stack.use(startPeer(program)));
+    // One at a time, as the first creates the schema.
+    for (const server of servers) {
+      await server.ask("open", { ...argsOfStorage(url), id: "" });
+    }
     return { servers, databases: [pid] };
   };
 }
 
-async function startPostgres(stack: AsyncDisposableStack): Promise<Postgres> {
-  if (!POSTGRES_BIN) {
-    throw new Error(
-      "Cannot find PostgreSQL: install it, or set POSTGRES_BIN to the folder with initdb",
-    );
-  }
-  return stack.use(await Postgres.start({ fsync: "on" }));
+function workflows(system: "devts" | "dbos"): Start {
+  return async (stack) => {
+    const { url, pid } = await startDatabase(stack);
+    const secret = encodeSecret(createSecret());
+    // One at a time, as the first creates the schema.
+    const servers = await Array.fromAsync(IDS, async () => {
+      const server = stack.use(startPeer("workflows.ts", system, url, secret));
+      await server.ask("run", { runs: 1, width: 1, steps: 10 });
+      return server;
+    });
+    return { servers, databases: [pid] };
+  };
 }
 
 function open(

@@ -79,6 +79,9 @@ async function compare(turns: number): Promise<void> {
         const [name, system] of turn % 2 ? systems : [...systems].reverse()
       ) {
         if (verb === "write" && !("servers" in system)) continue;
+        // `bench:apps` measures single publishes on PostgreSQL.
+        const isSingle = verb === "keyless" || verb === "publish";
+        if (isSingle && ["PostgreSQL", "plain table"].includes(name)) continue;
         const cost = await costOf(system, verb, args);
         if (turn >= 0) {
           costs.set(name + title, [...costs.get(name + title) ?? [], cost]);

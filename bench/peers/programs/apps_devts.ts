@@ -60,9 +60,15 @@ const backend: Backend = {
         this.store.set("count", count);
         return count;
       }
+      read(): number {
+        return this.store.get<number>("count") ?? 0;
+      }
     }
     const counters = await ready(node.use("counters", objects(Counter)));
-    return (key) => counters.get(key).increment();
+    return {
+      increment: (key) => counters.get(key).increment(),
+      read: (key) => counters.get(key).read(),
+    };
   },
   async rooms() {
     class Room extends KeyedObject<string> {
@@ -80,11 +86,13 @@ const backend: Backend = {
       watch: (room, visitor) => rooms.watch(room, visitor),
     };
   },
-  async jobs() {
+  async jobs(name) {
     const { jobs } = await load<typeof import("@devts/devts/jobs")>("jobs");
-    const queue = await ready(node.use("jobs", jobs<number, void>()));
+    const options = name === "backlog-keep0" ? { keep: 0 } : {};
+    const queue = await ready(node.use(name, jobs<number, void>(options)));
     return {
       add: (n) => queue.add(n),
+      addMany: (all) => queue.addMany(all.map((data) => ({ data }))),
       work(handler, concurrency) {
         const worker = queue.work(handler, { concurrency });
         return Promise.resolve(async () => await worker[Symbol.asyncDispose]());

@@ -20,9 +20,20 @@ const BATCH = 500;
 let connectionString = "";
 let pool: pg.Pool;
 let queue = "";
+let opened: Promise<Queue> | undefined;
 
 async function hasNoRow(query: string): Promise<boolean> {
   return (await pool.query(`${query} limit 1`)).rowCount === 0;
+}
+
+/** Runs a prepared statement, and resolves to the count that it returns. */
+async function countOf(
+  name: string,
+  text: string,
+  key: string,
+): Promise<number> {
+  const { rows } = await pool.query({ name, text, values: [key] });
+  return Number(rows[0]?.count ?? 0);
 }
 
 async function graphileWorker(): Promise<Queue> {
@@ -31,6 +42,8 @@ async function graphileWorker(): Promise<Queue> {
   await utils.migrate();
   return {
     add: (n) => utils.addJob("job", { n }),
+    addMany: (all) =>
+      utils.addJobs(all.map((n) => ({ identifier: "job", payload: { n } }))),
     async work(handler, concurrency) {
       const runner = await run({
         ...options,
@@ -66,12 +79,13 @@ async function pgBoss(): Promise<Queue> {
   };
   return {
     add: (n) => boss.send("jobs", { n }),
+    addMany: (all) => boss.insert("jobs", all.map((n) => ({ data: { n } }))),
     async work(handler) {
       await boss.work(
         "jobs",
         options,
         (jobs: { data: { n: number } }[]) =>
-          Promise.resolve(jobs.forEach(({ data }) => handler(data.n))),
+          Promise.all(jobs.map(({ data }) => handler(data.n))).then(() => {}),
       );
       return () => boss.offWork("jobs", { wait: true });
     },
@@ -94,15 +108,18 @@ await serveApps({
     return Promise.resolve();
   },
   counters: () =>
-    Promise.resolve((key) =>
-      pool.query({
-        name: "increment",
-        text: `insert into counters values ($1, 1)
+    Promise.resolve({
+      increment: (key) =>
+        countOf(
+          "increment",
+          `insert into counters values ($1, 1)
           on conflict (key) do update set count = counters.count + 1 returning count`,
-        values: [key],
-      })
-    ),
-  jobs: () => queue === "pg-boss" ? pgBoss() : graphileWorker(),
+          key,
+        ),
+      read: (key) =>
+        countOf("read", "select count from counters where key = $1", key),
+    }),
+  jobs: () => opened ??= queue === "pg-boss" ? pgBoss() : graphileWorker(),
   sessions(Store) {
     const PgStore = connectPgSimple({ Store });
     return Promise.resolve(new PgStore({ pool }));

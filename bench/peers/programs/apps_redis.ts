@@ -67,20 +67,21 @@ const backend: Backend = {
     return Promise.resolve();
   },
   async counters() {
-    if (wait === "each") {
-      const idle: Client[] = [];
-      return async (key) => {
-        const redis = idle.pop() ?? await client();
-        await Promise.all(
-          [["INCR", key], WAIT].map((command) => redis.sendCommand(command)),
-        );
-        idle.push(redis);
-      };
-    }
     const redis = await client();
     const replicated = replication(() => redis.sendCommand(WAIT));
-    return (key) =>
-      Promise.all([redis.sendCommand(["INCR", key]), replicated()]);
+    const idle: Client[] = [];
+    return {
+      async increment(key) {
+        const own = wait === "each" ? idle.pop() ?? await client() : null;
+        const [count] = await Promise.all([
+          (own ?? redis).sendCommand(["INCR", key]),
+          own?.sendCommand(WAIT) ?? replicated(),
+        ]);
+        if (own) idle.push(own);
+        return Number(count);
+      },
+      read: (key) => redis.sendCommand(["GET", key]).then(Number),
+    };
   },
   async rooms() {
     const redis = await client();

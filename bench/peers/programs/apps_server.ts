@@ -20,24 +20,32 @@ import { serve } from "./role.ts";
 /** A queue whose jobs are processed by all servers. */
 export interface Queue {
   add(n: number): Promise<unknown>;
+  addMany?(all: readonly number[]): Promise<unknown>;
   /** Starts a worker. Resolves to a function that stops it. */
-  work(handler: (n: number) => void, concurrency: number): Promise<Stop>;
+  work(handler: Handler, concurrency: number): Promise<Stop>;
   /** Returns true once the completion of every job is committed. */
   isEmpty(): Promise<boolean>;
 }
 
+type Handler = (n: number) => void | Promise<void>;
 type Stop = () => Promise<unknown>;
 
 /** Adds one to the number of a key. */
 export type Increment = (key: string) => Promise<unknown>;
 
+/** Durable counters. Both methods resolve to the count. */
+export interface Counters {
+  increment(key: string): Promise<number>;
+  read(key: string): Promise<number>;
+}
+
 /** The features of a system. Each is opened at most once. */
 export interface Backend {
   /** Connects to the other servers, or to the database. */
   open(args: Values): Promise<unknown>;
-  /** Opens durable counters. */
-  counters(): Promise<Increment>;
-  jobs(): Promise<Queue>;
+  counters(): Promise<Counters>;
+  /** Opens a queue. Only devts keeps queues with different names apart. */
+  jobs(name: string): Promise<Queue>;
   /** Returns a store for `express-session`. */
   sessions(Store: StoreClass): Promise<unknown>;
   /** Returns the rooms of a chat. */
@@ -50,12 +58,21 @@ export interface Backend {
 /** The rule of the limits. No user reaches it. */
 const RULE = { limit: 1_000_000, window: 60_000 };
 const KEYS = 1_000;
+/** Number of jobs of a backlog that are added together. */
+const BATCH = 1_000;
 
 /** Answers the commands of the benchmark. */
 export async function serveApps(backend: Backend): Promise<never> {
   const counters = once(() => backend.counters());
   const limits = once(() => backend.limits?.(RULE) ?? lacks("rate limits"));
-  const queue = once(() => backend.jobs());
+  const queues = new Map<string, Promise<Queue>>();
+  /** The queue that the command `queue` has chosen. */
+  let queueName = "jobs";
+  const queue = (): Promise<Queue> => {
+    const opened = queues.get(queueName) ?? backend.jobs(queueName);
+    queues.set(queueName, opened);
+    return opened;
+  };
   const sites: Readonly<Record<string, () => Promise<number>>> = {
     chat: async () =>
       portOf(chatServer(await backend.rooms?.() ?? lacks("chat"))),
@@ -67,6 +84,47 @@ export async function serveApps(backend: Backend): Promise<never> {
   /** Times since the last command `latencies`, in ms. */
   const latencies: number[] = [];
   let processed = 0;
+  /** Time at which the worker started its first job. */
+  let firstJobAt = 0;
+  /** Number of acknowledged writes to the `KEYS` counters. */
+  let written = 0;
+  let newKeys = 0;
+  const anyKey = (): string => `key ${Math.floor(KEYS * Math.random())}`;
+  const calls: Readonly<Record<string, () => Promise<() => Promise<unknown>>>> =
+    {
+      limits: () => limits().then((increment) => () => increment(anyKey())),
+      counters: () =>
+        counters().then(({ increment }) => async () => {
+          await increment(anyKey());
+          written++;
+        }),
+      reads: () =>
+        counters().then(({ read }) => async () => {
+          if (!(await read(anyKey()) > 0)) {
+            throw new Error(
+              "A read missed a write",
+            );
+          }
+        }),
+      "new keys": () =>
+        counters().then(({ increment }) => async () => {
+          const count = await increment(`new ${process.pid} ${newKeys++}`);
+          if (count !== 1) throw new Error(`A first write returned ${count}`);
+        }),
+    };
+  /** Calls a function for each of the `KEYS` counters, and resolves to the sum of its results. */
+  const sumOf = async (
+    call: (key: string) => Promise<number>,
+  ): Promise<number> => {
+    let [next, sum] = [0, 0];
+    await Promise.all(Array.from({ length: 50 }, async () => {
+      while (next < KEYS) {
+        const count = await call(`key ${next++}`);
+        sum += count;
+      }
+    }));
+    return sum;
+  };
   let stop: Stop = () => Promise.resolve();
   /** Returns a call of a feature. A timed job carries the time of its `add`. */
   const callOf = async (args: Values, isTimed = false) => {
@@ -75,15 +133,16 @@ export async function serveApps(backend: Backend): Promise<never> {
       const { add } = await queue();
       return () => add(isTimed ? clock() : 0);
     }
-    const increment = await (feature === "limits" ? limits : counters)();
+    const call = await calls[feature]?.() ?? lacks(feature);
     return async () => {
       const begin = isTimed ? clock() : 0;
-      await increment(`key ${Math.floor(KEYS * Math.random())}`);
+      await call();
       if (isTimed) latencies.push(clock() - begin);
     };
   };
   const handler = (addedAt: number): void => {
     processed++;
+    firstJobAt ||= clock();
     if (addedAt > 0) latencies.push(clock() - addedAt);
   };
   return await serve({
@@ -99,20 +158,56 @@ export async function serveApps(backend: Backend): Promise<never> {
       await Promise.all(Array.from({ length: args.number("callers") }, caller));
       return {};
     },
-    /** Makes `count` timed calls, with a pause after each. */
+    /** Makes `count` timed calls, one in each `interval` at most. */
     async time(args) {
       const call = await callOf(args, true);
       for (let left = args.number("count"); left > 0; left--) {
+        const next = clock() + args.number("interval");
         await call();
-        if (args.number("pause") > 0) await pause(args.number("pause"));
+        if (next > clock()) await pause(next - clock());
       }
       return {};
     },
     latencies: () => ({ all: latencies.splice(0).join(" ") }),
-    async work(args) {
-      stop = await (await queue()).work(handler, args.number("concurrency"));
+    /** Writes each counter once. */
+    async fill() {
+      await sumOf((await counters()).increment);
+      written += KEYS;
       return {};
     },
+    written: () => ({ count: written }),
+    stored: async () => ({ count: await sumOf((await counters()).read) }),
+    increment: async (args) => ({
+      count: await (await counters()).increment(args.text("key")),
+    }),
+    /** Chooses the queue of the next commands. */
+    async queue(args) {
+      queueName = args.text("name");
+      await queue();
+      return {};
+    },
+    async backlog(args) {
+      const { addMany = lacks("batches of jobs") } = await queue();
+      for (let left = args.number("count"); left > 0; left -= BATCH) {
+        await addMany(Array<number>(Math.min(left, BATCH)).fill(0));
+      }
+      return {};
+    },
+    /** Starts a worker whose jobs take `duration` ms. */
+    async work(args) {
+      const duration = args.number("duration");
+      firstJobAt = 0;
+      stop = await (await queue()).work(
+        duration === 0 ? handler : (n) => {
+          firstJobAt ||= clock();
+          return pause(duration).then(() => handler(n));
+        },
+        args.number("concurrency"),
+      );
+      return {};
+    },
+    /** Returns the time since the worker started its first job in ms, or 0. */
+    busy: () => ({ time: firstJobAt && clock() - firstJobAt }),
     stop: () => stop().then(() => ({})),
     /** Returns the number of jobs that this server has processed since the last time. */
     processed() {

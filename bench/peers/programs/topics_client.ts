@@ -1,9 +1,10 @@
 /**
- * The workloads of `bench/topics`, which are the same for each system.
+ * The workloads of `bench/topics` and of the topics in `bench:apps`, which are the same for each system.
  *
  * @module
  */
-import type { Command } from "../../serve.ts";
+import { median } from "../../figures.ts";
+import { type Command, now } from "../../serve.ts";
 import type { Values } from "../../values.ts";
 import { serve } from "./role.ts";
 
@@ -19,6 +20,8 @@ export interface Order {
 export interface Log {
   publish(order: Order, hasKey: boolean): Promise<unknown>;
   publishMany(orders: readonly Order[]): Promise<unknown>;
+  /** Returns the number of stored messages. */
+  size?(): Promise<number>;
   /** Moves the consumer to the end, and remembers that place for `replay`. */
   mark(): Promise<void>;
   /** Passes `count` messages to a handler, and acknowledges them. */
@@ -71,6 +74,18 @@ export function serveLog(
     },
     keyless: (args) => repeat(args, () => log.publish(nextOrder(), false)),
     publish: (args) => repeat(args, () => log.publish(nextOrder(), true)),
+    /** Publishes like `publish`, and returns the median time of a call in ms. */
+    async time(args) {
+      const times: number[] = [];
+      await repeat(args, async () => {
+        const start = now();
+        await log.publish(nextOrder(), true);
+        times.push(now() - start);
+      });
+      return { median: median(times) };
+    },
+    written: () => ({ count: published }),
+    stored: async () => ({ count: await log.size?.() ?? 0 }),
     batches(args) {
       const length = args.number("size");
       const publish = (): Promise<unknown> =>

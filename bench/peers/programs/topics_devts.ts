@@ -60,6 +60,7 @@ await serveLog(async (args) => {
       orders.publish(order, hasKey ? { key: order.user } : {}),
     publishMany: (all) =>
       orders.publishMany(all.map((data) => ({ data, key: data.user }))),
+    size: async () => (await orders.stats()).end,
     async mark() {
       from = (await orders.stats()).end;
       await orders.consumer("billing").seek(from);

@@ -108,8 +108,8 @@ async function redisStreams(place: string): Promise<Log> {
 async function table(place: string): Promise<Log> {
   const pool = new pg.Pool({ connectionString: place });
   await pool.query(
-    `create table orders (n bigserial primary key, key text, data bytea);
-    create table consumers (n bigint)`,
+    `create table if not exists orders (n bigserial primary key, key text, data bytea);
+    create table if not exists consumers (n bigint)`,
   );
   const query = (text: string, ...values: unknown[]) =>
     pool.query({ name: text.slice(0, 60), text, values });
@@ -140,10 +140,12 @@ async function table(place: string): Promise<Log> {
         orders.map(({ user }) => user),
         orders.map((order) => packr.pack(order)),
       ),
+    size: async () =>
+      Number((await query("select count(*) from orders")).rows[0].count),
     async mark() {
       await query("delete from consumers");
       const { rows } = await query(
-        "insert into consumers select max(n) from orders returning n",
+        "insert into consumers select coalesce(max(n), 0) from orders returning n",
       );
       mark = rows[0].n;
     },

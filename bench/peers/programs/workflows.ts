@@ -1,6 +1,6 @@
 /**
- * A server of `bench/workflows.ts`, with the built package of devts or with DBOS. Its arguments are the system, the
- * URL of the database, and the secret.
+ * A server of `bench/workflows.ts` and `bench:apps`, with the built package of devts or with DBOS. Its arguments
+ * are the system, the URL of the database, and the secret.
  *
  * @module
  */

@@ -1,0 +1,93 @@
+/** Sends commands to all servers of a setup. */
+import type { Child } from "../child.ts";
+import { median } from "../figures.ts";
+import type { Named, Values } from "../values.ts";
+import type { Turn } from "./work.ts";
+
+export type Servers = readonly Child[];
+
+/** Number of callers of all servers together. */
+export const CALLERS = 64;
+
+/** Resolves to the duration of a function, in ms. */
+export async function timed(
+  run: () => Promise<unknown>,
+): Promise<{ time: number }> {
+  const begin = performance.now();
+  await run();
+  return { time: performance.now() - begin };
+}
+
+/** Sends a command to all servers at the same time. */
+export function askAll(
+  servers: Servers,
+  verb: string,
+  args: Named = {},
+): Promise<Values[]> {
+  return Promise.all(servers.map((server) => server.ask(verb, args)));
+}
+
+/** Returns the share of server `i`. The shares add up to `total`. */
+export function shareOf(total: number, i: number, { length }: Servers): number {
+  return Math.floor((total + i) / length);
+}
+
+/** Makes calls on all servers at the same time. */
+export function call(
+  servers: Servers,
+  feature: string,
+  count: number,
+): Promise<unknown> {
+  return Promise.all(
+    servers.map((server, i) =>
+      server.ask("call", {
+        feature,
+        count: shareOf(count, i, servers),
+        callers: shareOf(CALLERS, i, servers),
+      })
+    ),
+  );
+}
+
+/** Makes timed calls, on one server after the other. */
+export async function oneByOne(
+  servers: Servers,
+  args: Named,
+  count: number,
+): Promise<void> {
+  for (const [i, server] of servers.entries()) {
+    await server.ask("time", { ...args, count: shareOf(count, i, servers) });
+  }
+}
+
+/** Resolves to the median of the timed calls since the last time. */
+export async function latency(servers: Servers): Promise<Turn> {
+  const all = (await askAll(servers, "latencies"))
+    .flatMap((answer) => answer.text("all").split(" ").filter(Boolean));
+  return { latency: median(all.map(Number)) };
+}
+
+/** Throws unless the system has stored exactly the writes that the servers have made. */
+export async function checkWrites(servers: Servers): Promise<void> {
+  const written = (await askAll(servers, "written")).reduce(
+    (sum, answer) => sum + answer.number("count"),
+    0,
+  );
+  const stored = (await servers[0]?.ask("stored"))?.number("count");
+  if (stored !== written) {
+    throw new Error(`${stored} writes are stored instead of ${written}`);
+  }
+}
+
+/** Sends a command to one server after the other, and resolves to the mean of the medians that they return. */
+export async function meanOfMedians(
+  servers: Servers,
+  verb: string,
+  args: Named,
+): Promise<Turn> {
+  let sum = 0;
+  for (const server of servers) {
+    sum += (await server.ask(verb, args)).number("median");
+  }
+  return { latency: sum / servers.length };
+}

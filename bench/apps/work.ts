@@ -1,0 +1,44 @@
+/** What a workload of `bench:apps` consists of. */
+import type { Group, Running } from "./setups.ts";
+
+/** The figure by which setups are compared. Only for a rate, more is better. */
+export type Figure = "CPU" | "latency" | "rate" | "statements";
+
+/** The figures of a turn. */
+export interface Turn {
+  /** Time for all operations, in ms. */
+  readonly time?: number;
+  /** Time of one operation, in ms. */
+  readonly latency?: number;
+  /** Statements that the database gets for one operation. */
+  readonly statements?: number;
+  readonly note?: string;
+}
+
+/** Runs `count` operations. */
+export type Run = (count: number) => Promise<Turn>;
+
+export interface Work {
+  readonly name: string;
+  readonly title: string;
+  readonly figure: Figure;
+  readonly groups: readonly Group[];
+  /** Operations for each second of a turn. Without it, each setup does as many as it can. */
+  readonly pace?: number;
+  /** Maximum number of operations in a turn. */
+  readonly maxCount?: number;
+  readonly maxTurns?: number;
+  /** Number of operations until the code is optimized. */
+  readonly warmUp: number;
+  /** Whether all setups run at the same time, as they mostly wait. */
+  readonly isQuiet?: boolean;
+  /** Opens the feature, and starts its clients. They end with the stack, which may also check the results. */
+  prepare(
+    running: Running,
+    stack: AsyncDisposableStack,
+    setup: string,
+  ): Promise<Run>;
+}
+
+/** The groups that write to a disk on this machine. */
+export const DURABLE: readonly Group[] = ["postgres", "three", "one"];
