@@ -17,30 +17,32 @@ const INTERVAL = 50;
 const CALM = 3_000;
 const IDLE = 5_000;
 
+/** Servers that have little to do. */
+export const QUIET: Work = {
+  name: "quiet",
+  title: "one write a second",
+  figure: "CPU",
+  groups: DURABLE,
+  warmUp: 3,
+  pace: 3,
+  isQuiet: true,
+  async prepare({ servers }) {
+    await call(servers, "counters", servers.length);
+    return async (count) => {
+      for (let i = 0; i < count; i++) {
+        const server = servers[i % servers.length];
+        await Promise.all([
+          server?.ask("call", { feature: "counters", count: 1, callers: 1 }),
+          pause(1_000),
+        ]);
+      }
+      return {};
+    };
+  },
+};
+
 /** Objects, and rate limits. */
 export const COUNTER_WORKS: readonly Work[] = [
-  {
-    name: "quiet",
-    title: "one write a second",
-    figure: "CPU",
-    groups: DURABLE,
-    warmUp: 3,
-    pace: 3,
-    isQuiet: true,
-    async prepare({ servers }) {
-      await call(servers, "counters", servers.length);
-      return async (count) => {
-        for (let i = 0; i < count; i++) {
-          const server = servers[i % servers.length];
-          await Promise.all([
-            server?.ask("call", { feature: "counters", count: 1, callers: 1 }),
-            pause(1_000),
-          ]);
-        }
-        return {};
-      };
-    },
-  },
   {
     name: "write",
     title: "write, 64 callers",

@@ -1,5 +1,5 @@
 /** The list of the workloads of `bench:apps`. */
-import { COUNTER_WORKS } from "./counter_works.ts";
+import { COUNTER_WORKS, QUIET } from "./counter_works.ts";
 import { FAULT_WORKS } from "./fault_works.ts";
 import { IDLE, JOB_WORKS } from "./job_works.ts";
 import { TOPIC_WORKS } from "./topic_works.ts";
@@ -9,6 +9,7 @@ import { WORKFLOW_WORKS } from "./workflow_works.ts";
 
 /** All workloads, in the order in which the servers of a setup run them. */
 export const WORKS: readonly Work[] = [
+  QUIET,
   IDLE,
   ...COUNTER_WORKS,
   ...WEB_WORKS,
