@@ -5,6 +5,7 @@
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
 import { majorityHas } from "../../common/majority.ts";
+import { Sleep } from "../../common/sleep.ts";
 import { votersOf } from "../../coordination/coordination.ts";
 import { CoordinationError } from "../../coordination/errors.ts";
 import { OBJECT_TABLES } from "../../coordination/keys.ts";
@@ -28,8 +29,11 @@ import { isAway } from "../../behaviours/members.ts";
 import { highestEpoch, withMinEpoch } from "./restore.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";
 
-/** Interval at which a node compares its table with another one, in ms. */
+/** Interval at which a node compares its table with another one, in ms, and the one while nothing changes. */
 const COMPARE = 2_000;
+const CALM_COMPARE = 10_000;
+/** Time after a change of the table or the members in which a node may have missed a table, in ms. */
+const UNREST = 20_000;
 
 /** What a {@linkcode SharedTable} needs. */
 export interface SharedTableContext {
@@ -69,6 +73,9 @@ export class SharedTable {
   #isFull = false;
   /** `true` once the voters have refused a change, as this node is a guest. */
   #isGuest = false;
+  /** When the table or the members last changed, in ms. */
+  #changedAt = -Infinity;
+  readonly #sleep = new Sleep();
 
   constructor(context: SharedTableContext) {
     const { scope, exchange } = context;
@@ -123,8 +130,13 @@ export class SharedTable {
 
   /** Compares the table with those of others from time to time, until the behaviour ends. */
   async watch(): Promise<void> {
-    const { scope: { clock, signal, random, id }, exchange } = this.#context;
+    const { scope, exchange } = this.#context;
+    const { clock, signal, random, id } = scope;
+    scope.onSystem("join", () => this.#noteChange());
     while (!signal.aborted) {
+      if (clock.now() - this.#changedAt > UNREST) {
+        await this.#sleep.take(clock, CALM_COMPARE - COMPARE, signal);
+      }
       await pause(clock, COMPARE * (0.5 + random()), signal);
       const others = (this.current?.hosts ?? []).map(nodeOf)
         .filter((node) => node !== id);
@@ -148,6 +160,11 @@ export class SharedTable {
       this.#failed("read", error);
       return null;
     }
+  }
+
+  #noteChange(): void {
+    this.#changedAt = this.#context.scope.clock.now();
+    this.#sleep.wake();
   }
 
   #readOnce(): void {
@@ -230,6 +247,7 @@ export class SharedTable {
       return;
     }
     this.current = table;
+    this.#noteChange();
     for (const follower of followers) follower.follow();
   }
 
