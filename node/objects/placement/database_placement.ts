@@ -9,6 +9,7 @@ import { pause } from "@devts/routing/clock";
 import type { DatabaseReplica } from "../../database/backend.ts";
 import type { DatabaseConnection } from "../../database/connection.ts";
 import { INTERVAL } from "../../database/roster.ts";
+import { withKeyFilters } from "../replica/key_filter.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import { isOk, type Replica } from "../wire/replica.ts";
 import { AbsentHosts } from "./absent_hosts.ts";
@@ -86,7 +87,7 @@ export class DatabasePlacement implements Placement {
       signal,
     );
     this.#replica = {
-      ...stored,
+      ...withKeyFilters(stored),
       async seal(term, isFree) {
         // The epoch is from a table that was lost.
         const lost = instance.lost && epochOf(instance.lost);
