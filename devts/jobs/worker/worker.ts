@@ -28,10 +28,10 @@ export interface WorkerContext extends AttemptContext {
 
 /** Maximum number of jobs that a worker has at the same time. */
 const MAX_CONCURRENCY = 1_000;
-/** Maximum number of jobs that are prefetched for each one that runs: long and short ones. */
+/** Maximum number of jobs that are prefetched for each one that runs: long ones because calls are slow, and any. */
 const MAX_LONG_AHEAD = 1;
 const MAX_AHEAD = 24;
-/** Time for which the prefetched jobs keep a worker busy, if that takes no more of them than it runs, in ms. */
+/** Time for which the prefetched jobs keep a worker busy, in ms. */
 const AHEAD_TIME = 50;
 /** Duration of short jobs, in ms: to repeat one costs less than to send its result at once. */
 const SHORT = 5;
@@ -318,15 +318,9 @@ export class Worker implements Work {
     const isLong = this.#duration > SHORT;
     // Under a rate limit, a job starts when the queue counts it.
     const ahead = rules.rate || rules.ratePerKey ? 0 : Math.max(
-      Math.min(
-        isLong ? MAX_LONG_AHEAD : MAX_AHEAD,
-        Math.floor(this.#latency / this.#duration),
-      ),
-      // This part of the running jobs ends before the answer to the next call.
-      Math.min(
-        MAX_LONG_AHEAD,
-        Math.max(2 * this.#latency, AHEAD_TIME) / this.#duration,
-      ),
+      Math.min(MAX_AHEAD, AHEAD_TIME / this.#duration),
+      // This many jobs of a slot end before the answer to the next call.
+      Math.min(isLong ? MAX_LONG_AHEAD : MAX_AHEAD, 2 * this.#latency / this.#duration),
     );
     const most = Math.min(
       MAX_CONCURRENCY,
