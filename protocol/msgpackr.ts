@@ -69,8 +69,8 @@ class FastCodec implements BufferCodec, ViewCount {
 let views = 0;
 /** Initial length of the scratch buffer, in bytes. */
 const SCRATCH = 8_192;
-/** Maximum length of the scratch buffer that is kept after use, in bytes. */
-const MAX_SCRATCH = 65_536;
+/** Length of the scratch buffer once a value has outgrown that, in bytes. */
+const MAX_SCRATCH = 131_072;
 /**
  * Length from which the numbers of items and objects may exceed the limits of decoders. Shorter
  * values need no scan.
@@ -89,12 +89,17 @@ function encode(value: unknown): Uint8Array {
   // A getter of the value may use the encoder.
   scratch = NONE;
   let end = encodeInto(value, target, 0);
+  if (end < 0 && target.length < MAX_SCRATCH) {
+    target = new Uint8Array(MAX_SCRATCH);
+    end = encodeInto(value, target, 0);
+  }
   // Checked first, as a value that is too large would take all memory.
   if (end < 0 && findFault(value, judge) !== null) checkedData(value, judge);
+  const kept = target;
   for (; end < 0; end = encodeInto(value, target, 0)) {
     target = new Uint8Array(4 * target.length);
   }
-  if (target.length <= MAX_SCRATCH) scratch = target;
+  scratch = kept;
   return target.slice(0, end);
 }
 
