@@ -194,6 +194,7 @@ export class Dispatcher {
       if (!job?.data || !entry) break;
       if ((size -= entry.size) < 0 && tasks.length > 0) break;
       this.#jobs.assign(entry, worker, now);
+      entry.row = job;
       this.#jobs.keys.countStart(entry.key, now);
       tasks.push({
         id: entry.id,

@@ -33,6 +33,8 @@ export interface Entry
   storedPlace: Place;
   /** The size with which the stored indexes count the job, at `storedPlace`; 0 if they lack it. */
   indexedSize: number;
+  /** The row of a running job, so that its end needs no decoding. */
+  row: JobRow | undefined;
 }
 
 /** Returns true if a job has neither started nor finished. */
@@ -70,6 +72,7 @@ export function entryOf(id: string, job: JobRow, length: number): Entry {
     place,
     storedPlace: place,
     indexedSize: 0,
+    row: undefined,
   };
 }
 

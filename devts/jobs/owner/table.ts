@@ -173,7 +173,9 @@ export class JobTable {
 
   /** Returns the row of a job. Its bytes are views of the stored ones. */
   get(id: string): JobRow | undefined {
-    const bytes = this.entry(id) && this.#store.bytesOf(JOB + id);
+    const entry = this.entry(id);
+    if (entry?.row) return entry.row;
+    const bytes = entry && this.#store.bytesOf(JOB + id);
     return bytes ? decodeJob(this.#context.codec, bytes) : undefined;
   }
 

@@ -320,7 +320,10 @@ export class Worker implements Work {
     const ahead = rules.rate || rules.ratePerKey ? 0 : Math.max(
       Math.min(MAX_AHEAD, AHEAD_TIME / this.#duration),
       // This many jobs of a slot end before the answer to the next call.
-      Math.min(isLong ? MAX_LONG_AHEAD : MAX_AHEAD, 2 * this.#latency / this.#duration),
+      Math.min(
+        isLong ? MAX_LONG_AHEAD : MAX_AHEAD,
+        2 * this.#latency / this.#duration,
+      ),
     );
     const most = Math.min(
       MAX_CONCURRENCY,
