@@ -25,7 +25,7 @@ async function install(folder: string, name: string): Promise<void> {
 
 Deno.test({
   name:
-    "servers on Deno, Node.js and Bun share a database, with pg and Bun.SQL",
+    "servers on Deno, Node.js and Bun share a database, with pg and Bun.SQL, on TCP and on the relay",
   ignore: runtimes.length === 0 || !POSTGRES_BIN,
   async fn() {
     const folder = await Deno.makeTempDir();
@@ -57,10 +57,12 @@ Deno.test({
         runtime?.endsWith("bun")
       )
         .map((command) => ["env", "DRIVER=bun", ...command]);
+      const relayed = [...commands, ...withBunSql]
+        .map((command) => ["env", "RELAY=true", ...command]);
       await fleet.start();
       fleet.load();
       // Each takes all keys from the one before.
-      for (const command of [...commands, ...withBunSql]) {
+      for (const command of [...commands, ...withBunSql, ...relayed]) {
         await fleet.start({ command });
         await fleet.signalFirst(1, "SIGTERM");
         await fleet.progress();

@@ -15,6 +15,7 @@ import { checkoutOf } from "./harness/released.ts";
 const root = await checkoutOf("0.4.0");
 const ignore = root === null || !POSTGRES_BIN;
 const OLD = { command: commandOf(root ?? undefined) };
+const RELAYED = { command: ["env", "RELAY=true", ...commandOf()] };
 
 /** What happens beside the fleet's own load: jobs from SQL and from transactions, and turns with a lock. */
 class Extras {
@@ -77,9 +78,9 @@ Deno.test({
     fleet.load();
     await extras.round();
     await fleet.progress();
-    for (const next of [{}, {}, OLD, OLD]) {
+    for (const next of [RELAYED, {}, OLD, OLD]) {
       await extras.during(fleet.start(next));
-      assertEquals(await version(), 3);
+      assertEquals(await version(), 4);
       await extras.round();
       await fleet.progress();
       await extras.during(fleet.signalFirst(1, "SIGTERM"));

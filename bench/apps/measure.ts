@@ -5,7 +5,7 @@ import type { Running } from "./setups.ts";
 import type { Run, Turn, Work } from "./work.ts";
 
 /** Time after which a warm-up ends early, in ms. */
-const WARM_UP = 4_000;
+const WARM_UP = 12_000;
 /** Number of parts of a warm-up. */
 const PARTS = 12;
 

@@ -2,7 +2,8 @@
 
 /**
  * A server without a disk or a fixed id, for Deno, Node.js and Bun. Its arguments are the URL of the database
- * and the secret. It takes the commands of `command_process.ts`. With `DRIVER=bun`, it uses `Bun.SQL`.
+ * and the secret. It takes the commands of `command_process.ts`. With `DRIVER=bun`, it uses `Bun.SQL`, and with
+ * `RELAY=true`, the relay.
  */
 import process from "node:process";
 import { createInterface } from "node:readline";
@@ -31,11 +32,12 @@ const Bun: { SQL: new (url: string, options: object) => PostgresClient } =
 const database = process.env.DRIVER === "bun"
   ? new Bun.SQL(url, { prepare: false })
   : url;
+const relay = process.env.RELAY === "true";
 const node = createNode({
   cluster: "shop",
   secret: secret.split(","),
   // As in an application that uses SQLite on a laptop.
-  storage: url ? postgres(database) : sqlite("dev.db"),
+  storage: url ? postgres(database, relay ? { relay } : {}) : sqlite("dev.db"),
 });
 const rooms = node.use("rooms", objects(Room));
 const mails = node.use("mails", jobs<string, string>({ lease: 5_000 }));
@@ -43,7 +45,7 @@ const logins = node.use("logins", sessions());
 const locks = node.use("locks", coordination());
 mails.work((id) => `sent ${id}`, { concurrency: 8 });
 exitOnSignal(node);
-await node.start({ listen: "tcp://127.0.0.1:0" });
+await node.start(relay ? {} : { listen: "tcp://127.0.0.1:0" });
 
 const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
   say: (key, line) => rooms.get(key).say(line, false),
