@@ -51,12 +51,9 @@ Deno.test({
         driver.query = (...args) => (sent++, query(...args));
         const database = new Database(driver, "devts", {
           clock,
-          cluster: "test",
-          id: "a",
           logger: new Log(),
           random: Math.random,
           wallClock: Date.now,
-          signal: new AbortController().signal,
         });
         const ask = (): Promise<unknown> =>
           database.once({ op: "version", args: () => ({}), shape: anything });
