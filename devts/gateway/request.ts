@@ -162,9 +162,15 @@ export class UserRequest {
     quotas.takeWatch(this.caller);
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), time);
-    await result(late.signal).catch(() => {});
-    clearTimeout(timer);
-    quotas.releaseWatch(this.caller);
+    try {
+      await result(late.signal);
+    } catch (error) {
+      // There will never be a result, as with `keep: 0`. A client would ask again without a pause.
+      if (error instanceof TypeError) throw error;
+    } finally {
+      clearTimeout(timer);
+      quotas.releaseWatch(this.caller);
+    }
   }
 }
 

@@ -536,8 +536,7 @@ class NodeJobs<T, R> extends QueueControl<T, R> implements Jobs<T, R> {
   ): Promise<R> {
     const { client, payloads, outbox, rules } = this.#parts;
     if (rules.keep === 0) {
-      throw new JobError(
-        id,
+      throw new TypeError(
         `Cannot await the job "${id}": with \`keep: 0\`, the queue keeps no results`,
       );
     }

@@ -282,7 +282,7 @@ export interface Jobs<T, R> {
   /**
    * Adds a job, and resolves to its id once it is committed.
    *
-   * @throws {JobError} If the queue is full.
+   * @throws {JobError} If the queue is full. While no server runs, a node with `callOnly` cannot know that.
    */
   add(data: T, options?: AddOptions): Promise<string>;
   /**
@@ -313,6 +313,7 @@ export interface Jobs<T, R> {
    * Resolves to the result of a job once it is done.
    *
    * @throws {JobError} If the job has failed, was cancelled, or is unknown.
+   * @throws {TypeError} If the queue has `keep: 0`.
    */
   result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
   /** Returns a job, or `null` if there is none with this id. */

@@ -413,7 +413,7 @@ Deno.test("with keep: 0, a done job is deleted at once, a failed one stays, and 
     failed: 1,
   });
   await wait(
-    assertRejects(() => queue.result("same"), JobError, "keeps no results"),
+    assertRejects(() => queue.result("same"), TypeError, "keeps no results"),
   );
   assertThrows(() => jobs({ keep: 5 }), RangeError, "unless it is 0");
 });
@@ -435,6 +435,27 @@ Deno.test("in a backlog, no slot of a worker waits for a call of the queue", asy
   busy = 0;
   await clock.pass(4_000);
   assert(busy > 0.98 * 10 * 4_000, `the slots were busy for ${busy} ms`);
+});
+
+Deno.test("under the concurrency of a queue, no worker prefetches the share of another", async () => {
+  const { cluster, queue, clock, wait } = await start(
+    { concurrency: 20 },
+    "Avw",
+  );
+  await wait(
+    queue.addMany(Array.from({ length: 2_000 }, () => ({ data: "" }))),
+  );
+  const done = { v: 0, w: 0 };
+  for (const id of ["v", "w"] as const) {
+    cluster.queue(id).work(async () => {
+      await new Promise<void>((resolve) => clock.after(50, resolve));
+      done[id]++;
+      return "";
+    }, { concurrency: 10 });
+    await clock.pass(500);
+  }
+  await clock.pass(2_000);
+  assert(done.w > 300, JSON.stringify(done));
 });
 
 Deno.test("a cancelled job is not counted as failed, and the id of any finished job is free after keep", async () => {

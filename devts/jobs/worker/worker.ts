@@ -28,9 +28,10 @@ export interface WorkerContext extends AttemptContext {
 
 /** Maximum number of jobs that a worker has at the same time. */
 const MAX_CONCURRENCY = 1_000;
-/** Maximum number of jobs that are prefetched for each one that runs: long ones because calls are slow, and any. */
-const MAX_LONG_AHEAD = 1;
+/** Maximum number of jobs that are prefetched for each slot. */
 const MAX_AHEAD = 24;
+/** The same for long jobs, if only slow calls are the reason. */
+const MAX_LONG_AHEAD = 1;
 /** Time for which the prefetched jobs keep a worker busy, in ms. */
 const AHEAD_TIME = 50;
 /** Duration of short jobs, in ms: to repeat one costs less than to send its result at once. */
@@ -313,23 +314,27 @@ export class Worker implements Work {
 
   /** Returns the number of further jobs to take. */
   #room(): number {
-    const { client, rules } = this.#context;
-    if (this.#isClosing || client.isHeld) return 0;
-    const isLong = this.#duration > SHORT;
-    // Under a rate limit, a job starts when the queue counts it.
-    const ahead = rules.rate || rules.ratePerKey ? 0 : Math.max(
-      Math.min(MAX_AHEAD, AHEAD_TIME / this.#duration),
-      // This many jobs of a slot end before the answer to the next call.
-      Math.min(
-        isLong ? MAX_LONG_AHEAD : MAX_AHEAD,
-        2 * this.#latency / this.#duration,
-      ),
-    );
+    if (this.#isClosing || this.#context.client.isHeld) return 0;
     const most = Math.min(
       MAX_CONCURRENCY,
-      Math.floor(this.#concurrency * (1 + ahead)),
+      Math.floor(this.#concurrency * (1 + this.#ahead())),
     );
     return Math.max(0, most - this.#running.size - this.#next.size);
+  }
+
+  /** Returns the number of jobs to prefetch for each slot. */
+  #ahead(): number {
+    const { rate, ratePerKey, concurrency } = this.#context.rules;
+    // Under a rate limit, a job starts when the queue counts it.
+    if (rate || ratePerKey) return 0;
+    const most = this.#duration > SHORT ? MAX_LONG_AHEAD : MAX_AHEAD;
+    const perCall = this.#latency / this.#duration;
+    // Prefetched jobs count against the limit of the queue, and would leave other workers without any.
+    if (concurrency < Infinity) return Math.min(most, Math.floor(perCall));
+    return Math.max(
+      Math.min(MAX_AHEAD, AHEAD_TIME / this.#duration),
+      Math.min(most, 2 * perCall),
+    );
   }
 
   #start(): void {

@@ -187,7 +187,7 @@ export class Ownership implements HostFollower {
       }
       if (now - evictedAt >= CALM_TICK - TICK / 2) {
         evictedAt = now;
-        // An object that has the time of a tick may have been used until the next one.
+        // Objects note only the tick of their last use, which may be a whole interval too early.
         this.#evict(before + TICK - idle);
       }
       this.#changed.notify();
@@ -221,8 +221,8 @@ export class Ownership implements HostFollower {
     this.#changed.notify();
   }
 
-  /** A replica has shown a later epoch of a partition. */
-  fenced(): void {
+  /** Checks the partitions soon, as the ownership of one has ended. */
+  recheck(): void {
     this.#sleep.wake();
   }
 
