@@ -151,7 +151,7 @@ export class MissingMethods {
         ? `node "${owner}" has no such method, or a version of devts without idempotencyKey`
         : `the class of node "${owner}" has no such method`,
       remedy:
-        "deploy the method to all servers that own keys, and its calls afterwards",
+        "deploy the method to all servers that own keys, and its calls afterwards, or give the two classes different names in node.use()",
     };
   }
 }
