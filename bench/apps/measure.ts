@@ -28,7 +28,7 @@ export interface Result {
   readonly cpu: number;
   /** The share of the database in `cpu`, in µs. */
   readonly databaseCpu: number;
-  /** What a reader needs to judge the figures. */
+  /** Remark beside the figures, such as the added round-trip time. */
   readonly note: string;
 }
 

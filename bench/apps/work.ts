@@ -1,4 +1,4 @@
-/** What a workload of `bench:apps` consists of. */
+/** The types of a workload of `bench:apps`. */
 import type { Group, Running } from "./setups.ts";
 
 /** The figure by which setups are compared. Only for a rate, more is better. */
@@ -23,14 +23,14 @@ export interface Work {
   readonly title: string;
   readonly figure: Figure;
   readonly groups: readonly Group[];
-  /** Operations for each second of a turn. Without it, each setup does as many as it can. */
+  /** Operations for each second of a turn. Default: the rate that a setup reaches in its warm-up. */
   readonly pace?: number;
   /** Maximum number of operations in a turn. */
   readonly maxCount?: number;
   readonly maxTurns?: number;
   /** Number of operations until the code is optimized. */
   readonly warmUp: number;
-  /** Whether all setups run at the same time, as they mostly wait. */
+  /** `true` if all setups run at the same time, as they mostly wait. */
   readonly isQuiet?: boolean;
   /** Opens the feature, and starts its clients. They end with the stack, which may also check the results. */
   prepare(

@@ -55,7 +55,7 @@ export interface Joined extends AsyncDisposable {
   readonly node: Node;
 }
 
-/** What a command's node needs beside its options. */
+/** The cluster that a command joins, and the secret for it. */
 interface Access {
   readonly cluster: string;
   readonly secret: Secret | readonly Secret[] | undefined;
