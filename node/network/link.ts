@@ -126,6 +126,8 @@ export class Link {
    * working.
    */
   isGivenUp = false;
+  /** `true` once a message has arrived. Before, the peer may not have finished its handshake. */
+  isConfirmed = false;
   /** Number of frames of the data lane that were accepted. */
   accepted = 0;
   /** The frames of the data lane that had not left when the link ended. */
@@ -640,6 +642,7 @@ export class Link {
         if (this.#ended) {
           return;
         }
+        this.isConfirmed = true;
         const isData = message.length >= DATA_FROM;
         if (isData && until === Infinity) {
           until = this.#clock.now() + TURN_TIME;

@@ -282,7 +282,7 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
   }
 
   #logEnd(
-    { peer: { id }, since }: Link,
+    { peer: { id }, since, connection, isConfirmed, isGivenUp }: Link,
     reason: string,
     error: unknown,
   ): void {
@@ -298,8 +298,11 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
       return;
     }
     if (error !== null) counts.broken++;
+    // A node that closes aborts its handshakes. On the relay, that is an error; on TCP, an unannounced end.
+    const isAborted = !isConfirmed && !isGivenUp &&
+      this.#parts.transports.isRelayed(connection.remote);
     // Visitors close their pages all the time.
-    if (error === null || error instanceof UnannouncedEnd) {
+    if (error === null || error instanceof UnannouncedEnd || isAborted) {
       diagnostics.debug(`the link to node "${id}" ended: ${reason}`, fields);
       return;
     }

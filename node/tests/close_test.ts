@@ -5,9 +5,11 @@ import {
   wrapConnection,
   wrapTransport,
 } from "@devts/transport";
+import type { Scope } from "../behaviours/scope.ts";
+import { internalsOf } from "../behaviours/scope_internals.ts";
 import { JoinError, RequestError } from "../errors.ts";
 import { isSettled, pass, passFor, turn } from "./_support.ts";
-import { pair, tally, virtualWorld, type World } from "./_world.ts";
+import { delayed, pair, tally, virtualWorld, type World } from "./_world.ts";
 
 /** A transport whose dials never end unless they are aborted, or not even then. */
 function deadEnd(world: World, heedsSignal: boolean): Transport {
@@ -349,4 +351,24 @@ Deno.test("Node.close() resolves if both ends close at the same time", async () 
   });
   assert(took < 100, `it took ${took} ms`);
   assertEquals(world.clock.pending, 0);
+});
+
+Deno.test("a node that closes while it dials through a relay causes no warning", async () => {
+  const warnings: string[] = [];
+  for (let after = 0; after < 100; after += 5) {
+    await using world = virtualWorld();
+    const { clock, network } = world;
+    const transport = delayed(network, clock, () => 10);
+    const leaving = world.add("ada", { transport });
+    const { node, log } = world.add("bob", { wrapTransport: (one) => one });
+    const scope = node.use("database", (scope: Scope) => scope);
+    const relay = { transport, address: "memory://bob" };
+    await internalsOf(scope).node.addRelay(relay);
+    const joined = leaving.node.join(relay.address).catch(() => {});
+    await pass(clock, after);
+    await passFor(clock, Promise.all([leaving.node.close(), joined]));
+    await pass(clock, 1_000);
+    warnings.push(...log.of("warn").map((line) => `${after} ms: ${line}`));
+  }
+  assertEquals(warnings, []);
 });
