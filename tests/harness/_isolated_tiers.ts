@@ -46,6 +46,12 @@ async function run(
   return new TextDecoder().decode(stdout);
 }
 
+/** The message begins with the line, as reports show only its start. */
+function assertNotLogged(pattern: RegExp): void {
+  const line = tiers.log.split("\n").find((line) => pattern.test(line));
+  assert(line === undefined, `${line}\n\n${tiers.log}`);
+}
+
 const firstPlace = newPlace();
 const workers = [
   await tiers.startWorker(firstPlace),
@@ -93,7 +99,7 @@ await underLoad(async () =>
   assertEquals(await stop(oldWeb.process, "SIGTERM"), 0)
 );
 await tiers.done(work);
-assert(!/ERROR|WARN/.test(tiers.log), tiers.log);
+assertNotLogged(/ERROR|WARN/);
 
 await underLoad(async () => {
   await stop(workers.shift() ?? fail(), "SIGKILL");
@@ -113,4 +119,4 @@ const devts = (...args: string[]): Promise<string> =>
 assertMatch(await devts("jobs", "list"), /^mails +0 /m);
 const saved = await devts("backup", `${database.folder}/shop.devts`);
 assertMatch(saved, new RegExp(`^carts +${CARTS.length}$`, "m"));
-assert(!/"cli-/.test(tiers.log), tiers.log);
+assertNotLogged(/"cli-/);

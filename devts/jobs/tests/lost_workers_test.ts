@@ -427,7 +427,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "worker.ts",
-      code: "isLong ? MAX_LONG_AHEAD : MAX_AHEAD",
+      code: "this.#duration > SHORT ? MAX_LONG_AHEAD : MAX_AHEAD",
       fault: "MAX_AHEAD",
     },
   ],
