@@ -144,9 +144,13 @@ export class Inbox {
     await this.#running;
   }
 
+  /** `true` if it has no streams, and need not renew itself. */
+  get #isIdle(): boolean {
+    return this.streams.isEmpty && (this.#sleeps || this.#users === 0);
+  }
+
   get #hasWork(): boolean {
-    return this.#isDue || !this.streams.isEmpty || this.#taken.length > 0 ||
-      !this.#sleeps && this.#users > 0;
+    return this.#isDue || this.#taken.length > 0 || !this.#isIdle;
   }
 
   async #run(signal: AbortSignal): Promise<void> {
@@ -156,10 +160,8 @@ export class Inbox {
       // What else is sent in this turn shares the statement.
       await nextTurn(this.#clock);
       if (signal.aborted) break;
-      if (!this.streams.isEmpty || !this.#sleeps) this.#notifications.start();
-      if (this.streams.isEmpty && (this.#sleeps || this.#users === 0)) {
-        this.#stopListening();
-      }
+      if (this.#isIdle) this.#stopListening();
+      else this.#notifications.start();
       await this.#exchange(signal);
       if (this.#isSweepDue && !signal.aborted) await this.#sweep();
     } while (this.#hasWork && !signal.aborted);
@@ -175,8 +177,7 @@ export class Inbox {
 
   /** Resolves once a statement is due. */
   async #due(): Promise<void> {
-    if (this.#isDue || this.streams.hasOutput) return;
-    if (this.streams.isEmpty && (this.#sleeps || this.#users === 0)) return;
+    if (this.#isDue || this.streams.hasOutput || this.#isIdle) return;
     const now = this.#clock.now();
     const renewal = (this.#renewedAt ?? -Infinity) + RENEWAL_INTERVAL - now;
     const polls = !this.isNotified || now < this.#pollEnd;
