@@ -97,7 +97,7 @@ export class DatabaseConnection implements Discoverer {
     this.backend = backend;
     this.isCallOnly = isCallOnly;
     this.roster = new Roster(scope, node, backend);
-    this.discovery = new Discovery(scope, node, this.roster);
+    this.discovery = new Discovery(scope, node, this.roster, this.isRelayed);
     new OutboxMonitor(scope, backend.outbox, this.roster);
     scope.on("outage", (_, { from }) => {
       const isDown = this.outage !== null && !internalsOf(scope).isGuest(from);

@@ -34,10 +34,18 @@ export class Discovery {
   readonly #scope: Scope;
   readonly #node: NodeInternals;
   readonly #roster: Roster;
+  readonly #isRelayed: boolean;
   /** By run. The roster bounds their number. */
   #strangers: ReadonlyMap<string, Stranger> = new Map();
 
-  constructor(scope: Scope, node: NodeInternals, roster: Roster) {
+  /** @param isRelayed `true` if this node dials others through the database. */
+  constructor(
+    scope: Scope,
+    node: NodeInternals,
+    roster: Roster,
+    isRelayed: boolean,
+  ) {
+    this.#isRelayed = isRelayed;
     this.#scope = scope;
     this.#node = node;
     this.#roster = roster;
@@ -82,13 +90,16 @@ export class Discovery {
   whyApart(id: string): string {
     const node = this.#roster.running.get(id);
     const failure = node && this.#strangers.get(node.run)?.failure;
+    const remedy = this.#isRelayed
+      ? "check that none is overloaded, or older than 0.5.0"
+      : "open their cluster port between them. If the platform isolates them, use postgres(url, { relay: true })";
     const cause = this.#node.isLinkedByRouter
       ? "the router does not connect the two; give all servers the same router"
       : !this.#node.mayListenOutside
       ? "this node has no `secret`, so it uses loopback only. Servers on different hosts need the same `secret`"
       : `${
         failure ?? "it does not answer"
-      }. Give all servers the same \`secret\`, and open their cluster port between them. If the platform isolates them, use postgres(url, { relay: true })`;
+      }. Give all servers the same \`secret\`, and ${remedy}`;
     return `node "${id}" uses the same database, but this node cannot reach it: ${cause}`;
   }
 

@@ -26,8 +26,8 @@ const MIN_PAUSE = 20;
 const MAX_PAUSE = 500;
 /** Number of packets from notifications after which a statement deletes them. */
 const MAX_TAKEN = 64;
-/** Time for the last statements, in ms. */
-const CLOSE_TIMEOUT = 1_000;
+/** Time for the last statements, in ms. They carry the goodbye, without which others take the stop for a crash. */
+const CLOSE_TIMEOUT = 3_000;
 
 /** An inbox is closed without users, asleep without streams, and otherwise awake. Asleep, it sends no statements. */
 export class Inbox {
