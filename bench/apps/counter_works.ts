@@ -25,6 +25,7 @@ export const QUIET: Work = {
   groups: DURABLE,
   warmUp: 3,
   pace: 3,
+  settles: true,
   isQuiet: true,
   async prepare({ servers }) {
     await call(servers, "counters", servers.length);

@@ -27,6 +27,7 @@ export const IDLE: Work = {
   groups: ["postgres"],
   warmUp: 4,
   pace: 4,
+  settles: true,
   isQuiet: true,
   async prepare({ servers }, stack) {
     await choose(servers, "jobs");

@@ -1,6 +1,7 @@
 /** Runs one workload of `bench:apps` on the setups of a group, in alternating turns. */
 import { fitting, median } from "../figures.ts";
 import { cpuOfTree } from "../processes.ts";
+import { pause } from "../serve.ts";
 import type { Running } from "./setups.ts";
 import type { Run, Turn, Work } from "./work.ts";
 
@@ -8,6 +9,8 @@ import type { Run, Turn, Work } from "./work.ts";
 const WARM_UP = 12_000;
 /** Number of parts of a warm-up. */
 const PARTS = 12;
+/** Time in which a new cluster settles, in ms. */
+const SETTLE = 30_000;
 
 export interface Plan {
   readonly turns: number;
@@ -54,6 +57,7 @@ export async function measure(
     if (work.isQuiet) await Promise.all(order.map(step));
     else for (const entrant of order) await step(entrant);
   };
+  if (work.settles) await pause(SETTLE * Math.min(1, plan.seconds));
   await each(async (entrant) =>
     entrant.count = await warmUp(work, entrant.run, plan.seconds)
   );

@@ -30,6 +30,8 @@ export interface Work {
   readonly maxTurns?: number;
   /** Number of operations until the code is optimized. */
   readonly warmUp: number;
+  /** `true` if it waits until the work that follows a start is over, such as spreading the keys. */
+  readonly settles?: boolean;
   /** `true` if all setups run at the same time, as they mostly wait. */
   readonly isQuiet?: boolean;
   /** Opens the feature, and starts its clients. They end with the stack, which may also check the results. */
