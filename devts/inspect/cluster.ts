@@ -3,6 +3,7 @@ import type { Behaviour, Node } from "@devts/node";
 import type { Clock } from "@devts/routing";
 import {
   alarmBacklogs,
+  type Backlog,
   queueBacklogs,
   runBacklogs,
   storedAlarmBacklogs,
@@ -132,7 +133,9 @@ function inspectorBehaviour<E extends object>(
         ]),
       };
     };
-    const withAlarms = async (nodes: ClusterView) => {
+    const withAlarms = async (
+      nodes: ClusterView,
+    ): Promise<{ nodes: ClusterView; alarms: Backlog[] }> => {
       const reports = nodes.nodes.flatMap(({ view }) => view?.objects ?? []);
       const stored = storedAlarmBacklogs(scope, reports);
       const alarms = await within(scope.clock, TIMEOUT, stored);
