@@ -1,4 +1,5 @@
 /** The workloads of `bench:apps` with a queue. */
+import { sql } from "../../tests/harness/_postgres.ts";
 import { pause } from "../serve.ts";
 import {
   askAll,
@@ -104,10 +105,12 @@ function backlog(
     warmUp: size,
     pace: size,
     maxCount: size,
-    async prepare({ servers }) {
+    async prepare({ servers, postgres }) {
       await choose(servers, name);
       return async (count) => {
         await servers[0]?.ask("backlog", { count });
+        // With the statistics of an empty table, a plan may read the whole backlog for each batch.
+        if (postgres) await sql(postgres.url, "analyze");
         await using workers = new AsyncDisposableStack();
         await work(servers, workers, duration);
         await processed(servers, count);
