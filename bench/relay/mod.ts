@@ -71,10 +71,6 @@ async function measure(
   await pause(IDLE);
   figures["idle database, % of a core"] =
     (100 * (cpuOfTree(database.pid) - before) / IDLE).toFixed(1);
-  const killedAt = performance.now();
-  second.signal("SIGKILL");
-  await first.ask("everyKey");
-  figures["failover, s"] = ((performance.now() - killedAt) / 1_000).toFixed(1);
   return figures;
 }
 

@@ -71,9 +71,5 @@ await serve({
       () => node.request(other, "bytes", data),
     );
   },
-  async everyKey() {
-    await Promise.all(KEYS.map(increment));
-    return {};
-  },
 });
 await node.close();

@@ -1,0 +1,98 @@
+/** A server of `mod.ts`. Its arguments are its setup, id, secret, database URL or file, and an address to join. */
+import { createNode } from "@devts/devts";
+import { coordination } from "@devts/devts/coordination";
+import { jobs } from "@devts/devts/jobs";
+import { KeyedObject, objects } from "@devts/devts/objects";
+import { postgres } from "@devts/devts/storage/postgres";
+import { sqlite } from "@devts/devts/storage/sqlite";
+import { topic } from "@devts/devts/topics";
+import { workflow } from "@devts/devts/workflows";
+import { serve, silent, until } from "../serve.ts";
+
+/** Keys of objects, and ids of runs: so many that each server has some. */
+const KEYS = Array.from({ length: 100 }, (_, i) => `key ${i}`);
+
+class Counter extends KeyedObject {
+  increment(): void {
+    this.store.set("count", (this.store.get<number>("count") ?? 0) + 1);
+  }
+}
+
+/** The work that this server has begun and never finishes. Only the one that will fail has a set. */
+let held: Set<string> | null = null;
+
+async function handle(kind: string): Promise<void> {
+  if (held === null) return;
+  held.add(kind);
+  await new Promise(() => {});
+}
+
+const [setup, id = "", secret = "", location = "", join] = Deno.args;
+const relay = setup === "relay";
+const node = createNode({
+  cluster: "bench",
+  id,
+  secret,
+  logger: silent,
+  ...(setup === "sqlite"
+    ? { storage: sqlite(location), voters: ["0", "1", "2"] }
+    : { storage: postgres(location, { relay }) }),
+});
+const counters = node.use("counters", objects(Counter));
+const queue = node.use("queue", jobs<string>());
+const messages = node.use("messages", topic<string>());
+const locks = node.use("locks", coordination());
+const runs = node.use(
+  "runs",
+  workflow((step) => step.do("step", () => handle("step"))),
+);
+const address = relay ? "" : await node.listen("tcp://127.0.0.1:0");
+const started = node.start({ join });
+
+await serve({
+  address: () => ({ address }),
+  async share() {
+    await started;
+    return { partitions: runs.counters.ownedPartitions };
+  },
+  /** Takes a job, a message, steps and a lock, and keeps them. */
+  async hold() {
+    const kinds = held = new Set();
+    queue.work(handle);
+    messages.consume("consumer", handle);
+    await queue.add("job", { id: "job" });
+    await messages.publish("message");
+    await locks.lock("lock");
+    await Promise.all(KEYS.map((id) => runs.start(undefined, { id })));
+    if (!await until(() => kinds.size === 3, 30_000)) {
+      throw new Error(`It holds only: ${[...kinds].join(", ")}`);
+    }
+    return {};
+  },
+  /** Returns the times in ms until this server has each thing that the other one held. */
+  async recover() {
+    const begun = performance.now();
+    const left = Promise.withResolvers<unknown>();
+    const consumed = Promise.withResolvers<unknown>();
+    node.onSystem("leave", left.resolve);
+    queue.work(handle);
+    messages.consume("consumer", consumed.resolve);
+    const waits: Record<string, Promise<unknown>> = {
+      objects: Promise.all(KEYS.map((key) => counters.get(key).increment())),
+      steps: Promise.all(KEYS.map((id) => runs.result(id))),
+      job: queue.result("job"),
+      message: consumed.promise,
+      lock: locks.lock("lock"),
+      member: left.promise,
+    };
+    const times: Record<string, number> = {};
+    await Promise.all(
+      Object.entries(waits).map(async ([name, wait]) => {
+        await wait;
+        times[name] = performance.now() - begun;
+      }),
+    );
+    return times;
+  },
+});
+await node.close();
