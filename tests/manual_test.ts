@@ -129,15 +129,21 @@ async function buy(programs: Programs, port: string): Promise<string> {
   return await (await fetch(url, { method: "POST", headers })).text();
 }
 
-Deno.test("README: each run sells the next seat", async () => {
+Deno.test("README: each start sells the next seat, and sends the mail that the last one has left", async () => {
   await using programs = new Programs();
-  programs.save("shop.ts", "`shop.ts`:");
-  for (const seat of [1, 2]) {
-    const shop = programs.run("shop.ts");
-    await shop.line(new RegExp(`^seat ${seat} is sold$`));
-    await shop.line(new RegExp(`^mail: You have seat ${seat}$`));
-    assertEquals((await shop.status).code, 0);
-  }
+  programs.save(
+    "shop.ts",
+    "`shop.ts`:",
+    (code) => code.replace("3_000", "6_000"),
+  );
+  const first = programs.run("shop.ts");
+  await first.line(/^seat 1 is sold$/);
+  first.kill("SIGINT");
+  assertEquals((await first.status).code, 0);
+  const second = programs.run("shop.ts");
+  await second.line(/^seat 2 is sold$/);
+  await second.line(/^mail: How was seat 1, Ada\?$/);
+  await second.line(/^mail: How was seat 2, Ada\?$/);
 });
 
 Deno.test("tutorial: the shop on a laptop keeps its seats across a restart", async () => {

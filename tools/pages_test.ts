@@ -51,6 +51,22 @@ Deno.test("all links of pages lead to existing files and headings", async () => 
   assert(links > 100, `${links} links were found`);
 });
 
+Deno.test("the pages for users of PostgreSQL need no terms of SQLite or of routing", async () => {
+  const path =
+    /\/docs\/(tutorial|how-it-works|guides\/.*|deploy\/(?!vms|security).*|runbooks\/(?!servers|lost-disks).*)\.md$/;
+  const found: string[] = [];
+  let pages = 0;
+  for await (const page of filesUnder(ROOT, ".md")) {
+    if (!path.test(page.pathname)) continue;
+    pages++;
+    const prose = (await textOf(page)).replaceAll(/\]\([^)]*\)/g, "");
+    const terms = prose.match(/\b(voter|replica|router|lost\s+disk)s?\b/gi);
+    if (terms) found.push(`${page.pathname}: ${terms.join(", ")}`);
+  }
+  assertEquals(found, []);
+  assert(pages > 30, `${pages} pages were found`);
+});
+
 Deno.test("the README of a package names existing files", async () => {
   const missing: string[] = [];
   for (const folder of GUIDED) {

@@ -260,6 +260,12 @@ export function expressSessionStore<C extends StoreClass>(
 /**
  * Returns a store for `@fastify/session`, with the guarantees of {@linkcode expressSessionStore}:
  * `app.register(session, { store: fastifySessionStore(all), secret })`.
+ *
+ * From version 11.2 on, nothing is saved if the session has expired or ended during the request, or another request
+ * has regenerated it. Your own `save()`, `regenerate()` or `set` then fails with `ENOENT`. The automatic save does
+ * not fail, but clears the cookie.
+ *
+ * Sessions and results of the store's `get` have a field `devts:origin`, which tracks changes. JSON omits it.
  */
 export function fastifySessionStore(sessions: Sessions): FastifySessionStore {
   return new SessionStore(sessions);

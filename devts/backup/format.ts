@@ -1,4 +1,4 @@
-/** Encodes and parses backup files, without I/O. docs/reference/backup-format.md specifies the bytes. */
+/** Encodes and parses backup files, without I/O. `README.md` specifies the bytes. */
 import { propertiesOf } from "@devts/node/internal";
 import { crc32 } from "node:zlib";
 import {
