@@ -169,7 +169,7 @@ export interface NodeOptions {
    *
    * @default {none: the node cannot listen outside loopback}
    */
-  readonly secret?: Secret | readonly Secret[];
+  readonly secret?: Secret | readonly Secret[] | undefined;
   /**
    * Key of this node, with which it proves its id to others: see `@devts/devts/identity`.
    * The id is derived from the key.

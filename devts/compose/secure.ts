@@ -45,7 +45,7 @@ export type CertificateMaker = () => Promise<
 export interface ProtectionOptions {
   readonly cluster: string;
   readonly id: string;
-  readonly secret?: Secret | readonly Secret[];
+  readonly secret?: Secret | readonly Secret[] | undefined;
   readonly identity?: NodeIdentity;
   readonly trust?: TrustOptions;
   readonly plaintext?: boolean;
