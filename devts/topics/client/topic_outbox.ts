@@ -81,7 +81,8 @@ export class TopicOutbox {
 function outboxRowOf({ id, data, key, trace, part }: Committed): NewOutboxRow {
   const options = {
     message: FORMAT,
-    key,
+    // PostgreSQL refuses U+0000 in `jsonb`, but not its escape sequence as text.
+    ...key.includes("\0") ? { quotedKey: JSON.stringify(key) } : { key },
     ...trace && { trace },
     ...part && { part },
   };
@@ -95,9 +96,10 @@ function isPartName(value: unknown): value is PartName {
 
 /** @throws {Error} If the row is malformed. */
 function recordOf(
-  { id, data, options: { message, key, trace, part } }: OutboxRow,
+  { id, data, options }: OutboxRow,
   encoder: MessageEncoder,
 ): Committed {
+  const { message, quotedKey, trace, part } = options;
   if (message === undefined) {
     throw new TypeError("it is a job, but this is a topic; call publish()");
   }
@@ -106,6 +108,9 @@ function recordOf(
     ? data.bytes
     : encoder.data("", parseExactly(data.json));
   if (bytes.length > encoder.max) throw new RangeError("its data is too long");
+  const key: unknown = typeof quotedKey === "string"
+    ? JSON.parse(quotedKey)
+    : options.key;
   const isTraced = typeof trace === "string" && trace.length <= MAX_TRACE;
   return {
     ...encoder.fields("", { key, id: id || undefined }),

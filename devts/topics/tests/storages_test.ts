@@ -137,6 +137,18 @@ Deno.test({
         await check(shop);
       });
 
+    await step("the outbox takes a key with U+0000", async (shop) => {
+      const { events } = await shop.serve({}, true);
+      const keys = ["a\0b", "a\\u0000b", "ada"];
+      await Promise.all(keys.map((key) => events.publish(0, { key })));
+      const transaction = await shop.begin();
+      await events.publish(0, { key: "\0", transaction });
+      await transaction.query("commit");
+      const owner = await shop.serve();
+      const all = await Array.fromAsync(owner.events.read({ follow: false }));
+      assertEquals(all.map(({ key }) => key), [...keys, "\0"]);
+    });
+
     await step(
       "a message exists from the commit of its transaction on",
       async (shop) => {
