@@ -303,8 +303,13 @@ class NodeTopic<T, I> implements Topic<T, I> {
     const what = cannotRead(this.name);
     let cursor: Cursor;
     try {
-      const { from, after, follow = true } = options;
+      const { from, after, follow = true, signal } = options;
       checkChoice(`${what}follow`, follow, [true, false]);
+      if (signal && typeof signal.addEventListener !== "function") {
+        throw new TypeError(
+          `${what}signal must be an AbortSignal, such as controller.signal`,
+        );
+      }
       if (from !== undefined && after !== undefined) {
         throw new TypeError(`${what}pass either from or after`);
       }

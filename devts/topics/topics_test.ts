@@ -163,6 +163,12 @@ Deno.test("wrong options say what is wrong", async () => {
   await using one = await started<string>();
   const { events, log } = one;
   const handler = (): void => {};
+  assertThrows(
+    // @ts-expect-error -- a controller for its signal
+    () => events.read({ signal: new AbortController() }),
+    TypeError,
+    "signal must be an AbortSignal",
+  );
   const wrong: [() => unknown, string][] = [
     [() => events.publish("", { key: 7 as never }), "its key must be a string"],
     [() => events.publish("", { id: "" }), "its id must be a string of 1"],
