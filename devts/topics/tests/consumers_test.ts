@@ -300,3 +300,18 @@ Deno.test("a drain lets a handler finish, and starts no further one", async () =
   assertEquals([await drained, handled], [true, [0]]);
   await assertRejects(() => events.publish(3), Error, "closed");
 });
+
+Deno.test("the log has the start and the cause of a long error", async () => {
+  await using one = await started<number>();
+  const { events, log } = one;
+  events.consume("index", () => {
+    const cause = new Error("the disk is full");
+    throw new Error(`Failed query: ${"$1, ".repeat(100_000)}`, { cause });
+  });
+  await events.publish(0);
+  await eventually(() => log.of("warn").length > 0);
+  const [line = ""] = log.of("warn");
+  assert(line.length < 2_000, `the line has ${line.length} characters`);
+  assertStringIncludes(line, "Failed query");
+  assertStringIncludes(line, "the disk is full");
+});

@@ -102,9 +102,8 @@ export function judge(
 ): readonly [Failure, AttemptEnd] {
   const verdict = verdictOf(thrown);
   const { attempts, delay } = retryAfter(rules, before, verdict);
-  const text = describeThrown(thrown);
-  const error = storable(errorText(thrown, text));
-  const failure = { position, attempts, error, delay };
+  const text = errorText(thrown, describeThrown(thrown));
+  const failure = { position, attempts, error: storable(text), delay };
   const title = `message ${position} of the consumer "${consumer}"`;
   if (verdict.retryIn !== undefined) {
     scope.logger.debug(`${title} was postponed by ${delay} ms`);
