@@ -179,7 +179,10 @@ export type BatchHandler<T> = (
   context: BatchContext,
 ) => unknown;
 
-/** A worker of a consumer. Dispose it to stop: that resolves once its handlers have returned. */
+/**
+ * A worker of a consumer. Dispose it to stop: that resolves once its handlers have returned, so they must not
+ * await it.
+ */
 export interface ConsumerWorker extends AsyncDisposable {
   /** Resolves once the consumer exists. It gets all later messages, even with `from: "end"`. */
   readonly ready: Promise<void>;

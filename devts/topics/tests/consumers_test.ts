@@ -315,3 +315,20 @@ Deno.test("the log has the start and the cause of a long error", async () => {
   assertStringIncludes(line, "Failed query");
   assertStringIncludes(line, "the disk is full");
 });
+
+Deno.test("a handler that awaits the disposal of its worker is reported", async () => {
+  await using one = await started<number>({ lease: 1_000 });
+  const { events, log } = one;
+  const end = Promise.withResolvers<void>();
+  const worker = events.consume(
+    "index",
+    (): Promise<void> =>
+      Promise.race([worker[Symbol.asyncDispose](), end.promise]),
+  );
+  await events.publish(0);
+  await eventually(() => log.of("warn").length > 0);
+  assertStringIncludes(log.of("warn").join(), "handler of message 0");
+  end.resolve();
+  await worker[Symbol.asyncDispose]();
+  assertEquals((await consumerOf(events)).lag, 0);
+});

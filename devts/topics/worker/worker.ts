@@ -74,6 +74,7 @@ export class Worker implements ConsumerWorker {
   /** Time of the next warning while calls fail; `null` while they succeed. */
   #warnAt: number | null = null;
   #cancelTick: (() => void) | null = null;
+  #cancelWarning: (() => void) | null = null;
 
   constructor(context: WorkerContext) {
     const { scope, feed, name } = this.#context = context;
@@ -112,6 +113,10 @@ export class Worker implements ConsumerWorker {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
+    const { scope: { clock }, lease } = this.#context;
+    if (this.running > 0 && !this.#hasLeft) {
+      this.#cancelWarning ??= clock.after(lease, () => this.#warnOfHandler());
+    }
     return this.#close();
   }
 
@@ -141,9 +146,20 @@ export class Worker implements ConsumerWorker {
     return this.closed;
   }
 
+  /** A handler that awaits the disposal waits for itself, until its `runTimeout`. */
+  #warnOfHandler(): void {
+    const { scope: { logger }, consumer } = this.#context;
+    const { current } = this.#lanes;
+    if (!current) return;
+    logger.warn(
+      `a disposed worker of the consumer "${consumer}" still waits for the handler of message ${current.position}; if that handler disposes the worker, it must not await the result`,
+    );
+  }
+
   #finish(): void {
     this.#hasLeft = true;
     this.#cancelTick?.();
+    this.#cancelWarning?.();
     this.#lanes.abandon();
     for (const cleanup of this.#cleanups.splice(0)) cleanup();
     this.#ready.reject(new Error(`${this.#what}its worker was closed`));
