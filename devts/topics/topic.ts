@@ -32,6 +32,7 @@ import { type HeartbeatEvents, Heartbeats } from "../jobs/heartbeats.ts";
 import { AttemptMetrics } from "../jobs/worker/metrics.ts";
 import { serviceOf } from "./admin/commands.ts";
 import { type Encoded, encodeRecords } from "./batch.ts";
+import { CallLimit } from "./client/call_limit.ts";
 import { ConsumerControl } from "./client/consumer_control.ts";
 import { configure } from "./client/configure.ts";
 import {
@@ -90,9 +91,9 @@ import {
   invokeBatch,
   invokeOne,
 } from "./worker/attempt.ts";
-import { MAX_CALL, Worker } from "./worker/worker.ts";
+import { MAX_CALL, MAX_CALLS, Worker } from "./worker/worker.ts";
 
-/** Interval of the warnings that readers wait, in ms. */
+/** Interval of the warnings that readers or workers wait, in ms. */
 const WARN_INTERVAL = 60_000;
 /** Maximum number of consumers whose attempts this node counts. */
 const MAX_METRICS = 1_000;
@@ -214,8 +215,9 @@ class NodeTopic<T, I> implements Topic<T, I> {
   readonly #parts: Parts;
   readonly #workers = new Set<Worker>();
   readonly #metrics = new Map<string, AttemptMetrics>();
+  readonly #workerCalls = new CallLimit(MAX_CALLS);
+  readonly #warnedAt = { readers: -Infinity, workers: -Infinity };
   #lastWorker = 0;
-  #warnedAt = -Infinity;
 
   constructor(parts: Parts) {
     const { scope, objects, rules } = this.#parts = parts;
@@ -322,7 +324,8 @@ class NodeTopic<T, I> implements Topic<T, I> {
     }
     warnOfUnknown(this.#parts.scope.logger, options, READ_OPTIONS);
     const { follow = true, signal } = options;
-    const warnOfOutage = (reason: string): void => this.#warnOfOutage(reason);
+    const warnOfOutage = (reason: string): void =>
+      this.#warnOfOutage("readers", `readers wait, and keep trying: ${reason}`);
     const context = { ...this.#parts, warnOfOutage };
     return new TopicReader<T>(context, { cursor, follow, signal });
   }
@@ -447,7 +450,9 @@ class NodeTopic<T, I> implements Topic<T, I> {
       ...{ ...parts, consumer, rules, lease, metrics },
       name: `${process}/${++this.#lastWorker}`,
       head: objects.get(HEAD, { timeout: Math.min(MAX_CALL, lease / 3) }),
+      calls: this.#workerCalls,
       invoke: invokeOf({ ...parts, consumer }),
+      warnOfOutage: (message) => this.#warnOfOutage("workers", message),
     });
     this.#workers.add(worker);
     worker.closed.then(() => this.#workers.delete(worker));
@@ -463,11 +468,11 @@ class NodeTopic<T, I> implements Topic<T, I> {
     return page.from + suffixOf(checkPage(what, page, before));
   }
 
-  #warnOfOutage(reason: string): void {
+  #warnOfOutage(who: "readers" | "workers", message: string): void {
     const { clock, logger } = this.#parts.scope;
-    if (clock.now() - this.#warnedAt < WARN_INTERVAL) return;
-    this.#warnedAt = clock.now();
-    logger.warn(`readers wait, and keep trying: ${reason}`);
+    if (clock.now() - this.#warnedAt[who] < WARN_INTERVAL) return;
+    this.#warnedAt[who] = clock.now();
+    logger.warn(message);
   }
 }
 

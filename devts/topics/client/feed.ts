@@ -4,8 +4,9 @@ import { outsideRequest } from "@devts/node/internal";
 import type { Objects, Remote } from "@devts/node/objects";
 import { HEAD, type Page, type Place } from "../messages.ts";
 import type { Head } from "../owner/head.ts";
+import { CallLimit } from "./call_limit.ts";
 
-/** Maximum number of reads that are under way. Others wait, as an owner refuses more than a thousand calls. */
+/** Maximum number of reads that are under way. */
 const MAX_READS = 32;
 
 /** What the feed had heard at some moment: the numbers of announcements, and of starts of its watch. */
@@ -27,9 +28,7 @@ export class Feed {
   #end = 0;
   #heard: Heard = [0, 0];
   readonly #shared = new Map<number, Promise<Read>>();
-  #reads = 0;
-  /** The reads that wait for their turn. Their readers bound their number. */
-  readonly #queued = new Set<() => void>();
+  readonly #reads = new CallLimit(MAX_READS);
 
   constructor(scope: Pick<Scope, "defer" | "signal">, objects: Objects<Head>) {
     this.#scope = scope;
@@ -68,17 +67,11 @@ export class Feed {
     return reading;
   }
 
-  async read(place: Place): Promise<Read> {
-    if (this.#reads < MAX_READS) this.#reads++;
-    else await new Promise<void>((resolve) => this.#queued.add(resolve));
-    try {
+  read(place: Place): Promise<Read> {
+    return this.#reads.run(async () => {
       const heard = this.#heard;
       return [await this.#head.read(place), heard];
-    } finally {
-      const [next] = this.#queued;
-      if (next && this.#queued.delete(next)) next();
-      else this.#reads--;
-    }
+    });
   }
 
   #hear(end: number, wake: readonly string[] | null, starts: number): void {

@@ -216,3 +216,21 @@ Deno.test("the command that publishes checks its expect", async () => {
   assertEquals(await publish(), 0);
   await assertRejects(publish, Error, "may have changed");
 });
+
+Deno.test("more workers than an owner takes calls start at once, and fail no call", async () => {
+  const world = await World.start(topic, { ids: "A" });
+  const { events, log } = world.at("A");
+  const workers = range(0, 1_200).map(() => events.consume("index", () => {}));
+  await world.settle(Promise.all(workers.map(({ ready }) => ready)));
+  assertEquals(log.of("warn").length, 0);
+});
+
+Deno.test("the workers of a node share the warning that they cannot reach the topic", async () => {
+  const world = await World.start(topic, { ids: "Aw" });
+  const w = world.at("w");
+  world.crash(world.owner);
+  for (const _ of range(0, 20)) world.consume(w);
+  await world.clock.pass(MINUTE);
+  const lines = w.log.of("warn").filter((line) => line.includes("a worker of"));
+  assertEquals(lines.length, 1);
+});

@@ -10,6 +10,7 @@ import {
 import { type Remote, TimeoutError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import type { Heartbeats } from "../../jobs/heartbeats.ts";
+import type { CallLimit } from "../client/call_limit.ts";
 import { rejectionError } from "../client/consumer_control.ts";
 import type { Feed } from "../client/feed.ts";
 import type { TopicOutbox } from "../client/topic_outbox.ts";
@@ -29,9 +30,11 @@ const TICK = 1_000;
 const FENCE = 2_000;
 /** Time limit of a call, in ms. Afterwards, the worker calls again. */
 export const MAX_CALL = 5_000;
+/** Maximum number of calls that the workers of a topic on one node have under way. */
+export const MAX_CALLS = 128;
 /** Time for handlers to return after their signal when the node closes, in ms. */
 const GRACE = 1_000;
-/** Time for which calls must time out before that is a warning, and the interval of further ones, in ms. */
+/** Time for which calls must time out before that is a warning, in ms. */
 const WARN_AFTER = 30_000;
 
 /** The dependencies of a {@linkcode Worker}. */
@@ -47,6 +50,10 @@ export interface WorkerContext
   readonly outbox: Pick<TopicOutbox, "flush"> | null;
   /** Length of its lease, in ms. */
   readonly lease: number;
+  /** Is shared by all workers of the topic on this node. */
+  readonly calls: CallLimit;
+  /** Logs that the owner does not answer, unless another worker just has. */
+  warnOfOutage(message: string): void;
 }
 
 /** A worker. It makes no calls while it has no messages: the owner wakes it. */
@@ -71,7 +78,7 @@ export class Worker implements ConsumerWorker {
   /** Time at which the last call began, and how long it took, in ms. */
   #calledAt = 0;
   #latency = 0;
-  /** Time of the next warning while calls fail; `null` while they succeed. */
+  /** Time from which failed calls are a warning; `null` while they succeed. */
   #warnAt: number | null = null;
   #cancelTick: (() => void) | null = null;
   #cancelWarning: (() => void) | null = null;
@@ -185,13 +192,13 @@ export class Worker implements ConsumerWorker {
 
   /** Calls the owner until there is nothing to report or to ask. */
   async #sync(): Promise<void> {
-    const { clock } = this.#context.scope;
+    const { scope: { clock }, calls } = this.#context;
     this.#isCalling = true;
     try {
       while (this.#isDue && !this.#hasLeft) {
         // Handlers that end in this turn of the event loop share the call, and other work gets its turn.
         await nextTurn(clock);
-        if (!this.#hasLeft) await this.#exchange();
+        await calls.run(() => this.#exchange());
         this.#warnAt = null;
       }
     } catch (error) {
@@ -202,6 +209,7 @@ export class Worker implements ConsumerWorker {
   }
 
   async #exchange(): Promise<void> {
+    if (this.#hasLeft) return;
     const { name, consumer, rules, lease } = this.#context;
     const clock = this.#clock;
     const { head, heartbeats, outbox } = this.#context;
@@ -299,8 +307,7 @@ export class Worker implements ConsumerWorker {
     // A failover lets some calls time out.
     this.#warnAt ??= error instanceof TimeoutError ? now + WARN_AFTER : now;
     if (now < this.#warnAt) return;
-    this.#warnAt = now + WARN_AFTER;
-    logger.warn(
+    this.#context.warnOfOutage(
       `a worker of the consumer "${consumer}" cannot reach the topic, and keeps trying: ${
         reasonOf(error)
       }`,
