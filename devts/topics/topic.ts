@@ -91,6 +91,7 @@ import {
   invokeBatch,
   invokeOne,
 } from "./worker/attempt.ts";
+import { checkHandler } from "./worker/generators.ts";
 import { MAX_CALL, MAX_CALLS, Worker } from "./worker/worker.ts";
 
 /** Interval of the warnings that readers or workers wait, in ms. */
@@ -438,6 +439,7 @@ class NodeTopic<T, I> implements Topic<T, I> {
           `${what}pass the name of the consumer, then a function that handles its messages`,
         );
       }
+      checkHandler(what, handler);
       checkText(`${what}the name of the consumer`, consumer, 1);
       rules = workerRulesOf(what, options, isBatched);
     } catch (error) {

@@ -4,6 +4,7 @@ import {
   assertEquals,
   assertRejects,
   assertStringIncludes,
+  assertThrows,
 } from "@std/assert";
 import { testClock } from "@devts/devts/testing";
 import { eventually } from "../../../node/tests/_support.ts";
@@ -331,4 +332,24 @@ Deno.test("a handler that awaits the disposal of its worker is reported", async 
   end.resolve();
   await worker[Symbol.asyncDispose]();
   assertEquals((await consumerOf(events)).lag, 0);
+});
+
+Deno.test("a generator, whose body would never run, acknowledges no message", async () => {
+  await using one = await started<number>();
+  const { events } = one;
+  async function* handle(n: unknown): AsyncGenerator<unknown> {
+    yield n;
+  }
+  const why = "a generator";
+  assertThrows(() => events.consume("index", handle), TypeError, why);
+  assertThrows(
+    () => events.consumeBatches("index", function* () {}),
+    TypeError,
+    why,
+  );
+  events.consume("index", async (n) => handle(await n), { attempts: 1 });
+  await events.publish(0);
+  await eventually(async () => (await events.stats()).consumers[0]?.lag === 0);
+  const [letter] = await Array.fromAsync(events.consumer("index").failed());
+  assertStringIncludes(letter?.error ?? "", why);
 });

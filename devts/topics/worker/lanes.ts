@@ -8,6 +8,7 @@ import type { AttemptMetrics } from "../../jobs/worker/metrics.ts";
 import type { Failure, Task } from "../messages.ts";
 import type { WorkerRules } from "../options.ts";
 import { type AttemptContext, type Invoke, judge } from "./attempt.ts";
+import { checkResult } from "./generators.ts";
 
 /** Time after which a handler seems to hang, and leaves its place to another one, in ms. */
 const OVERDUE = 10_000;
@@ -178,6 +179,7 @@ export class Lanes {
         const result = handled === undefined
           ? handled
           : await call.run(() => handled, rules.runTimeout);
+        checkResult(result);
         now = clock.now();
         this.#returned(lane, result, now - start);
         size = Math.min(2 * size, rules.batchSize);
