@@ -8,7 +8,12 @@ import {
 } from "@std/assert";
 import { testClock } from "@devts/devts/testing";
 import { eventually } from "../../../node/tests/_support.ts";
-import { PermanentError, RetryLater, type Topic } from "../mod.ts";
+import {
+  type MessageContext,
+  PermanentError,
+  RetryLater,
+  type Topic,
+} from "../mod.ts";
 import {
   assertRefuses,
   consumerOf,
@@ -352,4 +357,13 @@ Deno.test("a generator, whose body would never run, acknowledges no message", as
   await eventually(async () => (await events.stats()).consumers[0]?.lag === 0);
   const [letter] = await Array.fromAsync(events.consumer("index").failed());
   assertStringIncludes(letter?.error ?? "", why);
+});
+
+Deno.test("a copy of a handler's context has its signal", async () => {
+  await using one = await started<number>();
+  await one.events.publish(0);
+  const { signal } = await new Promise<MessageContext>((resolve) =>
+    one.events.consume("index", (_, context) => resolve({ ...context }))
+  );
+  assert(signal instanceof AbortSignal);
 });

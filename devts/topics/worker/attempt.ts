@@ -30,6 +30,15 @@ export interface AttemptContext {
 
 /** The context of a message. A literal with a getter would cost more than a short handler. */
 class Context implements MessageContext {
+  /** Makes `signal` an own property, which a spread copies, and still creates the signal only when it is read. */
+  static readonly #SIGNAL: PropertyDescriptor = {
+    enumerable: true,
+    get(this: Context): AbortSignal {
+      return this.#call.signal;
+    },
+  };
+
+  declare readonly signal: AbortSignal;
   readonly position: number;
   readonly time: number;
   readonly key: string;
@@ -44,10 +53,7 @@ class Context implements MessageContext {
     this.id = record.id;
     this.attempt = attempts + 1;
     this.#call = call;
-  }
-
-  get signal(): AbortSignal {
-    return this.#call.signal;
+    Object.defineProperty(this, "signal", Context.#SIGNAL);
   }
 }
 
