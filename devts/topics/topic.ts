@@ -245,9 +245,8 @@ class NodeTopic<T, I> implements Topic<T, I> {
   publish(data: I, options?: PublishOptions): Promise<number>;
   publish(data: I, options: AnyOptions = {}): Promise<unknown> {
     return this.#call(async () => {
-      const { scope, encoder, publisher: { what } } = this.#parts;
-      const isTransactional = hasTransaction(what, options);
-      warnOfUnknown(scope.logger, options, PUBLISH_OPTIONS);
+      const { encoder, publisher: { what } } = this.#parts;
+      const isTransactional = this.#checkOptions(options, PUBLISH_OPTIONS);
       const record = encoder.record(what, data, options);
       return (await this.#publish([record], options, isTransactional))?.[0];
     });
@@ -266,9 +265,7 @@ class NodeTopic<T, I> implements Topic<T, I> {
     options: AnyOptions = {},
   ): Promise<unknown> {
     return this.#call(async () => {
-      const { scope, publisher: { what } } = this.#parts;
-      const isTransactional = hasTransaction(what, options);
-      warnOfUnknown(scope.logger, options, PUBLISH_MANY_OPTIONS);
+      const isTransactional = this.#checkOptions(options, PUBLISH_MANY_OPTIONS);
       const records = this.#recordsOf(messages);
       return await this.#publish(records, options, isTransactional);
     });
@@ -376,6 +373,17 @@ class NodeTopic<T, I> implements Topic<T, I> {
     return scope.forProgram(
       tracer ? tracer.start("publish", this.name, publish) : publish(),
     );
+  }
+
+  /** Checks the options of a call that publishes. Returns true if they have a transaction. */
+  #checkOptions(options: unknown, names: Record<string, unknown>): boolean {
+    const { scope, publisher: { what } } = this.#parts;
+    if (options === null) {
+      throw new TypeError(`${what}its options must be an object, not null`);
+    }
+    const isTransactional = hasTransaction(what, options);
+    warnOfUnknown(scope.logger, options, names);
+    return isTransactional;
   }
 
   #recordsOf(messages: Iterable<MessageInput<I>>): Encoded[] {

@@ -172,6 +172,8 @@ Deno.test("wrong options say what is wrong", async () => {
   const wrong: [() => unknown, string][] = [
     [() => events.publish("", { key: 7 as never }), "its key must be a string"],
     [() => events.publish("", { id: "" }), "its id must be a string of 1"],
+    [() => events.publish("", null as never), "an object, not null"],
+    [() => events.publishMany([], null as never), "an object, not null"],
     [() => events.publish("", { expect: -1 }), "expect must be a position"],
     [() => events.publish("", { transaction: {} }), "needs the storage"],
     [() => events.publish("x".repeat(2 ** 20)), "store it elsewhere"],
