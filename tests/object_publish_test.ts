@@ -6,6 +6,7 @@ import { KeyedObject, type Objects, objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { testClock } from "@devts/devts/testing";
+import { msgpackr } from "@devts/protocol/msgpackr";
 import { eventually, Log } from "../node/tests/_support.ts";
 
 const HOUR = 3_600_000;
@@ -203,4 +204,32 @@ Deno.test("long work in an alarm stops at a shutdown, and the next server contin
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
+});
+
+Deno.test("a backlog of large items is not decoded again for each delivery", async () => {
+  const [count, size] = [30, 500_000];
+  const codec = msgpackr();
+  let decoded = 0;
+  await using node = createNode({
+    cluster: "shop",
+    storage: memoryStorage(),
+    codec: {
+      name: codec.name,
+      encode: (value) => codec.encode(value),
+      decode(bytes) {
+        decoded += bytes.length;
+        return codec.decode(bytes);
+      },
+    },
+  });
+  const files = node.use("files", jobs<Uint8Array>());
+  class Album extends KeyedObject {
+    export(): void {
+      for (const _ of seats(count)) this.publish(files, new Uint8Array(size));
+    }
+  }
+  await node.use("albums", objects(Album)).get("a").export();
+  await eventually(async () => (await files.counts()).waiting === count);
+  const times = decoded / (count * size);
+  assert(times < 8, `each item was decoded ${times} times`);
 });

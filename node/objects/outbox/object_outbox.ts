@@ -187,8 +187,14 @@ export class ObjectOutbox {
   #offer(name: string): Offer | null {
     const source = this.#source;
     const { store, signal } = source;
-    const rows = store.entries<[id: string, item: unknown]>(prefixOf(name), {
-      first: MAX_ENTRIES,
+    const prefix = prefixOf(name);
+    // Decoding copies an item, so only those that fit into a delivery are read.
+    let room = this.#context.senderOf(name)?.target.maxBytes ?? 0;
+    const over = store.names(prefix, { first: MAX_ENTRIES }).findIndex((row) =>
+      (room -= store.bytesOf(row)?.length ?? 0) < 0
+    );
+    const rows = store.entries<[id: string, item: unknown]>(prefix, {
+      first: over < 0 ? MAX_ENTRIES : Math.max(1, over),
     });
     if (rows.length === 0 || signal.aborted) return null;
     return {
