@@ -10,7 +10,7 @@ import type { RunError } from "./types.ts";
 
 /** The only property of a mark. Its value is a {@linkcode RunError}, or `null` for `undefined`. */
 const MARK = "devts:mark";
-/** Depth up to which values get marks. The codec explains a cycle. */
+/** Depth up to which values get marks. */
 const MAX_DEPTH = 32;
 /** Maximum length of the name and of the code of an error, in characters. */
 const MAX_NAME = 100;
@@ -29,7 +29,7 @@ export function storeValue(
     return { bytes: payloads.encode(value, what) };
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
-    return { bytes: payloads.encode(marked(value, 0), what), hasMarks: true };
+    return { bytes: payloads.encode(marked(value), what), hasMarks: true };
   }
 }
 
@@ -50,16 +50,26 @@ export function resultOf(
   return value ? { data } : null;
 }
 
-function marked(value: unknown, depth: number): unknown {
+/** Visits each object once, as the paths through objects that refer to each other are countless. */
+function marked(
+  value: unknown,
+  depth = 0,
+  seen = new Map<object, unknown>(),
+): unknown {
   if (value instanceof Error) return { [MARK]: storeError(value) };
-  if (depth > MAX_DEPTH) return value;
-  if (Array.isArray(value)) {
-    return Array.from(
+  if (typeof value !== "object" || !value || depth > MAX_DEPTH) return value;
+  if (seen.has(value)) return seen.get(value);
+  // A cycle stays one, and the codec explains it.
+  seen.set(value, value);
+  const mark = (item: unknown): unknown => marked(item, depth + 1, seen);
+  const copy = Array.isArray(value)
+    ? Array.from(
       value,
-      (item) => item === undefined ? { [MARK]: null } : marked(item, depth + 1),
-    );
-  }
-  return mapPlain(value, (item) => marked(item, depth + 1));
+      (item) => item === undefined ? { [MARK]: null } : mark(item),
+    )
+    : mapPlain(value, mark);
+  seen.set(value, copy);
+  return copy;
 }
 
 function unmarked(value: unknown): unknown {
