@@ -83,7 +83,7 @@ function unmarked(value: unknown): unknown {
 /** Maps the properties of a plain object, and returns any other value as it is. */
 function mapPlain(value: unknown, map: (item: unknown) => unknown): unknown {
   const isPlain = typeof value === "object" && value !== null &&
-    Object.getPrototypeOf(value) === Object.prototype;
+    [Object.prototype, null].includes(Object.getPrototypeOf(value));
   if (!isPlain) return value;
   return Object.fromEntries(
     Object.entries(value).map(([name, item]) => [name, map(item)]),
