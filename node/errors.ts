@@ -1,6 +1,7 @@
 /** Errors of a node, and functions that find out what an error means. */
 import { brand } from "./common/brand.ts";
 import { isProgram, placeOf, shortenCauses } from "./common/call_sites.ts";
+import { propertiesOf } from "./common/properties.ts";
 import type { DeliveryOutcome, ThrownError } from "./types.ts";
 
 export type { DeliveryFailure, ThrownError } from "./types.ts";
@@ -179,7 +180,11 @@ export class ServerLimitError extends RangeError {}
 /** Returns the message of an error, with those of its causes unless it repeats them. */
 export function reasonOf(error: unknown, causes = 4): string {
   try {
-    if (!(error instanceof Error)) return String(error);
+    if (!(error instanceof Error)) {
+      // Clients of HTTP APIs reject with plain objects.
+      const { message } = propertiesOf(error);
+      return typeof message === "string" && message ? message : String(error);
+    }
     const message = String(error.message || error.name);
     if (causes === 0 || !(error.cause instanceof Error)) return message;
     const cause = reasonOf(error.cause, causes - 1);

@@ -97,18 +97,21 @@ const sources = new WeakMap<object, RunError>();
 export function storeError(thrown: unknown): RunError {
   const message = storable(errorText(thrown, reasonOf(thrown)));
   try {
-    if (!(thrown instanceof Error)) return { name: "Error", message };
+    if (typeof thrown !== "object" || !thrown) {
+      return { name: "Error", message };
+    }
     const source = sources.get(thrown);
     if (source?.message === message) return source;
-    const { code } = propertiesOf(thrown);
+    const { name = "Error", code } = propertiesOf(thrown);
     const short = (text: string): string =>
       text.slice(0, MAX_NAME).toWellFormed();
     return {
-      name: short(String(thrown.name)),
+      name: short(String(name)),
       message,
       ...typeof code === "number" && { code },
       ...typeof code === "string" && { code: short(code) },
-      stack: storable(errorText(thrown, describeThrown(thrown))),
+      ...thrown instanceof Error &&
+        { stack: storable(errorText(thrown, describeThrown(thrown))) },
     };
   } catch {
     // A getter of the application has thrown.

@@ -27,3 +27,15 @@ Deno.test("an object without a prototype is stored as a plain one is", async () 
   });
   assertEquals(await flow.result(await flow.start()), { sent: [undefined] });
 });
+
+Deno.test("a thrown object keeps its name, message and code, also if it is no Error", async () => {
+  await using lab = new Lab();
+  const thrown = { name: "ApiError", message: "duplicate key", code: "23505" };
+  const flow = await lab.deploy(async (step): Promise<unknown> => {
+    const insert = (): Promise<unknown> => Promise.reject(thrown);
+    return await step.do("insert", { attempts: 1 }, insert).catch(
+      ({ name, message, code }: typeof thrown) => ({ name, message, code }),
+    );
+  });
+  assertEquals(await flow.result(await flow.start()), thrown);
+});
