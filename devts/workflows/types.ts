@@ -74,7 +74,7 @@ export interface Step {
    * Calls a function, retries it if it throws, and stores its result. The function runs at least once, and never
    * after its result is committed.
    *
-   * @returns Rejects after the last attempt, with an error that has the same `name`, `message` and `code`.
+   * @returns Rejects after the last attempt, with an error that has the same `name`, `message`, `code` and `cause`.
    */
   do<T>(
     name: string,
@@ -112,6 +112,8 @@ export interface RunError {
   readonly message: string;
   /** Its property `code`, if that is a string or a number. */
   readonly code?: string | number;
+  /** Its `cause`, without a stack. A chain keeps its first four. */
+  readonly cause?: RunError;
   /** Its text with the lines of the application that threw it. */
   readonly stack?: string;
 }

@@ -14,6 +14,8 @@ const MARK = "devts:mark";
 const MAX_DEPTH = 32;
 /** Maximum length of the name and of the code of an error, in characters. */
 const MAX_NAME = 100;
+/** Maximum number of causes that an error keeps. */
+const MAX_CAUSES = 4;
 
 /**
  * Encodes a result. `what` names it for an error.
@@ -95,14 +97,25 @@ const sources = new WeakMap<object, RunError>();
 
 /** Returns what is stored of a thrown value. */
 export function storeError(thrown: unknown): RunError {
-  const message = storable(errorText(thrown, reasonOf(thrown)));
+  const message = messageOf(thrown);
+  const source = thrown instanceof Error ? sources.get(thrown) : undefined;
+  if (source?.message === message) return source;
+  return {
+    ...withCauses(thrown, MAX_CAUSES),
+    ...thrown instanceof Error &&
+      { stack: storable(errorText(thrown, describeThrown(thrown))) },
+  };
+}
+
+function messageOf(thrown: unknown): string {
+  return storable(errorText(thrown, reasonOf(thrown)));
+}
+
+/** Returns a thrown value without its stack, with up to `causes` of the chain of its causes. */
+function withCauses(thrown: unknown, causes: number): RunError {
+  const message = messageOf(thrown);
   try {
-    if (typeof thrown !== "object" || !thrown) {
-      return { name: "Error", message };
-    }
-    const source = sources.get(thrown);
-    if (source?.message === message) return source;
-    const { name = "Error", code } = propertiesOf(thrown);
+    const { name = "Error", code, cause = null } = propertiesOf(thrown);
     const short = (text: string): string =>
       text.slice(0, MAX_NAME).toWellFormed();
     return {
@@ -110,8 +123,8 @@ export function storeError(thrown: unknown): RunError {
       message,
       ...typeof code === "number" && { code },
       ...typeof code === "string" && { code: short(code) },
-      ...thrown instanceof Error &&
-        { stack: storable(errorText(thrown, describeThrown(thrown))) },
+      ...cause !== null && causes > 0 &&
+        { cause: withCauses(cause, causes - 1) },
     };
   } catch {
     // A getter of the application has thrown.
@@ -121,8 +134,9 @@ export function storeError(thrown: unknown): RunError {
 
 /** Returns an error with the stored properties. It has no class of its own, also in the first execution. */
 export function errorOf(stored: RunError): Error {
-  const { name, message, stack = `${name}: ${message}`, ...code } = stored;
-  const error = Object.assign(new Error(message), { name, stack }, code);
+  const { name, message, stack = `${name}: ${message}`, cause, ...code } =
+    stored;
+  const error = new Error(message, cause && { cause: errorOf(cause) });
   sources.set(error, stored);
-  return error;
+  return Object.assign(error, { name, stack }, code);
 }

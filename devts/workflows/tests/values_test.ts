@@ -1,7 +1,7 @@
 /** The results and errors that libraries give to a step. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { WorkflowError } from "../mod.ts";
-import { Lab } from "./_lab.ts";
+import { DAY, Lab } from "./_lab.ts";
 
 Deno.test("a result whose parts refer to each other fails its run at once", async () => {
   await using lab = new Lab();
@@ -38,4 +38,47 @@ Deno.test("a thrown object keeps its name, message and code, also if it is no Er
     );
   });
   assertEquals(await flow.result(await flow.start()), thrown);
+});
+
+/** Returns the name, message and code of an error and of its causes. */
+function chainOf(error: unknown): unknown[][] {
+  if (!(error instanceof Error)) return [];
+  const code = "code" in error ? error.code : null;
+  return [[error.name, error.message, code], ...chainOf(error.cause)];
+}
+
+Deno.test("an error keeps its causes, in the first execution, in replays and in result()", async () => {
+  await using lab = new Lab();
+  const cause = Object.assign(new RangeError("duplicate"), { code: "23505" });
+  const insert = (): Promise<void> =>
+    Promise.reject(new Error("Failed query", { cause }));
+  const flow = await lab.deploy(async (step) => {
+    try {
+      await step.do("insert", { attempts: 1 }, insert);
+    } catch (error) {
+      lab.seen.push(chainOf(error));
+      await step.sleep("pause", DAY);
+      throw error;
+    }
+  });
+  const id = await flow.start();
+  await lab.clock.advance(DAY);
+  const chain = [
+    ["Error", "Failed query: duplicate", null],
+    ["RangeError", "duplicate", "23505"],
+  ];
+  assertEquals(lab.seen, [chain, chain]);
+  const failure = await assertRejects(() => flow.result(id), WorkflowError);
+  assertEquals(chainOf(failure.cause), chain);
+});
+
+Deno.test("an error that is its own cause keeps four causes", async () => {
+  await using lab = new Lab();
+  const error = new Error("again");
+  error.cause = error;
+  const flow = await lab.deploy((step) =>
+    step.do("loop", { attempts: 1 }, () => Promise.reject(error))
+      .catch((stored: unknown) => chainOf(stored).length)
+  );
+  assertEquals(await flow.result(await flow.start()), 5);
 });
