@@ -91,6 +91,11 @@ function outOfRange(
 /** Returns a wrong value for an error. Numbers from the environment are strings, which must show. */
 export function shown(value: unknown): string {
   if (typeof value === "string") return `${quoted(value)}, which is a string`;
+  if (value instanceof Date) {
+    return Number.isNaN(value.getTime())
+      ? "an invalid Date"
+      : `the Date ${value.toISOString()}`;
+  }
   return typeof value === "object" && value !== null
     ? "an object"
     : String(value);

@@ -252,6 +252,11 @@ const MISTAKES: readonly [string, (step: Step) => unknown, RegExp][] = [
     /"nap": its time must be a number of ms or a Date.*"3 days"/,
   ],
   [
+    "an invalid date",
+    (step) => step.sleep("nap", new Date("soon")),
+    /"nap": its time must be .*, not an invalid Date/,
+  ],
+  [
     "a promise in place of a function",
     (step) => Reflect.apply(step.do, step, ["mail", Promise.resolve()]),
     /write step.do\(name, \(\) => …\)/,
