@@ -69,9 +69,24 @@ function marked(
       value,
       (item) => item === undefined ? { [MARK]: null } : mark(item),
     )
-    : mapPlain(value, mark);
+    : mapPlain(queryResultOf(value) ?? value, mark);
   seen.set(value, copy);
   return copy;
+}
+
+/**
+ * Returns all that the type `QueryResult` of `pg` declares, or `null` for another value. That type is data, so the
+ * compiler accepts it, but the driver returns an instance that also holds its parsers.
+ */
+function queryResultOf(value: object): object | null {
+  const { command, rowCount, oid, rows, fields, parseRow } = propertiesOf(
+    value,
+  );
+  const isResult = typeof parseRow === "function" && Array.isArray(rows) &&
+    Array.isArray(fields);
+  if (!isResult) return null;
+  const columns = fields.map((field: unknown) => ({ ...propertiesOf(field) }));
+  return { command, rowCount, oid, rows, fields: columns };
 }
 
 function unmarked(value: unknown): unknown {

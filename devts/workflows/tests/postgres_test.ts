@@ -131,6 +131,32 @@ Deno.test({
     assert(shop.seen.every((one) => /^(one|wait) on worker$/.test(one)));
   });
 
+  await test.step("a step can return the result of a query", async () => {
+    await using shop = new Shop(database);
+    const storage = postgres(shop.pool, { schema: shop.schema });
+    await using node = createNode({
+      cluster: "shop",
+      storage,
+      logger: new Log(),
+    });
+    const query = () =>
+      shop.pool.query("select 1 as one, to_timestamp(0) as at");
+    const reports = node.use(
+      "reports",
+      workflow((step) => step.do("read", query)),
+    );
+    await node.listen("tcp://127.0.0.1:0");
+    await node.start();
+    const { command, rowCount, oid, rows, fields } = await query();
+    assertEquals(await reports.result(await reports.start()), {
+      command,
+      rowCount,
+      oid,
+      rows,
+      fields: fields.map((field) => ({ ...field })),
+    });
+  });
+
   await test.step("a run takes one commit for each step, and one for its end", async () => {
     await using shop = new Shop(database);
     const { orders } = await shop.serve("worker");
