@@ -146,3 +146,23 @@ Deno.test("a thousand failed jobs write a few messages, and one that counts the 
   await fail();
   assertStringIncludes(cluster.warnings("w").at(-1) ?? "", '"next" has failed');
 });
+
+for (const isBlocked of [true, false]) {
+  const cause = isBlocked ? "its event loop was blocked" : "it was cut off";
+  Deno.test(`a worker that has lost its jobs says that ${cause}`, async () => {
+    const cluster = await Cluster.start(jobs, "ABCwx", { lease: 5_000 });
+    await cluster.begin(cluster.work("w", 600_000));
+    const other = cluster.work("x", 600_000);
+    if (isBlocked) cluster.machine("w").pause();
+    else cluster.cut("w");
+    await cluster.clock.passUntil(() => other.begun.length > 0);
+    if (isBlocked) cluster.machine("w").resume();
+    else cluster.heal();
+    const warning = (): string =>
+      cluster.warnings("w").find((line) => line.includes("of this worker")) ??
+        "";
+    await cluster.clock.passUntil(() => warning() !== "");
+    assertEquals(warning().includes("raise `lease`"), isBlocked, warning());
+    assertEquals(warning().includes("could not reach the queue"), !isBlocked);
+  });
+}

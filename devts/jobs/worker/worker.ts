@@ -81,6 +81,9 @@ export class Worker implements Work {
   #isPlanned = false;
   /** Time at which the lease was last known to be valid, in ms. */
   #renewedAt: number;
+  /** Time of the last tick, and of the last one that a blocked event loop has delayed. */
+  #tickedAt = 0;
+  #blockedAt = -Infinity;
   /** Time at which the last job started or ran. */
   #busyAt = -Infinity;
   /** Time of the next warning while calls fail; `null` while they succeed. */
@@ -194,6 +197,12 @@ export class Worker implements Work {
       clock.now() - this.#renewedAt > rules.lease + MAX_INTERVAL;
   }
 
+  /** `true` if the event loop has been blocked for much of a lease since the last tick. */
+  get #isTickLate(): boolean {
+    const { scope: { clock }, rules } = this.#context;
+    return clock.now() - this.#tickedAt > rules.lease / 2;
+  }
+
   /** Calls the queue until there is nothing to report or to ask. */
   async #sync(): Promise<void> {
     if (this.#isCalling) return;
@@ -292,10 +301,12 @@ export class Worker implements Work {
     const silence = start - this.#renewedAt;
     const taken = await this.#queue.renew(name, held, this.#demand());
     if (silence > rules.lease && taken.length > 0) {
+      const time = `${Math.round(silence / 1_000)} s`;
+      const cause = this.#isTickLate || this.#blockedAt > start - silence
+        ? `was silent for ${time}; if a handler computes for that long without \`await\`, raise \`lease\``
+        : `could not reach the queue for ${time}, as during an outage of the network or the storage`;
       logger.warn(
-        `others got ${taken.length} jobs of this worker, which was silent for ${
-          Math.round(silence / 1_000)
-        } s; if a handler computes for that long without \`await\`, raise \`lease\``,
+        `others got ${taken.length} jobs of this worker, which ${cause}`,
       );
     }
     for (const id of taken) {
@@ -385,10 +396,11 @@ export class Worker implements Work {
   /** Renews the lease from time to time while this worker has jobs, and retries calls that have failed. */
   #tickLater(): void {
     const { scope: { clock }, rules, heartbeats } = this.#context;
-    const planned = clock.now();
+    const planned = this.#tickedAt = clock.now();
     this.#cancelTick = clock.after(
       Math.min(MAX_INTERVAL, rules.lease / 3),
       () => {
+        if (this.#isTickLate) this.#blockedAt = clock.now();
         const isBusy = this.#attempts.size + this.#next.size > 0;
         if (isBusy) this.#busyAt = clock.now();
         if (isBusy || this.#isInDoubt) this.#mustRenew = true;
