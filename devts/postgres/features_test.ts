@@ -390,3 +390,29 @@ Deno.test({
     await sql.end();
   },
 });
+
+/** Heartbeats after which a server reports another one with its id. */
+const BEATS = 7;
+
+Deno.test("a node with two storages does not take itself for another server", async () => {
+  await using database = await TestDatabase.start();
+  const schema = database.newSchema();
+  const storage = () => postgres(database.source, { schema });
+  const logger = new Log();
+  await using node = createNode({
+    cluster: "shop",
+    storage: storage(),
+    logger,
+  });
+  node.use("first", jobs());
+  node.use("second", jobs({ storage: storage() }));
+  await node.start({ listen: "tcp://127.0.0.1:0" });
+  const beats = new Set<unknown>();
+  await eventually(async () => {
+    const [row] = await database.sql(
+      `select seen::text from ${schema}.members order by run limit 1`,
+    );
+    return beats.add(row?.seen).size > BEATS;
+  });
+  assertEquals(logger.of("error"), []);
+});

@@ -28,6 +28,9 @@ export interface RunningNode extends Omit<Heartbeat, "age"> {
   readonly at: number;
 }
 
+/** The runs of each node: it has one for each storage, and two storages may be the same database. */
+const ownRuns = new WeakMap<NodeInternals, ReadonlySet<string>>();
+
 /** The heartbeats of all nodes, as this one last read them. */
 export class Roster {
   /** Names this run of the node. */
@@ -54,6 +57,7 @@ export class Roster {
 
   constructor(scope: Scope, node: NodeInternals, backend: DatabaseBackend) {
     this.run = Math.floor(scope.random() * 2 ** 48).toString(36);
+    ownRuns.set(node, new Set(ownRuns.get(node)).add(this.run));
     this.#scope = scope;
     this.#node = node;
     this.#backend = backend;
@@ -126,7 +130,8 @@ export class Roster {
     if (asked - this.#last > MAX_GAP) this.#since = asked;
     this.#last = asked;
     const before = this.#summary;
-    const others = answer.nodes.filter(({ run }) => run !== this.run)
+    const own = ownRuns.get(this.#node);
+    const others = answer.nodes.filter(({ run }) => !own?.has(run))
       .sort((a, b) => b.age - a.age);
     this.#running = new Map(
       others.filter(({ age }) => age < TTL)
