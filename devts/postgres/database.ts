@@ -74,7 +74,7 @@ export function call<T>(op: string, args: object, shape: Shape<T>): Call<T> {
 }
 
 /** Returns the statement that calls a function of a schema. */
-export function callSql(schema: string): string {
+function callSql(schema: string): string {
   return `select "${schema}".call($1::text, $2::text) as result`;
 }
 
