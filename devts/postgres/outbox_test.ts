@@ -88,10 +88,13 @@ class Shop extends AsyncDisposableStack {
     work: (transaction: pg.PoolClient) => Promise<unknown>,
   ): Promise<void> {
     const client = await this.pool.connect();
-    await client.query("begin");
-    await work(client);
-    await client.query("commit");
-    client.release();
+    try {
+      await client.query("begin");
+      await work(client);
+      await client.query("commit");
+    } finally {
+      client.release();
+    }
   }
 
   /** Returns the number of looks into the outbox that some work takes. */
@@ -112,6 +115,19 @@ Deno.test({
         await using shop = new Shop(database);
         await check(shop);
       });
+
+    await step("an id and a key may have U+0000", async (shop) => {
+      const { mails } = await shop.serve();
+      const texts = ["a\0b", "\x01\x02", '"\\u0000"'];
+      await shop.commit(async (transaction) => {
+        for (const text of texts) {
+          await mails.add("", { id: text, key: text, transaction });
+        }
+      });
+      for (const text of texts) {
+        assertEquals((await mails.get(text))?.key, text);
+      }
+    });
 
     await step(
       "each call on any server sees the jobs that were committed before",

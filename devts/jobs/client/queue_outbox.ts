@@ -165,7 +165,15 @@ function outboxRowOf(
   // JSON has no infinity.
   const stored = Object.entries({ ...options, attempts: maxAttempts })
     .map(([name, value]) => [name, value === Infinity ? String(value) : value]);
-  return { id, bytes: data, options: Object.fromEntries(stored) };
+  const { key } = options;
+  // PostgreSQL refuses U+0000 in `jsonb`. The view and servers of 0.4.0 read only `key`.
+  const quoted = key.includes("\0") &&
+    { key: key.replaceAll("\0", "\uFFFD"), quotedKey: JSON.stringify(key) };
+  return {
+    id,
+    bytes: data,
+    options: { ...Object.fromEntries(stored), ...quoted },
+  };
 }
 
 /** @throws {Error} If the row is malformed. */
@@ -176,6 +184,9 @@ function jobOf(
   const entries = Object.entries(stored).map((
     [name, value],
   ) => [name, value === "Infinity" && name !== "key" ? Infinity : value]);
+  if (typeof stored.quotedKey === "string") {
+    entries.push(["key", JSON.parse(stored.quotedKey)]);
+  }
   // `checkJob` checks the type of each option.
   const options: AddOptions = { ...Object.fromEntries(entries), id };
   checkJob("", options);
