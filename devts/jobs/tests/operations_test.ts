@@ -166,3 +166,27 @@ for (const isBlocked of [true, false]) {
     assertEquals(warning().includes("could not reach the queue"), !isBlocked);
   });
 }
+
+Deno.test("the log shortens a long error", async () => {
+  const { cluster, queue, wait, fail } = await start({ attempts: 1 });
+  await wait(queue.add(""));
+  await fail(new Error(`start ${"x".repeat(2_000_000)} end`));
+  const [warning = ""] = cluster.warnings("w");
+  assert(warning.length < 2_000, `it has ${warning.length} characters`);
+  assertMatch(warning, /start x+ … x+ end/);
+});
+
+Deno.test("a generator function finishes no job, and a copy of the context has the signal", async () => {
+  const { queue, wait } = await start({ attempts: 1 });
+  const signals: unknown[] = [];
+  const bodies = [function* () {}, async function* () {}];
+  queue.work((n, context) => {
+    signals.push({ ...context }.signal);
+    return bodies[Number(n)]?.() as never;
+  });
+  for (const n of ["0", "1"]) {
+    const id = await wait(queue.add(n));
+    await assertRejects(() => wait(queue.result(id)), JobError, "has run, but");
+  }
+  assertEquals(signals.map((one) => one instanceof AbortSignal), [true, true]);
+});

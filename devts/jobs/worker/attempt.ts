@@ -147,8 +147,7 @@ export class Attempt {
   #thrown(error: unknown): Failure {
     const { scope: { logger }, rules, client, failureLog } = this.#context;
     const { attempt, maxAttempts = rules.attempts } = this.task;
-    const text = describeThrown(error);
-    const stored = errorText(error, text);
+    const text = errorText(error, describeThrown(error));
     const { isPermanent, retryIn } = verdictOf(error);
     if (retryIn !== undefined) {
       this.end = "postponed";
@@ -158,7 +157,7 @@ export class Attempt {
           `${this.#title} threw RetryLater, which counts as an ordinary error while a node of devts 0.3.0 owns the queue`,
         );
       } else logger.debug(`${this.#title} was postponed by ${retryIn} ms`);
-      return { ...this.#failure(stored, false), retryIn };
+      return { ...this.#failure(text, false), retryIn };
     }
     this.end = isPermanent || attempt >= maxAttempts ? "failed" : "retried";
     const failed = this.end === "failed" ? "has failed: it " : "";
@@ -166,7 +165,7 @@ export class Attempt {
       this.end,
       `${this.#title} ${failed}threw in attempt ${attempt}: ${text}`,
     );
-    return this.#failure(stored, isPermanent);
+    return this.#failure(text, isPermanent);
   }
 
   get #title(): string {
