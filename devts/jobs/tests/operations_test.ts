@@ -190,3 +190,21 @@ Deno.test("a generator function finishes no job, and a copy of the context has t
   }
   assertEquals(signals.map((one) => one instanceof AbortSignal), [true, true]);
 });
+
+Deno.test("a worker whose answers were late does not say that others got the jobs that it has finished", async () => {
+  const cluster = await Cluster.start(jobs, "Aw", { lease: 3_000 });
+  const { clock } = cluster;
+  const worker = cluster.work("w", 500);
+  await cluster.begin(worker);
+  // Each call takes effect, and times out.
+  cluster.delay(600);
+  await clock.pass(8_000);
+  cluster.delay(2);
+  await clock.pass(5_000);
+  assertEquals((await clock.settle(cluster.queue("w").counts())).done, 1);
+  assertEquals(worker.begun.length, 1);
+  assertEquals(
+    cluster.warnings("w").filter((line) => line.includes("of this worker")),
+    [],
+  );
+});

@@ -68,6 +68,8 @@ export class Worker implements Work {
   /** Outcomes that the queue does not know yet, and those that it is just getting. */
   #outcomes: Outcome[] = [];
   #reported: readonly Outcome[] = [];
+  /** Outcomes whose call has failed. The queue may have recorded them nevertheless. */
+  readonly #unconfirmed = new WeakSet<Outcome>();
   readonly #share: ResultShare;
   /** All running attempts, including those of jobs that were taken from this worker. */
   readonly #running = new Set<Attempt>();
@@ -262,6 +264,7 @@ export class Worker implements Work {
       );
     } catch (error) {
       this.#outcomes.unshift(...outcomes);
+      for (const outcome of outcomes) this.#unconfirmed.add(outcome);
       throw error;
     } finally {
       this.#reported = [];
@@ -294,19 +297,23 @@ export class Worker implements Work {
     for (const { id, added } of this.#next.values()) {
       held.push([id, null, added]);
     }
+    // The queue also reports a job as taken if this worker's own outcome has finished it.
+    const sent = new Set<string>();
     // The queue may know an error already. Then the job is no longer here.
     for (const outcome of this.#outcomes) {
       held.push([outcome.id, null, "result" in outcome ? outcome.added : 0]);
+      if (this.#unconfirmed.has(outcome)) sent.add(outcome.id);
     }
     const silence = start - this.#renewedAt;
     const taken = await this.#queue.renew(name, held, this.#demand());
-    if (silence > rules.lease && taken.length > 0) {
+    const lost = taken.filter((id) => !sent.has(id));
+    if (silence > rules.lease && lost.length > 0) {
       const time = `${Math.round(silence / 1_000)} s`;
       const cause = this.#isTickLate || this.#blockedAt > start - silence
         ? `was silent for ${time}; if a handler computes for that long without \`await\`, raise \`lease\``
         : `could not reach the queue for ${time}, as during an outage of the network or the storage`;
       logger.warn(
-        `others got ${taken.length} jobs of this worker, which ${cause}`,
+        `others got ${lost.length} jobs of this worker, which ${cause}`,
       );
     }
     for (const id of taken) {
