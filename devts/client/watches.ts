@@ -26,6 +26,8 @@ const POLLING = 300_000;
 const CHECK = 8_000;
 /** Longest time for which a request still carries a watch that has ended, in ms. */
 const LINGER = 5_000;
+/** Time for which an attempt must last to reset the backoff of its watch, in ms. */
+const STABLE = 5_000;
 
 /** The handler of a watch, or of a reader of a topic. */
 export interface Handler extends Watcher<unknown, unknown> {
@@ -221,8 +223,11 @@ export class Watches {
       if (isFinal(failure) && (isTyped || failure.status !== 401)) {
         return this.#report(entry, "closed", failure);
       }
+      // That it has opened proves nothing: it may fail at the same message each time.
+      const now = performance.now();
+      if (now - entry.retryAt > STABLE) entry.failures = 0;
       const delay = delayAfter(failure, ++entry.failures);
-      entry.retryAt = performance.now() + delay;
+      entry.retryAt = now + delay;
       this.#sendIn(delay);
       return this.#report(entry, "connecting", failure);
     }
@@ -234,7 +239,6 @@ export class Watches {
     }
     if (name === "event") return guarded(() => handler.event(decoded));
     if (name === "start") guarded(() => handler.start(decoded));
-    entry.failures = 0;
     this.#report(entry, "open");
   }
 

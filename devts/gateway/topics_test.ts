@@ -379,6 +379,24 @@ Deno.test("a rule that throws holds its reader before the message, and hides the
   assert(!text.includes("secret") && String(shop.errors[0]).includes("secret"));
 });
 
+Deno.test("a client backs off from a reader that fails each time it resumes", async () => {
+  await using app = await startApp();
+  const shop = shopOf(app);
+  await shop.orders.publish({ user: "ada", item: "poison" });
+  const sentAt: number[] = [];
+  const api = clientOf(() => {
+    sentAt.push(performance.now());
+    return shop;
+  }, "ada fragile");
+  const reader = api.orders.read({ from: "start" });
+  const next = reader.next();
+  await until(() => shop.errors.length >= 5);
+  await reader.return?.();
+  await next;
+  const [fourth = 0, fifth = 0] = sentAt.slice(-2);
+  assert(fifth - fourth > 750, `retried after ${fifth - fourth} ms`);
+});
+
 Deno.test("a reader learns that its messages were deleted, or are of another topic", async () => {
   using clock = testClock();
   await using app = await startApp();
