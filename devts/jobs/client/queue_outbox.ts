@@ -14,6 +14,7 @@ import { parseExactly } from "../../outbox/exact_json.ts";
 import { Mover } from "../../outbox/mover.ts";
 import type { Batch, Receipt } from "../../outbox/receipt.ts";
 import { OutboxRelay, type OutboxRelayContext } from "../../outbox/relay.ts";
+import { keyIn, keyOptions } from "../../outbox/stored_key.ts";
 import { JobError, WAITS_FOR_ROOM } from "../errors.ts";
 import { countFitting, type NewJob, sizeOfJob } from "../messages.ts";
 import { checkJob } from "../options.ts";
@@ -165,14 +166,10 @@ function outboxRowOf(
   // JSON has no infinity.
   const stored = Object.entries({ ...options, attempts: maxAttempts })
     .map(([name, value]) => [name, value === Infinity ? String(value) : value]);
-  const { key } = options;
-  // PostgreSQL refuses U+0000 in `jsonb`. The view and servers of 0.4.0 read only `key`.
-  const quoted = key.includes("\0") &&
-    { key: key.replaceAll("\0", "\uFFFD"), quotedKey: JSON.stringify(key) };
   return {
     id,
     bytes: data,
-    options: { ...Object.fromEntries(stored), ...quoted },
+    options: { ...Object.fromEntries(stored), ...keyOptions(options.key) },
   };
 }
 
@@ -181,12 +178,9 @@ function jobOf(
   { id, data, options: stored, age }: OutboxRow,
   payloads: Payloads,
 ): NewJob {
-  const entries = Object.entries(stored).map((
+  const entries = Object.entries({ ...stored, key: keyIn(stored) }).map((
     [name, value],
   ) => [name, value === "Infinity" && name !== "key" ? Infinity : value]);
-  if (typeof stored.quotedKey === "string") {
-    entries.push(["key", JSON.parse(stored.quotedKey)]);
-  }
   // `checkJob` checks the type of each option.
   const options: AddOptions = { ...Object.fromEntries(entries), id };
   checkJob("", options);

@@ -15,6 +15,7 @@ import { parseExactly } from "../../outbox/exact_json.ts";
 import { Mover } from "../../outbox/mover.ts";
 import type { Batch } from "../../outbox/receipt.ts";
 import { OutboxRelay, type OutboxRelayContext } from "../../outbox/relay.ts";
+import { keyIn, keyOptions } from "../../outbox/stored_key.ts";
 import { checkFormat, type Encoded, FORMAT, sizeOf } from "../batch.ts";
 import type { Committed, PartName } from "../messages.ts";
 import type { Head } from "../owner/head.ts";
@@ -81,8 +82,7 @@ export class TopicOutbox {
 function outboxRowOf({ id, data, key, trace, part }: Committed): NewOutboxRow {
   const options = {
     message: FORMAT,
-    // PostgreSQL refuses U+0000 in `jsonb`, but not its escape sequence as text.
-    ...key.includes("\0") ? { quotedKey: JSON.stringify(key) } : { key },
+    ...keyOptions(key),
     ...trace && { trace },
     ...part && { part },
   };
@@ -99,7 +99,7 @@ function recordOf(
   { id, data, options }: OutboxRow,
   encoder: MessageEncoder,
 ): Committed {
-  const { message, quotedKey, trace, part } = options;
+  const { message, trace, part } = options;
   if (message === undefined) {
     throw new TypeError("it is a job, but this is a topic; call publish()");
   }
@@ -108,12 +108,9 @@ function recordOf(
     ? data.bytes
     : encoder.data("", parseExactly(data.json));
   if (bytes.length > encoder.max) throw new RangeError("its data is too long");
-  const key: unknown = typeof quotedKey === "string"
-    ? JSON.parse(quotedKey)
-    : options.key;
   const isTraced = typeof trace === "string" && trace.length <= MAX_TRACE;
   return {
-    ...encoder.fields("", { key, id: id || undefined }),
+    ...encoder.fields("", { key: keyIn(options), id: id || undefined }),
     trace: isTraced ? trace : "",
     data: bytes,
     ...isPartName(part) && { part },
