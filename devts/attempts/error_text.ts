@@ -1,5 +1,5 @@
 /** The error of an attempt, as it is stored. */
-import { reasonOf } from "@devts/node/internal";
+import { describeThrown, reasonOf } from "@devts/node/internal";
 
 /** Maximum size of the text, in bytes. */
 const MAX_ERROR = 1_000;
@@ -15,7 +15,10 @@ const encoder = new TextEncoder();
  * Shortens the text that describes an error, if it is too long. Each message of its chain of causes loses its
  * middle: an ORM puts a whole statement into the message, and the reason into `cause` or at the end.
  */
-export function errorText(error: unknown, text: string): string {
+export function errorText(
+  error: unknown,
+  text: string = describeThrown(error),
+): string {
   if (head(text, MAX_ERROR).length === text.length) return text;
   const messages = messagesOf(error);
   const shortestFirst = [...messages.entries()]

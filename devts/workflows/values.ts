@@ -2,7 +2,7 @@
  * Results and errors as a run stores them. `Promise.all` of steps without results gives an array of `undefined`, and
  * `Promise.allSettled` has errors in its result. The codec refuses both, so marks stand for them.
  */
-import { describeThrown, propertiesOf, reasonOf } from "@devts/node/internal";
+import { propertiesOf, reasonOf } from "@devts/node/internal";
 import { errorText, storable } from "../attempts/error_text.ts";
 import type { Payloads } from "../attempts/payloads.ts";
 import type { StepRow, StoredValue } from "./rows.ts";
@@ -118,7 +118,7 @@ export function storeError(thrown: unknown): RunError {
   return {
     ...withCauses(thrown, MAX_CAUSES),
     ...thrown instanceof Error &&
-      { stack: storable(errorText(thrown, describeThrown(thrown))) },
+      { stack: storable(errorText(thrown)) },
   };
 }
 

@@ -147,7 +147,7 @@ export class Attempt {
   #thrown(error: unknown): Failure {
     const { scope: { logger }, rules, client, failureLog } = this.#context;
     const { attempt, maxAttempts = rules.attempts } = this.task;
-    const text = errorText(error, describeThrown(error));
+    const text = errorText(error);
     const { isPermanent, retryIn } = verdictOf(error);
     if (retryIn !== undefined) {
       this.end = "postponed";

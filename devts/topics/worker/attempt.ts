@@ -1,6 +1,6 @@
 /** Calls the handler of a consumer with one message or a batch, and judges what it throws. */
 import type { Scope } from "@devts/node";
-import { callHandler, describeThrown, type Tracer } from "@devts/node/internal";
+import { callHandler, type Tracer } from "@devts/node/internal";
 import { errorText, storable } from "../../attempts/error_text.ts";
 import type { FailureLog } from "../../attempts/failure_log.ts";
 import { decode, type Payloads } from "../../attempts/payloads.ts";
@@ -108,7 +108,7 @@ export function judge(
 ): readonly [Failure, AttemptEnd] {
   const verdict = verdictOf(thrown);
   const { attempts, delay } = retryAfter(rules, before, verdict);
-  const text = errorText(thrown, describeThrown(thrown));
+  const text = errorText(thrown);
   const failure = { position, attempts, error: storable(text), delay };
   const title = `message ${position} of the consumer "${consumer}"`;
   if (verdict.retryIn !== undefined) {

@@ -1,6 +1,6 @@
 /** Runs the messages that a worker holds. A lane runs one handler at a time, and all messages of a key share a lane. */
 import type { Scope } from "@devts/node";
-import { describeThrown, setBounded } from "@devts/node/internal";
+import { setBounded } from "@devts/node/internal";
 import { errorText } from "../../attempts/error_text.ts";
 import { RetryLater } from "../../attempts/errors.ts";
 import { TimedCall } from "../../attempts/timed_call.ts";
@@ -249,7 +249,7 @@ export class Lanes {
         : "";
       scope.logger[isTimeout ? "warn" : "debug"](
         `a batch of the consumer "${consumer}" is split${advice}, as it threw: ${
-          errorText(error, describeThrown(error))
+          errorText(error)
         }`,
       );
       return void lane.waiting.push(...running.toReversed());
