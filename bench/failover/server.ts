@@ -9,7 +9,7 @@ import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
 import { serve, silent, until } from "../serve.ts";
 
-/** Keys of objects, and ids of runs: so many that each server has some. */
+/** Keys of objects, and ids of runs. A hundred reach all three servers. */
 const KEYS = Array.from({ length: 100 }, (_, i) => `key ${i}`);
 
 class Counter extends KeyedObject {

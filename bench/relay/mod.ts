@@ -42,8 +42,8 @@ async function measure(
     }
     servers.push(server);
   }
-  const [first, second] = servers;
-  if (!first || !second) throw new RangeError("It takes two servers or more");
+  const [first] = servers;
+  if (!first) throw new RangeError("It takes two servers or more");
   const write = async (): Promise<number> => {
     const begun = performance.now();
     const share = {
