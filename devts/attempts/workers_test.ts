@@ -51,6 +51,32 @@ for (const [kind, serve] of Object.entries(KINDS)) {
     }
   });
 
+  Deno.test(`deploys do not restart the lease of a dead worker, so its ${kind} runs again`, async () => {
+    await using world = virtualWorld();
+    const { clock } = world;
+    const database = new MemoryDatabase(clock, 5);
+    const storage = databaseStorage("test", (one) => database.connect(one));
+    let attempts = 0;
+    const hang = (): Promise<void> => (attempts++, new Promise(() => {}));
+    const { node: dead } = world.add("dead");
+    await passFor(clock, dead.listen("memory://dead"));
+    const add = await passFor(clock, serve(dead, storage, hang));
+    await passFor(clock, add());
+    await pass(clock, 1_000);
+    database.cutOff.add("dead");
+    await passFor(clock, dead.close());
+    const counts: number[] = [];
+    for (let n = 1; n <= 4; n++) {
+      const { node } = world.add(`server${n}`);
+      await passFor(clock, node.listen(`memory://server${n}`));
+      await passFor(clock, serve(node, storage, hang));
+      await pass(clock, 9_500);
+      counts.push(attempts);
+      await passFor(clock, node.drain({ timeout: 1_000 }));
+    }
+    assertEquals(counts, [1, 1, 1, 2]);
+  });
+
   Deno.test(`the last server waits for a worker with callOnly that stops with it, so its ${kind} runs once`, async () => {
     await using world = virtualWorld();
     const { clock } = world;

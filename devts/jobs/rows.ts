@@ -90,7 +90,10 @@ export type WorkerName = readonly [
   number: number,
 ];
 
-/** The ids of the jobs that a worker has. A number after an id is the time at which it got that job. */
+/**
+ * The ids of the jobs that a worker has. A number after an id is the time at which it got that job. A number before
+ * all ids says for how long the worker has been silent, in ms.
+ */
 export type WorkerRow = readonly (string | number)[];
 
 /** An attempt whose job was cancelled or removed, until its handler has stopped. */

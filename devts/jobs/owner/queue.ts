@@ -806,7 +806,7 @@ export class Queue extends KeyedObject<QueueEvent> {
       this.#dispatcher.dispatch(now),
       jobs.ready.nextDue,
       this.#schedules.next,
-      now + jobs.workers.nextExpiry,
+      now + jobs.workers.nextCheck,
     );
     jobs.flush();
     next = Math.min(

@@ -357,6 +357,7 @@ export class JobTable {
       this.assign(entry, worker, started, key);
       if (key) this.keys.stray(key);
     }
+    if (typeof row[0] === "number") this.workers.restoreLease(worker, row[0]);
   }
 
   /** Returns the stored key of an attempt whose job was replaced. Deletes the row of an earlier attempt. */

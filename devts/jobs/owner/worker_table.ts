@@ -5,6 +5,7 @@
  * - at once if its process has exited (see `heartbeats.ts`), or if the same node has restarted;
  * - after its lease if it is silent, as a node that hangs may continue.
  */
+import { LeaseTimer } from "../../attempts/lease_timer.ts";
 import type { WorkerName, WorkerRow } from "../rows.ts";
 
 /** Longest interval between two calls of a worker with jobs, in ms. */
@@ -24,10 +25,7 @@ interface Worker {
   readonly node: string;
   readonly process: string;
   readonly jobs: Map<string, Assignment>;
-  /** Time of its last call, or since which this owner of the queue knows it, in ms. */
-  since: number;
-  /** `true` if its lease has expired, and it got a grace period. */
-  isLate: boolean;
+  lease: LeaseTimer;
 }
 
 /** The workers that have jobs. */
@@ -38,7 +36,7 @@ export class Workers {
   readonly #workers = new Map<string, Worker>();
   /** The running jobs by id. */
   readonly #assignments = new Map<string, Assignment>();
-  /** Workers whose jobs have changed. */
+  /** Workers whose rows have changed. */
   readonly #changed = new Set<string>();
 
   constructor(now: () => number, lease: number) {
@@ -46,13 +44,13 @@ export class Workers {
     this.#lease = lease;
   }
 
-  /** Time until the next lease expires, in ms, or `Infinity`. */
-  get nextExpiry(): number {
-    let oldest = Infinity;
-    for (const { since } of this.#workers.values()) {
-      oldest = Math.min(oldest, since);
+  /** Time until {@linkcode Workers.expired} is due, in ms, or `Infinity`. */
+  get nextCheck(): number {
+    let next = Infinity;
+    for (const { lease } of this.#workers.values()) {
+      next = Math.min(next, lease.nextCheck);
     }
-    return oldest + this.#lease - this.#now();
+    return next - this.#now();
   }
 
   /** Returns the assignment of a job, if it runs. */
@@ -75,14 +73,19 @@ export class Workers {
     let worker = this.#workers.get(name);
     if (!worker) {
       const [node, process] = parseWorker(name);
-      const since = this.#now();
-      worker = { node, process, jobs: new Map(), since, isLate: false };
+      worker = { node, process, jobs: new Map(), lease: this.#leaseOf(name) };
       this.#workers.set(name, worker);
     }
     const assignment = { worker: name, node: worker.node, key, started };
     worker.jobs.set(id, assignment);
     this.#assignments.set(id, assignment);
     this.#changed.add(name);
+  }
+
+  /** Continues the lease of a worker after its stored silence, in ms. */
+  restoreLease(name: string, silence: number): void {
+    const worker = this.#workers.get(name);
+    if (worker) worker.lease = this.#leaseOf(name, silence);
   }
 
   /** Takes a job from its worker, and returns its assignment. */
@@ -103,10 +106,9 @@ export class Workers {
     const changed = [...this.#changed];
     this.#changed.clear();
     return changed.map((name) => {
-      const row: (string | number)[] = [];
-      for (const [id, { started }] of this.#workers.get(name)?.jobs ?? []) {
-        row.push(id, started);
-      }
+      const { lease, jobs = [] } = this.#workers.get(name) ?? {};
+      const row: (string | number)[] = lease?.silence ? [lease.silence] : [];
+      for (const [id, { started }] of jobs) row.push(id, started);
       return [name, row];
     });
   }
@@ -119,8 +121,7 @@ export class Workers {
       // A call of an earlier process may arrive late.
       return this.#find((one) => one.node === node && one.process < process);
     }
-    worker.since = this.#now();
-    worker.isLate = false;
+    worker.lease.renew(this.#now());
     return [];
   }
 
@@ -129,20 +130,15 @@ export class Workers {
     return this.#find(({ process }) => hasExited(process));
   }
 
-  /**
-   * Returns the workers whose leases have expired. If this process was paused, their calls may wait to be
-   * read, so each gets one grace period.
-   */
+  /** Checks the leases, and returns the workers whose leases have expired. */
   expired(): string[] {
     const now = this.#now();
-    const isOver = ({ since }: Worker): boolean => now - since >= this.#lease;
-    const lost = this.#find((worker) => worker.isLate && isOver(worker));
-    for (const worker of this.#workers.values()) {
-      if (worker.isLate || !isOver(worker)) continue;
-      worker.isLate = true;
-      worker.since = now - this.#lease + 2 * MAX_INTERVAL;
-    }
-    return lost;
+    return this.#find(({ lease }) => !lease.check(now));
+  }
+
+  #leaseOf(name: string, silence = 0): LeaseTimer {
+    const onSilence = (): void => void this.#changed.add(name);
+    return new LeaseTimer(this.#lease, this.#now(), silence, onSilence);
   }
 
   #find(isWanted: (worker: Worker) => boolean): string[] {

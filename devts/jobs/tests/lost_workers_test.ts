@@ -217,8 +217,8 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "worker_table.ts",
-      code: "worker.isLate && isOver(worker)",
-      fault: "isOver(worker)",
+      code: "!lease.check(now)",
+      fault: "(lease.endBy(Infinity), !lease.check(now))",
     },
   ],
   "so they do if the queue gets another owner while they are paused": [

@@ -3,6 +3,7 @@
  * the same key, and nobody else gets that key meanwhile.
  */
 import { backoff } from "@devts/routing/internal";
+import { LeaseTimer } from "../../attempts/lease_timer.ts";
 import { randomId } from "../batch.ts";
 import {
   encodeTasks,
@@ -23,8 +24,6 @@ const MAX_LOSSES = 10;
 const LOSS_PAUSE = [1_000, 3_600_000] as const;
 /** Pause of a message that finds no room among the dead letters, in ms. */
 const NO_ROOM_PAUSE = 60_000;
-/** Time for which an expired lease still holds, in ms. The owner may have been paused, with the renewal unread. */
-const GRACE = 2_000;
 /** Maximum length of the messages in an answer, in bytes, and of the error in the row, in characters. */
 const MAX_ANSWER = 524_288;
 const MAX_ERROR = 300;
@@ -52,12 +51,10 @@ interface Lease {
   readonly session: number;
   readonly entries: Set<Entry>;
   turn: number;
-  /** The `lease` and the `fence` of its last report, and their ends, in ms. */
-  time: number;
+  readonly timer: LeaseTimer;
+  /** The `fence` of its last report, and its end, in ms. */
   fence: number;
   fenceEnd: number;
-  end: number;
-  hasGrace: boolean;
   /** The last suspect that it has got. */
   suspect: Entry | null;
 }
@@ -96,6 +93,7 @@ export class Group {
     this.#predecessors = new Predecessors(
       rows.row.predecessors ?? [],
       context.now(),
+      () => this.#isChanged = true,
     );
     this.#error = rows.row.error;
     this.#isBlocking = rows.row.isBlocking;
@@ -109,9 +107,9 @@ export class Group {
   /** Time at which {@linkcode Group.tick} has something to do, in ms since 1970. */
   get nextTick(): number {
     const { now, wallClock } = this.#context;
-    let end = Math.min(this.#unusedAt, this.#predecessors.nextEnd);
+    let end = Math.min(this.#unusedAt, this.#predecessors.nextCheck);
     for (const lease of this.#leases.values()) {
-      if (lease.entries.size > 0) end = Math.min(end, lease.end);
+      if (lease.entries.size > 0) end = Math.min(end, lease.timer.nextCheck);
     }
     // The two clocks round differently.
     return Math.min(this.#window.due, wallClock() + Math.max(1, end - now()));
@@ -122,15 +120,20 @@ export class Group {
     return this.#rows.row.workers.length > 0 || this.#predecessors.areAwaited;
   }
 
-  /** Reads the open messages again. Their leases begin anew. */
+  /** Reads the open messages again, and continues their leases. */
   async load(): Promise<void> {
     const { log, now } = this.#context;
+    const leased: [Entry, StoredLease][] = [];
     await this.#rows.load(this.#window, log, this.#dead, (entry, stored) => {
-      const lease = this.#leaseOf(stored);
-      this.#assign(entry, lease, now());
-      if (entry.losses >= SUSPECT) lease.suspect = entry;
+      this.#window.assign(entry, stored[0], now());
+      leased.push([entry, stored]);
     });
-    for (const lease of this.#leases.values()) renew(lease, now());
+    // No worker could renew its lease during the load.
+    for (const [entry, stored] of leased) {
+      const lease = this.#leaseOf(stored);
+      lease.entries.add(entry);
+      if (entry.losses >= SUSPECT) lease.suspect = entry;
+    }
     this.#usedAt = now();
   }
 
@@ -159,7 +162,7 @@ export class Group {
     }
     const valid = isCurrent ? report : { ...report, done: [], failed: [] };
     this.#settle(lease, valid, isLost ? new Set() : held);
-    if (this.#predecessors.hear(report)) this.#isChanged = true;
+    this.#predecessors.hear(report);
     this.#expire(lease);
     this.#window.park();
     const [given, isMore] = isLost ? [[], true] : this.#deal(lease, report);
@@ -238,7 +241,8 @@ export class Group {
     lease.turn = report.turn;
     if (report.fence > lease.fence && held.size > 0) this.#isChanged = true;
     lease.fence = report.fence;
-    renew(lease, now);
+    lease.fenceEnd = Math.max(lease.fenceEnd, now + lease.fence);
+    lease.timer.renew(now);
     this.#isBlocking = report.isBlocking;
     for (const position of report.done) {
       const entry = this.#entryOf(lease, position);
@@ -261,15 +265,10 @@ export class Group {
     for (const lease of this.#leases.values()) {
       if (lease === alive) continue;
       // A process that seems to have exited may only have lost its connections.
-      if (hasExited(lease.process)) {
-        lease.end = Math.min(lease.end, lease.fenceEnd);
-        lease.hasGrace = true;
-      }
-      if (lease.end > now) continue;
-      if (lease.hasGrace) this.#lose(lease);
-      else [lease.end, lease.hasGrace] = [now + GRACE, true];
+      if (hasExited(lease.process)) lease.timer.endBy(lease.fenceEnd);
+      if (!lease.timer.check(now)) this.#lose(lease);
     }
-    if (this.#predecessors.expire(now)) this.#isChanged = true;
+    this.#predecessors.expire(now);
     const time = wallClock();
     if (time < this.#checkedAt) this.#replan(time);
     this.#checkedAt = time;
@@ -311,7 +310,8 @@ export class Group {
     let room = Math.min(MAX_ANSWER, this.#context.maxLength);
     const give = (entry: Entry): boolean => {
       if ((room -= sizeOfTask(entry)) < 0 && given.length > 0) return false;
-      this.#assign(entry, lease, now);
+      window.assign(entry, lease.name, now);
+      lease.entries.add(entry);
       this.#isChanged = true;
       given.push(entry);
       return true;
@@ -340,12 +340,12 @@ export class Group {
 
   /** A worker gets one suspect at a time, so that a further crash tells which message has caused it. */
   #suspectFor(
-    { suspect, entries, time }: Lease,
+    { suspect, entries, timer }: Lease,
     now: number,
   ): Entry | undefined {
     // One that hangs must not hold the others for ever.
     const isBusy = suspect && entries.has(suspect) &&
-      now - suspect.chain.movedAt < time;
+      now - suspect.chain.movedAt < timer.time;
     const [chain] = isBusy ? [] : this.#window.suspects;
     return chain?.entries[0];
   }
@@ -399,11 +399,6 @@ export class Group {
     }
   }
 
-  #assign(entry: Entry, lease: Lease, now: number): void {
-    this.#window.assign(entry, lease.name, now);
-    lease.entries.add(entry);
-  }
-
   #release(entry: Entry, lease: Lease): void {
     if (this.#isDiscarded(entry)) return this.#close(entry, lease);
     lease.entries.delete(entry);
@@ -418,22 +413,25 @@ export class Group {
     this.#isChanged = true;
   }
 
-  #leaseOf([name, turn, time, fence, session]: StoredLease): Lease {
+  #leaseOf(
+    [name, turn, time, fence, session, silence = 0]: StoredLease,
+  ): Lease {
     let lease = this.#leases.get(name);
     if (!lease) {
       const entries = new Set<Entry>();
       const [process = ""] = name.split("/");
+      const now = this.#context.now();
       lease = {
         name,
         process,
         session,
         entries,
         turn,
-        time,
+        timer: new LeaseTimer(time, now, silence, () => {
+          if (entries.size > 0) this.#isChanged = true;
+        }),
         fence,
-        fenceEnd: 0,
-        end: 0,
-        hasGrace: false,
+        fenceEnd: now + fence,
         suspect: null,
       };
       this.#leases.set(name, lease);
@@ -450,8 +448,15 @@ export class Group {
     const workers = [...this.#leases.values()]
       .filter(({ entries }) => entries.size > 0)
       .map((
-        { name, turn, time, fence, session },
-      ): StoredLease => [name, turn, time, fence, session]);
+        { name, turn, timer, fence, session },
+      ): StoredLease => [
+        name,
+        turn,
+        timer.time,
+        fence,
+        session,
+        timer.silence,
+      ]);
     const rest = {
       workers,
       predecessors: this.#predecessors.areAwaited
@@ -462,10 +467,4 @@ export class Group {
     };
     this.#rows.save(window, rest, this.#context.wallClock());
   }
-}
-
-function renew(lease: Lease, now: number): void {
-  lease.fenceEnd = Math.max(lease.fenceEnd, now + lease.fence);
-  lease.end = now + lease.time;
-  lease.hasGrace = false;
 }

@@ -22,13 +22,14 @@ import {
   type Window,
 } from "./window.ts";
 
-/** A worker with messages: its name, its last turn, its `lease` and `fence` in ms, and its session. */
+/** A worker with messages: its name, its last turn, its `lease` and `fence` in ms, its session, and its silence in ms. */
 export type StoredLease = readonly [
   name: string,
   turn: number,
   time: number,
   fence: number,
   session: number,
+  silence?: number,
 ];
 
 /** The row of a consumer. */

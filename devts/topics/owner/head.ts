@@ -391,7 +391,7 @@ export class Head extends KeyedObject<Announcement> {
     const now = scope.wallClock();
     let at = log.needsSeal || log.hasGarbage ? now : this.#retention.next(now);
     for (const { nextTick, isLeased } of this.#groups()) {
-      // A head that is loaded again would renew all leases.
+      // Leases pause while the head is not loaded.
       at = Math.min(at, nextTick, isLeased ? now + idle / 2 : Infinity);
     }
     at = Math.ceil(Math.max(at, now, 1));

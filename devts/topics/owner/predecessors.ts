@@ -2,22 +2,34 @@
  * The workers that had messages when their consumer was moved. They learn of that only at their next report, and
  * their handlers take time to stop. Until then, a message with the same key could overtake them.
  */
+import { LeaseTimer } from "../../attempts/lease_timer.ts";
 import type { Report } from "../messages.ts";
 import type { StoredLease } from "./group_rows.ts";
 
 /** The workers that a moved consumer waits for, each for one lease at most. */
 export class Predecessors {
-  readonly #all = new Map<string, StoredLease>();
-  /** Monotonic time from which their leases count, in ms. */
-  readonly #since: number;
+  readonly #all = new Map<string, readonly [StoredLease, LeaseTimer]>();
+  readonly #onChange: () => void;
 
-  constructor(stored: readonly StoredLease[], now: number) {
-    for (const lease of stored) this.#all.set(lease[0], lease);
-    this.#since = now;
+  /** `onChange` is called when `stored` has changed. */
+  constructor(
+    stored: readonly StoredLease[],
+    now: number,
+    onChange: () => void,
+  ) {
+    this.#onChange = onChange;
+    for (const lease of stored) {
+      const [name, , time, , , silence = 0] = lease;
+      const timer = new LeaseTimer(time, now, silence, onChange);
+      timer.endBy(now + time);
+      this.#all.set(name, [lease, timer]);
+    }
   }
 
   get stored(): StoredLease[] {
-    return [...this.#all.values()];
+    return [...this.#all.values()].map((
+      [[name, turn, time, fence, session], { silence }],
+    ) => [name, turn, time, fence, session, silence]);
   }
 
   /** `true` while any of them is awaited. No message is handed out then. */
@@ -25,29 +37,32 @@ export class Predecessors {
     return this.#all.size > 0;
   }
 
-  /** Monotonic time at which the next lease ends, in ms. */
-  get nextEnd(): number {
-    let shortest = Infinity;
-    for (const [, , time] of this.#all.values()) {
-      shortest = Math.min(shortest, time);
+  /** Monotonic time at which {@linkcode Predecessors.expire} is due, in ms. */
+  get nextCheck(): number {
+    let next = Infinity;
+    for (const [, timer] of this.#all.values()) {
+      next = Math.min(next, timer.nextCheck);
     }
-    return this.#since + shortest;
+    return next;
   }
 
-  /** Forgets a worker whose handlers have stopped. Returns true if it was one of these. */
-  hear({ worker, turn, held, isAborting }: Report): boolean {
+  /** Forgets a worker whose handlers have stopped. */
+  hear({ worker, turn, held, isAborting }: Report): void {
     // An earlier report is from before it got its messages.
-    const [, lastTurn = Infinity] = this.#all.get(worker) ?? [];
-    if (turn <= lastTurn || held.length > 0 || isAborting) return false;
-    return this.#all.delete(worker);
+    const [, lastTurn = Infinity] = this.#all.get(worker)?.[0] ?? [];
+    if (turn <= lastTurn || held.length > 0 || isAborting) return;
+    this.#forget(worker);
   }
 
-  /** Forgets the workers whose leases have ended. Returns true if there were any. */
-  expire(now: number): boolean {
-    const { size } = this.#all;
-    for (const [name, , time] of this.#all.values()) {
-      if (now >= this.#since + time) this.#all.delete(name);
+  /** Forgets the workers whose leases have ended. */
+  expire(now: number): void {
+    for (const [name, [, timer]] of this.#all) {
+      if (!timer.check(now)) this.#forget(name);
     }
-    return this.#all.size < size;
+  }
+
+  #forget(worker: string): void {
+    this.#all.delete(worker);
+    this.#onChange();
   }
 }

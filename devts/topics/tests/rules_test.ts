@@ -359,7 +359,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       await world.clock.pass(20_000);
       assertFenced(world);
     },
-    { file: "group.ts", code: "(lease.end, lease.fenceEnd)", fault: "(0)" },
+    { file: "group.ts", code: "endBy(lease.fenceEnd)", fault: "endBy(0)" },
   ],
   "21: a lease expires although its head is idle": [
     async (parts) => {
@@ -692,7 +692,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "group.ts",
-      code: "if (this.#predecessors.expire(now)) this.#isChanged = true;",
+      code: "this.#predecessors.expire(now);",
       fault: "",
     },
   ],
