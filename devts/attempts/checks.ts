@@ -41,9 +41,15 @@ export function checkText(
   min: number,
 ): asserts text is string {
   if (
-    typeof text === "string" && text.length >= min && text.length <= MAX_TEXT &&
-    text.isWellFormed()
-  ) return;
+    typeof text === "string" && text.length >= min && text.length <= MAX_TEXT
+  ) {
+    if (text.isWellFormed()) return;
+    throw new TypeError(
+      `${what} has a lone surrogate, such as half an emoji: call toWellFormed() on ${
+        quoted(text)
+      }`,
+    );
+  }
   throw new TypeError(
     `${what} must be a string of ${min} to ${MAX_TEXT} characters, not ${
       shown(text)

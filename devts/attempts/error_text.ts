@@ -1,5 +1,5 @@
 /** The error of an attempt, as it is stored. */
-import { describeThrown, reasonOf } from "@devts/node/internal";
+import { describeThrown, propertiesOf, reasonOf } from "@devts/node/internal";
 
 /** Maximum size of the text, in bytes. */
 const MAX_ERROR = 1_000;
@@ -7,6 +7,8 @@ const MAX_ERROR = 1_000;
 const MAX_MESSAGES = 700;
 /** Maximum number of errors in a chain of causes, as for `reasonOf`. */
 const MAX_CHAIN = 5;
+/** The text of a thrown object without a `message`. */
+const OPAQUE = "[object Object]";
 const GAP = " … ";
 
 const encoder = new TextEncoder();
@@ -19,6 +21,7 @@ export function errorText(
   error: unknown,
   text: string = describeThrown(error),
 ): string {
+  if (text === OPAQUE) return shortened(fieldsOf(error), MAX_ERROR);
   if (head(text, MAX_ERROR).length === text.length) return text;
   const messages = messagesOf(error);
   const shortestFirst = [...messages.entries()]
@@ -39,6 +42,19 @@ export function errorText(
 export function storable(text: string): string {
   // An owner of 0.3.0 cannot decode a string that starts with a byte order mark.
   return head(text.replace(/^\uFEFF+/, "").toWellFormed(), MAX_ERROR);
+}
+
+/** Returns an object as JSON, without nested ones: the errors of HTTP clients hold requests with their credentials. */
+function fieldsOf(thrown: unknown): string {
+  try {
+    const fields = Object.entries(propertiesOf(thrown)).filter(([, value]) =>
+      ["string", "number", "boolean"].includes(typeof value)
+    );
+    if (fields.length > 0) return JSON.stringify(Object.fromEntries(fields));
+  } catch {
+    // A getter of the application has thrown.
+  }
+  return OPAQUE;
 }
 
 function messagesOf(error: unknown): string[] {

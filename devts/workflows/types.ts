@@ -110,6 +110,8 @@ export interface RunError {
   readonly name: string;
   /** Its message, with those of its causes. A long one is shortened. */
   readonly message: string;
+  /** Its message without those of its causes, if that differs. A workflow that catches the error sees this one. */
+  readonly ownMessage?: string;
   /** Its property `code`, if that is a string or a number. */
   readonly code?: string | number;
   /** Its `cause`, without a stack. A chain keeps its first four. */

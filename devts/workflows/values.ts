@@ -112,9 +112,9 @@ const sources = new WeakMap<object, RunError>();
 
 /** Returns what is stored of a thrown value. */
 export function storeError(thrown: unknown): RunError {
-  const message = messageOf(thrown);
   const source = thrown instanceof Error ? sources.get(thrown) : undefined;
-  if (source?.message === message) return source;
+  const original = source?.ownMessage ?? source?.message;
+  if (source && original === ownMessageOf(thrown)) return source;
   return {
     ...withCauses(thrown, MAX_CAUSES),
     ...thrown instanceof Error &&
@@ -126,9 +126,14 @@ function messageOf(thrown: unknown): string {
   return storable(errorText(thrown, reasonOf(thrown)));
 }
 
+function ownMessageOf(thrown: unknown): string {
+  return messageOf(thrown instanceof Error ? reasonOf(thrown, 0) : thrown);
+}
+
 /** Returns a thrown value without its stack, with up to `causes` of the chain of its causes. */
 function withCauses(thrown: unknown, causes: number): RunError {
   const message = messageOf(thrown);
+  const ownMessage = ownMessageOf(thrown);
   try {
     const { name = "Error", code, cause = null } = propertiesOf(thrown);
     const short = (text: string): string =>
@@ -136,6 +141,7 @@ function withCauses(thrown: unknown, causes: number): RunError {
     return {
       name: short(String(name)),
       message,
+      ...ownMessage !== message && { ownMessage },
       ...typeof code === "number" && { code },
       ...typeof code === "string" && { code: short(code) },
       ...cause !== null && causes > 0 &&
@@ -149,9 +155,15 @@ function withCauses(thrown: unknown, causes: number): RunError {
 
 /** Returns an error with the stored properties. It has no class of its own, also in the first execution. */
 export function errorOf(stored: RunError): Error {
-  const { name, message, stack = `${name}: ${message}`, cause, ...code } =
-    stored;
-  const error = new Error(message, cause && { cause: errorOf(cause) });
+  const {
+    name,
+    message,
+    ownMessage = message,
+    stack = `${name}: ${message}`,
+    cause,
+    ...code
+  } = stored;
+  const error = new Error(ownMessage, cause && { cause: errorOf(cause) });
   sources.set(error, stored);
   return Object.assign(error, { name, stack }, code);
 }

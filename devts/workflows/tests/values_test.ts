@@ -64,12 +64,21 @@ Deno.test("an error keeps its causes, in the first execution, in replays and in 
   const id = await flow.start();
   await lab.clock.advance(DAY);
   const chain = [
-    ["Error", "Failed query: duplicate", null],
+    ["Error", "Failed query", null],
     ["RangeError", "duplicate", "23505"],
   ];
   assertEquals(lab.seen, [chain, chain]);
   const failure = await assertRejects(() => flow.result(id), WorkflowError);
   assertEquals(chainOf(failure.cause), chain);
+});
+
+Deno.test("a thrown object without a message shows its fields, but no nested ones", async () => {
+  await using lab = new Lab();
+  const thrown = { status: 402, headers: { authorization: "secret" } };
+  const flow = await lab.deploy((step) =>
+    step.do("pay", { attempts: 1 }, () => Promise.reject(thrown)).catch(String)
+  );
+  assertEquals(await flow.result(await flow.start()), 'Error: {"status":402}');
 });
 
 Deno.test("an error that is its own cause keeps four causes", async () => {
