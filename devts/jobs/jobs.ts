@@ -14,6 +14,7 @@ import { singleObject } from "@devts/node/objects/factories/internal";
 import {
   builtIn,
   checkObjectsOptions,
+  isFrozen,
   offerTarget,
   type PendingData,
   serverMonitorOf,
@@ -210,6 +211,7 @@ function partsOf(
     payloads,
     isOwner: () => queues.counters.ownedPartitions > 0,
     servers: serverMonitorOf(queues),
+    isFrozen: () => isFrozen(queues),
     timeout: options.timeout ?? 30_000,
   });
   return {

@@ -7,6 +7,7 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import pg from "pg";
+import { backup } from "../backup/mod.ts";
 import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { TimeoutError } from "@devts/node/objects";
@@ -309,6 +310,27 @@ Deno.test({
         ]);
         await mails.cancel("last");
         assertStringIncludes(String(await awaited), "cancelled");
+      },
+    );
+
+    await step(
+      "an add behind a large backlog is refused after a freeze",
+      async (shop) => {
+        await using stack = new AsyncDisposableStack();
+        const folder = await Deno.makeTempDir();
+        stack.defer(() => Deno.remove(folder, { recursive: true }));
+        const { mails, node } = await shop.serve();
+        shop.batchTime = 1_000;
+        await shop.sql(
+          "select devts.add_job('shop', 'mails', to_jsonb(n)) from generate_series(1, 6000) n",
+        );
+        await mails.counts();
+        await backup(node, `${folder}/shop.devts`, { freeze: true });
+        await assertRejects(
+          () => mails.add("late", { key: "k" }),
+          Error,
+          "frozen",
+        );
       },
     );
 

@@ -16,6 +16,7 @@ import { singleObject } from "@devts/node/objects/factories/internal";
 import {
   builtIn,
   checkObjectsOptions,
+  isFrozen,
   offerTarget,
   type PendingData,
   serverMonitorOf,
@@ -196,7 +197,15 @@ function partsOf(
   const isOwner = (): boolean => objects.counters.ownedPartitions > 0;
   const servers = serverMonitorOf(objects);
   const outbox: TopicOutbox | null = connection &&
-    new TopicOutbox({ ...common, connection, head, encoder, isOwner, servers });
+    new TopicOutbox({
+      ...common,
+      connection,
+      head,
+      encoder,
+      isOwner,
+      servers,
+      isFrozen: () => isFrozen(objects),
+    });
   return {
     ...{ scope, rules, process, tracer, payloads, encoder, heartbeats },
     ...{ counters, objects, head, outbox },

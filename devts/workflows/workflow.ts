@@ -16,6 +16,7 @@ import {
   AlarmLanes,
   builtIn,
   checkObjectsOptions,
+  isFrozen,
   serverMonitorOf,
 } from "@devts/node/objects/internal";
 import { FailureLog } from "../attempts/failure_log.ts";
@@ -142,6 +143,7 @@ export function workflowWith<I, R>(
       timeout,
       isOwner: () => lanes.owned.has(0),
       servers: serverMonitorOf(runners),
+      isFrozen: () => isFrozen(runners),
     });
     wakeBlocked(scope, lanes, (key) => runners.get(key).recheck());
     const index = new RunIndex(scope, runners);

@@ -36,6 +36,7 @@ export interface QueueOutboxContext {
   readonly payloads: Payloads;
   readonly isOwner: () => boolean;
   readonly servers: OutboxRelayContext["servers"];
+  readonly isFrozen: OutboxRelayContext["isFrozen"];
   /** Time limit of a call, in ms. */
   readonly timeout: number;
 }

@@ -86,7 +86,8 @@ export class ServerMonitor implements TableFollower {
     }
     this.lack ??= { missing: hosts, since: clock.now() };
     this.#database.unserved.add(name);
-    if (this.#mayFallBack) { for (const call of this.#calls) call.abort(); }
+    if (!this.#mayFallBack) return;
+    for (const call of this.#calls) call.abort();
   }
 
   /**
