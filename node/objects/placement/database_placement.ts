@@ -253,7 +253,7 @@ export class DatabasePlacement implements Placement {
   isNeeded(): boolean {
     const { hosts } = this.#context;
     return hosts.hasDrainingClients &&
-      !hosts.alive.values().some((host) => hosts.stays(host));
+      !hosts.anotherStays;
   }
 
   needsWork(): boolean {

@@ -305,7 +305,7 @@ export class DiskPlacement implements Placement {
   mayRelease(): boolean {
     const { table, hosts } = this.#context;
     return table.current?.hosts.length === 1 ||
-      hosts.alive.values().some((host) => hosts.stays(host));
+      hosts.anotherStays;
   }
 
   /** They need this disk if too few of the other replicas of a partition stay. */

@@ -68,6 +68,11 @@ export class HostMonitor {
     );
   }
 
+  /** `true` if any other host answers and does not drain. */
+  get anotherStays(): boolean {
+    return this.alive.values().some((host) => this.stays(host));
+  }
+
   /** Returns true for another host that answers and does not drain. */
   stays(host: string): boolean {
     return this.#alive.has(host) && !this.#draining.has(nodeOf(host));
