@@ -147,6 +147,11 @@ const unencodable: readonly {
   { value: { tags: [1, () => {}] }, says: "$.tags[1]: a function is not data" },
   { value: Symbol("s"), says: "$: a symbol is not data" },
   {
+    value: { price: new class Decimal2 {}() },
+    says:
+      "$.price: an instance of Decimal2 is not plain data; send String(decimal)",
+  },
+  {
     value: { at: new URL("a:b") },
     says: "$.at: an instance of URL is not plain data; send String(url)",
   },

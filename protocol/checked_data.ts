@@ -7,6 +7,9 @@ const REMEDIES: ReadonlyMap<string | undefined, string> = new Map([
   ["Promise", "await it first"],
   ["URL", "send String(url)"],
   ["URLSearchParams", "send String(params)"],
+  ["Decimal", "send String(decimal)"],
+  // The name of the same class in the bundle of Prisma.
+  ["Decimal2", "send String(decimal)"],
   ["RegExp", "send its `source`"],
   ["Headers", "send Object.fromEntries(headers)"],
   ["FormData", "send Object.fromEntries(form)"],

@@ -69,7 +69,7 @@ function marked(
       value,
       (item) => item === undefined ? { [MARK]: null } : mark(item),
     )
-    : mapPlain(queryResultOf(value) ?? value, mark);
+    : mapPlain(queryResultOf(value) ?? intervalOf(value) ?? value, mark);
   seen.set(value, copy);
   return copy;
 }
@@ -87,6 +87,14 @@ function queryResultOf(value: object): object | null {
   if (!isResult) return null;
   const columns = fields.map((field: unknown) => ({ ...propertiesOf(field) }));
   return { command, rowCount, oid, rows, fields: columns };
+}
+
+/** Returns the fields of an `interval` of `pg`, the only column type that it returns as a class of its own, or `null`. */
+function intervalOf(value: object): object | null {
+  const { toPostgres, toISOString } = propertiesOf(value);
+  const isInterval = typeof toPostgres === "function" &&
+    typeof toISOString === "function";
+  return isInterval ? { ...value } : null;
 }
 
 function unmarked(value: unknown): unknown {

@@ -142,7 +142,9 @@ Deno.test({
       logger: new Log(),
     });
     const query = () =>
-      shop.pool.query("select 1 as one, to_timestamp(0) as at");
+      shop.pool.query(
+        "select 1 as one, to_timestamp(0) as at, interval '1 day' as span",
+      );
     const reports = node.use(
       "reports",
       workflow((step) => step.do("read", query)),
@@ -154,7 +156,7 @@ Deno.test({
       command,
       rowCount,
       oid,
-      rows,
+      rows: [{ ...rows[0], span: { days: 1 } }],
       fields: fields.map((field) => ({ ...field })),
     });
   });
