@@ -79,8 +79,12 @@ export class GroupRows {
     position: number,
     now: number,
   ): GroupRows {
-    const { workers = [], predecessors = [] } =
+    const { workers: leases = [], predecessors = [] } =
       store.get<GroupRow>(CONSUMER + name) ?? {};
+    // Even one that was silent gets a whole lease to stop its handlers.
+    const workers = leases.map((
+      [worker, turn, time, fence, session],
+    ): StoredLease => [worker, turn, time, fence, session]);
     const rows = new GroupRows(store, name, {
       format: FORMAT,
       next: position,
