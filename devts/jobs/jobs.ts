@@ -14,10 +14,10 @@ import { singleObject } from "@devts/node/objects/factories/internal";
 import {
   builtIn,
   checkObjectsOptions,
-  isFrozen,
   offerTarget,
   type PendingData,
   serverMonitorOf,
+  unlessFrozen,
 } from "@devts/node/objects/internal";
 import type { ObjectCounters, Objects } from "@devts/node/objects";
 import { pendingJobs } from "./owner/backup.ts";
@@ -211,7 +211,7 @@ function partsOf(
     payloads,
     isOwner: () => queues.counters.ownedPartitions > 0,
     servers: serverMonitorOf(queues),
-    isFrozen: () => isFrozen(queues),
+    unlessFrozen: (write) => unlessFrozen(queues, scope.name, write),
     timeout: options.timeout ?? 30_000,
   });
   return {

@@ -47,8 +47,8 @@ export interface OutboxRelayContext {
   readonly mover: Pick<Mover<unknown>, "move" | "moved">;
   /** Returns true if this node owns the object that takes the rows. */
   readonly isOwner: () => boolean;
-  /** Resolves to true if the feature is frozen by now. */
-  readonly isFrozen: () => Promise<boolean>;
+  /** Runs a write, and rejects unless it was committed before any freeze. */
+  readonly unlessFrozen: (write: () => Promise<void>) => Promise<void>;
   /** `null` unless this node has `callOnly`. */
   readonly servers: Pick<ServerMonitor, "orElse"> | null;
   /** Time limit of `flush`, in ms. */
@@ -128,17 +128,11 @@ export class OutboxRelay {
    * @throws {TimeoutError} If the feature is frozen. As after any timeout, the rows may take effect.
    */
   async insert(rows: readonly NewOutboxRow[]): Promise<void> {
-    if (rows.length > 0) await this.#context.scope.hold(this.#insert(rows));
-  }
-
-  async #insert(rows: readonly NewOutboxRow[]): Promise<void> {
-    const { scope: { name }, connection, isFrozen } = this.#context;
-    this.#expect(await connection.backend.outbox.insert(name, rows));
-    // Only a check after the commit proves that the backup of a later freeze has the rows.
-    if (!await isFrozen()) return;
-    throw new TimeoutError(
-      `Cannot add to "${name}": it is frozen for a move or a restore. The call may still take effect, so repeat it with the same id`,
-    );
+    const { scope, connection: { backend }, unlessFrozen } = this.#context;
+    if (rows.length === 0) return;
+    await scope.hold(unlessFrozen(async () => {
+      this.#expect(await backend.outbox.insert(scope.name, rows));
+    }));
   }
 
   /** Looks for the rows of a transaction until it has ended. */

@@ -16,10 +16,10 @@ import { singleObject } from "@devts/node/objects/factories/internal";
 import {
   builtIn,
   checkObjectsOptions,
-  isFrozen,
   offerTarget,
   type PendingData,
   serverMonitorOf,
+  unlessFrozen,
 } from "@devts/node/objects/internal";
 import {
   checkChoice,
@@ -204,7 +204,7 @@ function partsOf(
       encoder,
       isOwner,
       servers,
-      isFrozen: () => isFrozen(objects),
+      unlessFrozen: (write) => unlessFrozen(objects, scope.name, write),
     });
   return {
     ...{ scope, rules, process, tracer, payloads, encoder, heartbeats },

@@ -16,8 +16,8 @@ import {
   AlarmLanes,
   builtIn,
   checkObjectsOptions,
-  isFrozen,
   serverMonitorOf,
+  unlessFrozen,
 } from "@devts/node/objects/internal";
 import { FailureLog } from "../attempts/failure_log.ts";
 import { Payloads } from "../attempts/payloads.ts";
@@ -143,7 +143,7 @@ export function workflowWith<I, R>(
       timeout,
       isOwner: () => lanes.owned.has(0),
       servers: serverMonitorOf(runners),
-      isFrozen: () => isFrozen(runners),
+      unlessFrozen: (write) => unlessFrozen(runners, scope.name, write),
     });
     wakeBlocked(scope, lanes, (key) => runners.get(key).recheck());
     const index = new RunIndex(scope, runners);

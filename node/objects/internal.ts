@@ -93,4 +93,4 @@ export {
   Inbox,
 } from "./outbox/inbox.ts";
 export { offerTarget } from "./outbox/sender.ts";
-export { isFrozen } from "./client/freeze_check.ts";
+export { unlessFrozen } from "./client/freeze_check.ts";

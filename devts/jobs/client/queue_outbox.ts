@@ -36,7 +36,7 @@ export interface QueueOutboxContext {
   readonly payloads: Payloads;
   readonly isOwner: () => boolean;
   readonly servers: OutboxRelayContext["servers"];
-  readonly isFrozen: OutboxRelayContext["isFrozen"];
+  readonly unlessFrozen: OutboxRelayContext["unlessFrozen"];
   /** Time limit of a call, in ms. */
   readonly timeout: number;
 }

@@ -29,7 +29,7 @@ export interface TopicOutboxContext {
   readonly encoder: MessageEncoder;
   readonly isOwner: () => boolean;
   readonly servers: OutboxRelayContext["servers"];
-  readonly isFrozen: OutboxRelayContext["isFrozen"];
+  readonly unlessFrozen: OutboxRelayContext["unlessFrozen"];
   /** Maximum length of the messages in a call, in bytes. */
   readonly maxLength: number;
   /** Time limit of a call, in ms. */

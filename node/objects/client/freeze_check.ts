@@ -1,12 +1,38 @@
-/** Lets a feature that writes past the owners of its objects find out whether they are frozen. */
+/** Lets a feature that writes to the database itself, and not through its owners, respect a freeze. */
+import { TimeoutError } from "../errors.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 
 /** The tables, by the results of `objects()`. */
-export const sharedTables: WeakMap<object, SharedTable> = new WeakMap();
+export const sharedTables: WeakMap<
+  object,
+  Pick<SharedTable, "current" | "read" | "isMissing">
+> = new WeakMap();
 
-/** Resolves to true if the result of `objects()` is frozen. It reads the table, as this node may not have been told yet. */
-export async function isFrozen(objects: object): Promise<boolean> {
+/**
+ * Runs `write`, and resolves only if it was committed before any freeze of the result of `objects()`. Then the backup
+ * of a move has it.
+ *
+ * @throws {TimeoutError} If the feature is frozen, or may be.
+ */
+export async function unlessFrozen(
+  objects: object,
+  name: string,
+  write: () => Promise<void>,
+): Promise<void> {
   const table = sharedTables.get(objects);
-  await table?.read();
-  return table?.current?.freeze !== undefined;
+  if (!table) throw new TypeError(`"${name}" has no objects`);
+  const frozen =
+    `Cannot add to "${name}": it is frozen for a move or a restore`;
+  if (table.current?.freeze) throw new TimeoutError(frozen);
+  await write();
+  // This node may not have been told of a freeze yet.
+  let agreed = await table.read();
+  if (!agreed && await table.isMissing()) return;
+  // The first server may have just created the table.
+  agreed ??= await table.read();
+  if (agreed && !agreed.freeze) return;
+  const why = agreed
+    ? frozen
+    : `Cannot add to "${name}": the database does not answer`;
+  throw new TimeoutError(`${why}; the call may still take effect`);
 }
