@@ -344,7 +344,9 @@ class NodeTopic<T, I> implements Topic<T, I> {
 
   consumer(name: string): Consumer<T> {
     checkText(`Cannot find a consumer of "${this.name}": its name`, name, 1);
-    return new ConsumerControl<T>(this.#parts, name);
+    const onMoved = (): void =>
+      this.#workers.forEach((one) => one.dropPrefetched(name));
+    return new ConsumerControl<T>({ ...this.#parts, onMoved }, name);
   }
 
   stats(): Promise<TopicStats> {

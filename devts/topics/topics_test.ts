@@ -255,3 +255,19 @@ Deno.test("an object publishes in its own commit", async () => {
   await eventually(() => seats.length === 3);
   assertEquals(seats, ["tonight1", "tonight2", "tonight3"]);
 });
+
+for (const method of ["seek", "remove"] as const) {
+  Deno.test(`after ${method}, the worker on the same node starts no message that it has prefetched`, async () => {
+    using clock = testClock();
+    await using one = await started<number>();
+    const { events } = one;
+    await events.publishMany(range(0, 10).map((data) => ({ data, key: "a" })));
+    const seen: number[] = [];
+    events.consume("all", async (n) => {
+      seen.push(n);
+      if (n === 2) await events.consumer("all")[method]("end");
+    });
+    await clock.advance(MINUTE);
+    assertEquals(seen, [0, 1, 2]);
+  });
+}

@@ -17,6 +17,8 @@ export interface ControlContext {
   readonly head: Remote<Head>;
   readonly payloads: Payloads;
   readonly outbox: TopicOutbox | null;
+  /** Tells the workers on this node of a seek or a removal. Others learn of it at their next report. */
+  readonly onMoved: () => void;
 }
 
 /** Returns the error for a consumer that the owner cannot create or move. `what` starts its message. */
@@ -72,7 +74,8 @@ export class ConsumerControl<T> implements Consumer<T> {
   }
 
   remove(): Promise<boolean> {
-    return this.#context.head.remove(this.#name);
+    const { scope, head, onMoved } = this.#context;
+    return scope.forProgram(head.remove(this.#name).finally(onMoved));
   }
 
   #what(action: string): string {
@@ -91,6 +94,7 @@ export class ConsumerControl<T> implements Consumer<T> {
     }
     const refusal = await head.seek(this.#name, place);
     if (refusal) throw rejectionError(what, refusal);
+    this.#context.onMoved();
   }
 
   /** A position that is `undefined` by mistake must not mean all. */

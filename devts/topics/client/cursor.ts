@@ -66,8 +66,8 @@ export function checkPage(
       `${what}retention has deleted position ${from}, and the oldest message is at ${start}; begin again, or use a consumer, for which retention waits`,
     );
   }
-  // No topic has that many messages.
-  const advice = from > 1e12
+  // No restore loses that many messages, so this is a Unix time.
+  const advice = from - end > 1e9
     ? "; to name a time, pass a Date"
     : ", as after a restore; discard what was read, and begin again";
   const why = from > end

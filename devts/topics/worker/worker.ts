@@ -71,6 +71,8 @@ export class Worker implements ConsumerWorker {
   /** `true` if there is something to report or to ask. */
   #isDue = true;
   #isCalling = false;
+  /** `true` if the answer to the call under way may be from before a seek. */
+  #isAnswerStale = false;
   #isClosing = false;
   /** `true` once it no longer waits for aborted handlers. */
   #isLeaving = false;
@@ -125,6 +127,14 @@ export class Worker implements ConsumerWorker {
       this.#cancelWarning ??= clock.after(lease, () => this.#warnOfHandler());
     }
     return this.#close();
+  }
+
+  /** Gives back the messages that have not begun, if it works for this consumer. That was just moved or removed. */
+  dropPrefetched(consumer: string): void {
+    if (consumer !== this.#context.consumer) return;
+    this.#lanes.giveBack();
+    this.#isAnswerStale = true;
+    this.#wake();
   }
 
   /** Closes the worker with its node. Messages whose handlers still run go to other workers. */
@@ -230,6 +240,7 @@ export class Worker implements ConsumerWorker {
       (this.#isLeaving || !lanes.isAborting);
     lanes.done = [];
     this.#isDue = lanes.failed.length > 0;
+    this.#isAnswerStale = false;
     this.#calledAt = start;
     heartbeats.send();
     let grant: Grant | Rejection;
@@ -276,7 +287,9 @@ export class Worker implements ConsumerWorker {
         "lost",
         "the consumer was moved, or another worker has the message, as this one was silent",
       );
-    } else if (!this.#isClosing) lanes.accept(readTasks(tasks));
+    } else if (!this.#isClosing && !this.#isAnswerStale) {
+      lanes.accept(readTasks(tasks));
+    }
     this.#tickLater();
   }
 
