@@ -573,6 +573,7 @@ function nodeInternals(
     whyNoRelay: network.whyNoRelay,
     addRelay: (relay) => network.addRelay(relay),
     addressesAt: (ips) => network.addressesAt(ips),
+    linkClosedAt: (id) => network.linkClosedAt(id),
     dial: (id, address) => network.dial(id, address),
     knock: (id, address) => network.knock(id, address),
     shared<T>(behaviour: (scope: never) => T, own?: string): T {

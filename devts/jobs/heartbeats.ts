@@ -5,7 +5,7 @@
  * of these may own it next.
  */
 import type { Scope } from "@devts/node";
-import { setBounded } from "@devts/node/internal";
+import { internalsOf, setBounded } from "@devts/node/internal";
 
 /** The event of {@linkcode Heartbeats}. */
 export interface HeartbeatEvents {
@@ -19,6 +19,8 @@ const INTERVAL = 500;
 const FRESH = 1_500;
 /** Time after its last heartbeat within which an exited process has left the cluster, in ms. */
 const LEAVES_WITHIN = 3_000;
+/** The same for the end of its link. On a slow or busy network, the cluster takes longer to confirm that it has left. */
+const CLOSES_WITHIN = 2_750;
 /** Maximum number of exited processes that are remembered. */
 const MAX_EXITED = 1_000;
 
@@ -55,8 +57,7 @@ export class Heartbeats {
       const beat = this.#beats.get(id);
       this.#beats.delete(id);
       if (!beat) return;
-      const silence = clock.now() - beat.at;
-      if (reason === "failed" && silence > LEAVES_WITHIN) return;
+      if (reason === "failed" && this.#wasSilent(id, beat.at)) return;
       setBounded(this.#exited, beat.process, true, MAX_EXITED);
       for (const listener of this.#listeners) listener(beat.process);
     });
@@ -65,6 +66,15 @@ export class Heartbeats {
       this.#beats.clear();
       this.#exited.clear();
     });
+  }
+
+  /** Returns true if a node that has just failed went silent before its link closed. */
+  #wasSilent(node: string, beatAt: number): boolean {
+    const closedAt = internalsOf(this.#scope).node.linkClosedAt(node);
+    const untilClose = (closedAt ?? Infinity) - beatAt;
+    // A heartbeat after the end of the link came through other nodes.
+    if (untilClose >= 0 && untilClose <= CLOSES_WITHIN) return false;
+    return this.#scope.clock.now() - beatAt > LEAVES_WITHIN;
   }
 
   /** Sends a heartbeat, unless one was just sent. */

@@ -42,6 +42,8 @@ export interface NodeInternals {
   addRelay(relay: Relay): Promise<void>;
   /** Returns the addresses at which others can dial this node, if `ips` returns those of its machine. */
   addressesAt(ips: () => readonly string[]): readonly string[];
+  /** Returns the time at which the link to a node closed, in ms; `null` if it is open, or has timed out. */
+  linkClosedAt(id: string): number | null;
   /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */
   dial(id: string, address: string): Promise<string | null>;
   /** Dials a node once. Resolves to `"unproven"` if one answers that this node does not trust. */

@@ -201,6 +201,7 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
     }
     const isGuest = proven.rights !== undefined;
     if (!isGuest) parts.losses.linked(peer);
+    parts.history.linked(peer.id);
     this.#changed({ type: "up", peer, ...isGuest && { isLeaf: true } });
     if (isGuest) parts.guests.welcome(peer.id);
     parts.bootstrap.linked(peer.id);
@@ -234,6 +235,7 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
     this.#logEnd(link, reason, error);
     parts.history.failed(id, `its link ended: ${reason}`);
     if (link.isGivenUp) parts.deliveries.silent(id);
+    else parts.history.closed(id);
     this.#changed({ type: "down", id, reason });
     parts.bootstrap.lost(id);
     // Streams to nodes behind other links may have waited for this one.

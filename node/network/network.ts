@@ -299,6 +299,11 @@ export class Network {
       : "this node has no `secret`. Is an environment variable missing?";
   }
 
+  /** See {@linkcode PeerHistory.closedAt}. */
+  linkClosedAt(id: string): number | null {
+    return this.#history.closedAt(id);
+  }
+
   /** Accepts connections through a relay, and dials through it. Only if `whyNoRelay` is `null`. */
   async addRelay(relay: Relay): Promise<void> {
     const transport = this.#wrapTransport?.(relay.transport);

@@ -18,6 +18,8 @@ interface PeerRecord {
   error: PeerProblem | null;
   /** How the node stopped being a member; `null` if it is one. */
   leave: "left" | "failed" | null;
+  /** Time at which its link closed, in ms; `null` while it is open, or if this node gave it up. */
+  closedAt: number | null;
 }
 
 /** Remembers the last error of each peer, and how it left. Explanations of routes show both. */
@@ -34,6 +36,22 @@ export class PeerHistory {
   failed(id: NodeId, reason: string): void {
     const at = this.#clock.now();
     this.#touch(id).error = { reason: reason.slice(0, MAX_REASON), at };
+  }
+
+  /** Records that the link to a node has closed, and not by a timeout of this node. */
+  closed(id: NodeId): void {
+    this.#touch(id).closedAt = this.#clock.now();
+  }
+
+  /** Records that a link to a node is open. */
+  linked(id: NodeId): void {
+    const record = this.#nodes.get(`n:${id}`);
+    if (record !== undefined) record.closedAt = null;
+  }
+
+  /** Returns the time at which the link to a node closed, or `null`. */
+  closedAt(id: NodeId): number | null {
+    return this.#nodes.get(`n:${id}`)?.closedAt ?? null;
   }
 
   /** Records that a node is a member. */
@@ -66,7 +84,8 @@ export class PeerHistory {
 
   #touch(id: NodeId): PeerRecord {
     const key = `n:${id}`;
-    const record = this.#nodes.get(key) ?? { error: null, leave: null };
+    const record = this.#nodes.get(key) ??
+      { error: null, leave: null, closedAt: null };
     setBounded(this.#nodes, key, record, MAX_NODES);
     return record;
   }

@@ -57,11 +57,26 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "heartbeats.ts",
-      code: "silence > LEAVES_WITHIN",
+      code: "this.#wasSilent(id, beat.at)",
       fault: "true",
     },
   ],
-  "so they do if the queue was on the same node": [
+  "on a slow network, they still do not wait for the lease": [
+    async (create) => {
+      const cluster = await Cluster.start(create, "Awx");
+      const { clock } = cluster;
+      const id = await cluster.begin(cluster.work("w", 60_000));
+      const other = cluster.work("x", 1_000);
+      cluster.delay(600);
+      await clock.pass(20_500);
+      cluster.machine("w").crash();
+      const killed = clock.now();
+      assertEquals(await clock.settle(cluster.queue("A").result(id)), "x");
+      assert(Number(other.begun[0]) < killed + 15_000);
+    },
+    { file: "heartbeats.ts", code: "untilClose >= 0", fault: "false" },
+  ],
+  "the jobs of a killed process also go to others if it had the queue": [
     async (create) => {
       // One of them owns the queue.
       for (const host of "ABC") {
@@ -120,7 +135,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "heartbeats.ts",
-      code: "silence > LEAVES_WITHIN",
+      code: "this.#wasSilent(id, beat.at)",
       fault: "false",
     },
   ],
