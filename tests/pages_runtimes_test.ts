@@ -111,7 +111,8 @@ for (const version of node ? [5, 7] : []) {
       ROOT,
     );
     const { stdout } = await new Deno.Command(node ?? "", {
-      args: [`${compiler.pathname}bin/tsc`],
+      // The manual skips the declarations of libraries, for Drizzle. Ours must compile.
+      args: [`${compiler.pathname}bin/tsc`, "--skipLibCheck", "false"],
       cwd: directory.path,
     }).output();
     assertEquals([new TextDecoder().decode(stdout), count], ["", 4]);
