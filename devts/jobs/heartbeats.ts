@@ -1,8 +1,8 @@
 /**
  * Tells a process that has exited from one that hangs. The connections of the first close, so its node leaves
  * the cluster at once. The node of the second leaves some seconds later, and may continue. The difference is
- * the time since its last heartbeat: nodes with jobs send heartbeats to all nodes that store the queue, as any
- * of these may own it next.
+ * the time from its last heartbeat until its link closes or its node leaves. Nodes with jobs send heartbeats to all
+ * nodes that store the queue, as any of these may own it next.
  */
 import type { Scope } from "@devts/node";
 import { internalsOf, setBounded } from "@devts/node/internal";
@@ -19,7 +19,10 @@ const INTERVAL = 500;
 const FRESH = 1_500;
 /** Time after its last heartbeat within which an exited process has left the cluster, in ms. */
 const LEAVES_WITHIN = 3_000;
-/** The same for the end of its link. On a slow or busy network, the cluster takes longer to confirm that it has left. */
+/**
+ * Time after its last heartbeat within which the link of an exited process has closed, in ms. This also holds if a
+ * busy cluster is slow to confirm the failure. The relay closes the link of a paused process after 3.5 s or more.
+ */
 const CLOSES_WITHIN = 2_750;
 /** Maximum number of exited processes that are remembered. */
 const MAX_EXITED = 1_000;

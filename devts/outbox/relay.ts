@@ -125,7 +125,7 @@ export class OutboxRelay {
   /**
    * Inserts rows in a transaction of their own, behind those that are committed by now.
    *
-   * @throws {TimeoutError} If the feature is frozen. As after any timeout, the rows may take effect.
+   * @throws {TimeoutError} If the feature is frozen, or may be. The message says if the rows may still take effect.
    */
   async insert(rows: readonly NewOutboxRow[]): Promise<void> {
     const { scope, connection: { backend }, unlessFrozen } = this.#context;
