@@ -62,16 +62,25 @@ export class Discovery {
     const begun = clock.now();
     const first = [...this.#roster.running.values()]
       .filter(({ id }) => id !== self);
-    const isAwaited = ({ id, run, at }: RunningNode): boolean => {
-      if (members.has(id)) return false;
-      const latest = this.#roster.running.get(id)?.at ?? at;
+    const latestOf = ({ id, at }: RunningNode): number =>
+      this.#roster.running.get(id)?.at ?? at;
+    const isPending = (node: RunningNode): boolean => {
+      const { id, run } = node;
+      if (members.has(id) || clock.now() - begun >= TTL) return false;
       const hasFailed = typeof this.#strangers.get(run)?.failure === "string";
       // Without a secret, the next heartbeat tells a node that has stopped from one on another host.
-      if (hasFailed && this.#node.mayListenOutside) return false;
-      if (hasFailed && latest > begun) return false;
-      return clock.now() - latest < STALE && clock.now() - begun < TTL;
+      return !hasFailed ||
+        !this.#node.mayListenOutside && latestOf(node) <= begun;
     };
-    while (!signal.aborted && first.some(isAwaited)) {
+    const isAwaited = (node: RunningNode): boolean =>
+      isPending(node) &&
+      (latestOf(node) > begun || clock.now() - latestOf(node) < STALE);
+    while (!signal.aborted && first.some(isPending)) {
+      if (!first.some(isAwaited)) {
+        // The roster may be as old as the heartbeat that seems overdue.
+        await this.#roster.beat();
+        if (!first.some(isAwaited)) break;
+      }
       await pause(clock, CHECK, signal);
     }
     if (this.#node.mayListenOutside || this.#node.isLinkedByRouter) return;

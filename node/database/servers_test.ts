@@ -108,6 +108,17 @@ Deno.test("a rolling deploy stalls no call for long, and no partition waits for 
   assertEquals([...world.log.of("warn"), ...world.log.of("error")], []);
 });
 
+Deno.test("start waits for a slow link to a running server, whenever that sent its last heartbeat", async () => {
+  for (let age = 0; age < 1_000; age += 100) {
+    const world = new World();
+    await world.start("a");
+    world.network.shape({ latency: 300 });
+    await world.clock.pass(5_000 + age);
+    const { node } = await world.start("b");
+    assert(node.members.has("a"), `after ${age} ms`);
+  }
+});
+
 Deno.test("after a scale to zero, the next server answers at once", async () => {
   const world = new World();
   const before = [await world.start("a"), await world.start("b")];
@@ -333,6 +344,10 @@ Deno.test("start() logs what it waits for: a slow database, or a server by its i
   const shared = new World();
   await shared.start("a", { insecure: false });
   shared.database.latency = 250;
-  await shared.start("b", { isolated: true, insecure: false });
+  await assertRejects(
+    () => shared.start("b", { isolated: true, insecure: false }),
+    Error,
+    "has no `secret`",
+  );
   assertMatch(waitsOf(shared).join(), /^a link to "a", with recent heartbeats/);
 });
