@@ -14,7 +14,7 @@ const PARTS = {
   sqlite: "node/storage/sqlite.ts",
   postgres: "devts/postgres/backend.ts",
   gateway: "devts/gateway/routes.ts",
-  dashboard: "devts/inspect/page.ts",
+  dashboard: "devts/inspect/page/page.ts",
   simulation: "routing/sim/virtual_network.ts",
   documents: "devts/documents/document.ts",
 } as const;

@@ -26,10 +26,10 @@ const SCRIPTS: readonly Script[] = [{
   entry: 'export * from "./devts/client/mod.ts";',
   options: { format: "esm", minify: true, lineLimit: 120 },
 }, {
-  path: "devts/inspect/page_script.generated.ts",
+  path: "devts/inspect/page/script.generated.ts",
   name: "PAGE_SCRIPT",
   about: "The script of the dashboard.",
-  entry: `import { runPage } from "./devts/inspect/page_script.ts";
+  entry: `import { runPage } from "./devts/inspect/page/script.ts";
     runPage(document, window);`,
   // It is not minified, so that git can merge most changes.
   options: { format: "iife" },

@@ -3,7 +3,7 @@
 /** The commands `devts topics …`, which show topics and repair their consumers. */
 import type { Scope } from "@devts/node";
 import { printable, quoted } from "@devts/node/internal";
-import { ClusterTopics, type TopicView } from "../inspect/topics.ts";
+import { ClusterTopics, type TopicView } from "../admin/topics.ts";
 import { type CommandEvents, READ_WAIT } from "../topics/admin/commands.ts";
 import type { Place } from "../topics/messages.ts";
 import type { ConsumerStats, Message, TopicStats } from "../topics/types.ts";

@@ -10,11 +10,11 @@ import {
   Quotas,
   rateLimited,
 } from "./access.ts";
-import { Backlog } from "./backlog.ts";
+import { Backlog } from "./watches/backlog.ts";
 import { CLIENT_SCRIPT } from "./client_script.generated.ts";
 import { definitionOf } from "./definition.ts";
 import { Problems, Refusal } from "./errors.ts";
-import { Handovers } from "./handovers.ts";
+import { Handovers } from "./watches/handovers.ts";
 import {
   type Answer,
   type Incoming,
@@ -28,7 +28,7 @@ import { NodeIncoming, NodeOutgoing } from "./node_http.ts";
 import { UserRequest } from "./request.ts";
 import { route } from "./routes.ts";
 import type { Shared } from "./shared.ts";
-import { TopicReaders } from "./topic_tail.ts";
+import { TopicReaders } from "./watches/topic_tail.ts";
 import { Turns } from "./turns.ts";
 import type { Gateway, GatewayCounters, GatewayOptions } from "./types.ts";
 import { callerOf } from "./users.ts";

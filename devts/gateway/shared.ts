@@ -1,9 +1,9 @@
 import type { Quotas } from "./access.ts";
-import type { Backlog } from "./backlog.ts";
+import type { Backlog } from "./watches/backlog.ts";
 import type { Definition } from "./definition.ts";
 import type { Problems } from "./errors.ts";
-import type { Handovers } from "./handovers.ts";
-import type { TopicReaders } from "./topic_tail.ts";
+import type { Handovers } from "./watches/handovers.ts";
+import type { TopicReaders } from "./watches/topic_tail.ts";
 import type { Turns } from "./turns.ts";
 
 /** An open answer with watches. */

@@ -1,6 +1,6 @@
 /** The route that publishes to a topic. Readers are watches: see `watch_routes.ts`. */
 import { propertiesOf } from "@devts/node/internal";
-import { checkText } from "../attempts/checks.ts";
+import { checkText } from "../work/attempts/checks.ts";
 import { demand } from "./access.ts";
 import type { ListedTopic } from "./definition.ts";
 import { BusyError, Refusal } from "./errors.ts";

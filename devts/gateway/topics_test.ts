@@ -12,10 +12,10 @@ import { client } from "../client/mod.ts";
 import { testClock } from "../testing/mod.ts";
 import { topic, type TopicOptions } from "../topics/mod.ts";
 import { type App, readUntil, startApp, startPair, until } from "./_app.ts";
-import { MAX_BACKLOG } from "./backlog.ts";
+import { MAX_BACKLOG } from "./watches/backlog.ts";
 import { Refusal } from "./errors.ts";
 import { gateway, type GatewayLimits } from "./mod.ts";
-import { startOf } from "./topic_follower.ts";
+import { startOf } from "./watches/topic_follower.ts";
 
 interface Order {
   readonly user: string;

@@ -3,9 +3,9 @@ import { watchSourceOf } from "@devts/node/objects/internal";
 import { AFTER, TOPIC } from "../client/names.ts";
 import { type Caller, digestOf } from "./access.ts";
 import { parseBody } from "./body.ts";
-import { cursorOf } from "./cursors.ts";
+import { cursorOf } from "./watches/cursors.ts";
 import { type Problem, Refusal, SetupError } from "./errors.ts";
-import { FEED_HEADERS } from "./event_feed.ts";
+import { FEED_HEADERS } from "./watches/event_feed.ts";
 import {
   eventSourceEnd,
   eventSourceFormat,
@@ -15,7 +15,7 @@ import {
   topicEnd,
   topicFormat,
   typedFormat,
-} from "./formats.ts";
+} from "./watches/formats.ts";
 import { type Answer, type Incoming, json, shuttingDown } from "./http.ts";
 import type { Target } from "./input.ts";
 import type { Shared } from "./shared.ts";
@@ -24,7 +24,7 @@ import {
   type Mode,
   type Wanted,
   WatchStream,
-} from "./watch_stream.ts";
+} from "./watches/watch_stream.ts";
 import { wholeUser } from "./users.ts";
 
 export const MODES: readonly Mode[] = ["stream", "poll", "check"];

@@ -1,10 +1,10 @@
 /** Lists the work that waits in a cluster, whatever feature it waits for. */
 import type { Scope } from "@devts/node";
 import { databasesOf } from "@devts/node/internal";
-import type { QueueView } from "./queues.ts";
-import type { TopicView } from "./topics.ts";
+import type { QueueView } from "../admin/queues.ts";
+import type { TopicView } from "../admin/topics.ts";
 import type { NodeView } from "./view.ts";
-import type { WorkflowView } from "./workflows.ts";
+import type { WorkflowView } from "../admin/workflows.ts";
 
 /** Delay from which an alarm is overdue, in ms. Owners count with the same one. */
 const OVERDUE = 10_000;

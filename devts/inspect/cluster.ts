@@ -12,12 +12,12 @@ import {
 import type { KnownNode } from "./profiles.ts";
 import { type RecorderEvents, recorderOf } from "./recorder.ts";
 import { type Bench, type BenchEvents, benchOf } from "./speed.ts";
-import { ClusterQueues, type QueueView } from "./queues.ts";
-import { ClusterTopics, type TopicView } from "./topics.ts";
+import { ClusterQueues, type QueueView } from "../admin/queues.ts";
+import { ClusterTopics, type TopicView } from "../admin/topics.ts";
 import type { Trend } from "./trends.ts";
 import { hasFailedRecently, type NodeView, readView, viewOf } from "./view.ts";
-import { within } from "./within.ts";
-import { ClusterWorkflows, type WorkflowView } from "./workflows.ts";
+import { within } from "../admin/within.ts";
+import { ClusterWorkflows, type WorkflowView } from "../admin/workflows.ts";
 
 /** Time that other nodes have to send their view, in ms. */
 const TIMEOUT = 2_000;

@@ -5,11 +5,14 @@
  */
 import type { Backlog, BacklogReader } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
-import { type AttemptMetrics, DURATION_BOUNDS } from "../attempts/metrics.ts";
+import {
+  type AttemptMetrics,
+  DURATION_BOUNDS,
+} from "../work/attempts/metrics.ts";
 import type { AnyQueue } from "../jobs/admin/registry.ts";
 import type { JobStatus, QueueStats } from "../jobs/types.ts";
 import { counter, family, gauge, type Sample } from "./prometheus.ts";
-import { within } from "./within.ts";
+import { within } from "../admin/within.ts";
 
 /** Time for the figures of a queue, in ms. Prometheus gives a scrape 10 s. */
 const TIMEOUT = 3_000;

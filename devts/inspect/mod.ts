@@ -33,10 +33,10 @@ import { isLeaving } from "../compose/shutdown.ts";
 import { type ConnectionInfo, guardOf } from "./access.ts";
 import { inspectorOf } from "./cluster.ts";
 import { metricsOf } from "./metrics.ts";
-import { pageResponse } from "./page.ts";
-import type { ClusterQueues } from "./queues.ts";
+import { pageResponse } from "./page/page.ts";
+import type { ClusterQueues } from "../admin/queues.ts";
 import { jsonValue, rowsOf } from "./rows.ts";
-import type { ClusterTopics } from "./topics.ts";
+import type { ClusterTopics } from "../admin/topics.ts";
 import { answerOf } from "./workflow_routes.ts";
 
 export type { ConnectionInfo } from "./access.ts";

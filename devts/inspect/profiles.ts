@@ -2,7 +2,7 @@
 import type { Member, Scope } from "@devts/node";
 import { setBounded } from "@devts/node/internal";
 import { isCommand } from "./commands.ts";
-import { fieldsOf, listIn, numberIn, textIn } from "./fields.ts";
+import { fieldsOf, listIn, numberIn, textIn } from "../admin/fields.ts";
 
 /** Maximum number of nodes. The one without news for longest is evicted, and then shows as its id. */
 const MAX_NODES = 1_024;

@@ -7,7 +7,7 @@ import type { Scope } from "@devts/node";
 import { internalsOf } from "@devts/node/internal";
 import type { Backlog } from "./backlogs.ts";
 import { isCommand } from "./commands.ts";
-import { fieldsOf } from "./fields.ts";
+import { fieldsOf } from "../admin/fields.ts";
 import { type KnownNode, Profiles } from "./profiles.ts";
 import { type Sample, sampleOf, Trends } from "./trends.ts";
 

@@ -1,7 +1,7 @@
 /** Keeps the sizes of backlogs over the last minutes, so that a dashboard shows their trend as soon as it opens. */
 import type { Clock } from "@devts/routing";
 import type { Backlog } from "./backlogs.ts";
-import { fieldsOf, listIn, numberIn, textIn } from "./fields.ts";
+import { fieldsOf, listIn, numberIn, textIn } from "../admin/fields.ts";
 
 /** Time for which samples are kept, and the shortest time between two, in ms. So there are at most 61. */
 const SPAN = 600_000;

@@ -19,7 +19,7 @@ import {
   MAX_LISTED,
   numberIn,
   textIn,
-} from "./fields.ts";
+} from "../admin/fields.ts";
 import { hostOfProcess } from "./host.ts";
 import { type Profile, readProfile } from "./profiles.ts";
 

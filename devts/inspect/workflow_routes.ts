@@ -1,7 +1,7 @@
 /** The requests of the dashboard about runs. None returns the input of a run, or a result. */
-import { checkChoice } from "../attempts/checks.ts";
+import { checkChoice } from "../work/attempts/checks.ts";
 import { FILTERS } from "../workflows/rows.ts";
-import type { ClusterWorkflows } from "./workflows.ts";
+import type { ClusterWorkflows } from "../admin/workflows.ts";
 
 /** Time for an answer, in ms. */
 const TIMEOUT = 10_000;

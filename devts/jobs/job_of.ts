@@ -1,5 +1,5 @@
 /** A stored job, as applications see it. */
-import { decode, type Payloads } from "../attempts/payloads.ts";
+import { decode, type Payloads } from "../work/attempts/payloads.ts";
 import type { FoundJob } from "./messages.ts";
 import { CANCELLED } from "./rows.ts";
 import type { Job } from "./types.ts";

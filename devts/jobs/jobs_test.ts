@@ -542,9 +542,11 @@ Deno.test("the id and the error of a job stay text in the log, and the error has
 Deno.test("instanceof accepts the errors of another copy of the module, but not those of a base class", async () => {
   const other:
     & typeof import("./errors.ts")
-    & typeof import("../attempts/errors.ts") = {
+    & typeof import("../work/attempts/errors.ts") = {
       ...await import(`${import.meta.resolve("./errors.ts")}?copy`),
-      ...await import(`${import.meta.resolve("../attempts/errors.ts")}?copy`),
+      ...await import(
+        `${import.meta.resolve("../work/attempts/errors.ts")}?copy`
+      ),
     };
   class Bounced extends PermanentError {}
   assert(

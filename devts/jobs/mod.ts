@@ -4,6 +4,6 @@
  * @module
  */
 export { jobs } from "./jobs.ts";
-export { PermanentError, RetryLater } from "../attempts/errors.ts";
+export { PermanentError, RetryLater } from "../work/attempts/errors.ts";
 export { JobError } from "./errors.ts";
 export type * from "./types.ts";

@@ -9,12 +9,12 @@ import {
   checkText,
   MAX_DELAY,
   shown,
-} from "../attempts/checks.ts";
+} from "../work/attempts/checks.ts";
 import {
   checkRetryOptions,
   checkRunTimeout,
   type RetryRules,
-} from "../attempts/retries.ts";
+} from "../work/attempts/retries.ts";
 import type {
   AddOptions,
   JobFilter,

@@ -5,5 +5,5 @@
  */
 export { topic } from "./topic.ts";
 export { TopicError, type TopicFailure } from "./errors.ts";
-export { PermanentError, RetryLater } from "../attempts/errors.ts";
+export { PermanentError, RetryLater } from "../work/attempts/errors.ts";
 export type * from "./types.ts";

@@ -6,8 +6,11 @@ import {
   checkNumber,
   MAX_DELAY,
   shown,
-} from "../attempts/checks.ts";
-import { checkRetryOptions, type RetryRules } from "../attempts/retries.ts";
+} from "../work/attempts/checks.ts";
+import {
+  checkRetryOptions,
+  type RetryRules,
+} from "../work/attempts/retries.ts";
 import type { Place, RetentionRules } from "./messages.ts";
 import type {
   BatchOptions,

@@ -5,5 +5,5 @@
  */
 export { workflow } from "./workflow.ts";
 export { WorkflowError, type WorkflowFailure } from "./errors.ts";
-export { PermanentError, RetryLater } from "../attempts/errors.ts";
+export { PermanentError, RetryLater } from "../work/attempts/errors.ts";
 export type * from "./types.ts";

@@ -1,8 +1,11 @@
 /** Checks the options of `workflow()`, and names its limits. */
 import type { OptionNames } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
-import { checkNumber } from "../attempts/checks.ts";
-import { checkRetryOptions, type RetryRules } from "../attempts/retries.ts";
+import { checkNumber } from "../work/attempts/checks.ts";
+import {
+  checkRetryOptions,
+  type RetryRules,
+} from "../work/attempts/retries.ts";
 import type { StartOptions, StepOptions, WorkflowOptions } from "./types.ts";
 
 const DAY = 86_400_000;

@@ -3,8 +3,8 @@
  * `Promise.allSettled` has errors in its result. The codec refuses both, so marks stand for them.
  */
 import { propertiesOf, reasonOf } from "@devts/node/internal";
-import { errorText, storable } from "../attempts/error_text.ts";
-import type { Payloads } from "../attempts/payloads.ts";
+import { errorText, storable } from "../work/attempts/error_text.ts";
+import type { Payloads } from "../work/attempts/payloads.ts";
 import type { StepRow, StoredValue } from "./rows.ts";
 import type { RunError } from "./types.ts";
 

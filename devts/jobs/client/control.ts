@@ -23,7 +23,7 @@ import {
   checkCount,
   checkNumber,
   checkText,
-} from "../../attempts/checks.ts";
+} from "../../work/attempts/checks.ts";
 import {
   checkJob,
   FILTERS,
@@ -32,7 +32,7 @@ import {
   SCHEDULE_OPTIONS,
   UPDATE_FIELDS,
 } from "../options.ts";
-import { decode, type Payloads } from "../../attempts/payloads.ts";
+import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { jobOf } from "../job_of.ts";
 import type { QueueClient } from "./queue_client.ts";
 import type { QueueOutbox } from "./queue_outbox.ts";

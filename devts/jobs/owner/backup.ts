@@ -2,7 +2,7 @@
 import type { Scope } from "@devts/node";
 import type { KeyStore, PendingData, Rows } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
-import { type Batch, watchReceipts } from "../../outbox/receipt.ts";
+import { type Batch, watchReceipts } from "../../work/outbox/receipt.ts";
 import { type NewJob, rowOf } from "../messages.ts";
 import { JOB, QUEUE_KEY } from "../rows.ts";
 import { decodeJob } from "./entry.ts";

@@ -6,7 +6,7 @@
  * that was pushed to a dead worker would wait for the lease to expire.
  */
 import type { KeyStore } from "@devts/node/objects/internal";
-import type { Heartbeats } from "../heartbeats.ts";
+import type { Heartbeats } from "../../work/workers/heartbeats.ts";
 import type { Demand, QueueEvent, Task } from "../messages.ts";
 import type { QueueRules } from "../options.ts";
 import { RateWindow } from "./rate.ts";

@@ -5,7 +5,10 @@ import type { Scope } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
 import { objects, type Remote } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
-import { type HeartbeatEvents, Heartbeats } from "../heartbeats.ts";
+import {
+  type HeartbeatEvents,
+  Heartbeats,
+} from "../../work/workers/heartbeats.ts";
 import type { Task } from "../messages.ts";
 import type { JobsOptions } from "../mod.ts";
 import { type QueueRules, rulesOf } from "../options.ts";

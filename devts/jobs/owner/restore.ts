@@ -9,7 +9,7 @@ import {
   type Rows,
 } from "@devts/node/objects/internal";
 import { propertiesOf } from "@devts/node/internal";
-import { RECEIPT } from "../../outbox/receipt.ts";
+import { RECEIPT } from "../../work/outbox/receipt.ts";
 import { ABORTED, JOB, PAUSED, REPLACED, SCHEDULE, WORKER } from "../rows.ts";
 import { type Entry, type Finished, readEntry } from "./entry.ts";
 import { weightOf } from "./limits.ts";

@@ -5,7 +5,7 @@
  * - at once if its process has exited (see `heartbeats.ts`), or if the same node has restarted;
  * - after its lease if it is silent, as a node that hangs may continue.
  */
-import { LeaseTimer } from "../../attempts/lease_timer.ts";
+import { LeaseTimer } from "../../work/workers/lease_timer.ts";
 import type { WorkerName, WorkerRow } from "../rows.ts";
 
 /** Longest interval between two calls of a worker with jobs, in ms. */

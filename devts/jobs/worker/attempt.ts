@@ -6,15 +6,15 @@ import {
   reasonOf,
   type Tracer,
 } from "@devts/node/internal";
-import { errorText, storable } from "../../attempts/error_text.ts";
-import type { FailureLog } from "../../attempts/failure_log.ts";
-import { verdictOf } from "../../attempts/retries.ts";
-import { TimedCall } from "../../attempts/timed_call.ts";
+import { errorText, storable } from "../../work/attempts/error_text.ts";
+import type { FailureLog } from "../../work/attempts/failure_log.ts";
+import { verdictOf } from "../../work/attempts/retries.ts";
+import { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { Failure, Outcome, Task } from "../messages.ts";
-import type { AttemptEnd } from "../../attempts/metrics.ts";
+import type { AttemptEnd } from "../../work/attempts/metrics.ts";
 import type { OpenResults } from "./open_results.ts";
 import type { QueueRules } from "../options.ts";
-import type { Payloads } from "../../attempts/payloads.ts";
+import type { Payloads } from "../../work/attempts/payloads.ts";
 import type { QueueClient } from "../client/queue_client.ts";
 import type { AnyQueue } from "../admin/registry.ts";
 import type { JobContext } from "../types.ts";

@@ -1,4 +1,4 @@
-/** The part of schema version 2 for the outbox. `../../outbox/README.md` has the reason for each rule. */
+/** The part of schema version 2 for the outbox. `../../work/outbox/README.md` has the reason for each rule. */
 import { type Part, REFUSE_IF_RENAMED } from "./part.ts";
 
 /** The functions with which applications add jobs, with their signatures. */

@@ -1,7 +1,7 @@
 /** Inspects and repairs a consumer through the owner of its topic. */
 import type { Scope } from "@devts/node";
 import type { Remote } from "@devts/node/objects";
-import { decode, type Payloads } from "../../attempts/payloads.ts";
+import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { TopicError } from "../errors.ts";
 import type { Rejection } from "../messages.ts";
 import { checkPosition, placeOf } from "../options.ts";

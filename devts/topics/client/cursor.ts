@@ -2,7 +2,7 @@
  * A restore, or a database that loses commits, gives old positions to new messages. So a cursor has a position, and
  * the generation of the message before it. If both match, all earlier messages are the same, as with Raft's terms.
  */
-import { shown } from "../../attempts/checks.ts";
+import { shown } from "../../work/attempts/checks.ts";
 import { TopicError } from "../errors.ts";
 import type { Page, Place } from "../messages.ts";
 

@@ -1,8 +1,8 @@
 /** Checks and encodes the messages that this node publishes. */
 import type { StandardSchema } from "@devts/node";
 import { MAX_TRACE, parsed, reasonOf, type Tracer } from "@devts/node/internal";
-import { checkText } from "../../attempts/checks.ts";
-import type { Payloads } from "../../attempts/payloads.ts";
+import { checkText } from "../../work/attempts/checks.ts";
+import type { Payloads } from "../../work/attempts/payloads.ts";
 import type { Encoded } from "../batch.ts";
 
 /** Room for the key, the id and the trace of a record, in bytes. */

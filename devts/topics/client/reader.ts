@@ -2,7 +2,7 @@
 import type { Scope } from "@devts/node";
 import { type Reader, reasonOf } from "@devts/node/internal";
 import { ObjectError } from "@devts/node/objects";
-import { decode, type Payloads } from "../../attempts/payloads.ts";
+import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import {
   type Batch,
   bodyOf,

@@ -3,7 +3,7 @@
  * the same key, and nobody else gets that key meanwhile.
  */
 import { backoff } from "@devts/routing/internal";
-import { LeaseTimer } from "../../attempts/lease_timer.ts";
+import { LeaseTimer } from "../../work/workers/lease_timer.ts";
 import { randomId } from "../batch.ts";
 import {
   encodeTasks,

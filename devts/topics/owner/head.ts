@@ -10,8 +10,12 @@ import {
   nextContext,
   SCANNED,
 } from "@devts/node/objects/internal";
-import type { Heartbeats } from "../../jobs/heartbeats.ts";
-import { type Batch, type Receipt, receive } from "../../outbox/receipt.ts";
+import type { Heartbeats } from "../../work/workers/heartbeats.ts";
+import {
+  type Batch,
+  type Receipt,
+  receive,
+} from "../../work/outbox/receipt.ts";
 import {
   type Encoded,
   encodeRecords,

@@ -2,7 +2,7 @@
  * The workers that had messages when their consumer was moved. They learn of that only at their next report, and
  * their handlers take time to stop. Until then, a message with the same key could overtake them.
  */
-import { LeaseTimer } from "../../attempts/lease_timer.ts";
+import { LeaseTimer } from "../../work/workers/lease_timer.ts";
 import type { Report } from "../messages.ts";
 import type { StoredLease } from "./group_rows.ts";
 

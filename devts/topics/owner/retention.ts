@@ -1,5 +1,5 @@
 /** Decides what a topic deletes, and reports the consumers that keep it from doing so. */
-import { MAX_DELAY } from "../../attempts/checks.ts";
+import { MAX_DELAY } from "../../work/attempts/checks.ts";
 import type { RetentionRules } from "../messages.ts";
 import type { ConsumerStats } from "../types.ts";
 import type { Consumers, StoredConsumer } from "./consumers.ts";

@@ -1,12 +1,12 @@
 /** Calls the handler of a consumer with one message or a batch, and judges what it throws. */
 import type { Scope } from "@devts/node";
 import { callHandler, type Tracer } from "@devts/node/internal";
-import { errorText, storable } from "../../attempts/error_text.ts";
-import type { FailureLog } from "../../attempts/failure_log.ts";
-import { decode, type Payloads } from "../../attempts/payloads.ts";
-import { retryAfter, verdictOf } from "../../attempts/retries.ts";
-import type { TimedCall } from "../../attempts/timed_call.ts";
-import type { AttemptEnd } from "../../attempts/metrics.ts";
+import { errorText, storable } from "../../work/attempts/error_text.ts";
+import type { FailureLog } from "../../work/attempts/failure_log.ts";
+import { decode, type Payloads } from "../../work/attempts/payloads.ts";
+import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
+import type { TimedCall } from "../../work/attempts/timed_call.ts";
+import type { AttemptEnd } from "../../work/attempts/metrics.ts";
 import type { Failure, Task } from "../messages.ts";
 import type { WorkerRules } from "../options.ts";
 import type {

@@ -1,10 +1,10 @@
 /** Runs the messages that a worker holds. A lane runs one handler at a time, and all messages of a key share a lane. */
 import type { Scope } from "@devts/node";
 import { setBounded } from "@devts/node/internal";
-import { errorText } from "../../attempts/error_text.ts";
-import { RetryLater } from "../../attempts/errors.ts";
-import { TimedCall } from "../../attempts/timed_call.ts";
-import type { AttemptMetrics } from "../../attempts/metrics.ts";
+import { errorText } from "../../work/attempts/error_text.ts";
+import { RetryLater } from "../../work/attempts/errors.ts";
+import { TimedCall } from "../../work/attempts/timed_call.ts";
+import type { AttemptMetrics } from "../../work/attempts/metrics.ts";
 import type { Failure, Task } from "../messages.ts";
 import type { WorkerRules } from "../options.ts";
 import { type AttemptContext, type Invoke, judge } from "./attempt.ts";

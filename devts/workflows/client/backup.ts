@@ -1,7 +1,7 @@
 /** How a backup saves the starts that wait in the outbox, and how a restore begins their runs in any storage. */
 import { alarmIn } from "@devts/node/internal";
 import type { PendingData } from "@devts/node/objects/internal";
-import type { Batch } from "../../outbox/receipt.ts";
+import type { Batch } from "../../work/outbox/receipt.ts";
 import { firstHead, HEAD, INPUT, LANES, RUN } from "../rows.ts";
 import type { Start } from "../run/context.ts";
 

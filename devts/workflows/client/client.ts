@@ -17,8 +17,8 @@ import {
   checkChoice,
   checkText,
   hasTransaction,
-} from "../../attempts/checks.ts";
-import type { OutboxRelay } from "../../outbox/relay.ts";
+} from "../../work/attempts/checks.ts";
+import type { OutboxRelay } from "../../work/outbox/relay.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
 import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
 import { WorkflowError } from "../errors.ts";

@@ -1,6 +1,6 @@
 /** Reads a run with its history, in the form for applications. */
 import type { Remote } from "@devts/node/objects";
-import type { Payloads } from "../../attempts/payloads.ts";
+import type { Payloads } from "../../work/attempts/payloads.ts";
 import {
   hasFailed,
   INPUT,

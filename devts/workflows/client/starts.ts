@@ -7,10 +7,10 @@ import {
   nextTurn,
   type OutboxRow,
 } from "@devts/node/internal";
-import { checkText } from "../../attempts/checks.ts";
-import type { Payloads } from "../../attempts/payloads.ts";
-import { parseExactly } from "../../outbox/exact_json.ts";
-import { mayRepeat } from "../../outbox/relay.ts";
+import { checkText } from "../../work/attempts/checks.ts";
+import type { Payloads } from "../../work/attempts/payloads.ts";
+import { parseExactly } from "../../work/outbox/exact_json.ts";
+import { mayRepeat } from "../../work/outbox/relay.ts";
 import { checkVersion, VERSION } from "../rows.ts";
 import type { Start, StartRows } from "../run/context.ts";
 

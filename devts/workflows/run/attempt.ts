@@ -1,9 +1,9 @@
 /** One attempt of a step: calls its function, and decides what follows. */
 import { hash } from "node:crypto";
 import { callHandler, reasonOf } from "@devts/node/internal";
-import { retryAfter, verdictOf } from "../../attempts/retries.ts";
-import { TimedCall } from "../../attempts/timed_call.ts";
-import type { AttemptEnd } from "../../attempts/metrics.ts";
+import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
+import { TimedCall } from "../../work/attempts/timed_call.ts";
+import type { AttemptEnd } from "../../work/attempts/metrics.ts";
 import { isUnderWay, type Origin, type StoredValue, titleOf } from "../rows.ts";
 import type { RunError, StepContext } from "../types.ts";
 import { storeError, storeValue } from "../values.ts";

@@ -1,8 +1,8 @@
 /** The argument `step` of a workflow: it checks what the function asks for. */
 import type { Scope } from "@devts/node";
 import { quoted, warnOfUnknown } from "@devts/node/internal";
-import { checkText, MAX_DELAY, shown } from "../../attempts/checks.ts";
-import { checkRetryOptions } from "../../attempts/retries.ts";
+import { checkText, MAX_DELAY, shown } from "../../work/attempts/checks.ts";
+import { checkRetryOptions } from "../../work/attempts/retries.ts";
 import { STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
 import type { StepRow } from "../rows.ts";
 import type { Step, StepContext, StepOptions } from "../types.ts";

@@ -23,7 +23,7 @@ import {
 } from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
 import TinyQueue from "tinyqueue";
-import { PermanentError } from "../../attempts/errors.ts";
+import { PermanentError } from "../../work/attempts/errors.ts";
 import {
   hasFailed,
   INPUT,

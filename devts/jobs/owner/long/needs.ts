@@ -1,6 +1,6 @@
 /** What each method of a queue touches. A long queue reads that first, so that the method can stay synchronous. */
 import type { Delivery } from "@devts/node/objects/internal";
-import type { Batch } from "../../../outbox/receipt.ts";
+import type { Batch } from "../../../work/outbox/receipt.ts";
 import type { BulkCursor, Held, NewJob, Outcome } from "../../messages.ts";
 import type { JobFilter } from "../../types.ts";
 import { bulkScan, pageScan, retryScan, type Scan, scanOf } from "../scan.ts";

@@ -1,0 +1,22 @@
+/** A state or an event as text. All who watch a key share it. */
+import { tagged } from "../../client/values.ts";
+
+/** The two forms of a value. Most often they are the same string. */
+export interface Texts {
+  /** For the typed client. */
+  readonly typed: string;
+  /** For all others; `null` if JSON cannot hold it. */
+  readonly plain: string | null;
+}
+
+/** Returns the texts of a value that came through a codec, and so has no cycles. */
+export function textsOf(value: unknown): Texts {
+  const withTags = tagged(value);
+  const typed = JSON.stringify(withTags);
+  if (withTags === value) return { typed, plain: typed };
+  try {
+    return { typed, plain: JSON.stringify(value) ?? "null" };
+  } catch {
+    return { typed, plain: null };
+  }
+}
