@@ -6,6 +6,7 @@ export const RELEASES = {
   "0.2.0": "769d301",
   "0.3.0": "1391f666",
   "0.4.0": "c243ef96",
+  "0.5.0": "c4dfc8d0",
 } as const;
 
 /** A released version. */
