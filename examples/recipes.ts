@@ -1,9 +1,9 @@
 /**
- * Two recipes for objects: several timers on one alarm, and a list of who is online. `recipes_test.ts` runs both
+ * Two recipes for objects: several timers on one alarm, and a list of who is online. `tests/recipes_test.ts` runs both
  * under the test clock.
  *
  * ```sh
- * deno test -A examples/recipes_test.ts
+ * deno test -A examples/tests/recipes_test.ts
  * ```
  *
  * @module

@@ -1,6 +1,6 @@
 /**
  * Two workflows: an onboarding that waits up to three days and refunds if a later step fails, and an import
- * with fan-in. `workflows_test.ts` passes those days in milliseconds.
+ * with fan-in. `tests/workflows_test.ts` passes those days in milliseconds.
  *
  * ```sh
  * deno run --allow-net=127.0.0.1 examples/workflows.ts

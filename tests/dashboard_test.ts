@@ -5,7 +5,7 @@ import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { postgres } from "@devts/devts/storage/postgres";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
-import { findChromium, openPage } from "../examples/_chromium.ts";
+import { findChromium, openPage } from "../examples/tests/_chromium.ts";
 
 const chromium = findChromium();
 

@@ -8,8 +8,8 @@ import {
   startPair,
   until,
 } from "../devts/gateway/_app.ts";
-import { findChromium, openPage } from "../examples/_chromium.ts";
-import { hasNginx, startNginx } from "../examples/_nginx.ts";
+import { findChromium, openPage } from "../examples/tests/_chromium.ts";
+import { hasNginx, startNginx } from "../examples/tests/_nginx.ts";
 import { freePort } from "../tools/_ports.ts";
 
 const chromium = findChromium();

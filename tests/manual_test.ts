@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { relative } from "node:path";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
-import { type Process, start } from "../examples/_support.ts";
+import { type Process, start } from "../examples/tests/_support.ts";
 import { freePort } from "../tools/_ports.ts";
 
 const ROOT = new URL("../", import.meta.url);

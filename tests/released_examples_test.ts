@@ -61,18 +61,20 @@ async function changedTests(root: URL): Promise<string[]> {
   const tests: string[] = [];
   for await (const { name } of Deno.readDir(new URL("examples/", root))) {
     if (!name.endsWith("_test.ts") || SKIPPED.test(name)) continue;
-    const files = [name, name.replace("_test.ts", ".ts")];
-    const isSame = await Promise.all(files.map(async (file) => {
-      const [released, current] = await Promise.all(
-        [root, ROOT].map((folder) =>
-          Deno.readTextFile(new URL(`examples/${file}`, folder)).catch(() => "")
-        ),
-      );
-      return released === current;
-    }));
-    if (isSame.includes(false)) tests.push(`examples/${name}`);
+    const program = name.replace("_test.ts", ".ts");
+    const isSame =
+      await example(root, name) === await example(ROOT, `tests/${name}`) &&
+      await example(root, program) === await example(ROOT, program);
+    if (!isSame) tests.push(`examples/${name}`);
   }
   return tests;
+}
+
+/** Reads a file of `examples/` without the folders of its imports, as releases up to 0.5.0 have their tests beside the programs. */
+async function example(root: URL, file: string): Promise<string> {
+  const url = new URL(`examples/${file}`, root);
+  const source = await Deno.readTextFile(url).catch(() => "");
+  return source.replaceAll(/from "(?:\.\.?\/)+/g, 'from "');
 }
 
 async function replaceIn(

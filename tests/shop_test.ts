@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
-import { Servers } from "../examples/_servers.ts";
+import { Servers } from "../examples/tests/_servers.ts";
 
 const LIMIT = 20;
 const PASSWORD = "only for this test";

@@ -1,7 +1,7 @@
 /** The example `tiers.ts`, as processes on PostgreSQL. */
 import { assertEquals } from "@std/assert";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
-import { ranBy, stop, Tiers } from "../examples/_tiers.ts";
+import { ranBy, stop, Tiers } from "../examples/tests/_tiers.ts";
 import { eventually } from "../node/tests/_support.ts";
 
 Deno.test({

@@ -194,7 +194,7 @@ Deno.test("the documentation of the main entry groups all of its names", async (
 Deno.test("each example names the packages that it imports in its first lines", async () => {
   const missing: string[] = [];
   for await (const { name } of Deno.readDir(new URL("examples/", ROOT))) {
-    if (!/^[a-z].*(?<!_test)\.ts$/.test(name)) continue;
+    if (!name.endsWith(".ts")) continue;
     const file = new URL(`examples/${name}`, ROOT);
     const [head = ""] = (await Deno.readTextFile(file)).split(" * @module");
     for (const one of await packagesOf(file)) {

@@ -2,7 +2,7 @@
 
 /**
  * `deno task pictures` draws the pictures of the documentation from simulated clusters. The same
- * code always draws the same pictures. `examples/_dashboard.ts` takes the picture of the dashboard.
+ * code always draws the same pictures. `examples/tests/_dashboard.ts` takes the picture of the dashboard.
  *
  * @module
  */

@@ -12,7 +12,7 @@ import {
   type Browser,
   findChromium,
   openPage,
-} from "../../examples/_chromium.ts";
+} from "../../examples/tests/_chromium.ts";
 import { jobsWith } from "../jobs/jobs.ts";
 import { SIZES } from "../jobs/owner/sizes.ts";
 

@@ -4,7 +4,7 @@ import fastifySession from "@fastify/session";
 // @ts-types="@fastify/session"
 import olderFastifySession from "@fastify/session-11.1";
 import type { FastifyInstance } from "fastify";
-import { fastifyApp } from "../../examples/_session_apps.ts";
+import { fastifyApp } from "../../examples/tests/_session_apps.ts";
 import type { Sessions } from "../sessions/mod.ts";
 import { withSessions } from "./_sessions.ts";
 import { fastifySessionStore } from "./express_session.ts";

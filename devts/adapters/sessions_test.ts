@@ -10,7 +10,7 @@ import {
   expressApp,
   fastifyApp,
   honoApp,
-} from "../../examples/_session_apps.ts";
+} from "../../examples/tests/_session_apps.ts";
 import type { Sessions } from "../sessions/mod.ts";
 import { withSessions } from "./_sessions.ts";
 import { expressSessionStore, fastifySessionStore } from "./express_session.ts";

@@ -5,7 +5,7 @@
 import { assert, assertEquals, assertMatch, fail } from "@std/assert";
 import { z } from "zod";
 import { PgBouncer, Postgres } from "../../devts/postgres/_server.ts";
-import { type Place, ranBy, stop, Tiers } from "../../examples/_tiers.ts";
+import { type Place, ranBy, stop, Tiers } from "../../examples/tests/_tiers.ts";
 import { eventually } from "../../node/tests/_support.ts";
 
 const CLI = new URL("../../devts/cli/mod.ts", import.meta.url).pathname;

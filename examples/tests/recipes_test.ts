@@ -1,0 +1,46 @@
+import { assertEquals } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { gateway } from "@devts/devts/gateway";
+import { objects } from "@devts/devts/objects";
+import { memoryStorage } from "@devts/devts/storage";
+import { testClock } from "@devts/devts/testing";
+import { Order, Room } from "../recipes.ts";
+
+function nodeOf(): ReturnType<typeof createNode> {
+  return createNode({
+    cluster: "test",
+    storage: memoryStorage(),
+    logLevel: "none",
+  });
+}
+
+Deno.test("the timers of an order fire in the order of their times", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const order = node.use("orders", objects(Order)).get("17");
+  await order.plan("expire", 60_000);
+  await order.plan("remind", 30_000);
+  await clock.advance(60_000);
+  assertEquals(await order.fired(), ["due/remind", "due/expire"]);
+});
+
+Deno.test("a user is online until 25 s after the last tab has closed", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const rooms = node.use("rooms", objects(Room));
+  const api = gateway({
+    authorize: () => "ada", // your login
+    objects: {
+      rooms: {
+        objects: rooms,
+        watch: (user, key) => rooms.get(key).here(user),
+      },
+    },
+  });
+  await rooms.ready;
+  const tab = await api(new Request("http://test/objects/rooms/lobby/events"));
+  assertEquals(await rooms.get("lobby").users(), ["ada"]);
+  await tab.body?.cancel();
+  await clock.advance(25_000);
+  assertEquals(await rooms.get("lobby").users(), []);
+});

@@ -1,0 +1,48 @@
+import { assert, assertEquals } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { memoryStorage } from "@devts/devts/storage";
+import { linearizable, simulateStore } from "@devts/devts/testing";
+import { type Process, start } from "../lib/process.ts";
+import { type KeyValues, keyValues } from "../topic_store.ts";
+
+Deno.test("the store on a topic is linearizable through partitions, crashes and wrong clocks", async () => {
+  const seeds = Number(Deno.env.get("SEEDS") ?? 2);
+  const report = await simulateStore<KeyValues>({ nodes: 3, seeds }, {
+    start: ({ createNode, storage, ids: voters }) =>
+      createNode().use(
+        "store",
+        (scope) => keyValues(scope, { storage, voters }, 5),
+      ),
+    write: (store, key, value) => store.update(key, () => value),
+    read: (store, key) => store.get(key),
+    check: linearizable,
+  });
+  assert(report.failure === null && report.acknowledged > 0, `${report}`);
+});
+
+Deno.test("concurrent updates of the store lose nothing", async () => {
+  await using node = createNode({ cluster: "test", storage: memoryStorage() });
+  const store = node.use("store", keyValues);
+  const increment = (): Promise<string> =>
+    store.update("visits", (old = "0") => `${+old + 1}`);
+  await Promise.all(Array.from({ length: 20 }, increment));
+  assertEquals(await store.get("visits"), "20");
+});
+
+Deno.test("topic_store.ts gives each visit its own number", async () => {
+  const files = await Deno.makeTempDir();
+  try {
+    const run = (id: string, ...entry: string[]): Process =>
+      start("topic_store.ts", [...entry, "--id", id, "--files", files]);
+    await using a = run("a");
+    const [, port = ""] = await a.line(/cluster port (\d+)/);
+    await using b = run("b", port);
+    await using c = run("c", port);
+    await Promise.all([a, b, c].map((one) => one.line(/^visit \d\d/)));
+    const visits = [a, b, c].flatMap(({ lines }) => lines)
+      .filter((line) => line.startsWith("visit"));
+    assertEquals(new Set(visits).size, visits.length);
+  } finally {
+    await Deno.remove(files, { recursive: true });
+  }
+});

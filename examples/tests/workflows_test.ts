@@ -1,0 +1,53 @@
+import { assertEquals } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { memoryStorage } from "@devts/devts/storage";
+import { testClock } from "@devts/devts/testing";
+import { imports, onboarding, type Shop } from "../workflows.ts";
+
+const HOUR = 3_600_000;
+
+/** Returns a shop that notes what it does. It fails to provision "bob", and to load "7.csv". */
+function shopOf(seen: string[]): Shop {
+  const fail = (): never => {
+    throw new Error("HTTP 500");
+  };
+  return {
+    welcome: (user) => seen.push(`welcome ${user}`),
+    charge: (user) => seen.push(`charge ${user}`),
+    provision: (user) =>
+      user === "bob" ? fail() : seen.push(`provision ${user}`),
+    refund: (user) => seen.push(`refund ${user}`),
+    load: (file) => file === "7.csv" && fail(),
+    report: (loaded, failed) => seen.push(`${loaded} loaded, ${failed} failed`),
+  };
+}
+
+function nodeOf(): ReturnType<typeof createNode> {
+  const storage = memoryStorage();
+  return createNode({ cluster: "test", storage, logLevel: "error" });
+}
+
+Deno.test("onboarding goes on when a user acts, or after three days, and refunds", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const seen: string[] = [];
+  const users = node.use("onboarding", onboarding(shopOf(seen)));
+  for (const id of ["ada", "bob"]) await users.start(id, { id });
+  await clock.advance(HOUR);
+  assertEquals(seen.splice(0).sort(), ["welcome ada", "welcome bob"]);
+  await users.send("ada", "acted");
+  await clock.advance(70 * HOUR);
+  assertEquals(seen.splice(0), ["charge ada", "provision ada"]);
+  await clock.advance(2 * HOUR);
+  assertEquals(seen, ["charge bob", "refund bob"]);
+});
+
+Deno.test("an import reports once all its 1,000 files have loaded or failed", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const seen: string[] = [];
+  const files = node.use("imports", imports(shopOf(seen)));
+  await files.start(Array.from({ length: 1_000 }, (_, n) => `${n}.csv`));
+  await clock.advance(HOUR);
+  assertEquals(seen, ["999 loaded, 1 failed"]);
+});
