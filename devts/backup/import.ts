@@ -11,11 +11,9 @@ import {
   piecesOf,
   readItem,
   sizeOfEntry,
-  takeItems,
   type Task,
   type TaskResult,
 } from "@devts/node/objects/internal";
-import { addOutbox } from "../jobs/owner/backup.ts";
 import type { Block } from "./format.ts";
 import { type LargeKey, staysPartial } from "./large_keys.ts";
 import { itemsOf, withoutItems } from "./outbox_items.ts";
@@ -125,9 +123,6 @@ export class FeatureImport {
     applyPiece(rows, piece);
     if (!isLast) return void this.#joined.set(key, rows);
     this.#joined.delete(key);
-    // Only a queue on a server of 0.4.0 still has its items here.
-    const items = takeItems(rows);
-    if (items.length > 0) addOutbox(rows, items, this.#client.scope.codec);
     await this.#run(key, { kind: "import", entries: [{ key, alarm, rows }] });
   }
 

@@ -16,8 +16,8 @@
  *
  * A long queue adds indexes: see `owner/long/index_rows.ts`.
  *
- * Nodes of 0.3.0 read and write the same rows during an upgrade. So later fields are optional, and
- * `state` gets no further values. Times are in ms since 1970. Data and results are encoded by the codec
+ * Stored rows may be of any release, and the previous one reads ours during an upgrade. So later fields are
+ * optional, and `state` gets no further values. Times are in ms since 1970. Data and results are encoded by the codec
  * once more, and `undefined` takes no bytes.
  */
 import type { KeyStore } from "@devts/node/objects/internal";
@@ -99,7 +99,7 @@ export type WorkerRow = readonly (string | number)[];
 /** An attempt whose job was cancelled or removed, until its handler has stopped. */
 export type AbortedRow = readonly [worker: string, key: string];
 
-/** An attempt whose job now has another key. Its start distinguishes it from one that an owner of 0.4.0 has begun since. */
+/** An attempt whose job now has another key. Its start distinguishes it from a later one, as 0.4.0 left such rows behind. */
 export type ReplacedRow = readonly [started: number, key: string];
 
 /** When a schedule adds a job, and with which data. */
@@ -143,7 +143,7 @@ export interface StoredRows<T> {
 }
 
 /** Returns the rows of an empty queue. */
-export function noRows<T>(): StoredRows<T> {
+function noRows<T>(): StoredRows<T> {
   return {
     jobs: [],
     workers: [],

@@ -13,13 +13,12 @@ export interface QueueSummary {
    * number that have finished since the queue was loaded.
    */
   readonly counts: { readonly [state: string]: number };
-  /** `null` while a node of 0.3.0 owns the queue. */
   readonly stats: {
     readonly delayed: number;
     readonly paused: boolean;
     /** Time for which the oldest ready job has been ready, in ms. */
     readonly oldestWait: number;
-  } | null;
+  };
   /** The newest failed jobs. */
   readonly failed: readonly { readonly id: string; readonly error: string }[];
 }
@@ -29,14 +28,13 @@ export async function summarize(queue: AnyQueue): Promise<QueueSummary> {
   const [states, ended, stats] = await Promise.all([
     queue.counts(),
     queue.ended(),
-    queue.stats().catch(() => null),
+    queue.stats(),
   ]);
   const failed: QueueSummary["failed"][number][] = [];
   if (states["failed"]) {
-    const options = stats ? { newestFirst: true, limit: MAX_FAILED } : {};
+    const options = { newestFirst: true, limit: MAX_FAILED };
     for await (const { id, error } of queue.list("failed", options)) {
       failed.push({ id, error: error.slice(0, MAX_ERROR) });
-      if (failed.length === MAX_FAILED) break;
     }
   }
   return { counts: { ...states, ended }, stats, failed };

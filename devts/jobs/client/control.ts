@@ -6,7 +6,7 @@ import {
   reasonOf,
   warnOfUnknown,
 } from "@devts/node/internal";
-import { type Remote, TimeoutError } from "@devts/node/objects";
+import { TimeoutError } from "@devts/node/objects";
 import { checkCron, normalize } from "../cron.ts";
 import { JobError, QUEUE_FULL, WAITS_FOR_ROOM } from "../errors.ts";
 import {
@@ -14,7 +14,6 @@ import {
   type BulkStep,
   type FoundJob,
   type JobChanges,
-  type Page,
   type PageQuery,
   rowOf,
 } from "../messages.ts";
@@ -36,7 +35,6 @@ import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { jobOf } from "../job_of.ts";
 import type { QueueClient } from "./queue_client.ts";
 import type { QueueOutbox } from "./queue_outbox.ts";
-import type { Queue } from "../owner/queue.ts";
 import type { Schedule } from "../rows.ts";
 import { TOO_MANY_SCHEDULES } from "../owner/schedule.ts";
 import type {
@@ -53,8 +51,6 @@ import type {
 /** Number of jobs in the first page of a list, whose reader often wants only a few, and in further ones. */
 const FIRST_PAGE = 50;
 const PAGE = 200;
-/** Number of jobs that are read at a time from an owner of 0.3.0. */
-const AT_ONCE = 10;
 /** Maximum length of a cron expression, in characters. */
 const MAX_CRON = 1_000;
 
@@ -116,7 +112,7 @@ export class QueueControl<T, R> {
         LIST_OPTIONS,
       );
     }
-    return this.#list(what, {
+    return this.#list({
       filter,
       newestFirst,
       after: null,
@@ -126,12 +122,12 @@ export class QueueControl<T, R> {
     });
   }
 
-  async *#list(what: string, all: PageQuery): AsyncIterable<Job<T, R>> {
+  async *#list(all: PageQuery): AsyncIterable<Job<T, R>> {
     let left = all.limit;
     let query: PageQuery = { ...all, limit: Math.min(left, FIRST_PAGE) };
     await this.#outbox?.after(() => Promise.resolve());
     while (left > 0) {
-      const { jobs, hasMore, next } = await this.#page(what, query);
+      const { jobs, hasMore, next } = await this.#client.queue.page(query);
       for (const found of jobs) yield jobOf<T, R>(this.#payloads, found);
       if (!hasMore) return;
       left -= jobs.length;
@@ -147,41 +143,6 @@ export class QueueControl<T, R> {
     }
   }
 
-  #page(what: string, query: PageQuery): Promise<Page> {
-    const { filter, newestFirst, offset } = query;
-    const isState = filter !== "ready" && filter !== "delayed" &&
-      filter !== "cancelled";
-    return this.#client.call(
-      what,
-      (queue) => queue.page(query),
-      isState && !newestFirst && offset === 0
-        ? () => this.#pageByIds(filter, query)
-        : undefined,
-    );
-  }
-
-  /** Reads a page with the methods of 0.3.0. */
-  async #pageByIds(
-    state: JobState,
-    { after, limit }: PageQuery,
-  ): Promise<Page> {
-    const { queue } = this.#client;
-    const ids = await queue.list(state, after ?? 0, limit);
-    const jobs: FoundJob[] = [];
-    for (let at = 0; at < ids.length; at += AT_ONCE) {
-      const some = ids.slice(at, at + AT_ONCE).map(([id]) =>
-        queue.find(id, false)
-      );
-      for (const [n, found] of (await Promise.all(some)).entries()) {
-        // A job with another number has moved to the end.
-        if (found?.state === state && found.job.number === ids[at + n]?.[1]) {
-          jobs.push(found);
-        }
-      }
-    }
-    return { jobs, hasMore: ids.length === limit };
-  }
-
   counts(...others: unknown[]): Promise<Readonly<Record<JobState, number>>> {
     const what = `Cannot count the jobs of "${this.name}": `;
     return this.#run(what, others, () =>
@@ -195,7 +156,7 @@ export class QueueControl<T, R> {
     const what = `Cannot read the figures of "${this.name}": `;
     return this.#run(what, others, () =>
       this.#withBlocked(async (blocked) => {
-        const stats = await this.#client.call(what, (queue) => queue.stats());
+        const stats = await this.#client.queue.stats();
         return { ...stats, ready: stats.ready + blocked };
       }));
   }
@@ -213,7 +174,7 @@ export class QueueControl<T, R> {
   cancel(id: string, ...others: unknown[]): Promise<boolean> {
     const what = `Cannot cancel the job ${quoted(id)} of "${this.name}": `;
     return this.#inTurn(what, others, async (isBlocked) => {
-      const wasPending = isBlocked && await this.#outbox?.cancel(what, id);
+      const wasPending = isBlocked && await this.#outbox?.cancel(id);
       return await this.#client.queue.cancel(id) || wasPending === true;
     });
   }
@@ -228,10 +189,7 @@ export class QueueControl<T, R> {
       id,
       update,
       others,
-      (what, changes) =>
-        Object.values(changes).every((change) => change === undefined)
-          ? this.#client.queue.retry(id)
-          : this.#client.call(what, (queue) => queue.retryWith(id, changes)),
+      (changes) => this.#client.queue.retryWith(id, changes),
     );
   }
 
@@ -245,8 +203,7 @@ export class QueueControl<T, R> {
       id,
       update,
       others,
-      (what, changes) =>
-        this.#client.call(what, (queue) => queue.update(id, changes)),
+      (changes) => this.#client.queue.update(id, changes),
     );
   }
 
@@ -255,7 +212,7 @@ export class QueueControl<T, R> {
     id: string,
     update: JobUpdate<T> | undefined,
     others: readonly unknown[],
-    send: (what: string, changes: JobChanges) => Promise<boolean>,
+    send: (changes: JobChanges) => Promise<boolean>,
   ): Promise<boolean> {
     const what = `Cannot ${verb} the job ${quoted(id)} of "${this.name}": `;
     return this.#run(what, [update, ...others], async () => {
@@ -275,7 +232,7 @@ export class QueueControl<T, R> {
             if (isBlocked && await this.#outbox?.find(id)) {
               throw new JobError(id, what + WAITS_FOR_ROOM);
             }
-            return await send(what, { data, delay, priority });
+            return await send({ data, delay, priority });
           })
         );
       } catch (error) {
@@ -291,8 +248,7 @@ export class QueueControl<T, R> {
     return this.#run(what, others, () =>
       this.#changeAll(
         what,
-        (queue, cursor) => queue.retrySome(cursor),
-        () => this.#changeSingly("failed", (id) => this.retry(id)),
+        (cursor) => this.#client.queue.retrySome(cursor),
       ));
   }
 
@@ -301,28 +257,19 @@ export class QueueControl<T, R> {
     return this.#run(what, others, () =>
       this.#changeAll(
         what,
-        (queue, cursor) => queue.promoteSome(cursor),
-        () =>
-          this.#changeSingly("delayed", (id) => this.update(id, { delay: 0 })),
+        (cursor) => this.#client.queue.promoteSome(cursor),
       ));
   }
 
   /** Makes the steps of a bulk change, and returns the number of changed jobs. */
   async #changeAll(
     what: string,
-    step: (
-      queue: Remote<Queue>,
-      cursor: BulkCursor | null,
-    ) => Promise<BulkStep>,
-    fallback: () => Promise<BulkStep>,
+    step: (cursor: BulkCursor | null) => Promise<BulkStep>,
   ): Promise<number> {
     await this.#outbox?.after(() => Promise.resolve());
     let total = 0;
     for (let cursor: BulkCursor | null = null;;) {
-      const { count, next, isFull }: BulkStep = await this.#client.callNewest(
-        (queue) => step(queue, cursor),
-        fallback,
-      );
+      const { count, next, isFull }: BulkStep = await step(cursor);
       total += count;
       if (isFull) {
         throw new JobError(
@@ -336,25 +283,11 @@ export class QueueControl<T, R> {
     }
   }
 
-  /** Makes a bulk change as one step, with the methods of 0.4.0. */
-  async #changeSingly(
-    status: "failed" | "delayed",
-    change: (id: string) => Promise<boolean>,
-  ): Promise<BulkStep> {
-    // Jobs that fail again follow the present ones.
-    const limit = status === "failed" ? (await this.counts()).failed : Infinity;
-    let count = 0;
-    for await (const { id } of this.list(status, { limit })) {
-      if (await change(id)) count++;
-    }
-    return { count, next: null, isFull: false };
-  }
-
   remove(id: string, ...others: unknown[]): Promise<boolean> {
     const what = `Cannot remove the job ${quoted(id)} of "${this.name}": `;
     return this.#inTurn(what, others, async (isBlocked) => {
-      if (isBlocked) await this.#outbox?.cancel(what, id);
-      return await this.#client.call(what, (queue) => queue.remove(id));
+      if (isBlocked) await this.#outbox?.cancel(id);
+      return await this.#client.queue.remove(id);
     });
   }
 
@@ -375,12 +308,13 @@ export class QueueControl<T, R> {
       let after: number | null = null;
       for (let hasMore = true; hasMore; await this.#nextTurn()) {
         hasMore = await this.#afterOutbox(async (isBlocked) => {
-          const step = await this.#client.call(
-            what,
-            (queue) => queue.removeSome(filter, olderThan, after),
+          const step = await this.#client.queue.removeSome(
+            filter,
+            olderThan,
+            after,
           );
           total += step.count;
-          after = step.after ?? null;
+          after = step.after;
           // The step may have made room for jobs of the outbox.
           return step.hasMore || isBlocked && step.count > 0;
         });
@@ -402,8 +336,7 @@ export class QueueControl<T, R> {
     what: string,
     others: readonly unknown[],
   ): Promise<void> {
-    const send = (): Promise<void> =>
-      this.#client.call(what, (queue) => queue.setPaused(isPaused));
+    const send = (): Promise<void> => this.#client.queue.setPaused(isPaused);
     // Committed jobs may replace or outrank those that start now.
     return this.#run(
       what,
@@ -425,12 +358,7 @@ export class QueueControl<T, R> {
       // Applications call this when they start. Other servers may start minutes later.
       for (;;) {
         try {
-          const isSet = schedule.overlap === "skip"
-            ? await this.#client.call(
-              what,
-              (queue) => queue.scheduleWithOverlap(name, schedule),
-            )
-            : await this.#client.queue.schedule(name, schedule);
+          const isSet = await this.#client.queue.schedule(name, schedule);
           if (isSet) return;
           throw new JobError(name, what + TOO_MANY_SCHEDULES);
         } catch (error) {
@@ -484,10 +412,7 @@ export class QueueControl<T, R> {
       const all: JobSchedule<T>[] = [];
       for (;;) {
         const after = all.at(-1)?.name ?? "";
-        const page = await this.#client.call(
-          what,
-          (queue) => queue.schedules(after),
-        );
+        const page = await this.#client.queue.schedules(after);
         if (page.length === 0) return all;
         for (const [name, row] of page) {
           const { source: cron = row.cron, overlap = "allow", missed, next } =

@@ -36,31 +36,11 @@ export function pendingJobs(
       addJobs(store, items, codec, keep);
       return null;
     },
-    join: (rows, items) => addOutbox(rows, items, codec, keep),
   };
 }
 
-/** Adds the saved jobs of an outbox to the rows of their queue, for servers and tools of 0.4.0. */
-export function addOutbox(
-  rows: Map<string, Uint8Array>,
-  items: readonly Uint8Array[],
-  codec: Codec,
-  keep = Infinity,
-): void {
-  const store: JobRows = {
-    bytesOf: (name) => rows.get(name) ?? null,
-    setBytes: (name, bytes) => void rows.set(name, bytes),
-  };
-  // Only `pendingJobs` writes these items.
-  addJobs(
-    store,
-    items.map((bytes) => codec.decode(bytes) as Item),
-    codec,
-    keep,
-  );
-}
-
-function addJobs(
+/** Adds the saved jobs of an outbox to the rows of their queue. */
+export function addJobs(
   store: JobRows,
   items: readonly Item[],
   codec: Codec,

@@ -34,10 +34,10 @@ interface QueueObject {
   emit(event: QueueEvent): void;
 }
 
-/** A worker with room for jobs. One of 0.3.0 has no demand. */
+/** A worker with room for jobs. */
 interface IdleWorker {
   readonly parts: WorkerName;
-  readonly demand: Demand | undefined;
+  readonly demand: Demand;
 }
 
 /** Decides which jobs start, and where. Times are in ms since 1970. */
@@ -80,13 +80,8 @@ export class Dispatcher {
   }
 
   /** Gives jobs to a worker that asks. If there are too few, the worker is idle from now on. */
-  take(
-    worker: string,
-    count: number,
-    demand: Demand | undefined,
-    now: number,
-  ): Task[] {
-    const room = demand ? this.#roomOf(worker, demand) : count;
+  take(worker: string, demand: Demand, now: number): Task[] {
+    const room = this.#roomOf(worker, demand);
     const tasks = this.#assign(worker, room, this.#context.maxLength, now);
     this.#setIdle(worker, demand, tasks.length < room);
     return tasks;
@@ -97,7 +92,7 @@ export class Dispatcher {
     this.#setIdle(worker, demand, this.#roomOf(worker, demand) > 0);
   }
 
-  #setIdle(worker: string, demand: Demand | undefined, isIdle: boolean): void {
+  #setIdle(worker: string, demand: Demand, isIdle: boolean): void {
     if (!isIdle) return this.forget(worker);
     const parts = this.#idle.get(worker)?.parts ?? parseWorker(worker);
     this.#idle.set(worker, { parts, demand });
@@ -115,7 +110,7 @@ export class Dispatcher {
   keep(
     worker: string,
     id: string,
-    added: number | undefined,
+    added: number,
     now: number,
   ): boolean {
     const jobs = this.#jobs;
@@ -150,11 +145,11 @@ export class Dispatcher {
   /** Pushes jobs to a worker, or wakes it. Returns the number of jobs that it is expected to take. */
   #offer(worker: string, idle: IdleWorker, count: number, now: number): number {
     const { parts: [node, process], demand } = idle;
-    const room = demand ? this.#roomOf(worker, demand) : 1;
+    const room = this.#roomOf(worker, demand);
     if (room <= 0) return 0;
     const size = this.#jobs.ready.peek()?.size ?? 0;
     const { heartbeats } = this.#context;
-    if (!demand || size > MAX_PUSH || !heartbeats.isAlive(node, process)) {
+    if (size > MAX_PUSH || !heartbeats.isAlive(node, process)) {
       this.#queue.emit({ kind: "wake", id: worker });
       return 1;
     }

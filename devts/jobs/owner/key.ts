@@ -28,7 +28,7 @@ export class Key {
   cached = 0;
   /** Number of its attempts that run. */
   running = 0;
-  /** `true` if the job of such an attempt is gone, or has another key. An owner of 0.4.0 does not count it here. */
+  /** `true` if the job of such an attempt is gone, or has another key. The next owner may not count it here. */
   hasStrayAttempt = false;
   /** Number of its open jobs that have had an attempt, including cold ones. */
   retries = 0;

@@ -21,7 +21,7 @@ export function weightOf(status: Finished, size: number): number {
 }
 
 /** Tells whether the queue may keep rows out of memory. */
-type Storage = Pick<ColdRows, "isPartial" | "whyNotLong">;
+type Storage = Pick<ColdRows, "whyNotLong">;
 
 /** Options of {@linkcode Limits}. */
 export interface LimitsContext {
@@ -48,10 +48,10 @@ export class Limits {
   /** Returns true if the queue may have this number of open jobs, with this size in memory, in bytes. */
   allowOpen(count: number, size: number): boolean {
     return count <= this.#inMemory && size <= this.#context.rules.maxBytes ||
-      count <= this.#inStorage && this.#cold?.whyNotLong === null;
+      count <= this.#inStorage && this.#keepsColdRows;
   }
 
-  /** Does the same for finished jobs. A long queue deletes none early only because an old server has started. */
+  /** Returns true if the queue may keep this number of finished jobs of a status, with this size in memory, in bytes. */
   allowFinished(status: Finished, count: number, size: number): boolean {
     const { maxBytes } = this.#context.rules;
     return count <= this.#inMemory && weightOf(status, size) <= maxBytes ||
@@ -80,7 +80,6 @@ export class Limits {
   }
 
   get #keepsColdRows(): boolean {
-    return this.#cold !== null &&
-      (this.#cold.isPartial || this.#cold.whyNotLong === null);
+    return this.#cold?.whyNotLong === null;
   }
 }

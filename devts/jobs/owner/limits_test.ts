@@ -4,10 +4,9 @@ import { Limits } from "./limits.ts";
 
 Deno.test("the default of maxJobs rises only where no owner must load the whole queue", () => {
   const allowed = (
-    isPartial: boolean,
     whyNotLong: string | null,
   ): boolean[] => {
-    const limits = new Limits({ isPartial, whyNotLong }, {
+    const limits = new Limits({ whyNotLong }, {
       rules: rulesOf({}),
       warn: () => {},
     });
@@ -18,12 +17,11 @@ Deno.test("the default of maxJobs rises only where no owner must load the whole 
       limits.allowFinished("failed", 100_001, 0),
     ];
   };
-  assertEquals(allowed(false, null), [true, true, false, true]);
-  assertEquals(allowed(false, "it has three replicas"), [
+  assertEquals(allowed(null), [true, true, false, true]);
+  assertEquals(allowed("it has three replicas"), [
     true,
     false,
     false,
     false,
   ]);
-  assertEquals(allowed(true, "an old server runs"), [true, false, false, true]);
 });

@@ -9,7 +9,7 @@ import {
   type HeartbeatEvents,
   Heartbeats,
 } from "../../work/workers/heartbeats.ts";
-import type { Task } from "../messages.ts";
+import type { Held, Outcome, Task } from "../messages.ts";
 import type { JobsOptions } from "../mod.ts";
 import { type QueueRules, rulesOf } from "../options.ts";
 import { type Queue, queueClass } from "./queue.ts";
@@ -22,6 +22,33 @@ const JOB = { priority: 0, key: "", delay: 0 };
 
 function failureOf({ id = "", added = 0, attempt = 0 }: Partial<Task> = {}) {
   return { id, added, attempt, error: "Error", hasReturned: false };
+}
+
+async function add(
+  queue: Remote<Queue>,
+  id: string,
+  data: Uint8Array,
+  job: typeof JOB,
+): Promise<boolean> {
+  return (await queue.addBatches([[{ id, data, ...job }]]))[0] === true;
+}
+
+/** Reports outcomes, and takes jobs until the worker has `capacity` of them. */
+function exchange(
+  queue: Remote<Queue>,
+  worker: string,
+  outcomes: readonly Outcome[],
+  capacity: number,
+): Promise<Task[]> {
+  return queue.exchange(worker, outcomes, capacity, { capacity, turn: 0 });
+}
+
+function renew(
+  queue: Remote<Queue>,
+  worker: string,
+  held: readonly Held[],
+): Promise<string[]> {
+  return queue.renew(worker, held, { capacity: 0, turn: 0 });
 }
 
 /** Runs a check with a queue, and a function that adds to its time, in ms. */
@@ -51,24 +78,24 @@ async function withQueue(
   await check(queues.get("queue"), (ms) => void (passed += ms));
 }
 
-Deno.test("a queue takes the progress of a worker of the version before", () =>
+Deno.test("a queue takes the progress of a worker", () =>
   withQueue({}, async (queue) => {
-    await queue.add("1", DATA, JOB);
-    await queue.exchange(PAUSED, [], 1);
-    await queue.renew(PAUSED, [["1", DATA]]);
+    await add(queue, "1", DATA, JOB);
+    await exchange(queue, PAUSED, [], 1);
+    await renew(queue, PAUSED, [["1", DATA, 0]]);
     assertEquals((await queue.find("1", false))?.progress, DATA);
   }));
 
 Deno.test("a paused worker keeps no job beyond the limits", async () => {
   for (const options of [{ perKey: 1 }, { concurrency: 1 }]) {
     await withQueue(options, async (queue) => {
-      await queue.add("1", DATA, { ...JOB, key: "a" });
-      const [task] = await queue.exchange(PAUSED, [], 1);
-      await queue.add("2", DATA, { ...JOB, key: "a", priority: 1 });
+      await add(queue, "1", DATA, { ...JOB, key: "a" });
+      const [task] = await exchange(queue, PAUSED, [], 1);
+      await add(queue, "2", DATA, { ...JOB, key: "a", priority: 1 });
       await queue.leave(PAUSED);
-      assertEquals((await queue.exchange(OTHER, [], 1))[0]?.id, "2");
+      assertEquals((await exchange(queue, OTHER, [], 1))[0]?.id, "2");
       const held = [["1", null, task?.added ?? 0]] as const;
-      assertEquals(await queue.renew(PAUSED, held), ["1"]);
+      assertEquals(await renew(queue, PAUSED, held), ["1"]);
       assertEquals((await queue.counts()).running, 1);
     });
   }
@@ -76,36 +103,36 @@ Deno.test("a paused worker keeps no job beyond the limits", async () => {
 
 Deno.test("a job that a paused worker has kept waits before its next run", () =>
   withQueue({ backoff: 60_000 }, async (queue, pass) => {
-    await queue.add("1", DATA, JOB);
-    const [task] = await queue.exchange(PAUSED, [], 1);
+    await add(queue, "1", DATA, JOB);
+    const [task] = await exchange(queue, PAUSED, [], 1);
     await queue.leave(PAUSED);
-    await queue.renew(PAUSED, [["1", null, task?.added ?? 0]]);
-    await queue.exchange(PAUSED, [failureOf(task)], 0);
-    assertEquals(await queue.exchange(OTHER, [], 1), []);
+    await renew(queue, PAUSED, [["1", null, task?.added ?? 0]]);
+    await exchange(queue, PAUSED, [failureOf(task)], 0);
+    assertEquals(await exchange(queue, OTHER, [], 1), []);
     pass(60_000);
-    await queue.exchange(OTHER, [], 0);
-    assertEquals((await queue.exchange(OTHER, [], 1)).length, 1);
+    await exchange(queue, OTHER, [], 0);
+    assertEquals((await exchange(queue, OTHER, [], 1)).length, 1);
   }));
 
 Deno.test("a job reserves its key until its retry, also if a paused worker reports the error", () =>
   withQueue({ backoff: 60_000 }, async (queue, pass) => {
     const job = { ...JOB, key: "a" };
-    await queue.add("1", DATA, job);
-    const [first] = await queue.exchange(PAUSED, [], 1);
-    await queue.add("2", DATA, { ...job, priority: 1 });
-    await queue.add("3", DATA, job);
+    await add(queue, "1", DATA, job);
+    const [first] = await exchange(queue, PAUSED, [], 1);
+    await add(queue, "2", DATA, { ...job, priority: 1 });
+    await add(queue, "3", DATA, job);
     await queue.leave(PAUSED);
-    const [second] = await queue.exchange(OTHER, [], 3);
-    await queue.exchange(PAUSED, [failureOf(first)], 0);
+    const [second] = await exchange(queue, OTHER, [], 3);
+    await exchange(queue, PAUSED, [failureOf(first)], 0);
     const { id = "", added = 0 } = second ?? {};
     const done = { id, added, result: DATA };
-    assertEquals(await queue.exchange(OTHER, [done], 3), []);
+    assertEquals(await exchange(queue, OTHER, [done], 3), []);
     pass(60_000);
-    const retried = await queue.exchange(OTHER, [], 3);
+    const retried = await exchange(queue, OTHER, [], 3);
     await queue.cancel("1");
     // Its worker reports that the handler has stopped.
-    await queue.renew(OTHER, []);
-    const last = await queue.exchange(OTHER, [], 3);
+    await renew(queue, OTHER, []);
+    const last = await exchange(queue, OTHER, [], 3);
     assertEquals([id, ...[...retried, ...last].map(({ id }) => id)], [
       "2",
       "1",
@@ -115,28 +142,28 @@ Deno.test("a job reserves its key until its retry, also if a paused worker repor
 
 Deno.test("of two workers with a job, the first one that returns ends it, and only the second one may fail", () =>
   withQueue({}, async (queue) => {
-    await queue.add("1", DATA, JOB);
-    const [task] = await queue.exchange(PAUSED, [], 1);
+    await add(queue, "1", DATA, JOB);
+    const [task] = await exchange(queue, PAUSED, [], 1);
     await queue.leave(PAUSED);
-    await queue.exchange(OTHER, [], 1);
-    await queue.exchange(PAUSED, [failureOf(task)], 0);
+    await exchange(queue, OTHER, [], 1);
+    await exchange(queue, PAUSED, [failureOf(task)], 0);
     assertEquals((await queue.find("1", false))?.state, "running");
     const { added = 0 } = task ?? {};
-    await queue.exchange(PAUSED, [{ id: "1", added, result: DATA }], 0);
+    await exchange(queue, PAUSED, [{ id: "1", added, result: DATA }], 0);
     const other = { id: "1", added, result: new Uint8Array() };
-    await queue.exchange(OTHER, [other], 0);
+    await exchange(queue, OTHER, [other], 0);
     assertEquals((await queue.find("1", false))?.job.result, DATA);
   }));
 
 Deno.test("an error counts once, also if the worker repeats it, and of a worker that was silent", () =>
   withQueue({ backoff: 1 }, async (queue, pass) => {
-    await queue.add("1", DATA, JOB);
-    const [task] = await queue.exchange(PAUSED, [], 1);
+    await add(queue, "1", DATA, JOB);
+    const [task] = await exchange(queue, PAUSED, [], 1);
     await queue.leave(PAUSED);
     for (let n = 0; n < 2; n++) {
-      await queue.exchange(PAUSED, [failureOf(task)], 0);
+      await exchange(queue, PAUSED, [failureOf(task)], 0);
       pass(10);
-      await queue.exchange(PAUSED, [], 1);
+      await exchange(queue, PAUSED, [], 1);
     }
     assertEquals((await queue.find("1", false))?.job.attempts, 1);
   }));
@@ -144,9 +171,9 @@ Deno.test("an error counts once, also if the worker repeats it, and of a worker 
 Deno.test("a late call of a killed process takes no jobs from the next one", () =>
   withQueue({}, async (queue) => {
     const [old, next] = ["1", "2"].map((run) => JSON.stringify(["a", run, 1]));
-    await queue.add("1", DATA, JOB);
-    await queue.exchange(next ?? "", [], 1);
-    await queue.exchange(old ?? "", [], 0);
+    await add(queue, "1", DATA, JOB);
+    await exchange(queue, next ?? "", [], 1);
+    await exchange(queue, old ?? "", [], 0);
     assertEquals((await queue.counts()).running, 1);
   }));
 
@@ -161,14 +188,14 @@ Deno.test("a queue deletes old jobs: after a time, above a number, and above a l
   for (const [limits, time, left] of cases) {
     await withQueue({ ...rules, ...limits }, async (queue, pass) => {
       for (let n = 0; n < 6; n++) {
-        await queue.add(`${n}`, new Uint8Array(800), JOB);
-        const [task] = await queue.exchange(OTHER, [], 1);
+        await add(queue, `${n}`, new Uint8Array(800), JOB);
+        const [task] = await exchange(queue, OTHER, [], 1);
         const { id = "", added = 0 } = task ?? {};
         const done = { id, added, result: new Uint8Array(2) };
-        await queue.exchange(OTHER, [n % 2 ? done : failureOf(task)], 0);
+        await exchange(queue, OTHER, [n % 2 ? done : failureOf(task)], 0);
       }
       pass(time);
-      await queue.exchange(OTHER, [], 0);
+      await exchange(queue, OTHER, [], 0);
       const { done, failed } = await queue.counts();
       assertEquals(`${[done, failed]}`, `${left}`);
       assertEquals(await queue.ended(), 6);
@@ -178,29 +205,29 @@ Deno.test("a queue deletes old jobs: after a time, above a number, and above a l
 
 Deno.test("a queue refuses jobs while the data of its open ones takes too many bytes", () =>
   withQueue({ maxBytes: 1_000 }, async (queue) => {
-    const add = (id: string) => queue.add(id, new Uint8Array(220), JOB);
-    assertEquals([await add("1"), await add("2")], [true, true]);
-    const [first, second] = await queue.exchange(OTHER, [], 2);
-    assertEquals(await add("3"), false);
-    await queue.exchange(OTHER, [failureOf(first)], 0);
-    assertEquals(await add("3"), false, "the job waits for its next attempt");
+    const offer = (id: string) => add(queue, id, new Uint8Array(220), JOB);
+    assertEquals([await offer("1"), await offer("2")], [true, true]);
+    const [first, second] = await exchange(queue, OTHER, [], 2);
+    assertEquals(await offer("3"), false);
+    await exchange(queue, OTHER, [failureOf(first)], 0);
+    assertEquals(await offer("3"), false, "the job waits for its next attempt");
     const { id = "", added = 0 } = second ?? {};
-    await queue.exchange(OTHER, [{ id, added, result: DATA }], 0);
-    assertEquals([await add("3"), await add("4")], [true, false]);
+    await exchange(queue, OTHER, [{ id, added, result: DATA }], 0);
+    assertEquals([await offer("3"), await offer("4")], [true, false]);
   }));
 
 Deno.test("ids, keys and errors count towards the size of a queue", () =>
   withQueue({ maxBytes: 3_000 }, async (queue) => {
     const long = "語".repeat(199);
-    const add = (n: number) =>
-      queue.add(long + n, DATA, { ...JOB, key: long + n });
-    assertEquals([await add(1), await add(2), await add(3)], [
+    const offer = (n: number) =>
+      add(queue, long + n, DATA, { ...JOB, key: long + n });
+    assertEquals([await offer(1), await offer(2), await offer(3)], [
       true,
       true,
       false,
     ]);
-    const [task] = await queue.exchange(OTHER, [], 1);
-    await queue.exchange(OTHER, [{
+    const [task] = await exchange(queue, OTHER, [], 1);
+    await exchange(queue, OTHER, [{
       ...failureOf(task),
       error: "e".repeat(1_000),
     }], 0);
@@ -210,9 +237,9 @@ Deno.test("ids, keys and errors count towards the size of a queue", () =>
 
 Deno.test("a queue refuses a retry or larger data above its limits, and changes nothing", () =>
   withQueue({ maxJobs: 1, maxBytes: 4_000 }, async (queue) => {
-    await queue.add("1", DATA, JOB);
+    await add(queue, "1", DATA, JOB);
     await queue.cancel("1");
-    await queue.add("2", DATA, JOB);
+    await add(queue, "2", DATA, JOB);
     await assertRejects(() => queue.retry("1"), Error, "the queue is full");
     const data = new Uint8Array(4_000);
     await assertRejects(
@@ -224,22 +251,11 @@ Deno.test("a queue refuses a retry or larger data above its limits, and changes 
     assertEquals((await queue.find("2", false))?.job.data, DATA);
   }));
 
-Deno.test("the queue enforces runTimeout for a worker of 0.3.0", () =>
-  withQueue({ runTimeout: 5_000, attempts: 1 }, async (queue, pass) => {
-    await queue.add("1", DATA, JOB);
-    const [task] = await queue.exchange(OTHER, [], 1);
-    const held = [["1", null, task?.added ?? 0]] as const;
-    assertEquals(await queue.renew(OTHER, held), []);
-    pass(5_000);
-    assertEquals(await queue.renew(OTHER, held), ["1"]);
-    assertEquals((await queue.counts()).failed, 1);
-  }));
-
 Deno.test("a worker whose pushed jobs were lost gets them again when it renews its lease", () =>
   withQueue({}, async (queue) => {
     const own = JSON.stringify(["own", "own", 1]);
     await queue.exchange(own, [], 1, { capacity: 1, turn: 0 });
-    await queue.add("1", DATA, JOB);
+    await add(queue, "1", DATA, JOB);
     assertEquals((await queue.counts()).running, 1);
     await queue.renew(own, [], { capacity: 1, turn: 1 });
     assertEquals((await queue.counts()).running, 1);

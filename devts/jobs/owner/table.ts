@@ -152,13 +152,9 @@ export class JobTable {
 
   /** Returns true if the limits allow the open jobs to grow by a number of jobs and bytes. */
   hasRoom(jobs: number, bytes: number): boolean {
-    const size = Math.max(
-      this.#open.size,
-      this.indexes?.totals.bytes.open ?? 0,
-    );
     return this.limits.allowOpen(
       jobs > 0 ? this.open + jobs : 0,
-      bytes > 0 ? size + bytes : 0,
+      bytes > 0 ? this.#open.size + bytes : 0,
     );
   }
 

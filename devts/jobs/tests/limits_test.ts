@@ -63,28 +63,6 @@ Deno.test("maxJobs also limits a long queue: its open jobs, and the finished one
   assertEquals(await clock.settle(done), [...first, ...second].slice(20));
 });
 
-Deno.test("a server that shuts down does not count as one of 0.4.0", async () => {
-  const cluster = new DatabaseCluster({ jobsWith, sizes: SIZES }, {
-    maxJobs: 1,
-  });
-  const { clock } = cluster;
-  const { queue } = await cluster.startServer();
-  const { node } = await cluster.startServer();
-  await clock.settle(queue.add(""));
-  // Its last statement takes long. Meanwhile, it is a member without handlers.
-  cluster.database.latency = 150;
-  const closed = node.close();
-  for (let n = 0; n < 100; n++) {
-    await assertRejects(
-      () => clock.settle(queue.add("")),
-      JobError,
-      "which is 1",
-    );
-    await clock.pass(10);
-  }
-  await clock.settle(closed);
-});
-
 for (
   const [name, create, ids] of [
     ["three replicas", jobs, "ABCw"],

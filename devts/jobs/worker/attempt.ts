@@ -145,18 +145,13 @@ export class Attempt {
   }
 
   #thrown(error: unknown): Failure {
-    const { scope: { logger }, rules, client, failureLog } = this.#context;
+    const { scope: { logger }, rules, failureLog } = this.#context;
     const { attempt, maxAttempts = rules.attempts } = this.task;
     const text = errorText(error);
     const { isPermanent, retryIn } = verdictOf(error);
     if (retryIn !== undefined) {
       this.end = "postponed";
-      if (client.isOutdated) {
-        failureLog.warn(
-          "retried",
-          `${this.#title} threw RetryLater, which counts as an ordinary error while a node of devts 0.3.0 owns the queue`,
-        );
-      } else logger.debug(`${this.#title} was postponed by ${retryIn} ms`);
+      logger.debug(`${this.#title} was postponed by ${retryIn} ms`);
       return { ...this.#failure(text, false), retryIn };
     }
     this.end = isPermanent || attempt >= maxAttempts ? "failed" : "retried";

@@ -31,14 +31,9 @@ function newJobs(jobs: readonly NewJob[]): Touched {
 
 /** The methods of a queue. Jobs that run are in memory anyway. */
 export const TOUCHED = {
-  add: (id: string, _: unknown, { key }: Pick<NewJob, "key">): Touched => ({
-    ids: [id],
-    keys: [key],
-  }),
   addBatches: (batches: readonly (readonly NewJob[])[]): Touched =>
     newJobs(batches.flat()),
   receive: received,
-  relay: received,
   receiveCancelled: received,
   deliver: ({ entries }: Delivery<NewJob>): Touched =>
     newJobs(entries.map(([, job]) => job)),
@@ -55,12 +50,11 @@ export const TOUCHED = {
   remove: oneJob,
   find: oneJob,
   page: pageScan,
-  list: scanOf,
   retrySome: retryScan,
   promoteSome: (cursor: BulkCursor | null): Touched =>
     bulkScan("delayed", cursor),
-  removeSome: (filter: JobFilter, _: number, after?: number | null): Touched =>
-    scanOf(filter, after ?? null),
+  removeSome: (filter: JobFilter, _: number, after: number | null): Touched =>
+    scanOf(filter, after),
   stats: (): Touched => "oldest",
   leave: nothing,
   setPaused: nothing,
