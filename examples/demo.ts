@@ -1,276 +1,171 @@
 /**
- * Runs a cluster of four processes for ten seconds. The demo starts and uses them, kills
- * one, restarts it, and checks the result of each step.
+ * Three servers sell tickets, and one is killed under traffic. Then seats, events, mails and runs
+ * are counted. This program plays the customers; the shop itself is `demo_server.ts`.
  *
  * ```sh
- * deno task example         # or: deno run --allow-net=127.0.0.1 --allow-run --allow-read=/tmp --allow-write=/tmp examples/demo.ts
- * deno task example --keep  # keeps the cluster running, so that you can join it
+ * deno task example         # or: deno run --allow-all examples/demo.ts
+ * deno task example --keep  # keeps selling, and shows a dashboard
  * ```
  *
  * @module
  */
-import { relative } from "node:path";
-import { fileURLToPath } from "node:url";
+import { setTimeout as sleep } from "node:timers/promises";
+import { createNode, type Node } from "@devts/devts";
+import { inspect } from "@devts/devts/inspect";
+import { map } from "@devts/devts/state";
+import type { Events } from "./demo_server.ts";
 import type { Arguments, Usage } from "./lib/arguments.ts";
-import { type Process, start } from "./lib/process.ts";
 import { interrupted, run } from "./lib/program.ts";
 
-/** Time limit for all steps together, in ms. */
-const DEADLINE = 60_000;
+const IDS = ["a", "b", "c"];
+const CUSTOMERS = 300;
+/** Number of customers who order at the same time. */
+const AT_ONCE = 10;
 
-/** Permission of each node: connections on this machine. */
-const NET = "--allow-net=127.0.0.1";
-
-const COLOURS = { web: 36, web2: 34, value: 33, writer: 35, demo: 32 } as const;
-type Label = keyof typeof COLOURS;
-
-const useColours = Deno.stdout.isTerminal() && !Deno.noColor;
-
-function print(label: Label, line: string): void {
-  const name = `[${label}]`.padEnd(8);
-  console.log(
-    useColours
-      ? `\x1b[${COLOURS[label]}m${name}\x1b[39m ${line}`
-      : `${name} ${line}`,
-  );
-}
-
-/** The log lines that are printed. The other nodes log the same. */
-const PRINTED: { readonly [label in Label]?: RegExp } = {
-  web: /cluster port/,
-  value: /is gone: failed/,
-};
-
-/** Returns a line of a node without time and level, or `null` if it is not printed. */
-function storyOf(label: Label, line: string): string | null {
-  const [log] = /^\S+Z [A-Z]+ node "\w+": /.exec(line) ?? [];
-  if (log === undefined) return line;
-  return PRINTED[label]?.test(line) ? line.slice(log.length) : null;
-}
-
-/** The processes of the demo. Disposing ends all of them. */
-class Cluster implements AsyncDisposable {
-  readonly #processes = new Map<Label, Process>();
-  readonly #deadline = AbortSignal.timeout(DEADLINE);
-  readonly #abort = new AbortController();
-
-  /** Starts a node. Its label is also its id. `more` adds permissions. */
-  start(
-    label: Label,
-    script: string,
-    args: readonly string[] = [],
-    more: readonly string[] = [],
-  ): Process {
-    this.#abort.signal.throwIfAborted();
-    const process = start(script, [...args, "--id", label], {
-      permissions: [NET, ...more],
-      print: (line) => {
-        const story = storyOf(label, line);
-        if (story !== null) print(label, story);
-      },
-    });
-    this.#processes.set(label, process);
-    return process;
+async function play(node: Node<Events>, servers: Servers): Promise<void> {
+  console.log("Three servers start, each with its own SQLite file.");
+  const prices = node.use("prices", map<number>());
+  node.on("started", (pid, { from }) => {
+    console.log(`  event     ${from} has started as process ${pid}`);
+  });
+  await node.start({ listen: "tcp://127.0.0.1:0" });
+  await Promise.all(IDS.map((id) => servers.start(id)));
+  await prices.set("friday", 40, { durability: "members" });
+  console.log("  state     the price is set to 40 in a replicated map");
+  for await (const { from, data } of node.requestMany("price", "friday")) {
+    console.log(`  request   ${from} replies that a ticket costs ${data}`);
   }
 
-  /** Waits for a line of a node, until the time limit. */
-  async line(
-    label: Label,
-    pattern: RegExp,
-    since = 0,
-  ): Promise<RegExpExecArray> {
-    const signal = AbortSignal.any([this.#deadline, this.#abort.signal]);
-    try {
-      return await this.#of(label).line(pattern, { since, signal });
-    } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : cause;
-      throw new Error(`[${label}] did not print ${pattern}: ${reason}`, {
-        cause,
-      });
+  console.log(`\n${CUSTOMERS} customers buy a ticket, ${AT_ONCE} at a time.`);
+  let [ordered, served, longest] = [0, 0, 0];
+  async function queue(): Promise<void> {
+    while (ordered < CUSTOMERS) {
+      const begin = performance.now();
+      // If a server dies before it acknowledges, the next one gets the order.
+      await node.deliver("order", `customer-${++ordered}`);
+      longest = Math.max(longest, performance.now() - begin);
+      if (++served % 100 === 0) console.log(`  ${served} have a seat`);
+      if (served === 100) await killOwner();
     }
   }
-
-  /** Returns the index of the next line of a node. */
-  end(label: Label): number {
-    return this.#of(label).lines.length;
-  }
-
-  kill(label: Label, signal: Deno.Signal): Promise<Deno.CommandStatus> {
-    const process = this.#of(label);
-    process.kill(signal);
-    return process.status;
-  }
-
-  /** Rejects all pending waits. */
-  abort(reason: Error): void {
-    this.#abort.abort(reason);
-  }
-
-  /** Asks all nodes to leave the cluster, and kills those that do not end in time. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    const processes = [...this.#processes.values()];
-    for (const process of processes) process.kill("SIGTERM");
-    const insist = setTimeout(() => {
-      for (const process of processes) process.kill("SIGKILL");
-    }, 5_000);
-    await Promise.all(processes.map(({ status }) => status));
-    clearTimeout(insist);
-  }
-
-  #of(label: Label): Process {
-    const process = this.#processes.get(label);
-    if (process === undefined) {
-      throw new Error(`There is no process [${label}]`);
-    }
-    return process;
-  }
-}
-
-const CLUSTER_PORT = /cluster port (\d+)/;
-const HOST_PORT = /host port (\d+)/;
-
-async function play(cluster: Cluster, folder: string): Promise<string> {
-  const output = `${folder}/valueoutput.txt`;
-  print(
-    "demo",
-    "A web node starts the cluster; three others join it at its cluster port.",
-  );
-  cluster.start("web", "web.ts");
-  const port = await numberIn(cluster.line("web", CLUSTER_PORT));
-  const web = await numberIn(cluster.line("web", HOST_PORT));
-  cluster.start("value", "value_node.ts", [`${port}`, "w"]);
-  cluster.start("writer", "value_writer.ts", [`${port}`, "--output", output], [
-    ...[`--allow-read=${folder}`, `--allow-write=${folder}`],
-  ]);
-  cluster.start("web2", "web.ts", [`${port}`]);
-  const web2 = await numberIn(cluster.line("web2", HOST_PORT));
-  await Promise.all(ALL.map((label) => cluster.line(label, /\(4 nodes\)/)));
-
-  print(
-    "demo",
-    "GET / sends an event to the node itself, and its reply to all others.",
-  );
-  expect(await get(web, "/"), "test_event says hello");
-  await cluster.line(
-    "web2",
-    /test_broadcast from "web": "test_event says hello"/,
-  );
-
-  print(
-    "demo",
-    "A value that is set on one web node can be read on the other.",
-  );
-  await get(web, "/set/colour/blue");
-  await cluster.line("web2", /store: \["colour","blue"\]/);
-  expect(await get(web2, "/store"), '{"colour":"blue"}');
-
-  print("demo", "One node is killed. The others notice,");
-  await cluster.kill("web2", "SIGKILL");
-  const others = ALL.filter((label) => label !== "web2");
-  await Promise.all(
-    others.map((label) => cluster.line(label, /"web2" is gone: failed/)),
-  );
-
-  print(
-    "demo",
-    "and accept it again after its restart. It fetches the entries that it lost.",
-  );
-  const ends = new Map(others.map((label) => [label, cluster.end(label)]));
-  cluster.start("web2", "web.ts", [`${port}`]);
-  const back = await numberIn(cluster.line("web2", HOST_PORT));
-  await Promise.all(
-    others.map((label) =>
-      cluster.line(label, /"web2" joined/, ends.get(label))
-    ),
-  );
-  expect(await get(back, "/store"), '{"colour":"blue"}');
-
-  print("demo", "Meanwhile another node has written each value to a file.");
-  await compare(cluster, output);
-  return `${port}`;
-}
-
-const ALL = ["web", "web2", "value", "writer"] as const;
-
-async function numberIn(match: Promise<RegExpExecArray>): Promise<number> {
-  return Number((await match)[1]);
-}
-
-async function get(port: number, path: string): Promise<string> {
-  const url = `http://127.0.0.1:${port}${path}`;
-  const response = await fetch(url, { signal: AbortSignal.timeout(5_000) });
-  const text = await response.text();
-  if (!response.ok) {
-    throw new Error(`GET ${url} was answered with ${response.status}: ${text}`);
-  }
-  print("demo", `GET ${url} → ${text}`);
-  return text;
-}
-
-/** The value keeps rising, so this waits for a known value and then reads the file at once. */
-async function compare(cluster: Cluster, output: string): Promise<void> {
-  for (;;) {
-    const since = cluster.end("writer");
-    const [, value] = await cluster.line(
-      "value",
-      /^value: (\d+)/,
-      cluster.end("value"),
+  async function killOwner(): Promise<void> {
+    const owner = await node.call("owner");
+    const open = ordered - served;
+    await servers.kill(owner);
+    console.log(
+      `  SIGKILL   ${owner} owned the seats; ${open} orders are open`,
     );
-    await cluster.line("writer", new RegExp(`^wrote ${value} `), since);
-    const written = await Deno.readTextFile(output);
-    if (Number(written) > Number(value)) continue; // too late: the next value has been written
-    print("demo", `The value is ${value}; valueoutput.txt says ${written}.`);
-    return expect(written, `${value}`);
+    const [survivor = ""] = IDS.filter((id) => id !== owner);
+    const successor = await node.request(survivor, "owner");
+    console.log(`  failover  ${successor} owns them now`);
+  }
+  await Promise.all(Array.from({ length: AT_ONCE }, queue));
+  console.log(`  The slowest order took ${(longest / 1_000).toFixed(1)} s.`);
+
+  const totals = await count(node, servers.folder);
+  console.log(`
+The totals:
+  seats   ${totals.seats}  sold by an object
+  events  ${totals.events}  handled by the consumer of a topic
+  mails   ${totals.mails}  sent by the workers of a queue
+  runs    ${totals.runs}  finished by a workflow\n`);
+  if (Object.values(totals).some((total) => total !== CUSTOMERS)) {
+    throw new Error(`The totals do not agree: each should be ${CUSTOMERS}`);
+  }
+  console.log("They agree: nothing is lost, and no seat is sold twice.");
+}
+
+/** Counts what the servers have stored. Events and mails lag behind, so it waits up to a minute for them. */
+async function count(node: Node<Events>, folder: string) {
+  const files = async (name: string): Promise<number> =>
+    (await Array.fromAsync(Deno.readDir(`${folder}/${name}`))).length;
+  const deadline = AbortSignal.timeout(60_000);
+  for (;; await sleep(100)) {
+    const [events, mails] = [await files("events"), await files("mails")];
+    if (Math.min(events, mails) >= CUSTOMERS || deadline.aborted) {
+      return { events, mails, ...await node.call("count") };
+    }
   }
 }
 
-function expect(actual: string, expected: string): void {
-  if (actual !== expected) {
-    throw new Error(`Expected ${expected}, but got ${actual}`);
+/** Restarts the killed server, serves the dashboard, and keeps selling. */
+async function keep(node: Node<Events>, servers: Servers): Promise<void> {
+  await Promise.all(IDS.map((id) => servers.start(id)));
+  const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
+  const { port } = Deno.serve(options, inspect(node)).addr;
+  console.log(`The dashboard is at http://127.0.0.1:${port}/ until Ctrl-C.`);
+  for (let customer = CUSTOMERS + 1;; customer++) {
+    await node.deliver("order", `customer-${customer}`);
+    await sleep(200);
   }
 }
 
-function printInvitation(port: string): void {
-  const folder = relative(
-    Deno.cwd(),
-    fileURLToPath(new URL(".", import.meta.url)),
-  );
-  print(
-    "demo",
-    "The cluster runs until you press Ctrl-C. Join it from another terminal:",
-  );
-  for (const script of ["web.ts", "value_node.ts", "chat.ts"]) {
-    const path = folder === "" ? script : `${folder}/${script}`;
-    print("demo", `  deno run ${NET} ${path} ${port}`);
+/** The processes of the servers, and their temporary folder. Disposal removes both. */
+class Servers implements AsyncDisposable {
+  readonly folder = Deno.makeTempDirSync({ prefix: "devts-demo-" });
+  readonly #processes = new Map<string, Deno.ChildProcess>();
+  readonly #node: Node<Events>;
+
+  constructor(node: Node<Events>) {
+    this.#node = node;
+    Deno.mkdirSync(`${this.folder}/events`);
+    Deno.mkdirSync(`${this.folder}/mails`);
+  }
+
+  /** Starts a server unless it runs, and waits until it takes orders. */
+  async start(id: string): Promise<void> {
+    if (this.#processes.has(id)) return;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    using _ = this.#node.on("started", (_, { from }) => {
+      if (from === id) resolve();
+    });
+    const script = import.meta.resolve("./demo_server.ts");
+    const child = new Deno.Command(Deno.execPath(), {
+      args: ["run", "-A", script, id, this.folder, ...this.#node.addresses],
+      stdin: "piped",
+    }).spawn();
+    this.#processes.set(id, child);
+    child.status.then(() => {
+      this.#processes.delete(id);
+      reject(new Error(`Server ${id} exited before it had started`));
+    });
+    await promise;
+  }
+
+  async kill(id: string): Promise<void> {
+    const child = this.#processes.get(id);
+    child?.kill("SIGKILL");
+    await child?.status;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(IDS.map((id) => this.kill(id)));
+    await Deno.remove(this.folder, { recursive: true });
   }
 }
 
 const USAGE: Usage = {
   synopsis: "demo.ts",
-  permissions:
-    "--allow-net=127.0.0.1 --allow-run --allow-read=/tmp --allow-write=/tmp",
-  about:
-    "Starts a cluster of four processes, uses it, kills a node, and checks what happens.",
+  permissions: "--allow-all",
+  about: "Three servers sell tickets, one is killed, and the totals agree.",
   positional: 0,
-  options: { keep: { help: "leave the cluster running until Ctrl-C" } },
+  options: {
+    keep: { help: "keep selling, and show a dashboard, until Ctrl-C" },
+  },
 };
 
-async function main(args: Arguments): Promise<void> {
+async function main({ flags }: Arguments): Promise<void> {
   const stop = interrupted();
-  const folder = await Deno.makeTempDir({ prefix: "devts-" });
-  try {
-    await using cluster = new Cluster();
-    stop.then(() => cluster.abort(new Error("The demo was interrupted")));
-    const port = await play(cluster, folder);
-    if (!args.flags.has("keep")) {
-      print("demo", "All went well. To join such a cluster yourself, run");
-      return print("demo", "  deno task example --keep");
-    }
-    printInvitation(port);
-    await stop;
-  } finally {
-    await Deno.remove(folder, { recursive: true });
-  }
+  const node = createNode<Events>({
+    cluster: "demo",
+    id: "customers",
+    logLevel: "error",
+  });
+  await using servers = new Servers(node);
+  const abort = stop.then(() => Promise.reject(new Error("Interrupted")));
+  await Promise.race([play(node, servers), abort]);
+  if (flags.has("keep")) await Promise.race([keep(node, servers), stop]);
+  else console.log("For a live dashboard, run it again with --keep.");
 }
 
 if (import.meta.main) await run(USAGE, main);

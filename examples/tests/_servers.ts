@@ -1,5 +1,5 @@
 /** Three servers of an example, which tests kill, stop and restart while clients use them. */
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 import { freePort } from "../../tools/_ports.ts";
 
 /** Time after which a client sends a request to the next server, in ms. */

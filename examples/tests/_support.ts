@@ -62,4 +62,4 @@ export async function greet(
   return seen;
 }
 
-export { type Process, start } from "../lib/process.ts";
+export { type Process, start } from "./_process.ts";

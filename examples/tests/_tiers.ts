@@ -2,7 +2,7 @@
 import { createSecret, encodeSecret } from "@devts/devts/protocol/secret";
 import { z } from "zod";
 import { linesOf } from "../lib/lines.ts";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 
 /** Time in which workers must do their work, in ms. */
 const PATIENCE = 120_000;

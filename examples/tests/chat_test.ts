@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { greet, meet, silent } from "./_support.ts";
 import { chat, type ChatEvents } from "../chat.ts";
 

@@ -4,7 +4,7 @@ import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
 import { combine, type Combined } from "../combined.ts";
 import type { WebEvents } from "../web.ts";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
 
 async function get({ app }: Combined, path: string): Promise<string> {

@@ -1,4 +1,4 @@
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 
 Deno.test("history.ts prints to a late member what was said, and what follows", async () => {
   await using ada = start("history.ts", ["--name", "Ada"]);

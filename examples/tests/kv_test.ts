@@ -5,7 +5,7 @@ import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
 import { kvApp } from "../kv.ts";
 import { linesOf } from "../lib/lines.ts";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
 
 interface Server extends AsyncDisposable {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 
 Deno.test("leader.ts writes each bill once, also if a leader is stopped or killed", async () => {
   const files = await Deno.makeTempDir();

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createNode, JoinError, type Node } from "@devts/devts";
 import { natsRouter } from "@devts/devts/routing/nats";
 import { linesOf } from "../lib/lines.ts";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { isMember, silent } from "./_support.ts";
 import { store, webApp, type WebEvents } from "../web.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 
 Deno.test("nightly_report.ts writes each report once, also if its process is killed", async () => {
   const files = await Deno.makeTempDir();

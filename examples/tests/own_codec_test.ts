@@ -3,7 +3,7 @@ import { createNode } from "@devts/devts";
 import { testCodec } from "@devts/devts/protocol/testing";
 import { memory } from "@devts/devts/transport/memory";
 import { camera, cbor } from "../own_codec.ts";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { greet, meet, silent } from "./_support.ts";
 
 testCodec("cbor()", {

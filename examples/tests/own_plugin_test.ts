@@ -7,7 +7,7 @@ import {
   wrapTransport,
 } from "@devts/devts/transport";
 import { memory } from "@devts/devts/transport/memory";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { greet } from "./_support.ts";
 import { checksummed, persistent } from "../own_plugin.ts";
 

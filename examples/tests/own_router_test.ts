@@ -3,7 +3,7 @@ import { createNode } from "@devts/devts";
 import { testRouter } from "@devts/devts/routing/testing";
 import { wrapTransport } from "@devts/devts/transport";
 import { memory } from "@devts/devts/transport/memory";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 import { greet, isMember, meet, silent } from "./_support.ts";
 import { beaconRouter } from "../own_router.ts";
 

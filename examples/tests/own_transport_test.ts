@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { ConnectionError } from "@devts/devts/transport";
 import { testTransport } from "@devts/devts/transport/testing";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { greet } from "./_support.ts";
 import { certificateIn, createCertificate, stcp } from "../own_transport.ts";
 

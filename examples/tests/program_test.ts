@@ -6,7 +6,7 @@ import {
 } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { silent } from "./_support.ts";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 
 const PROGRAMS = [
   "chat.ts",

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 
 interface Server {
   readonly process: Process;

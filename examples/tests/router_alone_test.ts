@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 
 Deno.test("router_alone.ts connects workers over message ports", async () => {
   await using process = start("router_alone.ts", []);

@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { connect } from "node:net";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 
 async function portOf(process: Process): Promise<string> {
   return (await process.line(/listens on port (\d+)$/))[1] ?? "";

@@ -4,7 +4,7 @@
  */
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 
 const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 /** The examples that import only devts and Hono. The others use its subpaths in the same way. */

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { io as connect, type Socket } from "socket.io-client";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 
 /** Starts a server as a process, and connects a client to it. */
 async function server(args: readonly string[]) {

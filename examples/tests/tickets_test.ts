@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 
 Deno.test("tickets.ts sells each of 100 tickets once, also if a counter is killed", async () => {
   const files = await Deno.makeTempDir();

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { linearizable, simulateStore } from "@devts/devts/testing";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 import { type KeyValues, keyValues } from "../topic_store.ts";
 
 Deno.test("the store on a topic is linearizable through partitions, crashes and wrong clocks", async () => {

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { createNode, StreamError } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
 import { sendFile, takeFiles, type TransferEvents } from "../transfer.ts";
 

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
 import { textOf, type Value, value } from "../value_node.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
-import { start } from "../lib/process.ts";
+import { start } from "./_process.ts";
 import { isMember, silent } from "./_support.ts";
 import { value } from "../value_node.ts";
 import { replaceFile, valueWriter } from "../value_writer.ts";

@@ -3,7 +3,7 @@ import { createNode, type Node } from "@devts/devts";
 import { map, type ReplicatedMap } from "@devts/devts/state";
 import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
-import { type Process, start } from "../lib/process.ts";
+import { type Process, start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
 import { type Store, store, webApp, type WebEvents } from "../web.ts";
 

@@ -1,4 +1,4 @@
-import { linesOf } from "./lines.ts";
+import { linesOf } from "../lib/lines.ts";
 
 /** An example that runs as a child process. Disposing kills it. */
 export interface Process extends AsyncDisposable {
@@ -47,7 +47,7 @@ export interface StartOptions {
 /**
  * Starts an example.
  *
- * @param script Its file in this directory, such as `web.ts`.
+ * @param script Its file in `examples/`, such as `web.ts`.
  */
 export function start(
   script: string,
