@@ -1,0 +1,1237 @@
+-- Version 4 of the schema, written by `deno task schema`: tables and views, then functions, then rights.
+-- It is for reading. `devts schema` prints the SQL that creates or upgrades a database.
+
+CREATE SCHEMA devts;
+
+CREATE TABLE devts.keys (
+    id uuid NOT NULL,
+    feature text NOT NULL,
+    part integer NOT NULL,
+    key text NOT NULL COLLATE pg_catalog."C",
+    epoch bigint NOT NULL,
+    n bigint NOT NULL,
+    size bigint NOT NULL,
+    due double precision
+)
+WITH (fillfactor='70');
+
+CREATE SEQUENCE devts.versions
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1;
+
+CREATE TABLE devts.outbox (
+    n bigint DEFAULT nextval('devts.versions'::regclass) NOT NULL,
+    cluster text NOT NULL,
+    queue text NOT NULL,
+    id text NOT NULL,
+    data jsonb,
+    bytes bytea,
+    options jsonb NOT NULL,
+    added timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    error text
+);
+
+CREATE TABLE devts.rows (
+    id uuid NOT NULL,
+    slot text NOT NULL COLLATE pg_catalog."C",
+    long_name text,
+    value bytea NOT NULL
+)
+WITH (fillfactor='80', autovacuum_vacuum_scale_factor='0.05');
+
+CREATE VIEW devts.jobs AS
+ SELECT split_part(keys.feature, '/'::text, 1) AS cluster,
+    "left"(substr(keys.feature, (strpos(keys.feature, '/'::text) + 1)), '-5'::integer) AS queue,
+    substr(COALESCE(rows.long_name, rows.slot), 6) AS id,
+        CASE
+            WHEN ((keys.id, substr(COALESCE(rows.long_name, rows.slot), 6)) IN ( SELECT keys_1.id,
+                (held.value #>> '{}'::text[])
+               FROM (devts.keys keys_1
+                 JOIN devts.rows rows_1 ON ((rows_1.id = keys_1.id))),
+                LATERAL jsonb_array_elements(
+                    CASE
+                        WHEN starts_with(rows_1.slot, 'dworker/'::text) THEN devts.decoded(rows_1.value)
+                        ELSE NULL::jsonb
+                    END) held(value)
+              WHERE ((keys_1.key = 'queue'::text) AND (keys_1.feature ~~ '%/jobs'::text) AND (rows_1.slot >= 'dworker/'::text) AND (rows_1.slot < 'dworker0'::text) AND (jsonb_typeof(held.value) = 'string'::text)))) THEN 'running'::text
+            WHEN (((stored.job ->> 'state'::text) = 'failed'::text) AND ((stored.job ->> 'error'::text) = 'It was cancelled'::text)) THEN 'cancelled'::text
+            ELSE (stored.job ->> 'state'::text)
+        END AS state,
+    devts.decoded(decode((stored.job ->> 'data'::text), 'base64'::text)) AS data,
+    devts.decoded(decode((stored.job ->> 'result'::text), 'base64'::text)) AS result,
+    NULLIF((stored.job ->> 'error'::text), ''::text) AS error,
+    ((stored.job -> 'attempts'::text))::integer AS attempts,
+    NULLIF((stored.job ->> 'key'::text), ''::text) AS key,
+    to_timestamp((((stored.job -> 'added'::text))::double precision / (1000)::double precision)) AS added,
+    to_timestamp((NULLIF(((stored.job -> 'due'::text))::double precision, (0)::double precision) / (1000)::double precision)) AS due,
+    to_timestamp((NULLIF(((stored.job -> 'ended'::text))::double precision, (0)::double precision) / (1000)::double precision)) AS ended
+   FROM (devts.keys
+     JOIN devts.rows ON ((rows.id = keys.id))),
+    LATERAL ( SELECT devts.decoded(rows.value) AS job
+         OFFSET 0) stored
+  WHERE ((keys.key = 'queue'::text) AND (keys.feature ~~ '%/jobs'::text) AND (rows.slot >= 'djob/'::text) AND (rows.slot < 'djob0'::text))
+UNION ALL
+ SELECT outbox.cluster,
+    outbox.queue,
+    outbox.id,
+        CASE
+            WHEN (outbox.error IS NULL) THEN 'outbox'::text
+            ELSE 'refused'::text
+        END AS state,
+    COALESCE(outbox.data, devts.decoded(outbox.bytes)) AS data,
+    NULL::jsonb AS result,
+    outbox.error,
+    0 AS attempts,
+    NULLIF((outbox.options ->> 'key'::text), ''::text) AS key,
+    outbox.added,
+    NULL::timestamp with time zone AS due,
+    NULL::timestamp with time zone AS ended
+   FROM devts.outbox;
+
+CREATE UNLOGGED TABLE devts.relay_inboxes (
+    name text NOT NULL,
+    cluster text NOT NULL,
+    id text NOT NULL,
+    listener integer,
+    seen timestamp with time zone NOT NULL
+)
+WITH (fillfactor='20');
+
+CREATE TABLE devts.admissions (
+    cluster text NOT NULL,
+    ticket text NOT NULL,
+    run text,
+    id text NOT NULL,
+    proofs jsonb,
+    seen timestamp with time zone NOT NULL
+)
+WITH (fillfactor='20');
+
+CREATE TABLE devts.fences (
+    feature text NOT NULL,
+    part integer NOT NULL,
+    epoch bigint NOT NULL,
+    holder text NOT NULL,
+    turn integer NOT NULL
+);
+
+CREATE TABLE devts.instance (
+    one boolean NOT NULL,
+    number bigint NOT NULL,
+    cause text,
+    started timestamp with time zone,
+    database oid,
+    xid text,
+    timeline text,
+    lost bigint NOT NULL,
+    lost_at timestamp with time zone,
+    CONSTRAINT instance_one_check CHECK (one)
+);
+
+CREATE TABLE devts.members (
+    cluster text NOT NULL,
+    run text NOT NULL,
+    id text NOT NULL,
+    addresses jsonb NOT NULL,
+    instance text NOT NULL,
+    seen timestamp with time zone NOT NULL
+)
+WITH (fillfactor='20');
+
+CREATE TABLE devts.migrations (
+    version integer NOT NULL,
+    usable_since integer,
+    applied timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE VIEW devts.objects AS
+ SELECT split_part(keys.feature, '/'::text, 1) AS cluster,
+    substr(keys.feature, (strpos(keys.feature, '/'::text) + 1)) AS name,
+    keys.key,
+    substr(COALESCE(rows.long_name, rows.slot), 2) AS "row",
+    devts.decoded(rows.value) AS value
+   FROM (devts.keys
+     JOIN devts.rows USING (id))
+  WHERE (rows.slot ~~ 'd%'::text);
+
+CREATE TABLE devts.pieces (
+    id uuid NOT NULL,
+    transfer text NOT NULL,
+    piece integer NOT NULL,
+    feature text NOT NULL,
+    part integer NOT NULL,
+    rows jsonb NOT NULL
+);
+
+CREATE TABLE devts.receipts (
+    run text NOT NULL,
+    lane text NOT NULL,
+    n bigint NOT NULL,
+    at timestamp with time zone NOT NULL
+)
+WITH (fillfactor='20');
+
+CREATE TABLE devts.register_floors (
+    feature text NOT NULL,
+    version bigint NOT NULL
+);
+
+CREATE TABLE devts.registers (
+    feature text NOT NULL,
+    key text NOT NULL COLLATE pg_catalog."C",
+    value bytea,
+    version bigint NOT NULL
+);
+
+CREATE UNLOGGED TABLE devts.relay_packets (
+    inbox text NOT NULL,
+    sender text NOT NULL,
+    n bigint NOT NULL,
+    bytes bytea NOT NULL
+);
+ALTER TABLE ONLY devts.relay_packets ALTER COLUMN bytes SET STORAGE EXTERNAL;
+
+ALTER TABLE ONLY devts.admissions
+    ADD CONSTRAINT admissions_pkey PRIMARY KEY (cluster, ticket);
+
+ALTER TABLE ONLY devts.fences
+    ADD CONSTRAINT fences_pkey PRIMARY KEY (feature, part);
+
+ALTER TABLE ONLY devts.instance
+    ADD CONSTRAINT instance_pkey PRIMARY KEY (one);
+
+ALTER TABLE ONLY devts.keys
+    ADD CONSTRAINT keys_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY devts.members
+    ADD CONSTRAINT members_pkey PRIMARY KEY (cluster, run);
+
+ALTER TABLE ONLY devts.migrations
+    ADD CONSTRAINT migrations_pkey PRIMARY KEY (version);
+
+ALTER TABLE ONLY devts.outbox
+    ADD CONSTRAINT outbox_pkey PRIMARY KEY (cluster, queue, n);
+
+ALTER TABLE ONLY devts.pieces
+    ADD CONSTRAINT pieces_pkey PRIMARY KEY (id, transfer, piece);
+
+ALTER TABLE ONLY devts.receipts
+    ADD CONSTRAINT receipts_pkey PRIMARY KEY (run, lane);
+
+ALTER TABLE ONLY devts.register_floors
+    ADD CONSTRAINT register_floors_pkey PRIMARY KEY (feature);
+
+ALTER TABLE ONLY devts.registers
+    ADD CONSTRAINT registers_pkey PRIMARY KEY (feature, key);
+
+ALTER TABLE ONLY devts.relay_inboxes
+    ADD CONSTRAINT relay_inboxes_pkey PRIMARY KEY (name);
+
+ALTER TABLE ONLY devts.relay_packets
+    ADD CONSTRAINT relay_packets_pkey PRIMARY KEY (inbox, sender, n);
+
+ALTER TABLE ONLY devts.rows
+    ADD CONSTRAINT rows_pkey PRIMARY KEY (id, slot);
+
+CREATE INDEX keys_feature_part_due_idx ON devts.keys USING btree (feature, part, due) WHERE (due IS NOT NULL);
+
+CREATE INDEX keys_feature_part_left_idx ON devts.keys USING btree (feature, part, "left"(key, 500));
+
+CREATE FUNCTION devts.add_encoded(args text) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    AS $_$
+declare a jsonb = args;
+begin
+
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+
+  insert into outbox (cluster, queue, id, bytes, options)
+    select a->>'cluster', a->>'queue', one->>'id', decode(one->>'bytes', 'base64'), one->'options'
+    from jsonb_array_elements(a->'rows') with ordinality given (one, i) order by i;
+  return pg_current_xact_id()::text;
+end $_$;
+
+CREATE FUNCTION devts.add_job(cluster text, queue text, data jsonb, id text DEFAULT NULL::text, delay double precision DEFAULT NULL::double precision, priority double precision DEFAULT NULL::double precision, key text DEFAULT NULL::text, attempts integer DEFAULT NULL::integer) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    AS $_$
+declare _fault text = case
+  when coalesce(cluster, '') = '' or coalesce(queue, '') = '' then 'name its cluster and its queue'
+  when length(id) not between 1 and 100 then 'its id must have 1 to 100 characters'
+  when length(key) > 100 then 'its key must have at most 100 characters'
+  when delay not between 0 and 1e12 then 'its delay must be 0 to 1e12 ms'
+  when abs(priority) > 1e15 then 'its priority must be a number from -1e15 to 1e15'
+  when attempts < 1 then 'it needs at least 1 attempt'
+  when octet_length(data::text) > 500000 then 'its data must have at most 500,000 bytes' end;
+begin
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+  if _fault is not null then
+    raise invalid_parameter_value using message = 'Cannot add the job: ' || _fault;
+  end if;
+  id = coalesce(id, gen_random_uuid()::text);
+  insert into outbox (cluster, queue, id, data, options) values (cluster, queue, id, coalesce(data, 'null'),
+    jsonb_strip_nulls(jsonb_build_object('delay', delay, 'priority', priority, 'key', key, 'attempts', attempts)));
+  return id;
+end $_$;
+
+CREATE FUNCTION devts.add_job(cluster character varying, queue text, data json, id text DEFAULT NULL::text, delay double precision DEFAULT NULL::double precision, priority double precision DEFAULT NULL::double precision, key text DEFAULT NULL::text, attempts integer DEFAULT NULL::integer) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    AS $_$ begin
+
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+
+  return add_job(cluster::text, queue, data::jsonb, id, delay, priority, key, attempts);
+end $_$;
+
+CREATE FUNCTION devts.admit(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _cluster text = a->>'cluster'; _others json; _are_judged boolean;
+begin
+  -- Of two servers that start together, the second sees the first.
+  perform pg_advisory_xact_lock(hashtext('devts admit ' || current_schema || ' ' || _cluster));
+  select json_agg(json_build_array(ticket, id, proofs, coalesce(addresses, '[]'), extract(epoch from seen),
+        abs(1000 * extract(epoch from clock_timestamp() - seen)))),
+      bool_and(a->'judged' = 'true' or a->'judged' ? ticket)
+    into _others, _are_judged from (
+      select coalesce(own.ticket, run) as ticket, coalesce(own.id, member.id) as id, proofs, addresses,
+        coalesce(own.seen, member.seen) as seen
+      from (select * from admissions where cluster = _cluster) own
+        full join (select * from members where cluster = _cluster) member using (run)
+      where own.ticket is null or proofs is not null and own.ticket <> a #>> '{admission,ticket}') other;
+  if not _are_judged then return _others; end if;
+  delete from admissions where ctid = any (array(
+    select ctid from admissions where cluster = _cluster and seen not between now() - interval '4 s' and now() + interval '1 minute'
+    for update skip locked));
+  perform record_admission(a);
+  return 'null';
+end $$;
+
+CREATE FUNCTION devts.alarms(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature';
+begin
+  return json_build_array(fences_of(a), (
+    select json_agg((
+      select coalesce(json_agg(json_build_array(key, due) order by due, key), '[]') from (
+        select key, due from keys where feature = _feature and part = item.part
+          and due between since and until and (due, key) > (since, after)
+        order by due, key limit 200) next) order by i)
+    from jsonb_to_recordset(a->'items') item (i int, part int, since float8, after text, until float8)));
+end $$;
+
+CREATE FUNCTION devts.attach(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare
+  _known bigint = a->>'known'; _old record; _timeline text; _cause text; _has_lost boolean; _time bigint; _number bigint;
+  _database oid = (select oid from pg_database where datname = current_database());
+begin
+  set local lock_timeout = '4s';
+  -- Not every provider has these functions.
+  begin _timeline = left(pg_walfile_name(pg_current_wal_lsn()), 8); exception when others then null; end;
+  -- A restore adds the primary key of a table after its data. With several jobs, small tables are complete first.
+  if exists (select from pg_class where relnamespace = to_regnamespace(quote_ident(current_schema))
+    and relname in ('instance', 'receipts', 'members', 'registers', 'register_floors', 'fences', 'keys', 'rows',
+      'pieces', 'outbox')
+    and not exists (select from pg_index where indrelid = pg_class.oid and indisprimary))
+  then
+    raise object_not_in_prerequisite_state using message = 'tables of devts lack their primary keys: a restore has not finished';
+  end if;
+  insert into instance (one, number, lost) values (true, 0, 0) on conflict (one) do nothing;
+  select *, xid = xmin::text as is_original into _old from instance for update;
+  _cause = case when _old.number = 0 then 'first'
+    when not _old.is_original or _old.database <> _database
+      or _old.number > (select last_value from versions) then 'restore'
+    when _old.started = pg_postmaster_start_time() then null
+    when _old.timeline < _timeline then 'failover' else 'restart' end;
+  _has_lost = _known > 0 and _old.lost <= _known and (_old.number < _known or exists (
+    select from jsonb_each_text(a->'receipts') own
+    where own.value::bigint > coalesce((select n from receipts where run = a->>'run' and lane = own.key), 0)));
+  if _cause is not null or _has_lost then
+    -- No version was drawn faster than one a microsecond. If both clocks are behind, a gap has to do.
+    _time = greatest(extract(epoch from clock_timestamp()) * 1e6, least((a->>'time')::numeric * 1e3, 2 ^ 52));
+    _number = greatest((select last_value from versions), _old.number, _known);
+    _number = setval('versions', case when _time > _number then _time else _number + 10000000 end);
+    if _has_lost then
+      perform void_before(_number, a->'features');
+      update instance set lost = _number, lost_at = clock_timestamp();
+    end if;
+    update instance set number = _number, cause = coalesce(_cause, cause), started = pg_postmaster_start_time(),
+      database = _database, timeline = _timeline;
+    update instance set xid = xmin::text;
+  elsif _known = 0 then
+    delete from receipts where run in (select run from receipts group by run having max(at) < now() - interval '7 days');
+  end if;
+  return (select json_build_array(number, cause, _cause is not null, lost,
+    coalesce(abs(1000 * extract(epoch from clock_timestamp() - lost_at)), 0)) from instance);
+end $$;
+
+CREATE FUNCTION devts.beat(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _mode text = current_setting('synchronous_commit'); _answer json = heartbeat(a);
+begin
+  perform set_config('synchronous_commit', _mode, true);
+  return _answer;
+end $$;
+
+CREATE FUNCTION devts.beat_with_inbox(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _answer json = beat(a);
+begin
+  if a ? 'inbox' then perform renew_inbox(a); end if;
+  return json_build_array(_answer->0, _answer->1, exists (select from relay_packets where inbox = a->>'inbox'));
+end $$;
+
+CREATE FUNCTION devts.bounded_page(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  if (select size > 1073741824 from keys where id = key_id(a->>'feature', a->>'key')) then
+    raise program_limit_exceeded using message = format(
+      'the queue %s is too long for this version of devts. Upgrade this server to 0.5.0', a->>'feature');
+  end if;
+  return page(a);
+end $$;
+
+CREATE FUNCTION devts.call(op text, args text) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $_$
+declare a jsonb = args; schema_version constant int = 4;
+begin
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+  if pg_is_in_recovery() then raise read_only_sql_transaction using message = 'the server is a replica'; end if;
+  if current_setting('synchronous_commit') = 'off' then set local synchronous_commit = on; end if;
+
+  if a ? 'stamp' then perform check_stamp(op, a->'stamp'); end if;
+  if op <> 'admit' and a ? 'admission' then perform record_admission(a);
+  elsif op = 'leave' then delete from admissions where cluster = a->>'cluster' and run = a->>'run';
+  end if;
+
+  case op
+    when 'write' then return write(a);
+    when 'confirm' then return json_build_array(fences_of(a), '[]'::json);
+    when 'load' then return load(a);
+    when 'heartbeat' then return heartbeat(a);
+    when 'seal' then return seal(a);
+    when 'stage' then return stage(a);
+    when 'page' then return bounded_page(a);
+    when 'list' then return list(a);
+    when 'alarms' then return alarms(a);
+    when 'forget' then return forget(a);
+    when 'read_register' then return read_register(a);
+    when 'change_register' then return change_register(a);
+    when 'list_registers' then return list_registers(a);
+    when 'take_jobs' then return take_jobs(a);
+    when 'put_job' then return put_job(a);
+    when 'leave' then return leave(a);
+    when 'version' then return schema_versions();
+    when 'attach' then return attach(a);
+    when 'beat' then return beat(a);
+    when 'admit' then return admit(a);
+    when 'look_outbox' then return look_outbox(a);
+    when 'read_outbox' then return read_outbox(a);
+    when 'take_outbox' then return take_outbox(a);
+    when 'count_outbox' then return count_outbox(a);
+    when 'list_features' then return list_features(a);
+    when 'select' then return select_rows(a);
+    when 'count_alarms' then return count_alarms(a);
+    when 'relay' then return relay(a);
+    when 'beat_with_inbox' then return beat_with_inbox(a);
+    when 'find_inbox' then return json_build_array((select name from relay_inboxes
+      where cluster = a->>'cluster' and id = a->>'id' order by seen desc limit 1));
+    when 'sweep_relay' then return sweep_relay();
+    when 'remove_inbox' then return remove_inbox(a);
+    when 'list_servers' then return list_servers();
+    when 'insert_outbox' then return to_json(add_encoded(a::text));
+    when 'held' then return held(a);
+  end case;
+end $_$;
+
+CREATE FUNCTION devts.change_register(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _key text = a->>'key'; _since bigint = a->>'version'; _floor bigint;
+begin
+  insert into register_floors values (_feature, 0) on conflict do nothing;
+  select version into _floor from register_floors where feature = _feature for share;
+  insert into registers select _feature, _key, decode(a->>'value', 'base64'), nextval('versions')
+      where _since >= _floor or exists (select from registers where feature = _feature and key = _key)
+    on conflict (feature, key) do update set value = excluded.value, version = nextval('versions')
+      where registers.version <= _since;
+  if not found then return json_build_array(false, read_register(a)); end if;
+  return json_build_array(true, read_register(a));
+end $$;
+
+CREATE FUNCTION devts.check_stamp(op text, s jsonb) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+declare _run text = s->>'run'; _lane text = s #>> '{receipt,lane}'; _n bigint = s #>> '{receipt,n}';
+  _last bigint = s #>> '{receipt,last}';
+begin
+  perform from instance where one and number = (s->>'instance')::bigint and started = pg_postmaster_start_time()
+    and xid = xmin::text and database = (select oid from pg_database where datname = current_database())
+    and number <= (select last_value from versions);
+  if found and _lane is not null then
+    -- A commit that waits for a standby outlives its client. Retries must not pile up behind it.
+    set local lock_timeout = '4s';
+    update receipts set n = greatest(n, _n), at = now() where run = _run and lane = _lane and n >= _last;
+    if not found and _last = 0 then
+      insert into receipts values (_run, _lane, _n, now())
+        on conflict (run, lane) do update set n = greatest(receipts.n, _n);
+    end if;
+  end if;
+  if not found then raise sqlstate 'DV001' using message = 'it is another instance of the database'; end if;
+  if op = 'leave' then delete from receipts where run = _run; end if;
+end $$;
+
+CREATE FUNCTION devts.count_alarms(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _prefix text = a->>'prefix'; _suffix text = a->>'suffix';
+begin
+  return (select coalesce(json_agg(json_build_array(substr(feature, length(_prefix) + 1), (
+      select json_agg((
+        select json_build_array(coalesce(sum(count), 0), coalesce(min(min), 0))
+        from unnest(parts) own (part), lateral (
+          select count(*), min(due) from keys where keys.feature = fenced.feature and keys.part = own.part
+            and due between (span->>0)::float8 and (span->>1)::float8) counted) order by i)
+      from jsonb_array_elements(a->'ranges') with ordinality given (span, i)))), '[]')
+    from (
+      select feature, array_agg(part) as parts from fences
+      where starts_with(feature, _prefix) and right(feature, length(_suffix)) = _suffix
+      group by feature order by feature limit 500) fenced);
+end $$;
+
+CREATE FUNCTION devts.count_outbox(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _cluster text = a->>'cluster'; _queue text = a->>'queue';
+begin
+  return (select coalesce(json_agg(json_build_array(cluster, queue, waiting,
+      coalesce(1000 * extract(epoch from clock_timestamp() - oldest), 0), refused)), '[]')
+    from (
+      select * from (
+        select cluster, queue, count(*) - count(error) as waiting, count(error) as refused,
+          min(added) filter (where error is null) as oldest
+        from outbox where _queue is null or (cluster, queue) = (_cluster, _queue) group by cluster, queue) counted
+      where cluster = _cluster or not exists (select from members where members.cluster = counted.cluster)
+        and not exists (select from register_floors
+          where starts_with(feature, replace(replace(cluster, '%', '%25'), '/', '%2F') || '/'))
+      order by oldest limit 100) listed);
+end $$;
+
+CREATE FUNCTION devts.decoded(b bytea) RETURNS jsonb
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    AS $$ begin
+  return (unpack(b, 0)).j;
+exception when others then return null;
+end $$;
+
+CREATE FUNCTION devts.fences_of(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  return (select coalesce(json_agg(json_build_array(part, epoch, holder = a->>'holder')), '[]') from fences
+    where feature = a->>'feature'
+      and part = any (array(select distinct part from jsonb_to_recordset(a->'items') item (part int))));
+end $$;
+
+CREATE FUNCTION devts.find_job(cluster text, queue text, id text) RETURNS SETOF devts.jobs
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+declare
+  _key uuid = key_id(replace(replace(cluster, '%', '%25'), '/', '%2F') || '/' || queue || '/jobs', 'queue');
+  _slot text = slot_of('djob/' || replace(id, chr(1), chr(1) || chr(3))); _bytes bytea = convert_to(id, 'UTF8');
+begin
+  return query
+  select split_part(feature, '/', 1) as cluster, left(substr(feature, strpos(feature, '/') + 1), -5) as queue,
+    substr(coalesce(long_name, slot), 6) as id,
+    case when (keys.id, substr(coalesce(long_name, slot), 6)) in (
+        select keys.id, held #>> '{}' from keys join rows on rows.id = keys.id,
+          jsonb_array_elements(case when starts_with(slot, 'dworker/') then decoded(rows.value) end) held
+        where keys.id = _key and position(_bytes in rows.value) > 0 and slot >= 'dworker/' and slot < 'dworker0' and jsonb_typeof(held) = 'string') then 'running'
+      when job->>'state' = 'failed' and job->>'error' = 'It was cancelled' then 'cancelled' else job->>'state' end as state,
+    decoded(decode(job->>'data', 'base64')) as data, decoded(decode(job->>'result', 'base64')) as result,
+    nullif(job->>'error', '') as error, (job->'attempts')::int as attempts, nullif(job->>'key', '') as key,
+    to_timestamp((job->'added')::float8 / 1000) as added, to_timestamp(nullif((job->'due')::float8, 0) / 1000) as due,
+    to_timestamp(nullif((job->'ended')::float8, 0) / 1000) as ended
+  from keys join rows on rows.id = keys.id, lateral (select decoded(value) as job offset 0) stored
+  where keys.id = _key and slot = _slot
+  union all
+  select outbox.cluster, outbox.queue, outbox.id, case when error is null then 'outbox' else 'refused' end,
+    coalesce(data, decoded(bytes)), null, error, 0, nullif(options->>'key', ''), added, null, null from outbox
+  where outbox.cluster = find_job.cluster and outbox.queue = find_job.queue and outbox.id = find_job.id;
+end $$;
+
+CREATE FUNCTION devts.forget(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _ids uuid[];
+begin
+  with item as (
+    select * from jsonb_to_recordset(a->'items') item (part int, epoch bigint, key text, at_epoch bigint, at_n bigint)),
+  locked as (select * from fences where feature = _feature and part = any (array(select part from item))
+    order by part for no key update)
+  select array_agg((select id from keys where id = key_id(_feature, item.key) and (epoch, n, due) = (at_epoch, at_n, -1)))
+    into _ids from item join locked using (part, epoch) where holder = a->>'holder';
+  delete from keys where id = any (_ids);
+  delete from rows where id = any (_ids);
+  return json_build_array(fences_of(a), (
+    select json_agg((select true from keys where id = key_id(_feature, item.key)) is null order by i)
+    from jsonb_to_recordset(a->'items') item (i int, key text)));
+end $$;
+
+CREATE FUNCTION devts.heartbeat(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare
+  _cluster text = a->>'cluster';
+  -- A copy of this database, such as a branch, must not lead to the servers of the original.
+  _instance text = extract(epoch from pg_postmaster_start_time()) || ' ' || current_database();
+begin
+  set local synchronous_commit = off;
+  insert into members values (_cluster, a->>'run', a->>'id', a->'addresses', _instance, clock_timestamp())
+    on conflict (cluster, run) do update set addresses = excluded.addresses, instance = _instance, seen = excluded.seen;
+  delete from members where ctid = any (array(
+    select ctid from members where cluster = _cluster and seen not between now() - interval '1 minute' and now() + interval '1 minute'
+    for update skip locked));
+  return json_build_array(
+    (select json_agg(json_build_array(id, run, addresses, abs(1000 * extract(epoch from clock_timestamp() - seen))))
+      from members where cluster = _cluster and instance = _instance),
+    (with recursive waiting (queue) as (
+        select ''::text
+        union all
+        select (select queue from outbox where cluster = _cluster and queue > waiting.queue and error is null order by queue limit 1)
+        from waiting where queue is not null)
+      select coalesce(json_agg(queue), '[]') from waiting where queue <> ''));
+end $$;
+
+CREATE FUNCTION devts.held(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _holder text = a->>'holder';
+begin
+  return (select json_build_array(coalesce(array_agg(part), '{}'), coalesce(array_agg(epoch), '{}')) from fences
+    where feature = _feature and holder = _holder);
+end $$;
+
+CREATE FUNCTION devts.is_live(inbox devts.relay_inboxes) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $$
+declare _age float8 = abs(extract(epoch from clock_timestamp() - inbox.seen));
+begin
+  if _age < 1.25 or inbox.listener is null then return _age < 4; end if;
+  return _age < 4 and exists (select from pg_stat_get_activity(inbox.listener));
+end $$;
+
+CREATE FUNCTION devts.key_id(feature text, key text) RETURNS uuid
+    LANGUAGE sql STABLE
+    AS $$
+  select encode(substr(sha256(convert_to(length(feature) || ':' || feature || key, 'UTF8')), 1, 16), 'hex')::uuid $$;
+
+CREATE FUNCTION devts.leave(a jsonb) RETURNS json
+    LANGUAGE sql
+    AS $$
+  delete from members where cluster = a->>'cluster' and run = a->>'run';
+  select 'null'::json $$;
+
+CREATE FUNCTION devts.list(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature';
+begin
+  return json_build_array(fences_of(a), (
+    select json_agg((
+      select coalesce(json_agg(json_build_array(key, epoch, n, size, due) order by key), '[]') from (
+        select * from keys where feature = _feature and part = item.part
+          and left(key, 500) >= left(greatest(prefix, after collate "C"), 500)
+          and left(key, 500) <= left(prefix, 500) || repeat(chr(1114111), 500)
+          and key > after and starts_with(key, prefix)
+        order by left(key, 500), key limit 200) next) order by i)
+    from jsonb_to_recordset(a->'items') item (i int, part int, prefix text, after text)));
+end $$;
+
+CREATE FUNCTION devts.list_features(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _prefix text = a->>'prefix';
+begin
+  return json_build_array(
+    array(
+      select substr(feature, length(_prefix) + 1) from (select distinct feature from fences) fenced
+        where starts_with(feature, _prefix)
+          and exists (select from keys where feature = fenced.feature and (size > 0 or due > 0))
+      union
+      select substr(feature, length(_prefix) + 1) from register_floors listed
+        where starts_with(feature, _prefix) and exists (select from registers where feature = listed.feature
+          and value is not null and left(key, 2) in ('j/', 'v/') and not starts_with(key, 'v/objects/'))),
+    array(select distinct queue from outbox where cluster = a->>'cluster' and error is null));
+end $$;
+
+CREATE FUNCTION devts.list_registers(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _prefix text = a->>'prefix';
+begin
+  perform from register_floors where feature = _feature for update;
+  with deleted as (delete from registers where feature = _feature and value is null returning version)
+  update register_floors set version = greatest(version, (select max(version) from deleted)) where feature = _feature;
+  return (select coalesce(json_agg(key), '[]') from registers
+    where feature = _feature and key >= _prefix and starts_with(key, _prefix) and value is not null);
+end $$;
+
+CREATE FUNCTION devts.list_servers() RETURNS json
+    LANGUAGE sql
+    AS $$
+  select json_build_array(
+    array(select json_build_array(cluster, id, addresses) from members
+      where abs(extract(epoch from clock_timestamp() - seen)) < 4
+        and instance = extract(epoch from pg_postmaster_start_time()) || ' ' || current_database() order by seen desc),
+    array(select json_build_array(cluster, id, name) from relay_inboxes own where is_live(own)),
+    array(select distinct split_part(feature, '/', 1) from fences)) $$;
+
+CREATE FUNCTION devts.load(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature';
+begin
+  return json_build_array(fences_of(a), (
+    select json_agg((
+      select json_build_array(epoch, n, size, due, case when size <= 65536 then (
+        select coalesce(json_agg(json_build_array(coalesce(long_name, slot), encode(value, 'base64')) order by slot), '[]')
+        from rows where id = keys.id) end)
+      from keys where id = key_id(_feature, item.key)) order by i)
+    from jsonb_to_recordset(a->'items') item (i int, key text)));
+end $$;
+
+CREATE FUNCTION devts.look_outbox(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$ begin
+  return json_build_array(
+    (select n from outbox where cluster = a->>'cluster' and queue = a->>'queue' and error is null order by n desc limit 1),
+    (select coalesce(json_agg(xact), '[]') from jsonb_array_elements_text(a->'transactions') xact
+      where not pg_visible_in_snapshot(xact::xid8, pg_current_snapshot())));
+end $$;
+
+CREATE FUNCTION devts.page(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _after text = slot_of(a->>'after');
+begin
+  return json_build_array(fences_of(a), json_build_array((
+    select (select coalesce(json_agg(json_build_array(name, encode(value, 'base64')) order by slot), '[]') from (
+        select *, sum(octet_length(value)) over (order by slot) - octet_length(value) as before from (
+          select slot, coalesce(long_name, slot) as name, value from rows
+          where id = keys.id and slot > _after order by slot limit 10000) next) sized
+      where before < 4194304)
+    from keys where id = key_id(a->>'feature', a->>'key') and (epoch, n) = ((a->>'epoch')::bigint, (a->>'n')::bigint))));
+end $$;
+
+CREATE FUNCTION devts.publish(cluster text, topic text, data jsonb, key text DEFAULT NULL::text, id text DEFAULT NULL::text) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    AS $_$
+declare _fault text = case
+  when coalesce(cluster, '') = '' or coalesce(topic, '') = '' then 'name its cluster and its topic'
+  when length(id) not between 1 and 100 then 'its id must have 1 to 100 characters'
+  when length(key) > 100 then 'its key must have at most 100 characters'
+  when octet_length(data::text) > 500000 then 'its data must have at most 500,000 bytes' end;
+begin
+
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+
+  if _fault is not null then
+    raise invalid_parameter_value using message = 'Cannot publish the message: ' || _fault;
+  end if;
+  insert into outbox (cluster, queue, id, data, options) values (cluster, topic, coalesce(id, ''),
+    coalesce(data, 'null'), jsonb_build_object('message', 1, 'key', coalesce(key, '')));
+end $_$;
+
+CREATE FUNCTION devts.publish(cluster character varying, topic text, data json, key text DEFAULT NULL::text, id text DEFAULT NULL::text) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    AS $_$ begin
+
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+
+  perform publish(cluster::text, topic, data::jsonb, key, id);
+end $_$;
+
+CREATE FUNCTION devts.put_job(a jsonb) RETURNS json
+    LANGUAGE sql
+    AS $$
+  insert into outbox (cluster, queue, id, bytes, options)
+    values (a->>'cluster', a->>'queue', a->>'id', decode(a->>'bytes', 'base64'), a->'options');
+  select 'null'::json $$;
+
+CREATE FUNCTION devts.put_rows(_ids uuid[], _rows jsonb[]) RETURNS void
+    LANGUAGE plpgsql
+    AS $$ begin
+  with changed as (
+    select id, slot_of(one->>0) as slot, one->>0 as name, decode(one->>1, 'base64') as value
+    from unnest(_ids, _rows) given (id, list), jsonb_array_elements(list) one),
+  deleted as (
+    delete from rows where ctid = any (array(
+      select (select ctid from rows where id = changed.id and slot = changed.slot) from changed where value is null)))
+  insert into rows select id, slot, nullif(name, slot), value from changed where value is not null
+    on conflict (id, slot) do update set value = excluded.value;
+end $$;
+
+CREATE FUNCTION devts.read_outbox(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare
+  _cluster text = a->>'cluster'; _queue text = a->>'queue'; _id text = a->>'id';
+  _after bigint = a->>'after'; _through bigint = a->>'through'; _limit int = a->>'limit';
+  _row record; _json text; _rows json[] = '{}'; _size bigint = 0;
+begin
+  for _row in select * from outbox where cluster = _cluster and queue = _queue and n > _after and n <= _through
+    and error is null and (_id is null or id = _id) order by n limit _limit
+  loop
+    _json = _row.data::text;
+    _size = _size + coalesce(octet_length(_row.bytes), octet_length(_json), 0);
+    exit when _size > 500000 and cardinality(_rows) > 0;
+    _rows = array_append(_rows, json_build_array(_row.n, _row.id, _json, encode(_row.bytes, 'base64'), _row.options,
+      1000 * extract(epoch from clock_timestamp() - _row.added)));
+  end loop;
+  return to_json(_rows);
+end $$;
+
+CREATE FUNCTION devts.read_register(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  return coalesce(
+    (select json_build_array(encode(value, 'base64'), version) from registers where feature = a->>'feature' and key = a->>'key'),
+    (select json_build_array(null, version) from register_floors where feature = a->>'feature'),
+    '[null, 0]');
+end $$;
+
+CREATE FUNCTION devts.record_admission(a jsonb) RETURNS void
+    LANGUAGE plpgsql
+    AS $$ begin
+  insert into admissions values (a->>'cluster', a #>> '{admission,ticket}', a->>'run', a->>'id',
+      nullif(a #> '{admission,proofs}', 'null'), clock_timestamp())
+    on conflict (cluster, ticket) do update set run = excluded.run, proofs = excluded.proofs, seen = excluded.seen;
+end $$;
+
+CREATE FUNCTION devts.relay(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _inbox text = a->>'inbox'; _item jsonb; _gone json = '[]'; _was_overdue boolean = false;
+  _packet record; _packets json[] = '{}'; _size int = 0;
+begin
+  set local synchronous_commit = off;
+  for i in 0..jsonb_array_length(a->'taken') - 1 loop
+    _item = a->'taken'->i;
+    delete from relay_packets where inbox = _inbox and sender = _item->>0 and n = (_item->>1)::bigint;
+  end loop;
+  for i in 0..jsonb_array_length(a->'send') - 1 loop
+    _item = a->'send'->i;
+    insert into relay_packets values (_item->>0, _inbox, (a->>'n')::bigint, decode(_item->>1, 'base64')) on conflict do nothing;
+    perform pg_notify('devts ' || name,
+        case when octet_length(_item->>1) <= 2000 then concat_ws(' ', _inbox, a->>'n', _item->>1) else '' end)
+      from relay_inboxes where name = _item->>0 and listener is not null;
+  end loop;
+  if a ? 'peers' then
+    _was_overdue = renew_inbox(a);
+    -- Before the packets are read, so that they include the last ones of these peers.
+    select coalesce(json_agg(peer), '[]') into _gone from jsonb_array_elements_text(a->'peers') peer
+      where not exists (select from relay_inboxes other where name = peer and is_live(other));
+    if a->'probe' = 'true' then perform pg_notify('devts ' || _inbox, 'probe'); end if;
+  end if;
+  -- Senders take turns, up to 2 MB.
+  for _packet in select sender, n, bytes from relay_packets where inbox = _inbox
+    order by hashtext(sender || (a->>'n')), sender, n
+  loop
+    exit when _size >= 2e6;
+    _size = _size + length(_packet.bytes);
+    _packets = _packets || json_build_array(_packet.sender, _packet.n, encode(_packet.bytes, 'base64'));
+  end loop;
+  return json_build_array(_packets, _size >= 2e6, _gone, _was_overdue);
+end $$;
+
+CREATE FUNCTION devts.remove_inbox(a jsonb) RETURNS json
+    LANGUAGE sql
+    AS $$
+  set local synchronous_commit = off;
+  delete from relay_inboxes where name = a->>'inbox';
+  delete from relay_packets where inbox = a->>'inbox';
+  select 'null'::json $$;
+
+CREATE FUNCTION devts.renew_inbox(a jsonb) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $$ begin
+  update relay_inboxes set listener = (a->>'listener')::int, seen = clock_timestamp()
+    where name = a->>'inbox' and abs(extract(epoch from clock_timestamp() - seen)) < 2;
+  if found then return false; end if;
+  insert into relay_inboxes values (a->>'inbox', a->>'cluster', a->>'id', (a->>'listener')::int, clock_timestamp())
+    on conflict (name) do update set listener = excluded.listener, seen = excluded.seen;
+  return true;
+end $$;
+
+CREATE FUNCTION devts.schema_versions() RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  if not exists (select from migrations where version = 1) then
+    insert into migrations values (1, 1), (2, 1) on conflict do nothing;
+    if found then perform setval('versions', greatest(nextval('versions'), (extract(epoch from clock_timestamp()) * 1e6)::bigint)); end if;
+  end if;
+  return (select json_build_array(max(version), max(coalesce(usable_since, version))) from migrations);
+end $$;
+
+CREATE FUNCTION devts.seal(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _raised int[];
+begin
+  with raised as (
+    insert into fences select distinct on (part) _feature, part, epoch, a->>'holder', 0
+      from jsonb_to_recordset(a->'items') item (part int, epoch bigint) order by part, epoch desc
+    on conflict (feature, part) do update set epoch = excluded.epoch, holder = excluded.holder, turn = 0
+      where fences.epoch < excluded.epoch
+    returning part)
+  select array_agg(part) into _raised from raised;
+  -- No statement of an earlier owner can commit any more, so what guarded against them can go.
+  with deleted as (delete from keys where feature = _feature and part = any (_raised) and due = -1 returning id)
+  delete from rows where id = any (array(select id from deleted));
+  delete from pieces where feature = _feature and part = any (_raised);
+  return json_build_array(fences_of(a), '[]'::json);
+end $$;
+
+CREATE FUNCTION devts.select_rows(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare
+  _id uuid = key_id(a->>'feature', a->>'key'); _max bigint = a->>'maxBytes'; _limit int = a->>'limit';
+  _from text = slot_of(a->>'from'); _to text = slot_of(a->>'to'); _after text = coalesce(slot_of(a->>'after'), '');
+  _is_names_only boolean = a->>'isNamesOnly'; _rows json; _count int; _size bigint;
+begin
+  if a ? 'names' then
+    select json_agg(json_build_array(name, encode(value, 'base64')) order by i), count(*) into _rows, _count from (
+        select *, sum(size) over (order by i rows unbounded preceding) - size as before from (
+          select i, name, value, coalesce(octet_length(value), 0) as size
+          from jsonb_array_elements_text(a->'names') with ordinality given (name, i)
+            left join lateral (select value from rows where id = _id and slot = slot_of(name) limit 1) stored on true) named) sized
+      where before < _max;
+    _limit = null;
+  elsif (a->>'isReversed')::boolean then
+    if a ? 'after' then _to = _after; end if;
+    select json_agg(json_build_array(name, encode(value, 'base64')) order by slot desc), count(*), sum(octet_length(value))
+      into _rows, _count, _size from (
+        select *, sum(octet_length(value)) over (order by slot desc rows unbounded preceding) - octet_length(value) as before
+        from (select slot, coalesce(long_name, slot) as name, case when _is_names_only then '' else value end as value
+          from rows where id = _id and slot >= _from and slot < _to and slot <> _after order by slot desc limit _limit) next) sized
+      where before < _max;
+  else
+    if a ? 'after' then _from = _after; end if;
+    select json_agg(json_build_array(name, encode(value, 'base64')) order by slot asc), count(*), sum(octet_length(value))
+      into _rows, _count, _size from (
+        select *, sum(octet_length(value)) over (order by slot asc rows unbounded preceding) - octet_length(value) as before
+        from (select slot, coalesce(long_name, slot) as name, case when _is_names_only then '' else value end as value
+          from rows where id = _id and slot >= _from and slot < _to and slot <> _after order by slot asc limit _limit) next) sized
+      where before < _max;
+  end if;
+  -- The fences are read last, so they show any later owner whose rows were read.
+  return json_build_array(fences_of(a), json_build_array(json_build_array(coalesce(_rows, '[]'),
+    case when _limit is null then _count = jsonb_array_length(a->'names') else _count < _limit and coalesce(_size, 0) < _max end)));
+end $$;
+
+CREATE FUNCTION devts.slot_of(name text) RETURNS text
+    LANGUAGE sql STABLE
+    AS $$
+  select case when length(name) <= 500 then name
+    else left(name, 500) || encode(sha256(convert_to(name, 'UTF8')), 'hex') end $$;
+
+CREATE FUNCTION devts.stage(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  insert into pieces values (key_id(a->>'feature', a->>'key'), a->>'transfer', (a->>'piece')::int,
+    a->>'feature', (a #>> '{items,0,part}')::int, a->'rows') on conflict do nothing;
+  return json_build_array(fences_of(a), '[]'::json);
+end $$;
+
+CREATE FUNCTION devts.sweep_relay() RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _kept relay_packets[]; _size bigint = pg_total_relation_size('relay_packets');
+begin
+  set local synchronous_commit = off;
+  -- Others wait behind this statement while it waits.
+  set local lock_timeout = 50;
+  -- Vacuum comes once a minute, and not at all during a long transaction. Only "read committed" sees all rows.
+  if _size > 1e6 and current_setting('transaction_isolation') = 'read committed' then begin
+    lock table relay_packets;
+    _kept = array(select packet from relay_packets packet);
+    truncate relay_packets;
+    insert into relay_packets select * from unnest(_kept);
+  exception when lock_not_available then null;
+  end; end if;
+  delete from relay_packets where not exists (select from relay_inboxes own where name = inbox and is_live(own));
+  delete from relay_inboxes where seen not between now() - interval '1 minute' and now() + interval '1 minute';
+  return 'null';
+exception when lock_not_available then return 'null';
+end $$;
+
+CREATE FUNCTION devts.take_jobs(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _cluster text = a->>'cluster'; _queue text = a->>'queue';
+begin
+  delete from outbox where cluster = _cluster and queue = _queue
+    and n = any (array(select jsonb_array_elements_text(a->'taken')::bigint));
+  update outbox set error = refused.error from jsonb_to_recordset(a->'refused') refused (n bigint, error text)
+    where cluster = _cluster and queue = _queue and outbox.n = refused.n;
+  return (select coalesce(json_agg(json_build_array(n, id, data, encode(bytes, 'base64'), options,
+      1000 * extract(epoch from clock_timestamp() - added)) order by n), '[]')
+    from (select *, sum(size) over (order by n) - size as before from (
+      select *, coalesce(octet_length(bytes), pg_column_size(data)) as size from outbox
+      where cluster = _cluster and queue = _queue and error is null order by n limit 500) next) sized
+    where before < 500000);
+end $$;
+
+CREATE FUNCTION devts.take_outbox(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare _cluster text = a->>'cluster'; _queue text = a->>'queue'; _refused record;
+begin
+  delete from outbox where ctid = any (array(
+    select (select ctid from outbox where cluster = _cluster and queue = _queue and n = taken::bigint)
+    from jsonb_array_elements_text(a->'taken') taken));
+  for _refused in select * from jsonb_to_recordset(a->'refused') refused (n bigint, error text) loop
+    update outbox set error = _refused.error where cluster = _cluster and queue = _queue and n = _refused.n;
+  end loop;
+  return read_outbox(a);
+end $$;
+
+CREATE FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) RETURNS record
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'devts', 'pg_temp'
+    AS $$
+declare tag int = get_byte(b, at); width int; n numeric = 0; name record; item record;
+begin
+  at = at + 1;
+  width = case when tag in (196, 204, 208, 217) then 1 when tag in (197, 205, 209, 218, 220, 222) then 2
+    when tag in (198, 206, 210, 219, 221, 223) then 4 when tag in (203, 207, 211) then 8 else 0 end;
+  for i in 1..width loop n = n * 256 + get_byte(b, at); at = at + 1; end loop;
+  n = case when tag between 128 and 159 then tag & 15 when tag between 160 and 191 then tag & 31 else n end;
+  if tag < 128 or tag > 223 then j = to_jsonb(tag - 256 * (tag >> 7));
+  elsif tag < 144 or tag > 221 then
+    j = '{}';
+    for i in 1..n loop
+      name = unpack(b, at); item = unpack(b, name.at); at = item.at;
+      j = j || jsonb_build_object(name.j #>> '{}', item.j);
+    end loop;
+    if n = 1 and jsonb_typeof(j->'__Date__') = 'number' then
+      j = to_jsonb(to_char(to_timestamp((j->'__Date__')::numeric / 1000) at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'));
+    end if;
+  elsif tag < 160 or tag > 219 then
+    j = '[]';
+    for i in 1..n loop item = unpack(b, at); at = item.at; j = j || jsonb_build_array(item.j); end loop;
+  elsif tag < 192 or tag > 216 then
+    -- JSON in PostgreSQL cannot hold U+0000.
+    j = to_jsonb(convert_from(decode(regexp_replace(encode(substr(b, at + 1, n::int), 'escape'),
+      '(\\\\)|\\000', '\1', 'g'), 'escape'), 'UTF8'));
+    at = at + n;
+  elsif tag < 196 then j = (array['null', 'null', 'false', 'true'])[tag - 191];
+  elsif tag = 203 then
+    j = case mod(div(n, 4503599627370496), 2048) when 0 then '0' when 2047 then 'null' else to_jsonb(
+      (1 - 2 * div(n, 9223372036854775808))::float8 * (1 + mod(n, 4503599627370496)::float8 / 4503599627370496)
+      * 2::float8 ^ (mod(div(n, 4503599627370496), 2048) - 1023)::float8) end;
+  elsif tag between 204 and 211 then
+    j = to_jsonb(trunc(case when tag > 207 and n >= 2::numeric ^ (8 * width - 1) then n - 2::numeric ^ (8 * width) else n end));
+  elsif tag < 199 then j = to_jsonb(translate(encode(substr(b, at + 1, n::int), 'base64'), chr(10), '')); at = at + n;
+  else raise 'unknown tag %', tag;
+  end if;
+end $$;
+
+CREATE FUNCTION devts.void_before(_number bigint, _features jsonb) RETURNS void
+    LANGUAGE plpgsql
+    AS $$ begin
+  update fences set holder = '' where (feature, part) in (
+    select feature, part from fences order by feature, part for no key update);
+  insert into register_floors select distinct jsonb_array_elements_text(_features), 0 on conflict (feature) do nothing;
+  update register_floors set version = _number;
+  update registers set version = _number, value = case when not starts_with(key, 's/') then value end;
+end $$;
+
+CREATE FUNCTION devts.write(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare
+  _feature text = a->>'feature'; _holder text = a->>'holder'; _turn int = a->>'turn';
+  _fences json; _held int[]; _outdated int[];
+  _ids uuid[]; _places int[]; _replaced uuid[]; _behind int[];
+begin
+  -- 1. Lock the fences, and find the partitions that this server still holds.
+  -- The locks last until the commit: the next owner waits for them, and then reads all that this one has written.
+  -- They are taken in the order of "part", as in "seal", so that two statements cannot deadlock.
+  with term as (select * from jsonb_to_recordset(a->'items') item (part int, epoch bigint)),
+  locked as (select * from fences where feature = _feature and part = any (array(select part from term))
+    order by part for no key update)
+  select coalesce(json_agg(json_build_array(part, locked.epoch, holder = _holder)), '[]'),
+      -- Held: the fence names this server and epoch, and no later turn has replaced this statement.
+      array_agg(part) filter (where holder = _holder and locked.epoch = term.epoch and turn <= _turn),
+      array_agg(part) filter (where holder = _holder and locked.epoch = term.epoch and turn < _turn)
+    into _fences, _held, _outdated from locked join term using (part);
+  -- 2. An abandoned statement may still arrive, also after its key was deleted, and would bring that key back.
+  -- Storing the new turn makes it fail step 1. Usually the turn is the same, and the fences are not written.
+  if _outdated is not null then
+    update fences set turn = _turn where feature = _feature and part = any (_outdated);
+  end if;
+
+  -- 3. Compare each change of a held partition with the stored version of its key, and store the new heads.
+  with change as (
+    select *, key_id(_feature, key) id from jsonb_to_recordset(a->'changes') change (i int, part int, key text,
+      epoch bigint, n bigint, from_epoch bigint, from_n bigint, size bigint, due float8, transfer text, pieces int)
+    where part = any (_held)),
+  -- is_new: the stored version is lower; a missing key has (0, 0). If not, an earlier attempt has committed.
+  -- fits: the change replaces the key, or starts at the stored version, or starts before it in the same epoch
+  -- (changes were merged, and the first has committed already). A transfer also needs all its pieces.
+  -- "limit 1" keeps the join a lookup by primary key, whatever the statistics say.
+  checked as (
+    select change.*, (coalesce(old.epoch, 0), coalesce(old.n, 0)) < (change.epoch, change.n) is_new,
+      (from_epoch is null or (coalesce(old.epoch, 0), coalesce(old.n, 0)) = (from_epoch, from_n)
+        or coalesce(old.epoch = change.epoch and (old.epoch, old.n) > (from_epoch, from_n), false))
+      and (transfer is null or change.pieces =
+        (select count(*) from pieces p where p.id = change.id and p.transfer = change.transfer)) fits
+    from change left join lateral (select epoch, n from keys where id = change.id limit 1) old on true),
+  -- PostgreSQL runs this although nothing reads it.
+  stored as (
+    insert into keys select id, _feature, part, key, epoch, n, size, due from checked where is_new and fits
+    on conflict (id) do update set epoch = excluded.epoch, n = excluded.n, size = excluded.size, due = excluded.due)
+  -- _ids and _places are parallel: the keys that change, and the indexes of their changes.
+  select array_agg(id) filter (where is_new and fits), array_agg(i) filter (where is_new and fits),
+      array_agg(id) filter (where is_new and fits and from_epoch is null), array_agg(i) filter (where is_new and not fits)
+    into _ids, _places, _replaced, _behind from checked;
+
+  -- 4. Change the rows: empty the replaced keys, then apply the staged pieces, then the rows of this statement.
+  if _replaced is not null then delete from rows where id = any (_replaced); end if;
+  if a ? 'transfer' then
+    perform put_rows(array[id], array[rows]) from pieces where id = _ids[1] and transfer = a->>'transfer';
+    delete from pieces where id = _ids[1];
+  end if;
+  perform put_rows(_ids, array(select a #> array['changes', i::text, 'rows'] from unnest(_places) i));
+  return json_build_array(_fences, coalesce(_behind, '{}'));
+end $$;
+
+REVOKE ALL ON FUNCTION devts.add_encoded(args text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.add_job(cluster text, queue text, data jsonb, id text, delay double precision, priority double precision, key text, attempts integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.add_job(cluster character varying, queue text, data json, id text, delay double precision, priority double precision, key text, attempts integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.admit(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.alarms(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.attach(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.beat(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.beat_with_inbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.bounded_page(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.call(op text, args text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.change_register(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.check_stamp(op text, s jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.count_alarms(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.count_outbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.fences_of(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.find_job(cluster text, queue text, id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.forget(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.heartbeat(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.held(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.is_live(inbox devts.relay_inboxes) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.key_id(feature text, key text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.leave(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.list(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.list_features(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.list_registers(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.list_servers() FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.load(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.look_outbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.page(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.publish(cluster text, topic text, data jsonb, key text, id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.publish(cluster character varying, topic text, data json, key text, id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.put_job(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.put_rows(_ids uuid[], _rows jsonb[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.read_outbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.read_register(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.record_admission(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.relay(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.remove_inbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.renew_inbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.schema_versions() FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.seal(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.select_rows(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.slot_of(name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.stage(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.sweep_relay() FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.take_jobs(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.take_outbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.void_before(_number bigint, _features jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.write(a jsonb) FROM PUBLIC;
