@@ -3,7 +3,7 @@
  * under the test clock.
  *
  * ```sh
- * deno test -A examples/tests/recipes_test.ts
+ * deno task test examples/tests/recipes_test.ts
  * ```
  *
  * @module

@@ -5,8 +5,8 @@ import { relative } from "node:path";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { type Process, start } from "../examples/tests/_support.ts";
 import { freePort } from "../tools/_ports.ts";
+import { ROOT, TEST_CONFIG } from "../tools/members.ts";
 
-const ROOT = new URL("../", import.meta.url);
 const PAGES = await Promise.all(
   ["README", "docs/tutorial", "docs/deploy/shutdown", "docs/guides/testing"]
     .map(
@@ -36,9 +36,8 @@ class Programs implements AsyncDisposable {
       fileURLToPath(new URL("examples/", ROOT)),
       `${this.#folder}/${file}`,
     );
-    const config = fileURLToPath(new URL("deno.json", ROOT));
     const process = start(script, [], {
-      permissions: [`--config=${config}`, "--no-lock", "-A"],
+      permissions: [`--config=${TEST_CONFIG}`, "--no-lock", "-A"],
       cwd: this.#folder,
       env: variables,
     });
@@ -60,9 +59,14 @@ class Programs implements AsyncDisposable {
 
   /** Runs a file with tests, and returns its output. */
   async test(file: string): Promise<string> {
-    const config = fileURLToPath(new URL("deno.json", ROOT));
     const { stdout } = await new Deno.Command(Deno.execPath(), {
-      args: ["test", "--no-check", `--config=${config}`, "--no-lock", file],
+      args: [
+        "test",
+        "--no-check",
+        `--config=${TEST_CONFIG}`,
+        "--no-lock",
+        file,
+      ],
       cwd: this.#folder,
       env: { NO_COLOR: "1" },
     }).output();

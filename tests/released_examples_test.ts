@@ -11,6 +11,8 @@ const REWORDED: ReadonlyMap<Release, readonly [string, string][]> = new Map([
   ["0.4.0", []],
 ]);
 const PATHS = ["README.md", "docs", "examples"];
+/** The configuration that links the packages, and has the libraries of the examples. */
+const CONFIG = "examples/deno.json";
 /** Tests of the command line, and of a demonstration that gives up after 10 s, also on a busy machine. */
 const SKIPPED = /^(?:_.*|demo)_test\.ts$/;
 
@@ -29,9 +31,12 @@ async function run(
   texts: readonly [string, string][],
 ): Promise<void> {
   await copyPackages(root);
+  for (const file of [CONFIG, "examples/deno.lock"]) {
+    await Deno.copyFile(new URL(file, ROOT), new URL(file, root));
+  }
   const tests = await changedTests(root);
   for (const test of tests) await replaceIn(new URL(test, root), texts);
-  const flags = ["-A", "--no-check", "--doc", "--parallel"];
+  const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
     args: ["test", ...flags, "README.md", "docs/", ...tests],
     cwd: root,

@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { telemetry } from "@devts/devts/telemetry";
 import * as api from "@opentelemetry/api";
 import { z } from "zod";
-import { ROOT } from "../tools/members.ts";
+import { ROOT, TEST_CONFIG } from "../tools/members.ts";
 
 const Attributes = z.array(z.object({
   key: z.string(),
@@ -70,8 +70,7 @@ async function run() {
   );
   const { success, stderr } = await new Deno.Command(Deno.execPath(), {
     args: [
-      ...["run", "-A", "--no-check", "--config"],
-      new URL("deno.json", ROOT).pathname,
+      ...["run", "-A", "--no-check", "--config", TEST_CONFIG],
       new URL("tests/harness/telemetry_program.ts", ROOT).pathname,
     ],
     env: {

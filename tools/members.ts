@@ -1,3 +1,5 @@
+import { fileURLToPath } from "node:url";
+
 /** A package of this checkout. */
 export interface Member {
   /** Folder of the package, with a slash at its end. */
@@ -12,6 +14,14 @@ export interface Member {
 
 /** Root of the checkout. */
 export const ROOT: URL = new URL("../", import.meta.url);
+
+/**
+ * Path of the configuration for examples and tests, which links the checkout and adds their libraries. It is
+ * outside the workspace, since `deno task` and `deno link` download every package of that.
+ */
+export const TEST_CONFIG: string = fileURLToPath(
+  new URL("examples/deno.json", ROOT),
+);
 
 /** Returns the published packages in the order of the workspace, and the root package last. */
 export async function publishedMembers(): Promise<readonly Member[]> {

@@ -50,7 +50,7 @@ export async function copyPackage(
   if (format === "npm") return await cp(folder, target, options);
   const config = await jsonAt(join(folder, "deno.json"));
   const workspace = [config.workspace ?? []].flat().map(String)
-    .filter((member) => !["./examples", "./tools"].includes(member));
+    .filter((member) => member !== "./tools");
   for (const path of ["devts", "mod.ts", "LICENSE", ...workspace]) {
     await cp(join(folder, path), join(target, path), options);
   }

@@ -5,7 +5,7 @@
  * cause it.
  *
  * ```sh
- * deno test -A examples/tests/own_store_test.ts
+ * deno task test examples/tests/own_store_test.ts
  * ```
  *
  * @module
