@@ -1,4 +1,4 @@
-/** A backup has each row of PostgreSQL's outbox once and in order, although relays move rows while it reads. */
+/** A backup has each row of PostgreSQL's outbox once and in order, although pumps move rows while it reads. */
 import { assertEquals, assertLess } from "@std/assert";
 import pg from "pg";
 import { createNode, type Node } from "@devts/devts";
@@ -18,13 +18,13 @@ import { restoreWith } from "./restore.ts";
 /** They fill four pages of the outbox. */
 const NUMBERS = Array.from({ length: 1_600 }, (_, n) => n);
 
-/** A server on a schema whose relay is stopped, and one in memory. */
+/** A server on a schema whose pump is stopped, and one in memory. */
 class Move<T> extends AsyncDisposableStack {
   readonly #file = new MemoryFile();
   readonly #schema: string;
   readonly #pool: pg.Pool;
   readonly #feature: (node: Node) => T;
-  /** Number of the statements with which the relay may still move rows. */
+  /** Number of the statements with which the pump may still move rows. */
   #steps = 0;
   #afterRead = (): unknown => null;
 
@@ -40,7 +40,7 @@ class Move<T> extends AsyncDisposableStack {
     const query = async (text: string, values: string[] = []) => {
       const isRead = values[0] === "read_outbox";
       if (values[0] === "take_outbox" && !isRead && this.#steps <= 0) {
-        throw new Error("the relay is stopped");
+        throw new Error("the pump is stopped");
       }
       if (values[0] === "take_outbox" && !isRead) this.#steps--;
       const result = await this.#pool.query(text, values);
@@ -59,7 +59,7 @@ class Move<T> extends AsyncDisposableStack {
     );
   }
 
-  /** Writes a backup. Once that has read three pages of the outbox, the relay moves at least two. */
+  /** Writes a backup. Once that has read three pages of the outbox, the pump moves at least two. */
   async backUp(node: Node): Promise<number> {
     let reads = 0;
     this.#afterRead = async () => {
@@ -99,7 +99,7 @@ class Move<T> extends AsyncDisposableStack {
 }
 
 Deno.test({
-  name: "a backup while the relay moves rows",
+  name: "a backup while the pump moves rows",
   ignore: POSTGRES_BIN === undefined,
 }, async (test) => {
   await using database = await TestDatabase.start();

@@ -3,6 +3,7 @@
 /** The commands `devts topics …`, which show topics and repair their consumers. */
 import type { Scope } from "@devts/node";
 import { printable, quoted } from "@devts/node/internal";
+import { tryOutbox } from "../admin/outbox.ts";
 import { ClusterTopics, type TopicView } from "../admin/topics.ts";
 import { type CommandEvents, READ_WAIT } from "../topics/admin/commands.ts";
 import type { Place } from "../topics/messages.ts";
@@ -98,13 +99,18 @@ export const TOPIC_COMMANDS: readonly SessionCommand[] = [
 ];
 
 /** Returns the topics of a cluster. */
-export function topicsOf({ node }: Session): ClusterTopics {
+function topicsOf({ node }: Session): ClusterTopics {
   return node.use("topics", (scope) => new ClusterTopics(scope));
 }
 
 async function list(session: Session): Promise<void> {
   await checkFreezes(session, (name) => name.endsWith("/topic"));
-  const all = await topicsOf(session).read(session.timeout);
+  const { timeout } = session;
+  const topics = topicsOf(session);
+  const all = await topics.read(
+    timeout,
+    tryOutbox(topics.service.scope, timeout),
+  );
   if (all.length === 0) throw new Error(NO_TOPIC);
   for (const { outboxProblem } of all) {
     if (outboxProblem) console.error(`Warning: ${outboxProblem}`);
@@ -112,19 +118,19 @@ async function list(session: Session): Promise<void> {
   if (session.isJson) {
     printJson(all.map(({ name, stats }) => ({ topic: name, ...stats })));
   } else printTopics(all);
-  checkAnswered("topic", all.filter(({ stats }) => stats === null));
+  checkAnswered("topic", all.filter((one) => one.hasServer && !one.stats));
 }
 
 function printTopics(all: readonly TopicView[]): void {
   printTable(
     ["topic", "start", "end", "size", "maxBytes", "maxAge"],
-    all.map(({ name, stats }) =>
+    all.map(({ name, hasServer, stats }) =>
       stats
         ? [
           ...[name, String(stats.start), String(stats.end)],
           ...[sizeOf(stats.bytes), sizeOf(stats.maxBytes), ageOf(stats.maxAge)],
         ]
-        : [name, "", "", "", "", "no answer"]
+        : [name, "", "", "", "", hasServer ? "no answer" : "no server"]
     ),
   );
   const rows = all.flatMap(({ name: topic, stats }) =>

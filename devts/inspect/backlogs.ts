@@ -1,6 +1,7 @@
 /** Lists the work that waits in a cluster, whatever feature it waits for. */
 import type { Scope } from "@devts/node";
 import { databasesOf } from "@devts/node/internal";
+import type { OutboxView } from "../admin/outbox.ts";
 import type { QueueView } from "../admin/queues.ts";
 import type { TopicView } from "../admin/topics.ts";
 import type { NodeView } from "./view.ts";
@@ -29,25 +30,32 @@ export interface Backlog {
 
 type Objects = NodeView["objects"];
 
-/** Returns the ready jobs of queues, and the rows in the outbox. */
+/** Returns the ready jobs of queues. */
 export function queueBacklogs(queues: readonly QueueView[]): Backlog[] {
-  return queues.flatMap(({ name, counts, stats, outbox }) => {
-    const all: Backlog[] = [];
-    if (!outbox?.isOrphaned) {
-      const count = counts &&
-        Math.max(0, (counts["waiting"] ?? 0) - (stats?.delayed ?? 0));
-      all.push({ kind: "queue", name, count, wait: stats?.oldestWait ?? 0 });
-    }
-    if (outbox) {
-      const { count, oldestWait: wait } = outbox;
-      all.push({ kind: "outbox", name, count, wait });
-    }
-    return all;
-  });
+  return queues.filter(({ outbox }) => !outbox?.isOrphaned).map((
+    { name, counts, stats },
+  ) => ({
+    kind: "queue",
+    name,
+    count: counts &&
+      Math.max(0, (counts["waiting"] ?? 0) - (stats?.delayed ?? 0)),
+    wait: stats?.oldestWait ?? 0,
+  }));
+}
+
+export function outboxBacklogs(outbox: readonly OutboxView[]): Backlog[] {
+  return outbox.map(({ name, waiting, refused, oldestWait }) => ({
+    kind: "outbox",
+    name,
+    count: waiting + refused,
+    wait: oldestWait,
+  }));
 }
 
 export function topicBacklogs(topics: readonly TopicView[]): Backlog[] {
-  return topics.flatMap(({ name, stats }): Backlog[] =>
+  return topics.filter(({ hasServer }) => hasServer).flatMap((
+    { name, stats },
+  ): Backlog[] =>
     stats?.consumers.map((one) => ({
       kind: "consumer",
       name,

@@ -1,9 +1,11 @@
 /** Collects the views of all inspected nodes. */
 import type { Behaviour, Node } from "@devts/node";
+import { type BacklogReader, backlogReader } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
 import {
   alarmBacklogs,
   type Backlog,
+  outboxBacklogs,
   queueBacklogs,
   runBacklogs,
   storedAlarmBacklogs,
@@ -12,6 +14,7 @@ import {
 import type { KnownNode } from "./profiles.ts";
 import { type RecorderEvents, recorderOf } from "./recorder.ts";
 import { type Bench, type BenchEvents, benchOf } from "./speed.ts";
+import { tryOutbox } from "../admin/outbox.ts";
 import { ClusterQueues, type QueueView } from "../admin/queues.ts";
 import { ClusterTopics, type TopicView } from "../admin/topics.ts";
 import type { Trend } from "./trends.ts";
@@ -79,6 +82,7 @@ interface Inspector {
   readonly workflows: ClusterWorkflows;
   readonly bench: Bench;
   readonly clock: Clock;
+  readonly backlogs: BacklogReader;
 }
 
 // A node has one behaviour, however many handlers serve it.
@@ -108,25 +112,23 @@ function inspectorBehaviour<E extends object>(
     if (node.addresses.length + node.members.size > 0) start();
     const readNow = async (): Promise<ClusterView> => {
       start();
+      const outbox = tryOutbox(scope, TIMEOUT);
       const [{ nodes, alarms }, all, logs, flows] = await Promise.all([
         readNodes().then(withAlarms),
-        queues.read(),
-        topics.read(TIMEOUT),
-        workflows.read(TIMEOUT, MAX_COUNTS_AGE),
+        queues.read(outbox),
+        topics.read(TIMEOUT, outbox),
+        workflows.read(TIMEOUT, MAX_COUNTS_AGE, outbox),
         catchUp(),
       ]);
-      // The outbox does not tell the rows of a topic or a workflow from those of a queue that no server has.
-      const isQueue = ({ name }: QueueView): boolean =>
-        !logs.some((topic) => topic.name === name) &&
-        !flows.some((one) => one.hasServer && one.name === name);
       return {
         ...nodes,
-        queues: all.filter(isQueue),
+        queues: all,
         topics: logs,
         workflows: flows,
         known: profiles.all(),
         trends: trends.of([
           ...queueBacklogs(all),
+          ...outboxBacklogs(await outbox),
           ...topicBacklogs(logs),
           ...runBacklogs(flows),
           ...alarms,
@@ -171,6 +173,7 @@ function inspectorBehaviour<E extends object>(
       workflows,
       bench: benchOf(scope),
       clock: scope.clock,
+      backlogs: backlogReader(scope),
     };
   };
 }

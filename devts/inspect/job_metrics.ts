@@ -90,7 +90,7 @@ export async function outboxMetrics(
     !found.some((one) => one.cluster === cluster && one.name === name)
   ).map((name) => ({ cluster, name, waiting: 0, refused: 0, oldestWait: 0 }));
   const all = [...found, ...empty];
-  const labelsOf = (backlog: Backlog): Sample[0] => ({
+  const labelsOf = (backlog: Pick<Backlog, "cluster" | "name">): Sample[0] => ({
     queue: backlog.name,
     ...backlog.cluster !== cluster && { "unknown_cluster": backlog.cluster },
   });

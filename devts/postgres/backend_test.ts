@@ -11,6 +11,7 @@ import {
 import { TestDatabase } from "./_database.ts";
 import type { Driver } from "./driver.ts";
 import { FUNCTIONS } from "./migrations/001_functions.ts";
+import { VERSION } from "./schema.ts";
 
 const { signal } = new AbortController();
 
@@ -213,13 +214,19 @@ Deno.test("the replica in PostgreSQL", async (test) => {
   await test.step("accepts a newer schema that only adds, and refuses any other", async () => {
     const schema = database.newSchema();
     const backend = await database.backend(schema);
-    await database.sql(`insert into ${schema}.migrations values (5, 1)`);
+    await database.sql(
+      `insert into ${schema}.migrations values (${VERSION + 1}, 1)`,
+    );
     await backend.open();
-    await database.sql(`insert into ${schema}.migrations values (6)`);
+    await database.sql(
+      `insert into ${schema}.migrations values (${VERSION + 2})`,
+    );
     await assertRejects(
       () => backend.open(),
       Error,
-      "to version 6, and this one knows version 4. Upgrade devts",
+      `to version ${
+        VERSION + 2
+      }, and this one knows version ${VERSION}. Upgrade devts`,
     );
     await backend.close("");
   });

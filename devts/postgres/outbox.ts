@@ -19,6 +19,7 @@ import {
   integer,
   nullable,
   number,
+  oneOf,
   record,
   type Shape,
   string,
@@ -31,7 +32,16 @@ const ROWS = array(
   tuple(integer, string, TEXT, nullable(bytes), record, number),
 );
 const LOOK = tuple(nullable(integer), array(string));
-const BACKLOGS = array(tuple(string, string, integer, number, integer));
+const BACKLOGS = array(
+  tuple(
+    string,
+    string,
+    integer,
+    number,
+    integer,
+    oneOf("queue", "topic", "workflow"),
+  ),
+);
 /** Time for which an owner answers without the database, in ms. */
 const LEASE = 1_000;
 /** Selects the first page of all rows. */
@@ -147,8 +157,9 @@ export class PostgresOutbox implements Outbox {
   }
 
   async backlogs(queue?: string): Promise<Backlog[]> {
-    const all = await this.#call("count_outbox", { queue }, BACKLOGS);
-    return all.map(([cluster, name, waiting, oldestWait, refused]) => ({
+    const all = await this.#call("list_backlogs", { queue }, BACKLOGS);
+    return all.map(([cluster, name, waiting, oldestWait, refused, kind]) => ({
+      kind,
       cluster,
       name,
       waiting,

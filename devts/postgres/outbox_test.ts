@@ -530,6 +530,10 @@ Deno.test({
           `select devts.add_job(cluster, queue, '1') from generate_series(1, 3),
           (values ('shop', 'mials'), ('shpo', 'mails'), ('test', 'private')) names (cluster, queue)`,
         );
+        await shop.sql("select devts.publish('shop', 'ordres', '1')");
+        await shop.sql(
+          `insert into devts.outbox (cluster, queue, id, bytes, options) values ('shop', 'signpu', 'a', '', '{"nonce": "a"}')`,
+        );
         await shop.sql(
           "update devts.outbox set added = now() - interval '2 minutes'",
         );
@@ -577,6 +581,16 @@ Deno.test({
         assertStringIncludes(
           (await cli("list", "mials")).errors,
           "The outbox holds 3 of its jobs",
+        );
+        assert(!/ordres|signpu/.test(list.out + list.errors));
+        const view = await read("cluster");
+        assertMatch(
+          view,
+          /"topics":\[\{"name":"ordres","hasServer":false.*1 message of/,
+        );
+        assertMatch(
+          view,
+          /"workflows":\[\{"name":"signpu","hasServer":false.*1 start of/,
         );
       },
     );

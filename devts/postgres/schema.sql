@@ -1,4 +1,4 @@
--- Version 4 of the schema, written by `deno task schema`: tables and views, then functions, then rights.
+-- Version 5 of the schema, written by `deno task schema`: tables and views, then functions, then rights.
 -- It is for reading. `devts schema` prints the SQL that creates or upgrades a database.
 
 CREATE SCHEMA devts;
@@ -432,7 +432,7 @@ CREATE FUNCTION devts.call(op text, args text) RETURNS text
     SET jit TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     AS $_$
-declare a jsonb = args; schema_version constant int = 4;
+declare a jsonb = args; schema_version constant int = 5;
 begin
   declare _stack text; _home regnamespace;
   begin
@@ -479,7 +479,7 @@ begin
     when 'list_features' then return list_features(a);
     when 'select' then return select_rows(a);
     when 'count_alarms' then return count_alarms(a);
-    when 'relay' then return relay(a);
+    when 'relay' then return case when a ? 'exits' then relay_with_exits(a) else relay(a) end;
     when 'beat_with_inbox' then return beat_with_inbox(a);
     when 'find_inbox' then return json_build_array((select name from relay_inboxes
       where cluster = a->>'cluster' and id = a->>'id' order by seen desc limit 1));
@@ -488,6 +488,7 @@ begin
     when 'list_servers' then return list_servers();
     when 'insert_outbox' then return to_json(add_encoded(a::text));
     when 'held' then return held(a);
+    when 'list_backlogs' then return list_backlogs(a);
   end case;
 end $_$;
 
@@ -698,6 +699,13 @@ begin
     from jsonb_to_recordset(a->'items') item (i int, part int, prefix text, after text)));
 end $$;
 
+CREATE FUNCTION devts.list_backlogs(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  return (select coalesce(json_agg(one || to_jsonb(outbox_kind(one->>0, one->>1)) order by i), '[]')
+    from jsonb_array_elements(count_outbox(a)::jsonb) with ordinality counted (one, i));
+end $$;
+
 CREATE FUNCTION devts.list_features(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$
@@ -760,6 +768,23 @@ CREATE FUNCTION devts.look_outbox(a jsonb) RETURNS json
     (select n from outbox where cluster = a->>'cluster' and queue = a->>'queue' and error is null order by n desc limit 1),
     (select coalesce(json_agg(xact), '[]') from jsonb_array_elements_text(a->'transactions') xact
       where not pg_visible_in_snapshot(xact::xid8, pg_current_snapshot())));
+end $$;
+
+CREATE FUNCTION devts.outbox_kind(_cluster text, _name text) RETURNS text
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare
+  _feature text = replace(replace(_cluster, '%', '%25'), '/', '%2F') || '/' || _name;
+  _options jsonb = (select options from outbox where cluster = _cluster and queue = _name order by n limit 1);
+begin
+  return case
+    when exists (select from fences where feature = _feature || '/jobs') and not _options ?| '{message,nonce}' then 'queue'
+    when _options ? 'message' then 'topic'
+    when _options ? 'nonce' or exists (select from fences where feature = _feature || '/workflow') then 'workflow'
+    when exists (select from fences where feature = _feature || '/topic') then 'topic'
+    else 'queue' end;
 end $$;
 
 CREATE FUNCTION devts.page(a jsonb) RETURNS json
@@ -915,6 +940,19 @@ begin
     _packets = _packets || json_build_array(_packet.sender, _packet.n, encode(_packet.bytes, 'base64'));
   end loop;
   return json_build_array(_packets, _size >= 2e6, _gone, _was_overdue);
+end $$;
+
+CREATE FUNCTION devts.relay_with_exits(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _answer json = relay(a); _exited json = '[]';
+begin
+  if json_array_length(_answer->2) > 0 then
+    select coalesce(json_agg(name), '[]') into _exited from relay_inboxes
+      where name = any (array(select json_array_elements_text(_answer->2))) and seen > pg_postmaster_start_time()
+        and listener is not null and not exists (select from pg_stat_get_activity(listener));
+  end if;
+  return json_build_array(_answer->0, _answer->1, _answer->2, _answer->3, _exited);
 end $$;
 
 CREATE FUNCTION devts.remove_inbox(a jsonb) RETURNS json
@@ -1208,11 +1246,13 @@ REVOKE ALL ON FUNCTION devts.is_live(inbox devts.relay_inboxes) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.key_id(feature text, key text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.leave(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.list_backlogs(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_features(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_registers(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_servers() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.load(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.look_outbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.outbox_kind(_cluster text, _name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.page(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster text, topic text, data jsonb, key text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster character varying, topic text, data json, key text, id text) FROM PUBLIC;
@@ -1222,6 +1262,7 @@ REVOKE ALL ON FUNCTION devts.read_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.read_register(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.record_admission(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.relay(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.relay_with_exits(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.remove_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.renew_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.schema_versions() FROM PUBLIC;

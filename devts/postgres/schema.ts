@@ -16,6 +16,8 @@ import { WORKFLOWS } from "./migrations/003_workflows.ts";
 import { LEASES } from "./migrations/004_leases.ts";
 import { RELAY } from "./migrations/004_relay.ts";
 import { TIERS } from "./migrations/004_tiers.ts";
+import { BACKLOGS } from "./migrations/005_backlogs.ts";
+import { EXITS } from "./migrations/005_exits.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -28,6 +30,7 @@ interface Migration {
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
 const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS, WORKFLOWS];
 const FOURTH: readonly Part[] = [RELAY, TIERS, LEASES];
+const FIFTH: readonly Part[] = [BACKLOGS, EXITS];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];
@@ -38,6 +41,10 @@ const MIGRATIONS: readonly Migration[] = [
   { sql: migrationOf(2, SECOND), usableSince: 1 },
   { sql: migrationOf(3, THIRD, SECOND), usableSince: 1 },
   { sql: migrationOf(4, FOURTH, [...SECOND, ...THIRD]), usableSince: 1 },
+  {
+    sql: migrationOf(5, FIFTH, [...SECOND, ...THIRD, ...FOURTH]),
+    usableSince: 1,
+  },
 ];
 
 /** The schema version that this release needs. */

@@ -42,7 +42,7 @@ export interface NodeInternals {
   addRelay(relay: Relay): Promise<void>;
   /** Returns the addresses at which others can dial this node, if `ips` returns those of its machine. */
   addressesAt(ips: () => readonly string[]): readonly string[];
-  /** Returns the time at which the link to a node closed, in ms; `null` if it is open, or this node gave it up. */
+  /** Returns the time at which a node closed its link, in ms; `null` if that is open, has timed out, or was ended here. */
   linkClosedAt(id: string): number | null;
   /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */
   dial(id: string, address: string): Promise<string | null>;

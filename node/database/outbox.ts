@@ -47,6 +47,7 @@ export interface OutboxStep {
 
 /** The rows of one feature in the outbox, in figures. */
 export interface Backlog {
+  readonly kind: "queue" | "topic" | "workflow";
   /** Name of the cluster: that of this node, or one that no server has ever used. */
   readonly cluster: string;
   /** Name of the feature. */

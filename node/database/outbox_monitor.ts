@@ -21,6 +21,8 @@ const WARN_INTERVAL = 600_000;
 /** Maximum number of backlogs in the reply of another node, and the length of their names. */
 const MAX_BACKLOGS = 100;
 const MAX_NAME = 200;
+/** What a row is to each kind of feature. */
+const ITEMS = { queue: "job", topic: "message", workflow: "start" } as const;
 
 interface MonitorEvents {
   backlogs(): readonly Backlog[];
@@ -74,12 +76,16 @@ export function backlogReader(from: object): BacklogReader {
 }
 
 function checked(backlog: unknown): Backlog {
-  const { cluster, name, waiting, oldestWait, refused } = propertiesOf(backlog);
+  const { kind, cluster, name, waiting, oldestWait, refused } = propertiesOf(
+    backlog,
+  );
   const text = (value: unknown): string =>
     typeof value === "string" ? value.slice(0, MAX_NAME) : "";
   const number = (value: unknown): number =>
     typeof value === "number" && Number.isFinite(value) ? value : 0;
   return {
+    // A server of 0.5.0 names no kind.
+    kind: kind === "topic" || kind === "workflow" ? kind : "queue",
     cluster: text(cluster),
     name: text(name),
     waiting: number(waiting),
@@ -137,7 +143,6 @@ export class OutboxMonitor {
       const problem = describeBacklog(
         isStuck ? backlog : { ...backlog, waiting: 0 },
         this.#scope.cluster,
-        ["item", "queue, topic or workflow"],
       );
       const last = before?.warnedAt ?? -Infinity;
       const isDue = before && problem !== null && now - last >= WARN_INTERVAL;
@@ -158,26 +163,25 @@ export function titleOfBacklog(
 
 /** Returns the problem of a backlog with its remedy, or `null`. `own` is the name of this node's cluster. */
 export function describeBacklog(
-  { cluster, name, waiting, oldestWait, refused }: Backlog,
+  { kind, cluster, name, waiting, oldestWait, refused }: Backlog,
   own: string,
-  [item, target] = ["job", "queue"],
 ): string | null {
-  const jobs = (count: number): string =>
-    `${count} ${item}${count === 1 ? "" : "s"} of ${quoted(name)}`;
+  const items = (count: number): string =>
+    `${count} ${ITEMS[kind]}${count === 1 ? "" : "s"} of ${quoted(name)}`;
   const cause = cluster === own
-    ? `if their number does not fall, start a server that has this ${target}, make room in it, or correct the name`
+    ? `if their number does not fall, start a server that has this ${kind}, make room in it, or correct the name`
     : `no server has ever used the cluster ${
       quoted(cluster)
     }; correct its name`;
   const problems = [
     waiting > 0 && oldestWait >= OVERDUE &&
-    `the outbox has held ${jobs(waiting)} for up to ${
+    `the outbox has held ${items(waiting)} for up to ${
       Math.round(oldestWait / 1_000)
     } s: ${cause}`,
     refused > 0 &&
     `the outbox has ${
-      jobs(refused)
-    } that the ${target} has refused: their errors are in the SQL view \`jobs\``,
+      items(refused)
+    } that the ${kind} has refused: their errors are in the SQL view \`jobs\``,
   ].filter((problem) => problem !== false);
   return problems.length > 0 ? printable(problems.join("; ")) : null;
 }

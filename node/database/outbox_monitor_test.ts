@@ -15,6 +15,7 @@ Deno.test("a server without queues warns of jobs that stay in the outbox, every 
   const database = new MemoryDatabase(clock);
   const { node, log } = world.add("a");
   const backlog = {
+    kind: "queue" as const,
     cluster: node.cluster,
     waiting: 0,
     oldestWait: 0,
@@ -22,7 +23,13 @@ Deno.test("a server without queues warns of jobs that stay in the outbox, every 
   };
   const backlogs: Backlog[] = [
     { ...backlog, name: "busy", waiting: 5, oldestWait: 900 },
-    { ...backlog, name: "down", waiting: 500, oldestWait: 60_000 },
+    {
+      ...backlog,
+      kind: "topic",
+      name: "down",
+      waiting: 500,
+      oldestWait: 60_000,
+    },
     {
       ...backlog,
       name: "mails",
@@ -52,7 +59,7 @@ Deno.test("a server without queues warns of jobs that stay in the outbox, every 
   assertEquals(log.of("warn").length, 3);
   assertMatch(
     log.of("warn").join("\n"),
-    /500 items of "down" for up to 60 s: .*start a server.*\n.*1 item of "mails".*cluster "shpo".*\n.*2 items of "strict" that the queue.* has refused/,
+    /500 messages of "down" for up to 60 s: .*start a server.*\n.*1 job of "mails".*cluster "shpo".*\n.*2 jobs of "strict" that the queue.* has refused/,
   );
   await pass(clock, 600_000);
   assertEquals(log.of("warn").length, 6);

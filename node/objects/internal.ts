@@ -78,10 +78,7 @@ export {
   type WatchSource,
   watchSourceOf,
 } from "./client/watch_source.ts";
-export {
-  type ServerMonitor,
-  serverMonitorOf,
-} from "./client/server_monitor.ts";
+export type { InternalObjects } from "./internal_objects.ts";
 export { SHARE, type SharedCallOptions } from "./client/shares.ts";
 export type { ColdRows } from "./cold/cold_rows.ts";
 export type { ColdRange } from "./cold/current_rows.ts";
@@ -93,4 +90,3 @@ export {
   Inbox,
 } from "./outbox/inbox.ts";
 export { offerTarget } from "./outbox/sender.ts";
-export { unlessFrozen } from "./client/freeze_check.ts";

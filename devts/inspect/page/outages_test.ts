@@ -9,7 +9,12 @@ const SILENT = {
     stats: null,
     failed: [],
   })),
-  topics: [{ name: "orders", stats: null, outboxProblem: null }],
+  topics: [{
+    name: "orders",
+    hasServer: true,
+    stats: null,
+    outboxProblem: null,
+  }],
   workflows: [{ name: "checkout", hasServer: true, health: null }],
 };
 const BOB = { id: "bob", member: "failed", isSilent: false, view: null };

@@ -259,6 +259,7 @@ Deno.test("the dashboard shows topics, and consumers that are behind", async () 
         maxBytes: 1_000,
         consumers,
       },
+      hasServer: true,
       outboxProblem: null,
     }],
     canRetry: true,

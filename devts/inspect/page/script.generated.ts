@@ -1301,8 +1301,12 @@ export const PAGE_SCRIPT: string = `(() => {
       if (last === void 0) return "\\u2013";
       return rounded(Math.max(0, end - last.end) / ((at - last.at) / 1e3));
     }
-    function topicRow({ name, stats }) {
-      const note = make("small", "", stats ? "" : " no answer");
+    function topicRow({ name, hasServer, stats }) {
+      const note = make(
+        "small",
+        "",
+        !hasServer ? " no server" : stats ? "" : " no answer"
+      );
       const title = make("span", "", make("b", "name", name), note);
       if (!stats) return [title, "\\u2013", "\\u2013", "\\u2013", "\\u2013"];
       const { start, end, bytes, maxAge, maxBytes } = stats;
@@ -1344,9 +1348,9 @@ export const PAGE_SCRIPT: string = `(() => {
       );
       return button;
     }
-    function problemsOf({ name, stats, outboxProblem }) {
+    function problemsOf({ name, hasServer, stats, outboxProblem }) {
       const topic = make("b", "name", name);
-      if (!stats) {
+      if (hasServer && !stats) {
         return [{
           isSevere: true,
           symptom: "unavailable",
@@ -1358,6 +1362,7 @@ export const PAGE_SCRIPT: string = `(() => {
         symptom: "delay",
         parts: [outboxProblem.replace(/^t/, "T")]
       }] : [];
+      if (!stats) return problems;
       for (const one of stats.consumers) {
         const add = (isSevere, text) => problems.push({
           isSevere,

@@ -32,8 +32,12 @@ export function pageTopics(
     return rounded(Math.max(0, end - last.end) / ((at - last.at) / 1_000));
   }
 
-  function topicRow({ name, stats }: TopicView): PageNode[] {
-    const note = make("small", "", stats ? "" : " no answer");
+  function topicRow({ name, hasServer, stats }: TopicView): PageNode[] {
+    const note = make(
+      "small",
+      "",
+      !hasServer ? " no server" : stats ? "" : " no answer",
+    );
     const title = make("span", "", make("b", "name", name), note);
     if (!stats) return [title, "–", "–", "–", "–"];
     const { start, end, bytes, maxAge, maxBytes } = stats;
@@ -85,9 +89,11 @@ export function pageTopics(
     return button;
   }
 
-  function problemsOf({ name, stats, outboxProblem }: TopicView): Problem[] {
+  function problemsOf(
+    { name, hasServer, stats, outboxProblem }: TopicView,
+  ): Problem[] {
     const topic = make("b", "name", name);
-    if (!stats) {
+    if (hasServer && !stats) {
       return [{
         isSevere: true,
         symptom: "unavailable",
@@ -101,6 +107,7 @@ export function pageTopics(
         parts: [outboxProblem.replace(/^t/, "T")],
       }]
       : [];
+    if (!stats) return problems;
     for (const one of stats.consumers) {
       const add = (isSevere: boolean, text: string): unknown =>
         problems.push({

@@ -49,6 +49,11 @@ export class MemoryRelay {
     this.#inboxes.clear();
   }
 
+  /** Closes the listening connection of an inbox, as the exit of its process does. */
+  disconnect(inbox: string): void {
+    this.#listeners.delete(inbox);
+  }
+
   /** Stores a packet, as anybody with access to the table could. */
   plant(inbox: string, packet: StoredPacket): void {
     this.#packets.push({ ...packet, inbox });
@@ -112,11 +117,15 @@ export class MemoryRelay {
       this.#inboxes.set(name, { seen: this.#now, listens });
       if (renewal.probe) this.#notify(name, (to) => to.probed());
     }
+    const gone = renewal?.peers.filter((peer) => !this.#lives(peer)) ?? [];
     return {
       packets: this.#packets.filter(({ inbox }) => inbox === name)
         .sort((a, b) => a.n - b.n),
       hasMore: false,
-      gone: renewal?.peers.filter((peer) => !this.#lives(peer)) ?? [],
+      gone,
+      exited: gone.filter((peer) =>
+        this.#inboxes.get(peer)?.listens && !this.#listeners.has(peer)
+      ),
       wasOverdue,
     };
   }

@@ -241,7 +241,7 @@ export class Inbox {
     this.streams.receive(packet);
   }
 
-  #renewed(at: number, { gone, wasOverdue, hasMore }: Delivery): void {
+  #renewed(at: number, { gone, exited, wasOverdue, hasMore }: Delivery): void {
     const now = this.#clock.now();
     // After an outage or a step of the database's clock, all inboxes look expired.
     if (wasOverdue && this.#renewedAt !== null) this.#graceEnd = now + GRACE;
@@ -249,7 +249,10 @@ export class Inbox {
     // The last packets of a peer that has closed may still be in the table.
     if (now < this.#graceEnd || hasMore) return;
     for (const peer of gone) {
-      this.streams.break("its process has stopped", peer);
+      const error = new Error("its process has stopped");
+      // As on TCP, a timeout tells the node that the process may continue.
+      if (!exited.includes(peer)) Object.assign(error, { code: "ETIMEDOUT" });
+      this.streams.break(error, peer);
     }
   }
 

@@ -82,6 +82,19 @@ async function failingStatements(pair: Pair): Promise<void> {
   assertEquals(await clock.settle(received), [bytes, bytes]);
 }
 
+/** Stops the statements of the second inbox. Resolves to the code of the error that the first one gets. */
+async function codeAfterSilence(
+  { clock, table, names, dialled }: Pair,
+): Promise<unknown> {
+  table.fate = (inbox) => inbox === names.two ? "refused" : "answered";
+  const error = await assertRejects(
+    () => clock.settle(readAll(dialled, 1)),
+    Error,
+    "has stopped",
+  );
+  return "code" in error ? error.code : undefined;
+}
+
 /** For each rule: its scenario, a file, the code that keeps the rule, and a fault in its place. */
 const RULES: Readonly<
   Record<string, [(pair: Pair) => Promise<void>, string, string, string]>
@@ -151,6 +164,22 @@ const RULES: Readonly<
     "inbox.ts",
     "for (const peer of gone)",
     "for (const peer of [])",
+  ],
+  "5: the stream of a silent process times out": [
+    async (pair) => assertEquals(await codeAfterSilence(pair), "ETIMEDOUT"),
+    "inbox.ts",
+    "!exited.includes(peer)",
+    "false",
+  ],
+  "5: that of a process whose listener has gone is closed": [
+    async (pair) => {
+      await pair.clock.pass(1_000);
+      pair.table.disconnect(pair.names.two);
+      assertEquals(await codeAfterSilence(pair), undefined);
+    },
+    "inbox.ts",
+    "!exited.includes(peer)",
+    "true",
   ],
   "6: after an outage or a step of the clock, nobody counts as expired at once":
     [

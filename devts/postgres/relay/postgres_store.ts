@@ -20,7 +20,15 @@ const DELIVERY = tuple(
   boolean,
   array(string),
   boolean,
+  array(string),
 );
+
+/** Commands upgrade no schema, and version 4 reports no exits. */
+function deliveryIn(value: unknown): ReturnType<typeof DELIVERY> {
+  return DELIVERY(
+    Array.isArray(value) && value.length === 4 ? [...value, []] : value,
+  );
+}
 
 /** The inbox of one node. */
 export class PostgresStore implements RelayStore {
@@ -67,16 +75,16 @@ export class PostgresStore implements RelayStore {
       n,
       send: send.map(({ peer, bytes }) => [peer, base64(bytes)]),
       taken,
-      ...renewal && { cluster, id, ...renewal },
+      ...renewal && { cluster, id, ...renewal, exits: true },
     };
     const answer = await this.#database.probe(this, {
-      ...call("relay", args, DELIVERY),
+      ...call("relay", args, deliveryIn),
       isUnstamped: true,
     });
     if (answer === null) return null;
-    const [rows, hasMore, gone, wasOverdue] = answer;
+    const [rows, hasMore, gone, wasOverdue, exited] = answer;
     const packets = rows.map(([peer, n, bytes]) => ({ peer, n, bytes }));
-    return { packets, hasMore, gone, wasOverdue };
+    return { packets, hasMore, gone, exited, wasOverdue };
   }
 
   /** Resolves to the inbox of a node of the cluster, or to `null` if it has none. */

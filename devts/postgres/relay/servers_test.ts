@@ -197,6 +197,41 @@ test("servers find each other again after a crash of the database, and after sil
   }
 });
 
+test("of the inboxes that are gone, only one whose listener has closed counts as exited", async ({ url }) => {
+  await using _server = await serve(url, true);
+  const peers = ["killed", "paused", "polling", "restarted", "unknown"];
+  const args = {
+    inbox: "own",
+    cluster: "other",
+    id: "own",
+    n: 1,
+    send: [],
+    taken: [],
+    peers,
+  };
+  const answerTo = async (args: object): Promise<unknown[]> => {
+    const [row] = await sql(
+      url,
+      `
+      delete from devts.relay_inboxes where cluster = 'other';
+      insert into devts.relay_inboxes select name, 'other', name, listener, now() + ahead::interval from (values
+        ('killed', 1e9::int, '1 min'), ('paused', pg_backend_pid(), '1 min'), ('polling', null, '1 min'),
+        ('restarted', 1e9::int, '-1 day')) given (name, listener, ahead);
+      select devts.call('relay', '${JSON.stringify(args)}') as answer`,
+    );
+    return JSON.parse(String(row?.answer));
+  };
+  assertEquals(await answerTo({ ...args, exits: true }), [
+    [],
+    false,
+    peers,
+    true,
+    ["killed"],
+  ]);
+  // A server of 0.5.0 does not ask.
+  assertEquals(await answerTo(args), [[], false, peers, true]);
+});
+
 test("the table shrinks during a long transaction, and is empty once all servers have stopped", async ({ url }) => {
   const long = new pg.Client(url);
   await long.connect();

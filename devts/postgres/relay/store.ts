@@ -35,6 +35,8 @@ export interface Delivery {
   readonly hasMore: boolean;
   /** Those of `peers` that have closed or expired. */
   readonly gone: readonly string[];
+  /** Those of `gone` whose listening connection has closed. The others are only silent. */
+  readonly exited: readonly string[];
   /** `true` if the renewal has found the own inbox missing or overdue. */
   readonly wasOverdue: boolean;
 }

@@ -73,12 +73,10 @@ export class Streams {
     return this.#add({ peer, number, isDialer: true }, port);
   }
 
-  /** Breaks the streams with an inbox, or all. */
-  break(why: string, peer?: string): void {
+  /** Breaks the streams with an inbox. */
+  break(reason: Error, peer: string): void {
     for (const stream of this.#streams.values()) {
-      if ((peer ?? stream.id.peer) === stream.id.peer) {
-        stream.break(new Error(why));
-      }
+      if (stream.id.peer === peer) stream.break(reason);
     }
   }
 
@@ -97,7 +95,7 @@ export class Streams {
     const segments = readPacket(bytes);
     if (segments === null) {
       this.counters.relayFaults++;
-      return this.break("a packet is malformed", peer);
+      return this.break(new Error("a packet is malformed"), peer);
     }
     for (const segment of segments) {
       const { kind, isFromDialer, body } = segment;

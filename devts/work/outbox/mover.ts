@@ -83,7 +83,7 @@ export class Mover<T> {
       const batch = all.slice(0, count);
       const receipt = await receiver.receive(taken[0] ?? null, batch);
       ({ taken } = receipt);
-      // The batch of another relay may lack a row that was committed late.
+      // The batch of another pump may lack a row that was committed late.
       const left = batch.findIndex(([n], at) => n !== taken[at]);
       const moved = left < 0 ? count : left;
       after = batch[moved - 1]?.[0] ?? after;

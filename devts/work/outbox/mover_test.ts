@@ -14,7 +14,7 @@ type Fault = typeof FAULTS[number];
 
 class Crash extends Error {}
 
-/** Three applications commit rows, and three relays move them to one object. */
+/** Three applications commit rows, and three pumps move them to one object. */
 async function simulate(seed: number, fault?: Fault): Promise<void> {
   const random = (): number =>
     (seed = seed * 48_271 % 2_147_483_647) / 2_147_483_647;
@@ -79,7 +79,7 @@ async function simulate(seed: number, fault?: Fault): Promise<void> {
       committed.push(n);
     }
   };
-  const relay = async (): Promise<void> => {
+  const pump = async (): Promise<void> => {
     const scope = {
       name: "",
       random,
@@ -117,7 +117,7 @@ async function simulate(seed: number, fault?: Fault): Promise<void> {
     }
   };
   await Promise.all(
-    [write, write, write, relay, relay, relay].map((run) => run()),
+    [write, write, write, pump, pump, pump].map((run) => run()),
   );
   assertEquals(added.length, 45);
 }

@@ -9,11 +9,11 @@ export type Batch<T> = readonly (readonly [n: number, item: T])[];
 
 /** The answer to a batch. */
 export interface Receipt {
-  /** The numbers of the last batch that the object has taken, from any relay. */
+  /** The numbers of the last batch that the object has taken, from any pump. */
   readonly taken: readonly number[];
   /** `true` if it had no room for some of this batch. */
   readonly isFull: boolean;
-  /** `true` if it took none of this batch, as another relay was first. */
+  /** `true` if it took none of this batch, as another pump was first. */
   readonly isStale: boolean;
 }
 

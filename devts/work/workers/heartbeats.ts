@@ -1,8 +1,9 @@
 /**
- * Tells a process that has exited from one that hangs. The connections of the first close, so its node leaves
- * the cluster at once. The node of the second leaves some seconds later, and may continue. The difference is
- * the time from its last heartbeat until its link closes or its node leaves. Nodes with jobs send heartbeats to all
- * nodes that store the queue, as any of these may own it next.
+ * Tells a process that has exited from one that hangs. The links of the first are closed from its end. Those of the
+ * second time out, and it may continue. A proxy can close a link, too, so fences and leases remain the guard of safety.
+ *
+ * Heartbeats tell which process a node is. Nodes with jobs send them to all nodes that store the queue, as any of
+ * these may own it next.
  */
 import type { Scope } from "@devts/node";
 import { internalsOf, setBounded } from "@devts/node/internal";
@@ -17,13 +18,11 @@ export interface HeartbeatEvents {
 const INTERVAL = 500;
 /** Time after a heartbeat for which its process counts as alive, in ms. */
 const FRESH = 1_500;
-/** Time after its last heartbeat within which an exited process has left the cluster, in ms. */
-const LEAVES_WITHIN = 3_000;
 /**
- * Time after its last heartbeat within which the link of an exited process has closed, in ms. This also holds if a
- * busy cluster is slow to confirm the failure. The relay closes the link of a paused process after 3.5 s or more.
+ * Time after its last heartbeat within which an exited process has left the cluster, in ms. It decides only if this
+ * node has seen no link close, as with a router that links no two nodes directly.
  */
-const CLOSES_WITHIN = 2_750;
+const LEAVES_WITHIN = 3_000;
 /** Maximum number of exited processes that are remembered. */
 const MAX_EXITED = 1_000;
 
@@ -71,12 +70,11 @@ export class Heartbeats {
     });
   }
 
-  /** Returns true if a node that has just failed went silent before its link closed. */
+  /** Returns true if a node that has just failed may still run. */
   #wasSilent(node: string, beatAt: number): boolean {
     const closedAt = internalsOf(this.#scope).node.linkClosedAt(node);
-    const untilClose = (closedAt ?? Infinity) - beatAt;
     // A heartbeat after the end of the link came through other nodes.
-    if (untilClose >= 0 && untilClose <= CLOSES_WITHIN) return false;
+    if (closedAt !== null && closedAt >= beatAt) return false;
     return this.#scope.clock.now() - beatAt > LEAVES_WITHIN;
   }
 

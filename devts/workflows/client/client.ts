@@ -18,7 +18,7 @@ import {
   checkText,
   hasTransaction,
 } from "../../work/attempts/checks.ts";
-import type { OutboxRelay } from "../../work/outbox/relay.ts";
+import type { OutboxPump } from "../../work/outbox/pump.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
 import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
 import { WorkflowError } from "../errors.ts";
@@ -44,7 +44,7 @@ export interface ClientContext extends WorkflowContext {
   readonly runners: Objects<Runner>;
   readonly index: RunIndex;
   /** `null` unless the runs are in a database. */
-  readonly relay: OutboxRelay | null;
+  readonly pump: OutboxPump | null;
   /** Time limit of a call, in ms. */
   readonly timeout: number;
 }
@@ -83,7 +83,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   async #start(value: I, options: StartOptions): Promise<string> {
-    const { scope, payloads, tracer, relay, runners } = this.#context;
+    const { scope, payloads, tracer, pump, runners } = this.#context;
     const what = `Cannot start a run of "${this.name}": `;
     const isTransactional = hasTransaction(what, options);
     warnOfUnknown(scope.logger, options, START_OPTIONS);
@@ -96,12 +96,12 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     if (!isTransactional) {
       const call = async (signal?: AbortSignal): Promise<void> => {
         // A committed start with the same id comes first.
-        if (id !== nonce && relay) await relay.flush();
+        if (id !== nonce && pump) await pump.flush();
         await runners.get(RUN + id, signal && { signal }).start(input, origin);
       };
-      await (relay?.callOrInsert(call, rowsOf) ?? call());
-    } else if (relay) {
-      await relay.add(options.transaction, rowsOf());
+      await (pump?.callOrInsert(call, rowsOf) ?? call());
+    } else if (pump) {
+      await pump.add(options.transaction, rowsOf());
     } else {
       throw new TypeError(`${what}a transaction needs the storage postgres()`);
     }
@@ -230,10 +230,10 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   async *list(filter: RunFilter): AsyncIterable<RunSummary> {
-    const { index, relay } = this.#context;
+    const { index, pump } = this.#context;
     const what = `Cannot list the runs of "${this.name}": the state`;
     checkChoice(what, filter, FILTERS);
-    if (filter === "running") await relay?.flush();
+    if (filter === "running") await pump?.flush();
     yield* index.list(filter);
   }
 
@@ -258,9 +258,9 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   remove(id: string, ...others: unknown[]): Promise<boolean> {
-    const { scope, relay, starts, timeout } = this.#context;
+    const { scope, pump, starts, timeout } = this.#context;
     return this.#call("remove", id, others, async (runner) => {
-      await relay?.flush();
+      await pump?.flush();
       let answer = await runner.remove(null);
       while (typeof answer === "number") {
         const limit = new AbortController();
@@ -286,10 +286,10 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
 
   /** Looks for a run. If there is none, it looks again after the starts that are committed by now. */
   async #found<T>(look: () => Promise<T | null>): Promise<T | null> {
-    const { relay } = this.#context;
+    const { pump } = this.#context;
     const found = await look();
-    if (found !== null || !relay) return found;
-    await relay.flush();
+    if (found !== null || !pump) return found;
+    await pump.flush();
     return await look();
   }
 

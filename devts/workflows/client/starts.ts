@@ -10,7 +10,7 @@ import {
 import { checkText } from "../../work/attempts/checks.ts";
 import type { Payloads } from "../../work/attempts/payloads.ts";
 import { parseExactly } from "../../work/outbox/exact_json.ts";
-import { mayRepeat } from "../../work/outbox/relay.ts";
+import { mayRepeat } from "../../work/outbox/pump.ts";
 import { checkVersion, VERSION } from "../rows.ts";
 import type { Start, StartRows } from "../run/context.ts";
 

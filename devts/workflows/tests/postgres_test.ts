@@ -191,7 +191,7 @@ Deno.test({
     assertEquals(shop.seen.length, 700);
   });
 
-  await test.step("a relay that is late starts no run again that has come and gone", async () => {
+  await test.step("a pump that is late starts no run again that has come and gone", async () => {
     await using shop = new Shop(database);
     const worker = await shop.serve("worker");
     const web = await shop.serve("web");
@@ -227,7 +227,7 @@ Deno.test({
     assertEquals([await late, shop.seen], [null, ["once on worker"]]);
   });
 
-  await test.step("a run that expires deletes its row, if no relay could", async () => {
+  await test.step("a run that expires deletes its row, if no pump could", async () => {
     using clock = testClock();
     await using shop = new Shop(database);
     const { orders } = await shop.serve("worker");
@@ -304,7 +304,7 @@ Deno.test({
     for (const id of ["fail", "sleep", "done"]) await orders.start(id, { id });
     await orders.send("pending", "go", "early");
     await clock.advance(0);
-    // No relay moves a row any more.
+    // No pump moves a row any more.
     shop.before = (_, operation) => {
       if (operation === "take_outbox") throw new Error("it is down");
     };

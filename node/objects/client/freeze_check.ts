@@ -2,25 +2,17 @@
 import { TimeoutError } from "../errors.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 
-/** The tables, by the results of `objects()`. */
-export const sharedTables: WeakMap<
-  object,
-  Pick<SharedTable, "current" | "read" | "isMissing">
-> = new WeakMap();
-
 /**
- * Runs `write`, and resolves only if it was committed before any freeze of the result of `objects()`. Then the backup
+ * Runs `write`, and resolves only if it was committed before any freeze of the feature. Then the backup
  * of a move has it.
  *
  * @throws {TimeoutError} If the feature is frozen, or may be.
  */
 export async function unlessFrozen(
-  objects: object,
+  table: Pick<SharedTable, "current" | "read" | "isMissing">,
   name: string,
   write: () => Promise<void>,
 ): Promise<void> {
-  const table = sharedTables.get(objects);
-  if (!table) throw new TypeError(`"${name}" has no objects`);
   const frozen =
     `Cannot add to "${name}": it is frozen for a move or a restore`;
   if (table.current?.freeze) throw new TimeoutError(frozen);

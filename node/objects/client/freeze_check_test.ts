@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { ObjectTable } from "../placement/table.ts";
-import { sharedTables, unlessFrozen } from "./freeze_check.ts";
+import { unlessFrozen } from "./freeze_check.ts";
 
 const OPEN: ObjectTable = {
   id: "one",
@@ -16,15 +16,15 @@ async function eventsOf(
   current: ObjectTable | null,
   stored: ObjectTable | null,
 ): Promise<string> {
-  const [objects, events]: [object, string[]] = [{}, []];
-  sharedTables.set(objects, {
+  const events: string[] = [];
+  const table = {
     current,
     read: () => Promise.resolve(stored),
     isMissing: () => Promise.resolve(current === null),
-  });
+  };
   const write = (): Promise<void> =>
     Promise.resolve(void events.push("written"));
-  await unlessFrozen(objects, "mails", write).catch((error) =>
+  await unlessFrozen(table, "mails", write).catch((error) =>
     events.push(String(error))
   );
   return events.join();

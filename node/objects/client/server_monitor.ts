@@ -23,13 +23,6 @@ const READ = 10_000;
 /** Time without a server after which the log says so, in ms. Tiers that start together stay below it. */
 const WARN_AFTER = 10_000;
 
-const monitors = new WeakMap<object, ServerMonitor>();
-
-/** Returns the monitor of the result of `objects()`, or `null` unless its node has `callOnly`. */
-export function serverMonitorOf(objects: object): ServerMonitor | null {
-  return monitors.get(objects) ?? null;
-}
-
 /** Follows the servers of one feature. */
 export class ServerMonitor implements TableFollower {
   /** The outage of all servers; `null` while one is in the cluster, and until this node has looked for them. */
@@ -44,7 +37,6 @@ export class ServerMonitor implements TableFollower {
   #readAt = 0;
 
   constructor(
-    objects: object,
     scope: Scope<ExchangeEvents>,
     table: SharedTable,
     database: DatabaseConnection,
@@ -52,7 +44,6 @@ export class ServerMonitor implements TableFollower {
     this.#scope = scope;
     this.#table = table;
     this.#database = database;
-    monitors.set(objects, this);
     scope.onSystem("join", () => {
       // A server tells only its members of a new table, and may have made one before it met this node.
       this.#readAt = 0;

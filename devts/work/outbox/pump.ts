@@ -11,7 +11,7 @@ import {
   setBounded,
 } from "@devts/node/internal";
 import { ObjectError, TimeoutError } from "@devts/node/objects";
-import { serverMonitorOf, unlessFrozen } from "@devts/node/objects/internal";
+import type { InternalObjects } from "@devts/node/objects/internal";
 import { StorageError } from "@devts/node/storage";
 import { pause } from "@devts/routing/clock";
 import type { Mover } from "./mover.ts";
@@ -37,8 +37,8 @@ export async function mayRepeat(
   return true;
 }
 
-/** The dependencies of an {@linkcode OutboxRelay}. */
-export interface OutboxRelayContext {
+/** The dependencies of an {@linkcode OutboxPump}. */
+export interface OutboxPumpContext {
   readonly scope: Pick<
     Scope,
     "clock" | "logger" | "name" | "signal" | "draining" | "wallClock" | "hold"
@@ -48,7 +48,7 @@ export interface OutboxRelayContext {
   /** Returns true if this node owns the object that takes the rows. */
   readonly isOwner: () => boolean;
   /** The objects that take the rows. */
-  readonly objects: object;
+  readonly objects: Pick<InternalObjects<never>, "servers" | "unlessFrozen">;
   /** Time limit of `flush`, in ms. */
   readonly timeout: number;
 }
@@ -61,8 +61,8 @@ interface Waiter {
 }
 
 /** The outbox of one feature, on one node. */
-export class OutboxRelay {
-  readonly #context: OutboxRelayContext;
+export class OutboxPump {
+  readonly #context: OutboxPumpContext;
   /** The transactions in which this node has added rows, and which may not have ended, each with the time. */
   readonly #open = new Map<string, number>();
   /** The calls of `flush` that wait. Their callers bound their number. */
@@ -76,7 +76,7 @@ export class OutboxRelay {
   /** Why the last pass has failed, or "". */
   #failure = "";
 
-  constructor(context: OutboxRelayContext) {
+  constructor(context: OutboxPumpContext) {
     const { scope, connection, isOwner } = context;
     this.#context = context;
     connection.roster.follow({
@@ -112,7 +112,7 @@ export class OutboxRelay {
     call: (signal?: AbortSignal) => Promise<T>,
     rowsOf: () => readonly NewOutboxRow[],
   ): Promise<T | null> {
-    const servers = serverMonitorOf(this.#context.objects);
+    const { servers } = this.#context.objects;
     if (!servers) return call();
     return servers.orElse<T | null>(call, async () => {
       await this.insert(rowsOf());
@@ -128,7 +128,7 @@ export class OutboxRelay {
   async insert(rows: readonly NewOutboxRow[]): Promise<void> {
     const { scope, connection: { backend }, objects } = this.#context;
     if (rows.length === 0) return;
-    await scope.hold(unlessFrozen(objects, scope.name, async () => {
+    await scope.hold(objects.unlessFrozen(scope.name, async () => {
       this.#expect(await backend.outbox.insert(scope.name, rows));
     }));
   }

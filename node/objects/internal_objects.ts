@@ -1,0 +1,17 @@
+/** What the built-in features know of their objects, and applications do not. */
+import type { ServerMonitor } from "./client/server_monitor.ts";
+import type { KeyedObject } from "./keyed_object.ts";
+import type { Objects } from "./types.ts";
+
+/** The result of the internal factories. */
+export interface InternalObjects<T extends KeyedObject<never>>
+  extends Objects<T> {
+  /** `null` unless this node has `callOnly`. */
+  readonly servers: ServerMonitor | null;
+  /**
+   * Runs a write that bypasses the owners, and resolves only if it was committed before any freeze.
+   *
+   * @throws {TimeoutError} If the feature `name` is frozen, or may be.
+   */
+  unlessFrozen(name: string, write: () => Promise<void>): Promise<void>;
+}
