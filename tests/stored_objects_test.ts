@@ -86,9 +86,7 @@ async function textOf({ texts }: Server): Promise<string> {
 for (const kind of ["closed", "killed"]) {
   Deno.test(`the files of ${kind} nodes of 0.3.0 have all objects, jobs, sessions and documents`, async () => {
     await using stack = new AsyncDisposableStack();
-    const folder = await Deno.makeTempDir();
-    stack.defer(() => Deno.remove(folder, { recursive: true }));
-    await unpack(`objects_1/${kind}`, folder);
+    const folder = await unpack(`objects_1/${kind}`, stack);
     const servers = VOTERS.map((id) => serverOf(id, folder));
     stack.defer(async () => {
       await Promise.all(servers.map(({ node }) => node.close()));

@@ -3,7 +3,7 @@
  * SQLite file of a single server. Each has objects, jobs in every state, a schedule, a paused queue, a session and a
  * document.
  */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertStringIncludes } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { restore } from "@devts/devts/backup";
 import { documents } from "@devts/devts/documents";
@@ -14,9 +14,15 @@ import type { Storage } from "@devts/devts/storage";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { TestDatabase } from "../devts/postgres/_database.ts";
-import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { eventually } from "../node/tests/_support.ts";
-import { CENTURY, checkRooms, Room, unpack } from "./harness/_stored.ts";
+import {
+  CENTURY,
+  checkRooms,
+  databaseWith,
+  Room,
+  unpack,
+} from "./harness/_stored.ts";
 
 /** The ids of the waiting jobs, in the order of their priorities. */
 const WAITING = ["high", "twice", "low"];
@@ -84,16 +90,9 @@ async function check(server: Server, waiting = WAITING): Promise<void> {
   assertEquals(text, "Grüße from an earlier version");
 }
 
-async function unpacked(stack: AsyncDisposableStack): Promise<string> {
-  const folder = await Deno.makeTempDir();
-  stack.defer(() => Deno.remove(folder, { recursive: true }));
-  await unpack("postgres_1", folder);
-  return folder;
-}
-
 Deno.test("the SQLite file of a single server of 0.4.0 has all its data", async () => {
   await using stack = new AsyncDisposableStack();
-  const folder = await unpacked(stack);
+  const folder = await unpack("postgres_1", stack);
   await check(stack.use(await start(sqlite(`${folder}/alone.db`))));
 });
 
@@ -103,12 +102,7 @@ Deno.test({
   ignore: !POSTGRES_BIN,
   async fn() {
     await using stack = new AsyncDisposableStack();
-    const dump = `${await unpacked(stack)}/database.sql`;
-    const { url } = stack.use(await Postgres.start());
-    const { success, stderr } = await new Deno.Command(`${POSTGRES_BIN}/psql`, {
-      args: ["-Xq", "-v", "ON_ERROR_STOP=1", "-f", dump, url],
-    }).output();
-    assert(success, new TextDecoder().decode(stderr));
+    const url = await databaseWith("postgres_1", stack);
     const server = stack.use(await start(postgres(url)));
     await check(server, ["high", "outbox", "twice", "low"]);
   },
@@ -117,7 +111,7 @@ Deno.test({
 for (const kind of ["SQLite", "PostgreSQL"]) {
   Deno.test(`a backup of 0.4.0 restores all its data into ${kind}`, async () => {
     await using stack = new AsyncDisposableStack();
-    const folder = await unpacked(stack);
+    const folder = await unpack("postgres_1", stack);
     const storage = kind === "SQLite"
       ? sqlite(`${folder}/new.db`)
       : postgres(stack.use(await TestDatabase.start()).source);

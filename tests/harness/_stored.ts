@@ -1,9 +1,18 @@
-/** The objects that released versions have stored in `testdata/`. */
-import { assertEquals } from "@std/assert";
+/** The data that released versions have stored in `testdata/`. */
+import { assert, assertEquals } from "@std/assert";
 import { KeyedObject, type Objects } from "@devts/devts/objects";
+import { Postgres, POSTGRES_BIN } from "./_postgres.ts";
 
 /** Time for which the jobs are kept, in ms. */
 export const CENTURY = 100 * 365 * 86_400_000;
+/** A value with types that JSON lacks. */
+export const RICH = {
+  at: new Date(1e12),
+  tags: new Set(["a"]),
+  sizes: new Map([["s", 1]]),
+  bytes: new Uint8Array([0, 255]),
+  none: null,
+};
 const KEYS = [
   "lobby",
   "küche ☕",
@@ -13,13 +22,7 @@ const KEYS = [
 /** The rows and the alarm of each key. A row "deleted" was set, and deleted again. */
 const ROOM = {
   lines: Array.from({ length: 12 }, (_, i) => `line ${i}`),
-  rich: {
-    at: new Date(1e12),
-    tags: new Set(["a"]),
-    sizes: new Map([["s", 1]]),
-    bytes: new Uint8Array([0, 255]),
-    none: null,
-  },
+  rich: RICH,
   hasDeleted: false,
   alarm: Date.UTC(2126, 0, 1),
 };
@@ -39,8 +42,13 @@ export class Room extends KeyedObject {
   }
 }
 
-/** Unpacks a folder of `testdata/` into another one. */
-export async function unpack(stored: string, folder: string): Promise<void> {
+/** Unpacks a folder of `testdata/` into a temporary one, which the stack removes, and returns its path. */
+export async function unpack(
+  stored: string,
+  stack: AsyncDisposableStack,
+): Promise<string> {
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
   const files = new URL(`../testdata/${stored}/`, import.meta.url);
   for await (const { name } of Deno.readDir(files)) {
     const { readable } = await Deno.open(new URL(name, files));
@@ -49,6 +57,21 @@ export async function unpack(stored: string, folder: string): Promise<void> {
       readable.pipeThrough(new DecompressionStream("gzip")),
     );
   }
+  return folder;
+}
+
+/** Starts PostgreSQL with the `database.sql` of a folder of `testdata/`, and returns its URL. */
+export async function databaseWith(
+  stored: string,
+  stack: AsyncDisposableStack,
+): Promise<string> {
+  const dump = `${await unpack(stored, stack)}/database.sql`;
+  const { url } = stack.use(await Postgres.start());
+  const { success, stderr } = await new Deno.Command(`${POSTGRES_BIN}/psql`, {
+    args: ["-Xq", "-v", "ON_ERROR_STOP=1", "-f", dump, url],
+  }).output();
+  assert(success, new TextDecoder().decode(stderr));
+  return url;
 }
 
 /** Checks that all objects are as they were stored, and can be changed. */
