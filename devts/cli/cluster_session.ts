@@ -1,6 +1,8 @@
+// deno-lint-ignore-file no-console -- writes for a person
+
 /** Joins a cluster for a command of the command line, as its options say. */
 import { type Node, ReadyError } from "@devts/node";
-import { commandId, reasonOf } from "@devts/node/internal";
+import { commandId, quoted, reasonOf } from "@devts/node/internal";
 import type { Secret } from "@devts/protocol/secret";
 import type { RouterFactory } from "@devts/routing";
 import { gossipRouter } from "@devts/routing/gossip";
@@ -17,6 +19,7 @@ import { exitOnSignal } from "../compose/shutdown.ts";
 import { type Arguments, hintFor, UsageError } from "./arguments.ts";
 import { secretsOfEnvironment, variable } from "./environment.ts";
 import { advised } from "./join_advice.ts";
+import { clusterAt, DEFAULT_ADDRESS } from "./local_server.ts";
 
 /** A node in the cluster, and the arguments of a command. */
 export interface Session extends Arguments {
@@ -64,7 +67,8 @@ interface Access {
 }
 
 /**
- * Creates a node and joins the cluster that the options name, or else the one of `DATABASE_URL`.
+ * Creates a node and joins the cluster that the options name, or else the one of `DATABASE_URL`, or
+ * else that of a development server on this machine.
  *
  * @param isDialled `true` if other commands on this machine must reach the node.
  */
@@ -77,11 +81,7 @@ export async function joinCluster(
   const url = (join ?? listen) === undefined && variable("DATABASE_URL");
   if (url) return await joinThroughDatabase(options, url);
   if (cluster === undefined || (join ?? listen) === undefined) {
-    throw new UsageError(
-      `This command needs --join ADDRESS and --cluster NAME, such as --join 7946 --cluster shop, or the variable DATABASE_URL${
-        typeof Deno === "undefined" ? "" : " and --allow-env"
-      }`,
-    );
+    return await joinCluster(await withLocalServer(options), isDialled);
   }
   const joinWith = (secret: Access["secret"]): Promise<Joined> =>
     joined(
@@ -98,6 +98,28 @@ export async function joinCluster(
     if (!secrets || !/does not encrypt/.test(reasonOf(error))) throw error;
     return joinWith(undefined);
   });
+}
+
+/** Completes `--join` and `--cluster` with those of a server on this machine that has no secret. */
+async function withLocalServer(options: Arguments): Promise<Arguments> {
+  const { text } = options;
+  const needs =
+    `This command needs --join ADDRESS and --cluster NAME, such as --join 7946 --cluster shop, or the variable DATABASE_URL${
+      typeof Deno === "undefined" ? "" : " and --allow-env"
+    }`;
+  const join = addressOf(text("join") ?? DEFAULT_ADDRESS);
+  // Whoever has a secret means a certain cluster, not one that happens to run here.
+  const meansOther = variable("CLUSTER_SECRET") ||
+    ["secret", "identity", "authority", "schema", "listen"].some(text);
+  if (meansOther || !LOCAL.test(join)) throw new UsageError(needs);
+  const found = await clusterAt(join, timeoutOf(options)).catch((error) => {
+    throw new UsageError(`${reasonOf(error)}\n${needs}`);
+  });
+  if ((text("join") ?? text("cluster")) === undefined) {
+    console.error(`Using cluster ${quoted(found)} at ${join}`);
+  }
+  const defaults = new Map([["join", join], ["cluster", found]]);
+  return { ...options, text: (name) => text(name) ?? defaults.get(name) };
 }
 
 async function joinThroughDatabase(

@@ -75,11 +75,14 @@ events that it may use: --emit NAMES --handle NAMES`,
 
 const OPTIONS_USAGE =
   `With PostgreSQL, the variables DATABASE_URL and CLUSTER_SECRET are enough to join.
+Beside a development server, which has no secret, commands need no options.
 
 Options of the commands that join a cluster:
   --join ADDRESS          a node of the cluster: a port, HOST:PORT, or an address;
                           or nats://HOST:PORT, the NATS server of the cluster
-  --cluster NAME          name of the cluster, unless its database has no other
+                          (7946, for a development server)
+  --cluster NAME          name of the cluster, unless its database has no other,
+                          or the node is on this machine and has no secret
   --schema NAME           its schema, if the database has several of devts
   --secret FILE           file with the secret, in place of CLUSTER_SECRET
   --identity FILE         file with a key, --grant FILE with its grant, and

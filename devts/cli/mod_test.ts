@@ -91,7 +91,10 @@ Deno.test("a wrong command line returns exit code 2, and says what is right", as
     [["keys", "sign", "a", "b"], '"keys sign" needs --cluster NAME'],
     [["members", "--joni", "7946"], "did you mean --join?"],
     [["members", "--join"], "--join needs a value"],
-    [["members"], "needs --join ADDRESS and --cluster NAME"],
+    [
+      ["members", "--secret", "file"],
+      "needs --join ADDRESS and --cluster NAME",
+    ],
     [["members", "--timeout", "0"], "--timeout must be a whole number above 0"],
     [["completions", "tcsh"], "use bash, zsh or fish"],
     [["node", "--join", "7946"], "needs --listen ADDRESS"],

@@ -1,5 +1,8 @@
 /** The ids of the nodes of the command line. They join for a moment, which is no news for a log. */
 
+/** The cluster in the introduction of a command that asks a server for the name of its own. */
+export const NO_CLUSTER = "(asks for the name)";
+
 /** Returns the id of a command. `random` has 8 hexadecimal digits. */
 export function commandId(random: string): string {
   return `cli-${random}`;

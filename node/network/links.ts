@@ -22,6 +22,7 @@ import type { LoopMonitor } from "../common/loop_monitor.ts";
 import type { LimitHits, NodeLimits } from "../limits.ts";
 import type { SlowLink } from "../types.ts";
 import { isSameHost, scopeOfRemote } from "./address.ts";
+import { NO_CLUSTER } from "./command_ids.ts";
 import { ConnectionGater } from "./connection_gater.ts";
 import { Handshakes } from "./handshakes.ts";
 import { Link, type LinkOwner, UnannouncedEnd } from "./link.ts";
@@ -330,9 +331,11 @@ export function isOutdated({ refusal, by }: Refused): boolean {
 /**
  * Returns true for refusals by which nodes come to have one link each. They also occur if all
  * nodes have the same list of entry nodes, themselves included. Nodes also dial one that has
- * crashed at the address of its successor; the dialer reports a member that it cannot reach.
+ * crashed at the address of its successor; the dialer reports a member that it cannot reach. A
+ * command learns the name of the cluster from a refusal.
  */
 function isExpected({ code, detail }: Refusal): boolean {
+  if (code === "cluster") return detail.includes(`"${NO_CLUSTER}"`);
   if (code === "unexpected") return detail.includes(" was dialled, but ");
   return code === "duplicate" || code === "stale" || code === "self";
 }

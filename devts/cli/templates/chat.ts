@@ -7,6 +7,7 @@ export const CHAT: Template = {
   start:
     "Start a second process with the port 8001. Then open http://127.0.0.1:8000 and\n" +
     "http://127.0.0.1:8001, and say something.",
+  port: 9000,
   servers: `Processes on several machines need these environment variables:
 
 - \`CLUSTER_SECRET\`: a secret, the same for all

@@ -10,6 +10,8 @@ export interface Template {
   readonly about: string;
   /** What to do once two processes run. */
   readonly start: string;
+  /** The cluster port of its first process, unless that is the default. */
+  readonly port?: number;
   /** How to run it on several servers, in Markdown. */
   readonly servers: string;
   /** Contents of its files, by path. They run unchanged in each runtime. */
@@ -38,7 +40,8 @@ interface Commands {
   readonly install: string;
   readonly start: string;
   readonly test: string;
-  readonly secret: string;
+  /** The command line of devts. */
+  readonly devts: string;
 }
 
 const COMMANDS: Readonly<Record<Runtime, Commands>> = {
@@ -46,25 +49,25 @@ const COMMANDS: Readonly<Record<Runtime, Commands>> = {
     install: "deno install",
     start: "deno task start",
     test: "deno task test",
-    secret: "deno run jsr:@devts/devts/cli secret",
+    devts: "deno run -A jsr:@devts/devts/cli",
   },
   node: {
     install: "npm install",
     start: "npm start --",
     test: "npm test",
-    secret: "npx @devts/devts secret",
+    devts: "npx @devts/devts",
   },
   bun: {
     install: "bun install",
     start: "bun start",
     test: "bun test",
-    secret: "bun --bun x @devts/devts secret",
+    devts: "bun --bun x @devts/devts",
   },
 };
 
 /** Returns the files of a project, by path. */
 export function projectFiles(
-  { about, start, servers, files }: Template,
+  { about, start, port, servers, files }: Template,
   project: Project,
 ): ReadonlyMap<string, string> {
   const { name, runtime, isVendored, secret, password } = project;
@@ -73,9 +76,9 @@ export function projectFiles(
     ? ["deno.json", denoManifest(project)]
     : ["package.json", packageManifest(project)];
   const isLinked = runtime === "deno" && isVendored && project.format === "jsr";
-  const newSecret = isLinked
-    ? `deno run ${VENDOR}/devts/cli/mod.ts secret`
-    : commands.secret;
+  const devts = isLinked
+    ? `deno run -A ${VENDOR}/devts/cli/mod.ts`
+    : commands.devts;
   return new Map([
     ...Object.entries(files),
     [manifest, `${JSON.stringify(text, null, 2)}\n`],
@@ -98,11 +101,17 @@ ${commands.start} 8000
 
 ${start}
 
+While it runs, this shows its dashboard:
+
+\`\`\`sh
+${devts} page${port ? ` --join ${port}` : ""}
+\`\`\`
+
 ${servers}
 This prints a new secret:
 
 \`\`\`sh
-${newSecret}
+${devts} secret
 \`\`\`
 
 This starts PostgreSQL and three replicas, at http://127.0.0.1:8000:

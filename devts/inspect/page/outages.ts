@@ -121,7 +121,8 @@ export function pageOutages(
     const answering = nodes.flatMap(({ view }) => view ?? []);
     return nodes.filter(({ id, member, view }) =>
       view === null && (member === "failed" || member === "suspect" ||
-        answering.every(({ lost }) => lost.some((one) => one.id === id)))
+        answering.length > 0 &&
+          answering.every(({ lost }) => lost.some((one) => one.id === id)))
     ).map(({ id }) => id);
   }
 

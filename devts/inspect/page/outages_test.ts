@@ -82,6 +82,11 @@ Deno.test("objects have no owner only if all nodes say so", async () => {
   assertEquals(await shown({ links: [], nodes }), [[], ["No problems."]]);
 });
 
+Deno.test("a server without inspect() is no outage, even if no node sends a view", async () => {
+  const nodes = [{ ...BOB, member: "alive" }];
+  assertEquals(await shown({ links: [], nodes }), [[], ["No problems."]]);
+});
+
 Deno.test("a web tier without workers is one problem, also if they have crashed", async () => {
   const web = known("ada", { role: "web" });
   const view = {

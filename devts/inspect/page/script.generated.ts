@@ -707,7 +707,7 @@ export const PAGE_SCRIPT: string = `(() => {
     function goneIn(nodes) {
       const answering = nodes.flatMap(({ view }) => view ?? []);
       return nodes.filter(
-        ({ id, member, view }) => view === null && (member === "failed" || member === "suspect" || answering.every(({ lost }) => lost.some((one) => one.id === id)))
+        ({ id, member, view }) => view === null && (member === "failed" || member === "suspect" || answering.length > 0 && answering.every(({ lost }) => lost.some((one) => one.id === id)))
       ).map(({ id }) => id);
     }
     function failures({ nodes, known = [] }, gone, problems) {
