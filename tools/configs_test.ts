@@ -60,10 +60,13 @@ Deno.test("the workspace has only the npm packages that published code imports",
 });
 
 Deno.test("tests use the workspace's version of each of its packages", () => {
+  // The link maps them only for files in the checkout, but tests also write modules to temporary folders.
   assertEquals(
-    Object.keys(tests.imports).filter((name) => name in workspace.imports),
+    Object.entries(workspace.imports).filter(([name, specifier]) =>
+      specifier.startsWith("npm:") && tests.imports[name] !== specifier
+    ),
     [],
-    "Remove these from examples/deno.json: its link to the checkout has them",
+    "Copy these imports of deno.json to examples/deno.json",
   );
   const advice = "Lock the same versions in deno.lock and examples/deno.lock";
   assertEquals(
