@@ -76,7 +76,10 @@ The totals:
 }
 
 /** Counts what the servers have stored. Events and mails lag behind, so it waits up to a minute for them. */
-async function count(node: Node<Events>, folder: string) {
+async function count(
+  node: Node<Events>,
+  folder: string,
+): Promise<Record<"seats" | "events" | "mails" | "runs", number>> {
   const files = async (name: string): Promise<number> =>
     (await Array.fromAsync(Deno.readDir(`${folder}/${name}`))).length;
   const deadline = AbortSignal.timeout(60_000);
@@ -90,6 +93,7 @@ async function count(node: Node<Events>, folder: string) {
 
 /** Restarts the killed server, serves the dashboard, and keeps selling. */
 async function keep(node: Node<Events>, servers: Servers): Promise<void> {
+  console.log("\nThe killed server restarts, and the sale goes on.");
   await Promise.all(IDS.map((id) => servers.start(id)));
   const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
   const { port } = Deno.serve(options, inspect(node)).addr;
