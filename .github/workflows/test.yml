@@ -11,6 +11,21 @@ permissions:
 
 jobs:
   test:
+    name: ${{ matrix.stages }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # The head of `.ci/run` describes them.
+        stages:
+          - static
+          - quick
+          - slow:1/4
+          - slow:2/4
+          - slow:3/4
+          - slow:4/4
+          - released
+          - postgres13 runtimes
+          - jsr
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
@@ -28,4 +43,4 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.stages }}
