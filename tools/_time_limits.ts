@@ -7,8 +7,8 @@
  *
  * @module
  */
-import { runInThisContext } from "node:vm";
 import { Children } from "./_children.ts";
+import { wrapTests } from "./_wrap_tests.ts";
 
 /** `true` if variables ask for a longer run than usual, which has no limit. */
 const IS_LONG_RUN = ["SEEDS", "SECONDS"].some((name) => Deno.env.get(name));
@@ -20,9 +20,6 @@ const LIMIT = Number(
 /** Number of checks within the limit. */
 const CHECKS = 10;
 
-type TestBody = Deno.TestDefinition["fn"];
-type TestPart = string | TestBody | Partial<Deno.TestDefinition>;
-
 const { test } = Deno;
 const children = new Children();
 /** The children that were running when the current test started; `null` once it has passed. */
@@ -30,21 +27,11 @@ let inherited: ReadonlySet<number> | null = null;
 /** Number of checks before the next test must start. They are counted, since simulations forbid reading a clock. */
 let checksLeft = CHECKS;
 
-/** Returns the definition of a test from any form of the arguments of `Deno.test`. */
-function definitionOf(parts: readonly TestPart[]): Deno.TestDefinition {
-  let given: Partial<Deno.TestDefinition> = {};
-  for (const part of parts) {
-    if (typeof part === "string") given = { ...given, name: part };
-    else if (typeof part === "function") given = { ...given, fn: part };
-    else given = { ...given, ...part };
-  }
-  const { fn, name = fn?.name, timeout = LIMIT } = given;
-  if (!fn || !name) {
-    throw new TypeError("Cannot register a test without a name or a function");
-  }
+/** Returns a test with a time limit, which notes the children that it finds running. */
+function limited(given: Deno.TestDefinition): Deno.TestDefinition {
+  const { fn, timeout = LIMIT } = given;
   return {
     ...given,
-    name,
     timeout,
     async fn(context) {
       const before = inherited = children.pids;
@@ -65,13 +52,7 @@ function watchBetweenTests(): void {
   }, LIMIT / CHECKS));
 }
 
-// Deno reports the caller of `Deno.test` as the location of a test, but skips scripts named `node:…`.
-const wrap = runInThisContext(
-  "(test, define) => (...parts) => test(define(parts))",
-  { filename: "node:time_limits" },
-);
-Object.assign(Deno, { test: Object.assign(wrap(test, definitionOf), test) });
-
+wrapTests(limited);
 test.beforeEach(() => void (checksLeft = Infinity));
 test.afterEach(async () => {
   const spared = inherited;

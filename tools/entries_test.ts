@@ -41,18 +41,19 @@ const LOADS: Readonly<Record<string, readonly (keyof typeof PARTS)[]>> = {
 };
 
 const { exports } = await readMember(ROOT);
+const IMPORTS = await importsFrom([...exports.values(), PARTS.sqlite]);
 
 for (const [entry, expected] of Object.entries(LOADS)) {
-  Deno.test(`@devts/devts${entry.slice(1)} loads ${expected.join(", ") || "no large part"}`, async () => {
-    const loaded = await modulesOf(new URL(exports.get(entry) ?? "", ROOT));
+  Deno.test(`@devts/devts${entry.slice(1)} loads ${expected.join(", ") || "no large part"}`, () => {
+    const loaded = modulesOf(new URL(exports.get(entry) ?? "", ROOT));
     const parts = Object.entries(PARTS)
       .filter(([, path]) => loaded.has(new URL(path, ROOT).href));
     assertEquals(parts.map(([part]) => part), [...expected]);
   });
 }
 
-Deno.test("an import of sqlite() does not load SQLite, of which Node.js 22 warns", async () => {
-  const loaded = await modulesOf(new URL(PARTS.sqlite, ROOT));
+Deno.test("an import of sqlite() does not load SQLite, of which Node.js 22 warns", () => {
+  const loaded = modulesOf(new URL(PARTS.sqlite, ROOT));
   assert(loaded.has("node:fs") && !loaded.has("node:sqlite"));
 });
 
@@ -62,16 +63,20 @@ Deno.test("the module of each part exists", async () => {
   }
 });
 
-/** Returns the URLs of the modules that an import runs: not those for types, nor those of `import()`. */
-async function modulesOf(entry: URL): Promise<Set<string>> {
+/** Returns the imports of all modules that these files reach, by URL: not those for types, nor those of `import()`. */
+async function importsFrom(
+  paths: readonly string[],
+): Promise<ReadonlyMap<unknown, readonly string[]>> {
+  const source = paths.map((path) => `import "${new URL(path, ROOT)}";`);
+  const entry = `data:text/javascript,${encodeURIComponent(source.join(""))}`;
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["info", "--json", entry.href],
+    args: ["info", "--json", entry],
     cwd: ROOT,
   }).output();
   const decoder = new TextDecoder();
   assert(success, decoder.decode(stderr));
   const { modules } = propertiesOf(JSON.parse(decoder.decode(stdout)));
-  const imports = new Map(
+  return new Map(
     recordsOf(modules).map(({ specifier, dependencies }) => [
       specifier,
       recordsOf(dependencies).filter(({ code, isDynamic }) =>
@@ -80,10 +85,15 @@ async function modulesOf(entry: URL): Promise<Set<string>> {
         .map(({ code }) => String(propertiesOf(code).specifier)),
     ]),
   );
+}
+
+/** Returns the URLs of the modules that an import runs. */
+function modulesOf(entry: URL): Set<string> {
+  assert(IMPORTS.has(entry.href), `${entry} is no module`);
   const loaded = new Set([entry.href]);
   // The loop also visits the modules that it adds.
   for (const module of loaded) {
-    for (const next of imports.get(module) ?? []) loaded.add(next);
+    for (const next of IMPORTS.get(module) ?? []) loaded.add(next);
   }
   return loaded;
 }

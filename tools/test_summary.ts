@@ -7,6 +7,11 @@ const LAST = 40;
 const FILE = /^(?:running [1-9]\d* tests? from )?\.\/([^\s#]+)/;
 /** Matches the name of a test or step that was skipped. */
 const SKIPPED = /^(?:\S+ =>)?\s*(.+) \.\.\. ignored \(/;
+/** Matches the duration in the result of a test. A step is indented, or has the name of its test and dots before its own. */
+const DURATION =
+  /^\S(?:(?! \.\.\. ).)* \.\.\. (?:ok|FAILED.*) \((?:(\d+)ms|(?:(\d+)m)?(\d+)s)\)$/;
+/** Number of files that a run names as its slowest. */
+const SLOWEST = 10;
 /** Matches the line with the numbers of passed and failed tests. */
 const RESULT = /^(?:ok|FAILED) \| /;
 
@@ -20,6 +25,8 @@ export class Summary {
   readonly #last: string[] = [];
   readonly #files: ReadonlySet<string>;
   readonly #begun = new Set<string>();
+  /** Sum of the durations of each file's tests, in ms. */
+  readonly #times = new Map<string, number>();
   /** The file that the last lines are about. */
   #file = "";
   #isReport = false;
@@ -47,11 +54,27 @@ export class Summary {
     if (/ \.\.\. ok \(/.test(line)) this.passed++;
     const file = this.#file = FILE.exec(line)?.[1] ?? this.#file;
     if (this.#files.has(file)) this.#begun.add(file);
+    const [isResult, ms = 0, minutes = 0, seconds = 0] = DURATION.exec(line) ??
+      [];
+    if (isResult) {
+      const time = Number(ms) + 1_000 * Number(seconds) +
+        60_000 * Number(minutes);
+      this.#times.set(file, time + (this.#times.get(file) ?? 0));
+    }
     const name = SKIPPED.exec(line)?.[1];
     if (name !== undefined) this.skips.push({ file, name });
     this.#last.push(line);
     if (this.#last.length > LAST) this.#last.shift();
     return / \.\.\. FAILED |has been running for/.test(line);
+  }
+
+  /** Returns a line for each of the slowest files, if the run has more files than that. */
+  get slowest(): readonly string[] {
+    if (this.#times.size <= SLOWEST) return [];
+    const lines = [...this.#times].sort(([, a], [, b]) => b - a)
+      .slice(0, SLOWEST)
+      .map(([file, ms]) => `${(ms / 1_000).toFixed(1).padStart(7)} s  ${file}`);
+    return ["The slowest files:", ...lines];
   }
 
   /** Returns the last lines, if no report of failures was among them. */

@@ -70,10 +70,45 @@ Deno.test("Summary counts each file that has begun once", () => {
   assertEquals(new Summary().progress, "0 tests have passed so far");
 });
 
-Deno.test(".ci/run shows the lines of progress", async () => {
+/** Returns the summary of a run in which the tests of file `n` take `n` seconds. */
+function ofFiles(count: number): Summary {
+  const summary = new Summary();
+  for (let n = 1; n <= count; n++) {
+    summary.shows(`./${n}_test.ts => adds ... ok (${n}s)`);
+  }
+  return summary;
+}
+
+Deno.test("Summary names the ten slowest files, and counts the time of a step once", () => {
+  assertEquals(ofFiles(10).slowest, []);
+  const summary = ofFiles(10);
+  shown(
+    summary,
+    [
+      "./a_test.ts => adds ... a step ... ok (59s)",
+      "./a_test.ts => adds ... ok (1m2s)",
+      "./a_test.ts => fails ... FAILED (due to 1 failed step) (500ms)",
+      "running 1 test from ./b_test.ts",
+      "  a step ... ok (20s)",
+      "adds ... ok (30s)",
+    ].join("\n"),
+  );
+  const { slowest } = summary;
+  assertEquals(slowest.slice(1, 4), [
+    "   62.5 s  a_test.ts",
+    "   30.0 s  b_test.ts",
+    "   10.0 s  10_test.ts",
+  ]);
+  assertEquals(slowest.slice(10), ["    3.0 s  3_test.ts"]);
+});
+
+Deno.test(".ci/run shows the lines of progress, and the slowest files", async () => {
   const script = await Deno.readTextFile(new URL(".ci/run", ROOT));
   const [, pattern = "no pattern"] = /grep .* -E '(.*)'/.exec(script) ?? [];
-  assertMatch(new Summary(new Set(["a.md"])).progress, new RegExp(pattern));
+  const { progress } = new Summary(new Set(["a.md"]));
+  for (const line of [progress, ...ofFiles(11).slowest]) {
+    assertMatch(line, new RegExp(pattern));
+  }
 });
 
 Deno.test("Summary notes skipped tests and steps with their files, in both forms of the output", () => {

@@ -78,7 +78,7 @@ async function select(
 }
 
 function valueOf<T>(answer: Answer<T>): T {
-  assert(isOk(answer), JSON.stringify(answer));
+  if (!isOk(answer)) throw new Error(`Refused: ${JSON.stringify(answer)}`);
   return answer.ok;
 }
 
