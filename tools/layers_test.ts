@@ -12,6 +12,8 @@ function check(path: string, source: string): readonly Violation[] {
 }
 
 const FORBIDDEN: readonly Case[] = [
+  { path: "devts/topics/a.ts", source: `import "../jobs/a.ts";` },
+  { path: "devts/work/a.ts", source: `import type { A } from "../jobs/a.ts";` },
   {
     path: "transport/a.ts",
     source: `import type { Peer } from "@devts/routing";`,
@@ -122,6 +124,7 @@ const FORBIDDEN: readonly Case[] = [
 ];
 
 const ALLOWED: readonly Case[] = [
+  { path: "devts/admin/a.ts", source: `import "../jobs/a.ts";` },
   {
     path: "node/wire/a.ts",
     source: `import type { A } from "../state/a.ts"; import "./bytes.ts";`,

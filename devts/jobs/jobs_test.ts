@@ -387,7 +387,7 @@ Deno.test("jobs() gives the unfinished jobs of a closed node to others, and keep
         signal.addEventListener("abort", () => {
           aborted.resolve(undefined);
           if (n === 1) reject(signal.reason);
-          else resolve(n === 2 ? "finished" : undefined);
+          else resolve(n === 2 ? "a part" : undefined);
         })
       );
     });
@@ -398,7 +398,7 @@ Deno.test("jobs() gives the unfinished jobs of a closed node to others, and keep
   const queue = start(node);
   queue.work((n, { attempt }) => `job ${n}, run ${attempt}`);
   assertEquals(await Promise.all(ids.map((id) => queue.result(id))), [
-    ...["job 1, run 1", "finished", "job 3, run 1", undefined],
+    ...["job 1, run 1", "job 2, run 1", "job 3, run 1", undefined],
   ]);
 });
 

@@ -68,6 +68,8 @@ export interface JobRow extends JobSettings {
   readonly attempts: number;
   /** Number of workers that were lost while they had the job. */
   readonly losses: number;
+  /** `true` once a worker has stopped its handler, and has given it back. */
+  readonly wasStopped?: boolean | undefined;
   /** Data of the job; `null` once it is done. */
   readonly data: Uint8Array | null;
   /** Result of the handler; `null` until the job is done. */
@@ -78,7 +80,7 @@ export interface JobRow extends JobSettings {
   readonly added: number;
   /** Time at which the job finished; 0 before. */
   readonly ended: number;
-  /** Start time and node of the last attempt that has finished. */
+  /** Start time and node of the last attempt that has finished, or that a suspect has lost. */
   readonly started?: number | undefined;
   readonly node?: string | undefined;
 }

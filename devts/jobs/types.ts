@@ -189,9 +189,14 @@ export interface JobContext {
   /** Number of this attempt, from 1. Those that were postponed, or whose worker was lost, do not count. */
   readonly attempt: number;
   /**
+   * `true` if this job may have run before: an attempt threw, was stopped, or lost its worker. Unlike `attempt`, this includes crashes and
+   * shutdowns. It is optional only for contexts that tests create.
+   */
+  readonly isRepeated?: boolean;
+  /**
    * Aborts after `runTimeout`, if the job was cancelled or given to another worker, or if the node closes. A
-   * handler that reads this property, and returns nothing after the signal has aborted, may have stopped early:
-   * unless the job was cancelled, it runs again. If the work is complete, return a value.
+   * handler that has read this property may then have stopped early, so its result is discarded. Unless the job was
+   * cancelled, it runs again.
    */
   readonly signal: AbortSignal;
   /**

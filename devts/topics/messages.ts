@@ -91,6 +91,8 @@ export interface Report {
   readonly failed: readonly Failure[];
   /** The messages that it still has. It gives all others back. */
   readonly held: readonly number[];
+  /** Those that it gives back, although a handler has run for them. A worker of 0.5.0 does not say. */
+  readonly begun?: readonly number[];
   /** The numbers of messages and of keys that it asks for. */
   readonly want: number;
   readonly slots: number;
@@ -108,6 +110,8 @@ export interface Report {
 export interface Grant {
   /** The messages that the worker gets: see {@linkcode encodeTasks}. */
   readonly tasks: Uint8Array;
+  /** Those of them for which a handler may have run before. An owner of 0.5.0 does not say. */
+  readonly repeated?: readonly number[];
   /** A random number, which changes whenever the owner has forgotten the worker, as after a seek. */
   readonly session: number;
   /** `true` if the worker has lost all its messages. */

@@ -154,8 +154,13 @@ export interface BatchOptions extends ConsumeOptions {
 /** The second argument of the handler of a batch. */
 export interface BatchContext {
   /**
-   * Aborts after `runTimeout`, if another worker has got the messages, or if the node closes. A handler that reads
-   * this property, and returns nothing after the signal has aborted, may have stopped early, and runs again.
+   * `true` if the handler may have run before: it threw, was stopped, or lost its worker with one of these messages. Unlike `attempt`, this includes crashes and
+   * shutdowns. It is optional only for contexts that tests create.
+   */
+  readonly isRepeated?: boolean;
+  /**
+   * Aborts after `runTimeout`, if another worker has got the messages, or if the node closes. A handler that has read
+   * this property may then have stopped early, so it runs again, whatever it returns.
    */
   readonly signal: AbortSignal;
 }

@@ -19,6 +19,8 @@ export const RESULT = "result";
 export const LOSSES = "losses";
 /** Begins the name of a {@linkcode StepRow}. The name of the step and its count follow, as in `step/poll#1`. */
 export const STEP = "step/";
+/** Begins the name of a row that marks a step whose failure `retry` has deleted. The name of its row follows. */
+export const RETRIED = "retried/";
 /** Begins the names of unread messages, and of the ids of all messages. */
 export const MESSAGE = "message/";
 export const SENT = "sent/";

@@ -58,7 +58,12 @@ export interface StepContext {
   readonly id: string;
   /** Number of this attempt, from 1. */
   readonly attempt: number;
-  /** Aborts at the `runTimeout`, when the run is cancelled or removed, and when it moves to another server. A step that stops early must throw. */
+  /**
+   * `true` if this step may have run before: it threw, or its run was interrupted or retried. Unlike `attempt`, this includes crashes and
+   * shutdowns. It is optional only for contexts that tests create.
+   */
+  readonly isRepeated?: boolean;
+  /** Aborts at the `runTimeout`, when the run is cancelled or removed, and when it moves to another server. After a move, the step runs again whatever it returns. After `cancel`, one that stops early must throw. */
   readonly signal: AbortSignal;
 }
 

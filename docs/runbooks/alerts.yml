@@ -116,7 +116,7 @@ groups:
         annotations:
           summary: "{{ $labels.consumer }} has given up {{ $value }} messages of {{ $labels.topic }}"
           description: "`devts topics failed {{ $labels.topic }} {{ $labels.consumer }}` shows them. Retry or discard each."
-      # A failed alarm is retried at least once a minute.
+      # A failed alarm is retried at least once a minute, unless it crashes servers.
       - alert: DevtsAlarmsFailing
         expr: sum by (job, namespace, behaviour) (increase(devts_alarm_errors_total[5m])) > 0
         for: 10m

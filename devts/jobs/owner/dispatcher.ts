@@ -4,14 +4,23 @@
  * A busy worker takes jobs when it reports outcomes. An idle one gets them pushed, in the commit that makes
  * them ready. If the queue cannot tell that the worker is alive, it only wakes it, and the worker asks: a job
  * that was pushed to a dead worker would wait for the lease to expire.
+ *
+ * A worker gets one suspect at a time: see `losses.ts`. Other jobs pass the suspects that wait.
  */
 import type { KeyStore } from "@devts/node/objects/internal";
+import { timeAlone } from "../../work/attempts/losses.ts";
 import type { Heartbeats } from "../../work/workers/heartbeats.ts";
 import type { Demand, QueueEvent, Task } from "../messages.ts";
 import type { QueueRules } from "../options.ts";
 import { RateWindow } from "./rate.ts";
-import { PAUSED, RATE, type RateRow, type WorkerName } from "../rows.ts";
-import { isWaiting } from "./entry.ts";
+import {
+  type JobRow,
+  PAUSED,
+  RATE,
+  type RateRow,
+  type WorkerName,
+} from "../rows.ts";
+import { type Entry, isWaiting } from "./entry.ts";
 import type { JobTable } from "./table.ts";
 import { MAX_INTERVAL, parseWorker } from "./worker_table.ts";
 
@@ -130,9 +139,11 @@ export class Dispatcher {
     // A worker that keeps room goes to the end of the map, so the loop may come back to it.
     for (const [worker, idle] of this.#idle) {
       if (offers <= 0 || !ready.peek()) break;
+      const next = this.#nextFor(worker, now);
+      if (!next) continue;
       const share = Math.ceil(offers / this.#idle.size);
       this.#idle.delete(worker);
-      offers -= this.#offer(worker, idle, share, now);
+      offers -= this.#offer(worker, idle, share, next, now);
     }
     if (this.#idle.size === 0 || !ready.peek() || this.#isPaused) {
       return Infinity;
@@ -143,11 +154,16 @@ export class Dispatcher {
   }
 
   /** Pushes jobs to a worker, or wakes it. Returns the number of jobs that it is expected to take. */
-  #offer(worker: string, idle: IdleWorker, count: number, now: number): number {
+  #offer(
+    worker: string,
+    idle: IdleWorker,
+    count: number,
+    { size }: Entry,
+    now: number,
+  ): number {
     const { parts: [node, process], demand } = idle;
     const room = this.#roomOf(worker, demand);
     if (room <= 0) return 0;
-    const size = this.#jobs.ready.peek()?.size ?? 0;
     const { heartbeats } = this.#context;
     if (size > MAX_PUSH || !heartbeats.isAlive(node, process)) {
       this.#queue.emit({ kind: "wake", id: worker });
@@ -157,6 +173,26 @@ export class Dispatcher {
     this.#queue.emit({ kind: "tasks", id: worker, turn: demand.turn, tasks });
     if (tasks.length > 0 && tasks.length < room) this.#idle.set(worker, idle);
     return tasks.length;
+  }
+
+  /** Returns the job that a worker would get next. */
+  #nextFor(worker: string, now: number): Entry | undefined {
+    const { ready } = this.#jobs;
+    const next = ready.peek();
+    return next?.isSuspect && this.#hasSuspect(worker, now)
+      ? ready.withoutSuspects(() => ready.peek())
+      : next;
+  }
+
+  /** Returns true if a worker has a suspect beside which no other one may start. */
+  #hasSuspect(worker: string, now: number): boolean {
+    const jobs = this.#jobs;
+    return jobs.workers.jobsOf(worker).some((id) => {
+      if (!jobs.entry(id)?.isSuspect) return false;
+      const time = now - (jobs.workers.of(id)?.started ?? 0);
+      return time <
+        timeAlone(jobs.get(id)?.losses ?? 0, this.#context.rules.lease);
+    });
   }
 
   /** Number of further jobs that `concurrency` allows. */
@@ -184,27 +220,40 @@ export class Dispatcher {
   ): Task[] {
     const tasks: Task[] = [];
     const most = Math.min(count, this.#allowance(now));
-    while (tasks.length < most) {
-      const entry = this.#jobs.ready.peek();
-      const job = entry && this.#jobs.get(entry.id);
-      if (!job?.data || !entry) break;
-      if ((size -= entry.size) < 0 && tasks.length > 0) break;
-      this.#jobs.assign(entry, worker, now);
-      entry.row = job;
-      this.#jobs.keys.countStart(entry.key, now);
-      tasks.push({
-        id: entry.id,
-        key: job.key,
-        attempt: job.attempts + 1,
-        data: job.data,
-        added: job.added,
-        isRepeated: job.losses > 0,
-        maxAttempts: job.maxAttempts,
-        runTimeout: job.runTimeout,
-        trace: job.trace,
-      });
-    }
+    const { ready } = this.#jobs;
+    const fill = (): void => {
+      while (tasks.length < most) {
+        const entry = ready.peek();
+        if (entry?.isSuspect && this.#hasSuspect(worker, now)) {
+          return ready.withoutSuspects(fill);
+        }
+        const job = entry && this.#jobs.get(entry.id);
+        if (!job?.data || !entry) return;
+        if ((size -= entry.size) < 0 && tasks.length > 0) return;
+        this.#jobs.assign(entry, worker, now);
+        entry.row = job;
+        this.#jobs.keys.countStart(entry.key, now);
+        tasks.push(taskOf(entry.id, job, job.data));
+      }
+    };
+    fill();
     if (tasks.length > 0) this.#rate?.add(tasks.length, now);
     return tasks;
   }
+}
+
+function taskOf(id: string, job: JobRow, data: Uint8Array): Task {
+  return {
+    id,
+    key: job.key,
+    attempt: job.attempts + 1,
+    data,
+    added: job.added,
+    isRepeated: job.losses > 0,
+    // The error outlives `retry`.
+    hasRun: job.wasStopped || job.error !== "" || undefined,
+    maxAttempts: job.maxAttempts,
+    runTimeout: job.runTimeout,
+    trace: job.trace,
+  };
 }

@@ -1,5 +1,6 @@
 /** What the owner of a queue keeps of a job besides its row. */
 import type { Codec } from "@devts/protocol";
+import { SUSPECT } from "../../work/attempts/losses.ts";
 import { CANCELLED, type JobRow } from "../rows.ts";
 import type { JobStatus } from "../types.ts";
 
@@ -26,6 +27,8 @@ export interface Entry
   readonly size: number;
   /** `true` if the job has had an attempt. */
   readonly isRetry: boolean;
+  /** `true` if it may be the job that crashes its workers. */
+  readonly isSuspect: boolean;
   /** `gone` once the job has changed, or has left memory. Orders drop such entries lazily. */
   status: JobStatus | "gone";
   place: Place;
@@ -68,6 +71,7 @@ export function entryOf(id: string, job: JobRow, length: number): Entry {
     ended,
     size: sizeOfRow(id, length),
     isRetry: job.attempts > 0 || job.started !== undefined,
+    isSuspect: job.losses >= SUSPECT,
     status: place === "blocked" ? "ready" : place,
     place,
     storedPlace: place,

@@ -13,6 +13,8 @@ export class ReadyQueue {
   readonly delays = new Order(BY_DUE);
   readonly #keys: Keys;
   readonly #moved: (entry: Entry) => void;
+  /** The suspects that `peek` has passed; `null` outside of `withoutSuspects`. */
+  #passed: Entry[] | null = null;
 
   /** `moved` is called with each job that gets another place. */
   constructor(keys: Keys, moved: (entry: Entry) => void) {
@@ -66,11 +68,27 @@ export class ReadyQueue {
     const keys = this.#keys;
     while (keys.review()) {
       const next = this.turns.first;
-      if (!next || next.key === "" || keys.admits(next)) return next;
-      this.turns.shift();
-      keys.block(next);
-      this.#moved(next);
+      if (!next) return undefined;
+      if (next.key !== "" && !keys.admits(next)) {
+        this.turns.shift();
+        keys.block(next);
+        this.#moved(next);
+      } else if (next.isSuspect && this.#passed) {
+        this.turns.shift();
+        this.#passed.push(next);
+      } else return next;
     }
     return undefined;
+  }
+
+  /** Calls a function for which `peek` passes suspects. They keep their turns. */
+  withoutSuspects<T>(use: () => T): T {
+    const passed: Entry[] = this.#passed = [];
+    try {
+      return use();
+    } finally {
+      this.#passed = null;
+      for (const entry of passed) this.turns.add(entry);
+    }
   }
 }

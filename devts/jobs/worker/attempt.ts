@@ -59,7 +59,7 @@ export class Attempt {
     this.#call = new TimedCall(context.scope.clock);
   }
 
-  /** Aborts the signal of the handler. From now on, only a result counts: see {@linkcode JobContext.signal}. */
+  /** Aborts the signal of the handler. From now on, only the result of one that has not read it counts. */
   stop(reason: string): void {
     this.#isStopped = true;
     this.#call.abort(new Error(reason));
@@ -84,21 +84,18 @@ export class Attempt {
     } catch (error) {
       return this.#isStopped ? null : this.#thrown(error);
     }
-    // The handler may have stopped early.
-    if (this.#call.hasSignal && this.#isStopped && result === undefined) {
-      return null;
-    }
-    return this.#returned(result);
+    return this.#call.isCutShort ? null : this.#returned(result);
   }
 
   #handle(): unknown {
     const { payloads, handler, observed: { name, tracer } } = this.#context;
-    const { id, key, attempt, data, trace } = this.task;
+    const { id, key, attempt, data, trace, isRepeated, hasRun } = this.task;
     const call = this.#call;
     const context: JobContext = {
       id,
       key,
       attempt,
+      isRepeated: isRepeated || hasRun === true || attempt > 1,
       get signal() {
         return call.signal;
       },

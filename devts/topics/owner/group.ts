@@ -2,7 +2,12 @@
  * A consumer in the owner of its topic. There are no partitions to rebalance: a worker leases a run of messages with
  * the same key, and nobody else gets that key meanwhile.
  */
-import { backoff } from "@devts/routing/internal";
+import {
+  MAX_LOSSES,
+  pauseAfterLoss,
+  SUSPECT,
+  timeAlone,
+} from "../../work/attempts/losses.ts";
 import { LeaseTimer } from "../../work/workers/lease_timer.ts";
 import { randomId } from "../batch.ts";
 import {
@@ -16,12 +21,8 @@ import type { DeadLetters } from "./dead_letters.ts";
 import type { GroupRows, StoredLease } from "./group_rows.ts";
 import type { Log } from "./log.ts";
 import { Predecessors } from "./predecessors.ts";
-import { type Entry, SUSPECT, Window } from "./window.ts";
+import { type Entry, Window } from "./window.ts";
 
-/** Number of lost workers after which a message is a dead letter. */
-const MAX_LOSSES = 10;
-/** Shortest and longest pause of a message after it has lost a worker as a suspect, in ms. */
-const LOSS_PAUSE = [1_000, 3_600_000] as const;
 /** Pause of a message that finds no room among the dead letters, in ms. */
 const NO_ROOM_PAUSE = 60_000;
 /** Maximum length of the messages in an answer, in bytes, and of the error in the row, in characters. */
@@ -157,17 +158,27 @@ export class Group {
     if (report.turn <= lease.turn) {
       // A retry, or a late copy. The worker may have the first answer, so nothing may change.
       const given = [...lease.entries].filter((one) => !held.has(one.position));
-      const tasks = encodeTasks(report.turn === lease.turn ? given : []);
-      return { tasks, session, isLost, isMore: true };
+      const tasks = this.#tasksOf(report.turn === lease.turn ? given : []);
+      return { ...tasks, session, isLost, isMore: true };
     }
-    const valid = isCurrent ? report : { ...report, done: [], failed: [] };
+    const valid = isCurrent
+      ? report
+      : { ...report, done: [], failed: [], begun: [] };
     this.#settle(lease, valid, isLost ? new Set() : held);
     this.#predecessors.hear(report);
     this.#expire(lease);
     this.#window.park();
     const [given, isMore] = isLost ? [[], true] : this.#deal(lease, report);
     this.#save();
-    return { tasks: encodeTasks(given), session, isLost, isMore };
+    return { ...this.#tasksOf(given), session, isLost, isMore };
+  }
+
+  #tasksOf(entries: readonly Entry[]): Pick<Grant, "tasks" | "repeated"> {
+    const { tries } = this.#rows;
+    const repeated = entries
+      .filter(({ position, isRevived }) => isRevived || tries.has(position))
+      .map(({ position }) => position);
+    return { tasks: encodeTasks(entries), repeated };
   }
 
   /** Returns the worker to wake: the one that has waited longest, of those that may find a message. */
@@ -253,6 +264,10 @@ export class Group {
     for (const failure of report.failed) {
       const entry = this.#entryOf(lease, failure.position);
       if (entry) this.#fail(entry, lease, failure);
+    }
+    for (const position of report.begun ?? []) {
+      const entry = this.#entryOf(lease, position);
+      if (entry) this.#rows.setTries(position, entry);
     }
     for (const entry of lease.entries) {
       if (!held.has(entry.position)) this.#release(entry, lease);
@@ -343,9 +358,8 @@ export class Group {
     { suspect, entries, timer }: Lease,
     now: number,
   ): Entry | undefined {
-    // One that hangs must not hold the others for ever.
     const isBusy = suspect && entries.has(suspect) &&
-      now - suspect.chain.movedAt < timer.time;
+      now - suspect.chain.movedAt < timeAlone(suspect.losses, timer.time);
     const [chain] = isBusy ? [] : this.#window.suspects;
     return chain?.entries[0];
   }
@@ -387,8 +401,7 @@ export class Group {
         warn(
           `message ${entry.position} may crash the workers of the consumer "${this.#name}": ${error}`,
         );
-        const step = entry.losses - SUSPECT - 1;
-        this.#delay(entry, backoff(step, ...LOSS_PAUSE));
+        this.#delay(entry, pauseAfterLoss(entry.losses));
         this.#error = error;
       }
       if (isOver && this.#bury(entry, error)) this.#close(entry, lease);

@@ -5,6 +5,7 @@
  * The window is bounded. So that a blocked or slow key cannot fill it, such a key is parked: the window drops its further
  * messages, only counts new ones, and reads them from the log again once the key moves.
  */
+import { SUSPECT } from "../../work/attempts/losses.ts";
 import { type Batch, type Encoded, endOf, recordsOf } from "../batch.ts";
 import type { Task } from "../messages.ts";
 import type { Found, Log } from "./log.ts";
@@ -15,8 +16,6 @@ const WINDOW = { count: 10_000, bytes: 16 * 2 ** 20 };
 const STUCK = 1_000;
 /** Time that the open messages of a key must take for it to count as slow, in ms. */
 const SLOW = 10_000;
-/** Number of lost workers from which on a message is suspected of crashing them. */
-export const SUSPECT = 2;
 /** Number of reads of the log for one call of a worker, and between two checks for long-lived entries. */
 const READS = 8;
 const COPY_AFTER = 16;

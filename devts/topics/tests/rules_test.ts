@@ -434,7 +434,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       const all = await world.settle(Array.fromAsync(dead));
       assertEquals(all.map(({ position }) => position), [3]);
     },
-    { file: "window.ts", code: "SUSPECT = 2", fault: "SUSPECT = Infinity" },
+    { file: "losses.ts", code: "SUSPECT = 2", fault: "SUSPECT = Infinity" },
   ],
   "24: a blocked key is parked, also through a failover": [
     async (parts) => {
@@ -709,7 +709,11 @@ for (const [name, [check, mutation]] of Object.entries(RULES)) {
         "segments.ts",
       )
       : await importMutant(
-        { ...mutation, folder: "../../../devts/topics/" },
+        {
+          ...mutation,
+          folder: "../../../devts/",
+          only: ["work/attempts/", "topics/"],
+        },
         "topic.ts",
         "head.ts",
       );

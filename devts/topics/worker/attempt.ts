@@ -17,7 +17,11 @@ import type {
 } from "../types.ts";
 
 /** Calls a handler with some messages. */
-export type Invoke = (tasks: readonly Task[], call: TimedCall) => unknown;
+export type Invoke = (
+  tasks: readonly Task[],
+  call: TimedCall,
+  isRepeated: boolean,
+) => unknown;
 
 /** What the handlers of a consumer need from their node. */
 export interface AttemptContext {
@@ -44,14 +48,20 @@ class Context implements MessageContext {
   readonly key: string;
   readonly id: string;
   readonly attempt: number;
+  readonly isRepeated: boolean;
   readonly #call: TimedCall;
 
-  constructor({ position, time, attempts, record }: Task, call: TimedCall) {
+  constructor(
+    { position, time, attempts, record }: Task,
+    call: TimedCall,
+    isRepeated: boolean,
+  ) {
     this.position = position;
     this.time = time;
     this.key = record.key;
     this.id = record.id;
     this.attempt = attempts + 1;
+    this.isRepeated = isRepeated;
     this.#call = call;
     Object.defineProperty(this, "signal", Context.#SIGNAL);
   }
@@ -63,10 +73,10 @@ export function invokeOne<T>(
   handler: MessageHandler<T>,
 ): Invoke {
   const span = `${consumer} of ${scope.name}`;
-  return ([task], call) => {
+  return ([task], call, isRepeated) => {
     if (!task) return;
     const { position, record: { id, data, trace } } = task;
-    const context = new Context(task, call);
+    const context = new Context(task, call, isRepeated);
     const value = decode<T>(payloads, data);
     if (!tracer) return callHandler(handler, value, context);
     const run = (): unknown => callHandler(handler, value, context);
@@ -80,7 +90,7 @@ export function invokeBatch<T>(
   handler: BatchHandler<T>,
 ): Invoke {
   const span = `${consumer} of ${scope.name}`;
-  return (tasks, call) => {
+  return (tasks, call, isRepeated) => {
     const messages = tasks.map(({ position, time, attempts, record }) => ({
       position,
       time,
@@ -90,6 +100,7 @@ export function invokeBatch<T>(
       data: decode<T>(payloads, record.data),
     }));
     const context: BatchContext = {
+      isRepeated,
       get signal() {
         return call.signal;
       },

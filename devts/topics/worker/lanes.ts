@@ -35,7 +35,7 @@ interface Lane {
   startedAt: number;
   /** That call at the last tick. */
   ticked: TimedCall | null;
-  /** `lost`: its messages belong to others. `stopped`: its signal has aborted, but a result counts. */
+  /** `lost`: its messages belong to others. `stopped`: its signal has aborted, and only the return of a handler that has not read it counts. */
   state: "active" | "lost" | "stopped";
 }
 
@@ -46,9 +46,13 @@ export class Lanes {
   /** The outcomes that the owner does not know yet. */
   done: number[] = [];
   failed: Failure[] = [];
+  /** The positions of the messages that it gives back after a handler has run for them. */
+  begun: number[] = [];
   /** Time from which no handler may start, as another worker may have its key, in ms. */
   startsUntil = -Infinity;
   readonly #context: LanesContext;
+  /** The held messages for which a handler may have run, here or elsewhere. */
+  readonly #repeated = new Set<number>();
   readonly #lanes = new Set<Lane>();
   /** Those whose handlers seem to hang. */
   readonly #overdue = new Set<Lane>();
@@ -86,8 +90,9 @@ export class Lanes {
     return lane?.running[0];
   }
 
-  /** Starts messages, or lets them wait for a lane. */
-  accept(tasks: readonly Task[]): void {
+  /** Starts messages, or lets them wait for a lane. `repeated` has the positions of those that may have run before. */
+  accept(tasks: readonly Task[], repeated: readonly number[] = []): void {
+    for (const position of repeated) this.#repeated.add(position);
     const runs: Task[][] = [];
     const byKey = new Map<string, Task[]>();
     for (const task of tasks) {
@@ -131,12 +136,21 @@ export class Lanes {
     this.giveBack();
     if (state === "lost") {
       this.held.clear();
+      this.#repeated.clear();
       this.done = [];
       this.failed = [];
+      this.begun = [];
     }
     for (const lane of this.#lanes) {
       if (lane.state !== "lost") lane.state = state;
       lane.call?.abort(new Error(reason));
+    }
+  }
+
+  /** Gives back the messages whose handlers still run. */
+  giveBackRunning(): void {
+    for (const { running, state } of this.#lanes) {
+      if (state !== "lost") this.#release(this.#markBegun(running));
     }
   }
 
@@ -178,15 +192,21 @@ export class Lanes {
       const call = lane.call = new TimedCall(clock);
       lane.state = "active";
       const start = lane.startedAt = now;
+      const isRepeated = tasks.some((one) =>
+        one.attempts > 0 || this.#repeated.has(one.position)
+      );
       try {
-        const handled = call.run(() => invoke(tasks, call), Infinity);
+        const handled = call.run(
+          () => invoke(tasks, call, isRepeated),
+          Infinity,
+        );
         // A timer costs more than a handler that has returned at once.
         const result = handled === undefined
           ? handled
           : await call.run(() => handled, rules.runTimeout);
         checkResult(result);
         now = clock.now();
-        this.#returned(lane, result, now - start);
+        this.#returned(lane, now - start);
         size = Math.min(2 * size, rules.batchSize);
       } catch (error) {
         now = clock.now();
@@ -223,16 +243,16 @@ export class Lanes {
     return tasks.length > 0;
   }
 
-  #returned(lane: Lane, result: unknown, duration: number): void {
-    // A handler that has seen its signal may have stopped early.
-    const isDone = lane.state === "active" ||
-      lane.state === "stopped" &&
-        (result !== undefined || !lane.call?.hasSignal);
-    for (const { position } of lane.running) {
-      if (isDone) this.done.push(position);
-      if (lane.state !== "lost") this.held.delete(position);
+  #returned({ running, state, call }: Lane, duration: number): void {
+    const isDone = state !== "lost" && !call?.isCutShort;
+    for (const { position } of running) {
       this.#context.metrics.add(isDone ? "done" : "aborted", duration);
+      if (!isDone) continue;
+      this.done.push(position);
+      this.held.delete(position);
+      this.#repeated.delete(position);
     }
+    if (!isDone && state !== "lost") this.#release(this.#markBegun(running));
   }
 
   #thrown(lane: Lane, error: unknown, duration: number): void {
@@ -240,9 +260,10 @@ export class Lanes {
     const { rules, metrics, consumer, scope } = context;
     const { running, state } = lane;
     if (state !== "active") {
-      if (state === "stopped") this.#release(running);
+      if (state === "stopped") this.#release(this.#markBegun(running));
       return running.forEach(() => metrics.add("aborted", duration));
     }
+    this.#markBegun(running);
     if (running.length > 1 && !(error instanceof RetryLater)) {
       // Smaller batches find the message at fault. After a timeout, each halving would take as long again.
       const isTimeout = error instanceof Error && error.name === "TimeoutError";
@@ -274,6 +295,14 @@ export class Lanes {
   }
 
   #release(tasks: readonly Task[]): void {
-    for (const { position } of tasks) this.held.delete(position);
+    for (const { position } of tasks) {
+      this.held.delete(position);
+      if (this.#repeated.delete(position)) this.begun.push(position);
+    }
+  }
+
+  #markBegun(tasks: readonly Task[]): readonly Task[] {
+    for (const { position } of tasks) this.#repeated.add(position);
+    return tasks;
   }
 }

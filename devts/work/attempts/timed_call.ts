@@ -26,9 +26,12 @@ export class TimedCall {
     return this.#controller.signal;
   }
 
-  /** `true` if the handler has asked for its signal, and so may have stopped early. */
-  get hasSignal(): boolean {
-    return this.#controller !== null;
+  /**
+   * `true` if the handler has read its signal, and that has aborted. What it returns may then be incomplete: the
+   * streams of many libraries end without an error.
+   */
+  get isCutShort(): boolean {
+    return this.#controller !== null && this.#abortReason !== null;
   }
 
   /** Returns what the handler returns. That rejects after `runTimeout` ms, whatever the handler does. */

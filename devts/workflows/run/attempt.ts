@@ -34,6 +34,7 @@ export class Attempt {
   readonly #timed: TimedCall;
   /** Number of earlier attempts that count. */
   readonly #before: number;
+  readonly #isRepeated: boolean;
   #isAborted = false;
   /** `true` until it has called the function of a step that a crash has interrupted. */
   #mustRun: boolean;
@@ -46,11 +47,13 @@ export class Attempt {
     run: string,
     origin: Origin,
     call: DoCall,
+    isRepeated: boolean,
   ) {
     this.#context = context;
     this.#run = run;
     this.#origin = origin;
     this.#call = call;
+    this.#isRepeated = isRepeated;
     this.#timed = new TimedCall(context.scope.clock);
     this.#before = call.row?.attempts ?? 0;
     this.#mustRun = isUnderWay(call.row);
@@ -112,6 +115,7 @@ export class Attempt {
         return uuidOf(`${nonce} ${key}`);
       },
       attempt: this.#before + 1,
+      isRepeated: this.#isRepeated,
       get signal() {
         return timed.signal;
       },

@@ -31,6 +31,7 @@ import {
   lastOrderOf,
   type Origin,
   OVERDUE,
+  RETRIED,
   STEP,
   type StepRow,
   type StoredValue,
@@ -514,8 +515,10 @@ export class Execution {
   }
 
   #newAttempt(call: DoCall): Attempt {
-    const { id, origin } = this.#run;
-    const attempt = new Attempt(this.#context, id, origin, call);
+    const { id, origin, store } = this.#run;
+    const isRepeated = isUnderWay(call.row) || call.row?.error !== undefined ||
+      store.has(RETRIED + call.key);
+    const attempt = new Attempt(this.#context, id, origin, call, isRepeated);
     // A step that a crash interrupts may have had its effect, so the history must have it, too.
     this.#change(call, { due: undefined, isQueued: undefined });
     if (this.#interrupted.delete(call)) this.#repeats.add(attempt);

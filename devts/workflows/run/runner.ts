@@ -23,6 +23,7 @@ import {
   nextContext,
   type ObjectContext,
 } from "@devts/node/objects/internal";
+import { MAX_LOSSES } from "../../work/attempts/losses.ts";
 import {
   checkVersion,
   firstHead,
@@ -38,6 +39,7 @@ import {
   type Origin,
   OVERDUE,
   RESULT,
+  RETRIED,
   RUN,
   STEP,
   type StepRow,
@@ -51,8 +53,6 @@ import type { Mistake, WorkflowContext } from "./context.ts";
 import { Execution, type Outcome } from "./execution.ts";
 import { Inbox } from "./inbox.ts";
 
-/** Number of servers that a run may lose without progress. */
-const MAX_LOSSES = 10;
 /**
  * Number of losses from which a run pauses for a random time, and the longest first pause, in ms. Otherwise the runs of
  * a server would resume together, and all fail with the one that crashes it.
@@ -296,8 +296,10 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       if (row.isRetriable && row.isLost) {
         const value = storeValue(this.#context.payloads, undefined, "nothing");
         this.#store.set(key, { ...row, value });
-      } else if (row.isRetriable) this.#store.delete(key);
-      else if (!row.isLost) kept.push(quoted(titleOf(key)));
+      } else if (row.isRetriable) {
+        this.#store.delete(key);
+        this.#store.set(RETRIED + key, true);
+      } else if (!row.isLost) kept.push(quoted(titleOf(key)));
     }
     if (kept.length === 0) return "";
     const more = kept.length > 1 ? ` and ${kept.length - 1} more` : "";

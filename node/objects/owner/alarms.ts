@@ -361,10 +361,11 @@ export class Alarms {
     this.#running.add(alarm);
     try {
       const isLate = scope.wallClock() - this.#timeOf(at) >= BACKLOG_DELAY;
-      const hasFired = await own.fire(key, at, isLate);
-      if (hasFired || this.#owned.get(partition) !== own) return;
+      const fired = await own.fire(key, at, isLate);
+      if (fired === true || this.#owned.get(partition) !== own) return;
       const wait = backoff(failures, 1_000, MAX_PAUSE);
-      this.set(partition, key, at, failures + 1, scope.wallClock() + wait);
+      const due = fired || scope.wallClock() + wait;
+      this.set(partition, key, at, failures + 1, due);
     } catch (error) {
       if (!scope.signal.aborted) scope.fault(error, "an alarm failed");
     } finally {

@@ -19,6 +19,7 @@ import { DATA, type Head, RESULT, type Row } from "../wire/replica.ts";
 import { ObjectOutbox, type OutboxContext } from "../outbox/object_outbox.ts";
 import { traitsOf } from "../traits.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
+import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
 import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
 import {
   explainFrozen,
@@ -73,6 +74,7 @@ export interface LiveObjectContext
   readonly ticks: { readonly now: number };
   /** Returns the time of day in ms since 1970. */
   readonly wallClock: () => number;
+  readonly random: () => number;
   readonly quorum: Quorum;
   /** Maximum length of rows and results, in bytes. */
   readonly maxRow: number;
@@ -104,6 +106,9 @@ export interface LoadedKey {
   /** `true` if `rows` lacks cold ones. */
   readonly isPartial: boolean;
 }
+
+/** `true` if an alarm has fired, `false` if it has failed, or the time at which to try again, in ms since 1970. */
+export type Fired = boolean | number;
 
 /** A method that has not returned yet. */
 interface RunningMethod {
@@ -157,6 +162,8 @@ export class LiveObject
   #isFiring = false;
   /** `true` while `#alarm` is the one that fires. It stays stored until `onAlarm` has succeeded. */
   #isAlarmSpent = false;
+  /** `true` until the first alarm, if an earlier owner has left one. It may have crashed that owner. */
+  #hasInherited: boolean;
   /** `true` once a caller or a watcher has used the object. */
   #wasCalled = false;
   #isFlushing = false;
@@ -172,6 +179,8 @@ export class LiveObject
   readonly #abort = new AbortController();
   /** Is created when the object asks for its signal. */
   #drain: AbortController | null = null;
+  /** Who has read that signal: the constructor, which may keep it for every alarm, or code during this alarm. */
+  #drainReader: "constructor" | "alarm" | null = null;
   #exclusive: ExclusiveQueue | null = null;
 
   constructor(
@@ -183,6 +192,8 @@ export class LiveObject
     this.#idempotent = traitsOf(context.Class)?.idempotent;
     this.key = key;
     this.#alarm = head.alarm;
+    this.#hasInherited = head.alarm > 0 &&
+      head.version[0] !== context.quorum.epoch;
     this.store = new KeyStore(this, context);
     this.used = context.ticks.now;
     const now = context.clock.now();
@@ -230,12 +241,15 @@ export class LiveObject
 
   get drainSignal(): AbortSignal {
     const { signal } = this.#drain ??= new AbortController();
+    this.#drainReader ??= this.#object ? "alarm" : "constructor";
     if (this.#isGone || this.#context.isDraining()) this.drain();
     return signal;
   }
 
   /** Asks long work to stop. */
   drain(): void {
+    // A shutdown that ends the alarm is no crash.
+    if (this.#isFiring) this.#endAlarm();
     this.#drain?.abort(new Error(`${this.title} leaves this server`));
   }
 
@@ -477,8 +491,8 @@ export class LiveObject
     return encodeError(error);
   }
 
-  /** Calls `onAlarm` if the alarm is still the same. Resolves to false if it failed, and has to be retried. */
-  async fire(at: number): Promise<boolean> {
+  /** Calls `onAlarm` if the alarm is still the same. */
+  async fire(at: number): Promise<Fired> {
     this.openOutbox();
     this.#outbox?.fire(this.#alarm);
     // The call that runs schedules the next alarm when it ends.
@@ -488,13 +502,37 @@ export class LiveObject
       // It would stop at once, and set the alarm again. The next owner fires it.
       if (this.#drain?.signal.aborted) return false;
       this.used = ticks.now;
-      const hasSucceeded = await this.#onCommittedData(() =>
-        this.#alarm !== at || outsideRequest(() => this.#runOnAlarm())
-      );
+      const until = this.#countAlarm(at);
+      if (until !== null) return until;
+      const hasSucceeded = await this.#onCommittedData(() => {
+        if (this.#alarm === at) return outsideRequest(() => this.#runOnAlarm());
+        this.#endAlarm();
+        return true;
+      });
       if (!hasSucceeded && this.#alarm === at) return false;
     }
     if (!this.#isGone) onAlarmSet(this.key, this.#storedAlarm);
     return true;
+  }
+
+  /** Prepares for an alarm that may crash this server. If it has crashed others, returns the end of its pause. */
+  #countAlarm(at: number): number | null {
+    const { Class, counters, random, wallClock, warn } = this.#context;
+    // Built-in classes run no code of the application here, or count their losses themselves.
+    if (traitsOf(Class) || !this.#hasInherited && !hasLosses(this.store)) {
+      return null;
+    }
+    this.#hasInherited = false;
+    const paused = (losses: number, time: number): void => {
+      if (losses === 1) return;
+      counters.alarmErrors++;
+      warn(
+        `onAlarm of ${this.title} may crash its servers: ${losses} in a row were lost while it ran, so it pauses for ${
+          Math.ceil(time / 1_000)
+        } s`,
+      );
+    };
+    return countAlarm(this.store, at, { wallClock, random, paused });
   }
 
   /**
@@ -537,6 +575,7 @@ export class LiveObject
       await this.replicas.committed();
       return true;
     } catch (error) {
+      this.#endAlarm();
       if (this.#drain?.signal.aborted) return false;
       if (!this.#context.quorum.isLost) this.#context.counters.alarmErrors++;
       this.#hookFailed("onAlarm", error);
@@ -549,11 +588,21 @@ export class LiveObject
 
   async #callOnAlarm(object: KeyedObject<never>): Promise<void> {
     this.#isAlarmSpent = true;
+    if (this.#drainReader === "alarm") this.#drainReader = null;
     const result = object.onAlarm();
     if (isThenable(result)) await this.#returned(result);
+    // It may have stopped early without an error, as the streams of many libraries do.
+    if (this.#isAlarmSpent && this.#drainReader) {
+      this.#drain?.signal.throwIfAborted();
+    }
     // In one version with the changes of the method, if it has no `await`.
+    this.#endAlarm();
     if (this.#isAlarmSpent) this.setAlarm(null);
     this.flush();
+  }
+
+  #endAlarm(): void {
+    if (!this.#isGone && !this.#context.quorum.isLost) clearLosses(this.store);
   }
 
   /** Warns once for each class that has alarms, but no handler. */
@@ -813,6 +862,7 @@ export class LiveObject
     if (time === this.#alarm || !this.change()) return;
     this.#alarm = time;
     this.#isAlarmChanged = true;
+    if (time === 0) clearLosses(this.store);
   }
 
   /** Sets the alarm that a backup has, at any time in the past. */

@@ -46,7 +46,11 @@ import {
   type Term,
 } from "../wire/replica.ts";
 import { alarmReadsOf } from "./alarm_reads.ts";
-import { LiveObject, type LiveObjectContext } from "./live_object.ts";
+import {
+  type Fired,
+  LiveObject,
+  type LiveObjectContext,
+} from "./live_object.ts";
 import type { CallId, ExpiryOf } from "./results.ts";
 
 /** Maximum number of calls of a key that wait until it is loaded, or until a majority answers. */
@@ -199,17 +203,17 @@ export class OwnedPartition {
     return this.#with(key, use, WATCH_TIMEOUT, false);
   }
 
-  /** Calls `onAlarm` of a key. Resolves to false if it has to be called again. `evicts` frees its object afterwards. */
-  async fire(key: string, at: number, evicts = false): Promise<boolean> {
+  /** Calls `onAlarm` of a key. `evicts` frees its object afterwards. */
+  async fire(key: string, at: number, evicts = false): Promise<Fired> {
     if (this.isFrozen) return true;
     if (!this.#admits(null, false)) return this.quorum.isLost;
     for (;;) {
       try {
         const object = await this.#loadWithLease(key);
         if (!object || this.#objects.get(key) !== object) continue;
-        const hasFired = await object.fire(at);
+        const fired = await object.fire(at);
         if (evicts) object.evictSoon();
-        return hasFired;
+        return fired;
       } catch (error) {
         if (error instanceof MovedError) return true;
         throw error;

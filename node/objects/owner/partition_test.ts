@@ -52,6 +52,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
       timeout: 30_000,
       scope: {},
       wallClock: () => 0,
+      random: () => 0,
       failed: () => {},
       piece: 1_000,
       maxRow: 1_000,

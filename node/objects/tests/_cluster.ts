@@ -86,6 +86,7 @@ export class Cluster {
       timeout: 30_000,
       scope: {},
       wallClock: () => 0,
+      random: () => 0,
       failed: () => {},
       piece: Class ? 65_536 : 1_000,
       maxRow: Class ? 1_000_000 : 1_000,

@@ -184,6 +184,7 @@ async function versionsAfterLoad(
       timeout: 30_000,
       scope: {},
       wallClock: () => 0,
+      random: () => 0,
       failed: () => {},
       piece: 1_000,
       maxRow: 1_000,

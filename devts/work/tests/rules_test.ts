@@ -1,0 +1,296 @@
+/** Runs the shared promises for each feature. */
+import { assert, assertEquals, assertLess, assertMatch } from "@std/assert";
+import * as objectParts from "@devts/node/objects";
+import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { jobs } from "../../jobs/mod.ts";
+import { topic } from "../../topics/mod.ts";
+import { workflow } from "../../workflows/mod.ts";
+import { type PromiseName, testWork } from "./_suite.ts";
+import { type Feature, World } from "./_world.ts";
+
+function queueOf(create: typeof jobs): Feature {
+  return (node, options, rules, handler) => {
+    const queue = node.use(
+      "work",
+      create<string, unknown>({ ...options, ...rules }),
+    );
+    if (handler) queue.work(handler);
+    return {
+      ready: queue.ready,
+      submit: (id) => queue.add(id, { id }),
+      isIdle: () =>
+        queue.counts().then((all) => all.waiting + all.running === 0),
+      failed: () => Array.fromAsync(queue.list("failed"), ({ id }) => id),
+      retry: (id) => queue.retry(id),
+      work: (handler) => queue.work(handler),
+    };
+  };
+}
+
+function consumerOf(create: typeof topic): Feature {
+  return (node, options, rules, handler) => {
+    const log = node.use("work", create<string>(options));
+    const consumer = log.consumer("all");
+    if (handler) log.consume("all", handler, rules);
+    return {
+      ready: log.ready,
+      submit: (item) => log.publish(item),
+      isIdle: async () => (await log.stats()).consumers[0]?.lag === 0,
+      failed: () => Array.fromAsync(consumer.failed(), ({ data }) => data),
+      retry: () => consumer.retry(),
+      work: (handler) => log.consume("all", handler, rules),
+    };
+  };
+}
+
+function stepOf(create: typeof workflow): Feature {
+  return (node, options, rules, handler) => {
+    const runs = node.use(
+      "work",
+      create(
+        (step, item: string) =>
+          step.do("only", (context) => handler?.(item, context)),
+        { ...options, ...rules },
+      ),
+    );
+    return {
+      ready: runs.ready,
+      submit: (id) => runs.start(id, { id }),
+      isIdle: async () =>
+        (await Array.fromAsync(runs.list("running"))).length === 0,
+      failed: () => Array.fromAsync(runs.list("failed"), ({ id }) => id),
+      retry: (id) => runs.retry(id),
+    };
+  };
+}
+
+function alarmOf({ KeyedObject, objects }: typeof objectParts): Feature {
+  return (node, options, _, handler) => {
+    const { now } = node.use("time", (scope) => ({ now: scope.wallClock }));
+    class Timer extends KeyedObject {
+      submit(): void {
+        this.setAlarm(now());
+      }
+      override onAlarm(): unknown {
+        const read = (): AbortSignal => this.drainSignal;
+        return handler?.(this.key, {
+          get signal() {
+            return read();
+          },
+        });
+      }
+    }
+    const timers = node.use("work", objects(Timer, options));
+    return {
+      ready: timers.ready,
+      submit: (key) => timers.get(key).submit(),
+      // An object whose alarm has succeeded stores nothing.
+      isIdle: async () => (await Array.fromAsync(timers.keys())).length === 0,
+      failed: () => Promise.resolve([]),
+      retry: (key) => timers.get(key).submit(),
+    };
+  };
+}
+
+/** A promise, and the file, the code and the fault that must break it. */
+type Fault = readonly [PromiseName, file: string, code: string, fault: string];
+
+/** Returns copies of a feature with planted faults. `entry` is the module that exports its factory under that name. */
+function plantedIn<F>(
+  folder: string,
+  entry: string,
+  featureOf: (create: F) => Feature,
+  faults: readonly Fault[],
+): (readonly [PromiseName, () => Promise<Feature>])[] {
+  const only = [folder, "work/attempts/", "work/workers/"];
+  return faults.map(([name, file, code, fault]) => [name, async () => {
+    const parts = await importMutant({
+      file,
+      code,
+      fault,
+      folder: "../../../devts/",
+      only: only.toReversed(),
+    }, `${entry}.ts`);
+    assert(typeof parts[entry] === "function");
+    // It is a copy of the module whose type the caller names.
+    return featureOf(parts[entry] as F);
+  }]);
+}
+
+const OF_WORKERS: readonly Fault[] = [
+  [
+    "it fails alone, after ten crashes",
+    "losses.ts",
+    "SUSPECT = 2",
+    "SUSPECT = 10",
+  ],
+  [
+    "its process stays up for longer and longer",
+    "losses.ts",
+    "return losses > SUSPECT ?",
+    "return false ?",
+  ],
+  [
+    "an item that takes minutes survives it, too",
+    "losses.ts",
+    "return lease * 2 **",
+    "return lease * 1 **",
+  ],
+  [
+    "a handler whose signal a shutdown has aborted runs again, whatever it returns",
+    "timed_call.ts",
+    "return this.#controller !== null &&",
+    "return false &&",
+  ],
+  [
+    "an idle worker ends without an owner",
+    "lifetime.ts",
+    "this.isClosing && open === 0",
+    "false",
+  ],
+  [
+    "a disposed worker is freed",
+    "lifetime.ts",
+    "    this.#unsubscribe();\n",
+    "",
+  ],
+];
+const WITH_WORKERS: readonly PromiseName[] = [
+  "a disposed worker finishes its handlers, and starts no others",
+  "an idle worker ends without an owner",
+  "a disposed worker is freed",
+  "a handler that awaits the disposal of its worker is named in the log",
+];
+const OF_SHUTDOWN =
+  "isRepeated tells of a shutdown, also if the handler ignores its signal";
+
+testWork("jobs", {
+  feature: queueOf(jobs),
+  faults: plantedIn("jobs/", "jobs", queueOf, [
+    ...OF_WORKERS,
+    [
+      "items that were there at two crashes block no later one",
+      "ready_queue.ts",
+      "this.#passed.push(next);",
+      "this.#passed.push(next);\nreturn;",
+    ],
+    [OF_SHUTDOWN, "worker.ts", "this.#stopped.push(attempt.task.id);", ""],
+    [
+      "isRepeated is false for an item that has only waited through a deploy",
+      "queue.ts",
+      "wasStopped ? { ...job, wasStopped } : job",
+      "{ ...job, wasStopped: true }",
+    ],
+  ]),
+});
+
+testWork("consumers", {
+  feature: consumerOf(topic),
+  faults: plantedIn("topics/", "topic", consumerOf, [
+    ...OF_WORKERS,
+    [OF_SHUTDOWN, "group.ts", "report.begun ?? []", "[]"],
+  ]),
+});
+
+testWork("steps", {
+  feature: stepOf(workflow),
+  differs: { "the owner of a run executes it": WITH_WORKERS },
+  faults: plantedIn("workflows/", "workflow", stepOf, [
+    [
+      "it fails alone, after ten crashes",
+      "runner.ts",
+      "FREE_LOSSES = 3",
+      "FREE_LOSSES = Infinity",
+    ],
+    [
+      "isRepeated tells of a retry by hand",
+      "runner.ts",
+      "this.#store.set(RETRIED + key, true);",
+      "",
+    ],
+  ]),
+});
+
+const ALARM_FAULTS: readonly Fault[] = [
+  [
+    "its process stays up for longer and longer",
+    "alarm_losses.ts",
+    "count > 0 && !pause",
+    "false",
+  ],
+  [
+    "an item that crashes its process lets the others finish",
+    "alarm_losses.ts",
+    "(1 + random())",
+    "2",
+  ],
+  [
+    "a handler whose signal a shutdown has aborted runs again, whatever it returns",
+    "live_object.ts",
+    "this.#drain?.signal.throwIfAborted();",
+    "",
+  ],
+];
+
+testWork("alarms", {
+  feature: alarmOf(objectParts),
+  differs: {
+    "the owner of an object fires its alarm": WITH_WORKERS,
+    "an alarm never fails, as nothing could bring it back": [
+      "it fails alone, after ten crashes",
+      "an item that takes minutes survives it, too",
+      "an item fails after its attempts",
+      "PermanentError fails it at once",
+      "runTimeout aborts the signal and fails the attempt, whatever the handler returns",
+      "a generator, whose body never runs, is no success",
+    ],
+    "it has no context: its object stores its progress, and sets the next alarm":
+      [
+        "isRepeated tells of a crash",
+        OF_SHUTDOWN,
+        "isRepeated tells of a retry by hand",
+        "RetryLater postpones it, and is no attempt",
+      ],
+  },
+  faults: ALARM_FAULTS.map(([name, file, code, fault]) => [name, async () => {
+    const parts = await importMutant(
+      { file, code, fault, folder: "../../objects/" },
+      "objects.ts",
+      "keyed_object.ts",
+    );
+    return alarmOf({ ...objectParts, ...parts });
+  }]),
+});
+
+Deno.test("alarms: one that crashes servers is logged, and a new alarm ends its pause", async () => {
+  const world = await World.start(alarmOf(objectParts), (world) => async () => {
+    await world.sleep(100);
+    if (world.crashes < 6) await world.crash();
+  });
+  await world.submit("agent");
+  await world.clock.passUntil(() => world.crashes === 6, 3_600_000);
+  await world.clock.pass(60_000);
+  assertEquals(world.calls.length, 6);
+  assertMatch(
+    world.log.of("warn").join(),
+    /onAlarm of Timer "agent" may crash its servers: 5 in a row/,
+  );
+  await world.submit("agent");
+  await world.clock.passUntil(() => world.calls.length === 7, 1_000);
+  assertEquals(await world.finish(), []);
+});
+
+Deno.test("alarms: deploys that interrupt one cause no pause", async () => {
+  const world = await World.start(
+    alarmOf(objectParts),
+    (world) => () => world.sleep(60_000),
+  );
+  await world.submit("agent");
+  for (let calls = 1; calls < 8; calls++) {
+    assertLess(
+      await world.clock.passUntil(() => world.calls.length === calls),
+      2_000,
+    );
+    await world.deploy();
+  }
+});
