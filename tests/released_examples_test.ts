@@ -1,14 +1,12 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
 import { assertEquals } from "@std/assert";
 import { ROOT } from "../tools/members.ts";
-import { checkoutOf, type Release } from "./harness/released.ts";
+import { checkoutOf, type Release, VERSIONS } from "./harness/released.ts";
 
-/** Released versions, and messages in their tests that have another wording today. */
+/** Messages in the tests of released versions that have another wording today. */
 const REWORDED: ReadonlyMap<Release, readonly [string, string][]> = new Map([
   ["0.1.0", [['a way to node "cyd"$', 'a route to node "cyd"']]],
   ["0.2.0", [['a route to node "cyd"$', 'a route to node "cyd"']]],
-  ["0.3.0", []],
-  ["0.4.0", []],
 ]);
 const PATHS = ["README.md", "docs", "examples"];
 /** The configuration that links the packages, and has the libraries of the examples. */
@@ -16,12 +14,12 @@ const CONFIG = "examples/deno.json";
 /** Tests of the command line, and of a demonstration that gives up after 10 s, also on a busy machine. */
 const SKIPPED = /^(?:_.*|demo)_test\.ts$/;
 
-for (const [version, texts] of REWORDED) {
+for (const version of VERSIONS) {
   const root = await checkoutOf(version, ...PATHS);
   Deno.test({
     name: `examples and pages of version ${version} work with this one`,
     ignore: root === null,
-    fn: () => run(new URL(root ?? ""), texts),
+    fn: () => run(new URL(root ?? ""), REWORDED.get(version) ?? []),
   });
 }
 

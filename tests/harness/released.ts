@@ -12,6 +12,10 @@ export const RELEASES = {
 /** A released version. */
 export type Release = keyof typeof RELEASES;
 
+/** All released versions, the oldest first. */
+// `Object.keys` forgets the type of the keys.
+export const VERSIONS = Object.keys(RELEASES) as readonly Release[];
+
 /**
  * Unpacks a released version into a folder that is removed when the process exits. Returns `null`
  * if this checkout does not have its commit.

@@ -1,0 +1,40 @@
+/**
+ * The tests of the previous release that fail with this checkout, and why that is right.
+ *
+ * A failure means that an application may break. Fix the code, unless the test expects a wrong result, or depends on
+ * internals. An entry whose test passes, or fails in another way, fails the run.
+ */
+
+/** A test that is expected to fail. */
+export type Exception =
+  & {
+    /** Its path in the release. */
+    readonly file: string;
+    /** Its name; for a step, `test > step`. */
+    readonly test: string;
+    /** A part of the error with which it fails. */
+    readonly error: string;
+  }
+  & (
+    /** The wrong result that was corrected. Users can see the change, so `compatibility.md` has it too. */
+    | { readonly corrected: string }
+    /** What the test depends on that no application can. */
+    | { readonly internal: string }
+  );
+
+/** All exceptions. */
+export const EXCEPTIONS: readonly Exception[] = [
+  {
+    file: "devts/jobs/jobs_test.ts",
+    test:
+      "instanceof accepts the errors of another copy of the module, but not those of a base class",
+    error: "AssertionError",
+    internal: "loads a second copy of two internal modules by their paths",
+  },
+  {
+    file: "devts/jobs/tests/features_test.ts",
+    test: "a queue counts the attempts of its node",
+    error: "This checkout has no queuesOf",
+    internal: "reads the counters from the dashboard's registry of queues",
+  },
+];

@@ -1,0 +1,72 @@
+/**
+ * The previous release's own tests of public behaviour pass, unchanged, with the code of this checkout. Our tests
+ * cannot show that, as a change that breaks applications may adapt them too.
+ *
+ * The variable `RELEASED` narrows the run to paths that contain it, such as `devts/gateway/`.
+ */
+import { assert, assertEquals } from "@std/assert";
+import { checkoutOf, RELEASES, VERSIONS } from "./harness/released.ts";
+import { EXCEPTIONS } from "./released/exceptions.ts";
+import { forwardToThisCheckout, readTree } from "./released/forwarding.ts";
+import { problemsOf, runTests } from "./released/outcomes.ts";
+import { publicTests } from "./released/selection.ts";
+
+/** Parts of paths of which the rule must choose a file. Otherwise it no longer fits the release. */
+const REQUIRED: readonly string[] = [
+  "devts/adapters/",
+  "devts/backup/",
+  "devts/cli/",
+  "devts/client/client_test",
+  "devts/documents/",
+  "devts/gateway/gateway_test",
+  "devts/gateway/watches_test",
+  "devts/jobs/",
+  "devts/postgres/outbox_test",
+  "devts/postgres/transactions_test",
+  "devts/rate_limit/",
+  "devts/sessions/",
+  "devts/topics/",
+  "devts/workflows/",
+  "node/objects/",
+  "node/tests/",
+];
+
+const version = VERSIONS.reduce((_, later) => later);
+const root = await checkoutOf(version);
+
+const only = Deno.env.get("RELEASED") ?? "";
+
+Deno.test({
+  name: `the tests of version ${version} pass with this one`,
+  ignore: root === null,
+  timeout: 30 * 60_000,
+  async fn(t) {
+    const release = await readTree(new URL(root ?? ""));
+    const chosen = publicTests(release);
+    assertEquals(
+      REQUIRED.filter((part) => !chosen.some((file) => file.includes(part))),
+      [],
+      "The rule in tests/released/selection.ts chooses no test of these",
+    );
+    const files = chosen.filter((file) => file.includes(only));
+    assert(files.length > 0, `No test file has "${only}" in its path`);
+    await forwardToThisCheckout(release);
+    const outcomes = await runTests(release.root, files);
+    // As steps, they reach the runner's list of skipped tests, which fails CI.
+    for (const { file, test, state } of outcomes) {
+      if (state !== "skipped") continue;
+      await t.step({ name: `${file}: ${test}`, ignore: true, fn() {} });
+    }
+    const exceptions = EXCEPTIONS.filter(({ file }) => file.includes(only));
+    const problems = problemsOf(files, outcomes, exceptions);
+    assert(
+      problems.length === 0,
+      [
+        `Read a test with \`git show ${
+          RELEASES[version]
+        }:FILE\`, and see tests/released/exceptions.ts.`,
+        ...problems,
+      ].join("\n\n"),
+    );
+  },
+});
