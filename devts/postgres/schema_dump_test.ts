@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { POSTGRES_BIN } from "../devts/postgres/_server.ts";
-import { DUMP, dumpSchema } from "./schema_dump.ts";
+import { DUMP, dumpSchema } from "./_schema_dump.ts";
+import { POSTGRES_BIN } from "./_server.ts";
 
 Deno.test({
   name: "the dump of the schema matches the migrations",

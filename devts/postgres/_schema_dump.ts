@@ -3,16 +3,11 @@
  *
  * @module
  */
-import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
-import {
-  DEFAULT_SCHEMA,
-  migrationSql,
-  VERSION,
-} from "../devts/postgres/schema.ts";
-import { ROOT } from "./members.ts";
+import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
+import { DEFAULT_SCHEMA, migrationSql, VERSION } from "./schema.ts";
 
 /** The file with the dump. */
-export const DUMP: URL = new URL("devts/postgres/schema.sql", ROOT);
+export const DUMP: URL = new URL("schema.sql", import.meta.url);
 
 /** Matches the comment that `pg_dump` puts before each object, and before the end. */
 const TITLE = /^--\n-- (?:Name: |PostgreSQL database dump complete).*\n--\n/m;
