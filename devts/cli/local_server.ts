@@ -19,7 +19,7 @@ const ASKER = {
 
 /**
  * Returns the name of a server's cluster. A server without a secret states it when it refuses a
- * node of another cluster. One with a secret tells strangers nothing.
+ * node of another cluster. One with a secret does not answer unauthenticated peers.
  *
  * @param timeout Time limit in ms.
  * @throws {Error} If the server does not state it.
