@@ -100,7 +100,7 @@ export class Messenger implements ScopeHost {
     );
     this.validator = this.#services.validator;
     this.publisher = this.#services.publisher;
-    this.node = nodeInternals(parts, this);
+    this.node = nodeInternals(parts, this, this.#services);
     this.startup = new Startup({
       context: this.context,
       network: this.network,
@@ -204,6 +204,10 @@ export class Messenger implements ScopeHost {
 
   nodesWithout(name: string): ReadonlySet<string> {
     return this.#services.recipients.nodesWithout(name);
+  }
+
+  handles(id: string, name: string): boolean {
+    return this.#services.interest.table.mayHandle(id, name);
   }
 
   emit(name: string, data?: unknown, options?: EmitOptions): Promise<Outcome> {
@@ -556,6 +560,7 @@ export class Messenger implements ScopeHost {
 function nodeInternals(
   { storage, voters, acceptLoss = false, middleware = [] }: NodeParts,
   { context, network, behaviours }: Messenger,
+  services: Services,
 ): NodeInternals {
   // Each maps to its own result. An application has one or two.
   const shared = new Map<unknown, never>();
@@ -574,6 +579,9 @@ function nodeInternals(
     addRelay: (relay) => network.addRelay(relay),
     addressesAt: (ips) => network.addressesAt(ips),
     linkClosedAt: (id) => network.linkClosedAt(id),
+    isUnannounced: (id) => services.recipients.isUnannounced(id),
+    followHandlers: (follower, signal) =>
+      services.interest.follow(follower, signal),
     dial: (id, address) => network.dial(id, address),
     knock: (id, address) => network.knock(id, address),
     shared<T>(behaviour: (scope: never) => T, own?: string): T {

@@ -8,15 +8,12 @@ import { checkReady, checkWhole } from "./freeze.ts";
 /** Matches the names under which rate limits store their counts, which are no part of a backup. */
 const COUNTS = /\/(?:counts|alone [^/]+)$/;
 
-const OUTDATED =
-  "A server runs devts 0.4.0, so the backup may lack the data of coordination(), jobs in the outbox, and features whose servers are down. Repeat it after the upgrade";
-
 /** The parts of a cluster that go into a backup. */
 export interface Contents {
   readonly features: readonly Feature[];
   readonly coordinations: readonly Coordination[];
   /** See {@linkcode Header.skipped}. */
-  readonly skipped: readonly string[] | undefined;
+  readonly skipped: readonly string[];
   /** Warnings about parts that are missing, or may be, although the operator has not skipped them. */
   readonly warnings: readonly string[];
 }
@@ -38,7 +35,7 @@ export async function contentsOf(
   const agreed = await coordinations.all();
   const features =
     await (agreed.length > 0 ? client.featuresIfAny() : client.features());
-  const { names, isCurrent } = await client.stored();
+  const names = await client.stored();
   const running = [...features, ...agreed].map(({ name }) => name);
   // The outbox names its rows as those of queues, also if they wait for a topic or a workflow.
   const others = running.map((name) =>
@@ -58,11 +55,7 @@ export async function contentsOf(
       }, which no running server has. Start those servers, or leave that out with --skip ${missing}`,
     );
   };
-  // Servers of 0.4.0 report their queues, but no coordination, which any other name may be.
-  check(
-    isCurrent ? stored : stored.filter((name) => name.endsWith("/jobs")),
-    "the database",
-  );
+  check(stored, "the database");
   if (earlier?.cluster === client.scope.cluster) {
     check(earlier.features, "the backup that it would replace");
   }
@@ -74,9 +67,8 @@ export async function contentsOf(
   return {
     features: features.filter(isWanted),
     coordinations: agreed.filter((one) => isWanted(one) && one.hasKeys),
-    skipped: isCurrent ? [...skip, ...unreadable] : undefined,
+    skipped: [...skip, ...unreadable],
     warnings: [
-      ...isCurrent ? [] : [OUTDATED],
       ...unreadable.map((name) =>
         `The backup lacks ${
           quoted(name)

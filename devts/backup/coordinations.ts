@@ -34,7 +34,7 @@ export class Coordinations {
     this.#service = backupServiceOf(client.scope);
   }
 
-  /** Returns those of the running servers. Servers of 0.4.0 report none. */
+  /** Returns those of the running servers. */
   async all(): Promise<Coordination[]> {
     const { scope } = this.#service;
     const reports = await this.#client.askAll(

@@ -101,7 +101,7 @@ export class FeatureImport {
     const { takesPieces } = this.#feature;
     // A file of format 1 has large keys whole.
     const isLarge = (entry: KeyEntry): boolean =>
-      takesPieces === true && sizeOfEntry(entry) > 2 * PIECE;
+      takesPieces && sizeOfEntry(entry) > 2 * PIECE;
     const { large = [], small = [] } = Object.groupBy(
       entries,
       (entry) => isLarge(entry) ? "large" : "small",

@@ -18,12 +18,6 @@ const WHOLE: KeyLimit = {
   backlog: Infinity,
   maxWhole: MAX_DATA,
 };
-/** The limit of a long queue on servers of 0.4.0, which report none. */
-const OUTDATED: KeyLimit = {
-  why: "a server runs devts 0.4.0; upgrade all servers",
-  backlog: 100_000,
-  maxWhole: 256 * 2 ** 20,
-};
 
 /** The memory that one feature of a file needs. */
 export class Room {
@@ -65,7 +59,7 @@ export class Room {
       else {
         // A job that has changed is counted several times, but its owner knew the number.
         backlog = key.backlog;
-        check(limit ?? OUTDATED, Math.max(key.size, this.#jobs.size), backlog);
+        check(limit ?? WHOLE, Math.max(key.size, this.#jobs.size), backlog);
       }
     }
     if (limit) check(limit, this.#jobs.size, backlog);

@@ -27,7 +27,7 @@ const PAGE_PARTS = 1_000;
 
 /**
  * Tells a document from an earlier, deleted one of the same name. It is `undefined` while the document
- * is empty, and from owners of 0.3.0.
+ * is empty.
  */
 export type Generation = string | undefined;
 
@@ -42,8 +42,8 @@ export type DocumentEvent =
   | { readonly kind: "long" }
   /** A server asks for the presence of all clients. */
   | { readonly kind: "ask" }
-  /** Servers of 0.3.0 take `deleted` for a presence, so it has an empty one. */
-  | { readonly kind: "presence" | "deleted"; readonly update: Uint8Array };
+  | { readonly kind: "deleted" }
+  | { readonly kind: "presence"; readonly update: Uint8Array };
 
 /** A page of the log. */
 export interface Page {
@@ -121,7 +121,7 @@ export class Document extends KeyedObject<DocumentEvent> {
     this.store.clear();
     this.#incomplete.clear();
     this.#unpacked = this.#length = 0;
-    this.emit({ kind: "deleted", update: new Uint8Array([0]) });
+    this.emit({ kind: "deleted" });
   }
 
   /** Sends the presence of clients to the watchers. It is not stored. */

@@ -36,7 +36,6 @@ export class DocumentLog {
     for (let after = this.#last;;) {
       const known = this.#generation;
       const page = await this.#owner.read(after);
-      // An owner of 0.3.0 names no generation, also for a document that has rows.
       const isEmpty = after === "" && page.parts.length === 0;
       if (isEmpty && known !== undefined) throw new DeletedError();
       this.observe(page.generation);

@@ -238,7 +238,7 @@ class WebSession extends KeyedObject {
     return true;
   }
 
-  /** Saves if a condition holds. It is a separate method, as an owner of 0.4.0 would ignore a new argument of `change`. */
+  /** Saves if a condition holds. */
   saveIf(condition: Condition, save: Save, ttl: number): boolean {
     const data = this.read();
     if (data === null || !meets(data, condition)) return false;
@@ -260,7 +260,7 @@ class WebSession extends KeyedObject {
   /** Renews the ttl. The stored expiry has some slack, so that most reads need no commit. */
   #extend(ttl: number): void {
     if (ttl <= 0) return this.end();
-    // Nodes of 0.3.0 send and store any ttl.
+    // Version 0.3.0 stored any ttl.
     const time = clamped(ttl);
     this.#until = this.#now() + time;
     const latest = Math.ceil(this.#until + time / GRAIN);

@@ -97,6 +97,8 @@ export interface ScopeHost {
   neverAwait(name: string): void;
   /** Returns the other nodes that are known not to handle events with this name. */
   nodesWithout(name: string): ReadonlySet<string>;
+  /** Returns true if another node has announced a handler for exactly this name, or has more than it announces. */
+  handles(id: string, name: string): boolean;
   /** Returns true unless a node is known to be no guest. */
   isGuest(id: string): boolean;
 }
@@ -499,6 +501,10 @@ class BehaviourScope extends Closable
 
   nodesWithout(name: string): ReadonlySet<string> {
     return this.#host.nodesWithout(this.#nameOf(name));
+  }
+
+  handles(id: string, name: string): boolean {
+    return this.#host.handles(id, this.#nameOf(name));
   }
 
   isGuest(id: string): boolean {

@@ -44,6 +44,10 @@ export interface NodeInternals {
   addressesAt(ips: () => readonly string[]): readonly string[];
   /** Returns the time at which a node closed its link, in ms; `null` if that is open, has timed out, or was ended here. */
   linkClosedAt(id: string): number | null;
+  /** Returns true if this node reaches another one, and does not know yet which events it handles. */
+  isUnannounced(id: string): boolean;
+  /** Reports each other node that announces which events it handles, until the signal aborts. */
+  followHandlers(follower: (id: string) => void, signal: AbortSignal): void;
   /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */
   dial(id: string, address: string): Promise<string | null>;
   /** Dials a node once. Resolves to `"unproven"` if one answers that this node does not trust. */

@@ -15,6 +15,8 @@ export interface ScopeInternals {
   neverAwait(name: string): void;
   /** Returns the other nodes that are known not to handle an event. */
   nodesWithout(name: string): ReadonlySet<string>;
+  /** Returns true if another node has announced a handler for exactly this event, or has more than it announces. */
+  handles(id: string, name: string): boolean;
   /**
    * Returns true unless a node is known to be no guest. A right such as `rooms*` covers all events of a
    * behaviour, so each protocol decides which of its messages it takes from guests.
@@ -76,6 +78,7 @@ function inertInternals(): ScopeInternals {
     work: new BackgroundWork(),
     neverAwait: () => {},
     nodesWithout: () => new Set(),
+    handles: () => false,
     isGuest: () => false,
     checkPause: () => {},
     callsOf: () => new CallSite(),

@@ -107,6 +107,7 @@ export class Interest implements Service {
   /** Round-trip times, for groups that prefer fast members. */
   readonly latencies: LatencyProbe;
   readonly #options: InterestOptions;
+  readonly #followers = new Set<(id: NodeId) => void>();
   readonly #run: number;
   readonly #own = new Map<string, Subscription & { count: number }>();
   /** Number of names that this node handles in groups. */
@@ -149,6 +150,12 @@ export class Interest implements Service {
   /** Returns true if a node has announced its names. */
   knows(id: NodeId): boolean {
     return this.table.has(id);
+  }
+
+  /** Reports each other node that announces names, until the signal aborts. */
+  follow(follower: (id: NodeId) => void, signal: AbortSignal): void {
+    this.#followers.add(follower);
+    signal.addEventListener("abort", () => this.#followers.delete(follower));
   }
 
   // -- This node --
@@ -502,7 +509,7 @@ export class Interest implements Service {
     this.#versions.set(from, { ...version });
     this.table.set(from, []);
     this.#store(from, subscriptions);
-    this.#changed();
+    this.#announcedBy(from);
   }
 
   #handleChange(
@@ -519,7 +526,12 @@ export class Interest implements Service {
     this.#versions.set(from, { ...version });
     for (const one of removed) this.table.remove(from, one);
     this.#store(from, added);
+    this.#announcedBy(from);
+  }
+
+  #announcedBy(id: NodeId): void {
     this.#changed();
+    for (const follower of this.#followers) follower(id);
   }
 
   /** Stores subscriptions of a node. If they exceed the limit, it may handle any name. */

@@ -62,6 +62,14 @@ export class InterestTable {
     return this.#nodes.get(id)?.has(keyOf(subscription)) ?? false;
   }
 
+  /** Returns true if a node handles exactly this name outside groups, or has more names than it announces. */
+  mayHandle(id: NodeId, name: string): boolean {
+    const own = this.#nodes.get(id);
+    return own !== undefined &&
+      (own.has(keyOf({ name, group: null })) ||
+        own.get(keyOf({ name: EVERY_NAME, group: null }))?.isPartial === true);
+  }
+
   /** Returns the number of subscriptions of a node. */
   size(id: NodeId): number {
     return this.#nodes.get(id)?.size ?? 0;

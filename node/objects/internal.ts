@@ -52,13 +52,7 @@ export {
   readPiece,
   writePiece,
 } from "./admin/pieces.ts";
-export {
-  isItem,
-  numberOfItem,
-  PENDING,
-  readItem,
-  takeItems,
-} from "./admin/pending.ts";
+export { isItem, numberOfItem, PENDING, readItem } from "./admin/pending.ts";
 export {
   builtIn,
   type ColdRules,

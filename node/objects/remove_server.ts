@@ -161,9 +161,8 @@ class RemovalService {
 
   async #answer(id: string, isCheck: boolean): Promise<FeatureStatus[]> {
     const scope = this.#scope;
-    const outdated = internalsOf(scope).nodesWithout("remove");
     const all = [...this.tables].map(async ([feature, table]) => {
-      const status = removalStatus({ scope, table, outdated }, id);
+      const status = removalStatus({ scope, table }, id);
       if (!isCheck && status?.refusal === "") await advanceRemoval(table, id);
       return status ? [{ ...status, feature }] : [];
     });

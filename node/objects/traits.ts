@@ -42,8 +42,6 @@ export interface PendingData<T = unknown> {
   needs?(item: T): string;
   /** Adds items to the rows of a restored key, and returns its new alarm, if any. Without `key`, it must be idempotent. */
   add(store: KeyStore, items: readonly T[]): number | null;
-  /** Adds encoded items to all rows of `key`, for a tool of 0.4.0. Without this, that tool fails while items wait. */
-  join?(rows: Map<string, Uint8Array>, items: readonly Uint8Array[]): void;
 }
 
 /** The traits of a built-in class. The command line does not call its methods, as they check no arguments. */
@@ -55,8 +53,6 @@ export interface Traits {
    * result stored if the object changes meanwhile.
    */
   readonly idempotent?: ReadonlySet<string>;
-  /** `true` if callers find out the release of the owner, and abort the calls of methods that it lacks. */
-  readonly probesOwner?: boolean;
   /** Lets its keys be partly loaded. */
   readonly cold?: ColdRules;
   readonly lanes?: AlarmLanes;

@@ -1,10 +1,11 @@
 /** Reaches the stored data of all features of a cluster, from any node that is no guest. */
 import { pause } from "@devts/routing/clock";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { listed, quoted } from "../../common/options.ts";
+import { quoted } from "../../common/options.ts";
 import { reasonOf, RequestError } from "../../errors.ts";
 import type { Node } from "../../node.ts";
 import { unpack } from "../../wire/carried_bytes.ts";
+import { tooOld } from "../old_nodes.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import {
   type CallReply,
@@ -80,12 +81,17 @@ export class AdminClient {
     const features = await this.featuresIfAny();
     if (features.length > 0) return features;
     throw new Error(
-      "no server reports objects, jobs, sessions or documents. Check that all servers run devts 0.4.0 or later, and that this node is no guest",
+      "no server reports objects, jobs, sessions or documents. Check that all servers run devts 0.5.0 or later, and that this node is no guest",
     );
   }
 
   /** Returns all features by name. Rejects if a server does not answer, or if one runs an older version. */
   async featuresIfAny(): Promise<Feature[]> {
+    const internals = internalsOf(this.scope);
+    const old = [...this.scope.members.keys()].filter((id) =>
+      internals.handles(id, "features") && !internals.handles(id, "stored")
+    );
+    if (old.length > 0) throw new Error(tooOld(old));
     const reports = await this.askAll(
       this.#servers(),
       "its features",
@@ -102,26 +108,16 @@ export class AdminClient {
     );
   }
 
-  /** Returns the features that have data in a database. `isCurrent` is `false` if a server of 0.4.0 runs. */
-  async stored(): Promise<
-    { readonly names: string[]; readonly isCurrent: boolean }
-  > {
-    const outdated = this.#service.outdated();
-    const all = this.#servers();
-    const servers = all.filter((id) =>
-      id === this.scope.id || !outdated.has(id)
-    );
+  /** Returns the features that have data in a database. */
+  async stored(): Promise<string[]> {
     const names = await this.askAll(
-      servers,
+      this.#servers(),
       "what its database has",
       (server, options) =>
         this.scope.request(server, "stored", undefined, options),
       (name) => typeof name === "string",
     );
-    return {
-      names: [...new Set(names.map(({ item }) => item))],
-      isCurrent: servers.length === all.length,
-    };
+    return [...new Set(names.map(({ item }) => item))];
   }
 
   /** Asks servers for a list, and returns all items. Rejects if a server that stays in the cluster fails. */
@@ -330,14 +326,8 @@ export class AdminClient {
 function combine(reports: readonly Feature[]): Feature {
   const newest = reports.reduce((a, b) => b.number > a.number ? b : a);
   const name = quoted(newest.name);
-  const outdated = [...new Set(reports.flatMap(({ outdated }) => outdated))];
-  if (outdated.length > 0) {
-    throw new Error(
-      `${name} runs with a version of devts before 0.4.0 on ${
-        listed(outdated)
-      }. Upgrade all nodes first`,
-    );
-  }
+  const old = new Set(reports.flatMap(({ outdated }) => outdated));
+  if (old.size > 0) throw new Error(tooOld(old));
   if (reports.some(({ table }) => table !== "" && table !== newest.table)) {
     throw new Error(
       `the servers have different data under the name ${name}. Give them the same storage and voters`,

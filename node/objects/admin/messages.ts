@@ -58,12 +58,12 @@ export interface FeatureReport {
   readonly isSecret: boolean;
   /** The nodes that have the feature, and do not know these requests. */
   readonly outdated: readonly string[];
-  /** `true` if a restore may send its keys in pieces. Servers of 0.4.0 lack this field and the next ones. */
-  readonly takesPieces?: boolean | undefined;
+  /** `true` if a restore may send its keys in pieces. */
+  readonly takesPieces: boolean;
   /** `true` if a restore may send it the items of an outbox. */
-  readonly takesPending?: boolean | undefined;
+  readonly takesPending: boolean;
   /** Why its keys must fit into memory, and their limit then; `null` if they need not. */
-  readonly limit?: KeyLimit | null | undefined;
+  readonly limit: KeyLimit | null;
 }
 
 /** The limit of keys that must be whole in memory. */
@@ -115,8 +115,7 @@ export interface CallReply {
 }
 
 /**
- * - `export`: returns the next keys, whole. With a `name` that identifies the reader, it returns the piece `count` of
- *   a large key instead, or its first one. Servers of 0.4.0 ignore both fields.
+ * - `export`: returns the next keys, whole, or the piece `count` of a large key. `name` identifies the reader.
  * - `keys`: returns the next keys that begin with `name`, without rows.
  * - `rows`: returns the key `name` with its next `count` rows.
  * - `probe`: returns the first of the next keys that a restore would lose, without rows.
@@ -302,9 +301,9 @@ export const isFeatureReport: (value: unknown) => value is FeatureReport =
     methods: orNull(isStrings),
     isSecret: isBoolean,
     outdated: isStrings,
-    takesPieces: (value) => value === undefined || isBoolean(value),
-    takesPending: (value) => value === undefined || isBoolean(value),
-    limit: (value) => value === undefined || orNull(isLimit)(value),
+    takesPieces: isBoolean,
+    takesPending: isBoolean,
+    limit: orNull(isLimit),
   });
 
 export const isFreezeRequest: (value: unknown) => value is FreezeRequest =

@@ -29,12 +29,6 @@ export function isItem(name: string): boolean {
   return name.startsWith(PENDING);
 }
 
-/** Deletes the items from the rows of a key, and returns them in order. */
-export function takeItems(rows: Map<string, Uint8Array>): Uint8Array[] {
-  return [...rows].filter(([name]) => isItem(name) && rows.delete(name))
-    .map(([, value]) => readItem(value).bytes);
-}
-
 /** Returns the number of the item in a row. */
 export function numberOfItem(name: string): number {
   return Number(name.slice(PENDING.length));

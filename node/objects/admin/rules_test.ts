@@ -445,39 +445,16 @@ const RULES: Readonly<
       fault: "isFirst",
     },
   },
-  "a tool of 0.4.0 gets a partly loaded key whole, unless that is too large": {
+  "a tool of 0.4.0 gets no backup, which would lack data": {
     async check(parts) {
-      const source = await Owner.of(parts, NAMES.slice(0, 15));
-      const { entries } = await source.run({ kind: "export" });
-      assertEquals(entries.map(({ rows }) => rows.size), [15]);
-      for (const name of NAMES.slice(15)) {
-        await source.cluster.call("add", name, LARGE);
-      }
+      const source = await Owner.of(parts);
       await assertRejects(
         () => source.run({ kind: "export" }),
         RangeError,
         "use devts 0.5.0",
       );
     },
-    fault: {
-      file: "tasks.ts",
-      code: "cold?.maxWhole ?? 0",
-      fault: "Infinity",
-    },
-  },
-  "a tool of 0.4.0 fails rather than lack items of the outbox": {
-    async check(parts) {
-      for (const key of ["lobby", undefined]) {
-        const source = await Owner.of(parts);
-        source.traits = { pending: outbox(key) };
-        await assertRejects(
-          () => source.run({ kind: "export" }),
-          RangeError,
-          "use devts 0.5.0",
-        );
-      }
-    },
-    fault: { file: "tasks.ts", code: "!pending?.join", fault: "false" },
+    fault: { file: "tasks.ts", code: 'name === ""', fault: "false" },
   },
   "the outbox of a class with many keys is read before these": {
     async check(parts) {

@@ -101,13 +101,6 @@ export class AdminService {
     scope.defer(() => this.#exports.close());
   }
 
-  /** Returns the members that run devts 0.4.0, the first release that shares a storage. One that closes handles nothing. */
-  outdated(): ReadonlySet<string> {
-    const internals = internalsOf(this.scope);
-    return internals.nodesWithout("stored")
-      .difference(internals.nodesWithout("features"));
-  }
-
   add(feature: AdminFeature): void {
     const { scope } = feature;
     this.#features.set(scope.name, feature);

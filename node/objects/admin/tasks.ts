@@ -3,7 +3,6 @@ import { inParallel } from "../../common/in_parallel.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import type { ColdPage } from "../cold/current_rows.ts";
 import { isCold, isDerived, savedPrefixes } from "../cold/rules.ts";
-import { MAX_DATA } from "../owner/key_store.ts";
 import type { LiveObject } from "../owner/live_object.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { partitionOf } from "../placement/table.ts";
@@ -22,8 +21,8 @@ import {
 } from "./key_import.ts";
 import { nextKeys, PAGE } from "./key_pages.ts";
 import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
-import { PENDING, takeItems } from "./pending.ts";
-import { applyPiece, type KeyPiece, NO_ROWS, PIECE } from "./pieces.ts";
+import { PENDING } from "./pending.ts";
+import { NO_ROWS, PIECE } from "./pieces.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 
 /** Number of keys that a task loads at the same time. */
@@ -142,6 +141,12 @@ async function exportPage(
 ): Promise<Page> {
   const { own, exports, traits: { cold } } = context;
   const { after, name, count } = task;
+  if (name === "") {
+    // The command of 0.4.0 reads no pieces, outboxes or coordinations.
+    throw new RangeError(
+      "this version of the command is too old for the servers: use devts 0.5.0 or later",
+    );
+  }
   const id = `${own.quorum.partition}/${own.quorum.epoch}/${name}`;
   const next = exports.next(id, count);
   if (next) return await pageOf(context, await next);
@@ -160,12 +165,6 @@ async function exportPage(
     return { entries: [], after: main ?? null };
   }
   if (first && (cold || first.size > PIECE)) {
-    if (name === "") {
-      return await pageOf(context, {
-        piece: await joined(context, first.key),
-        serial: 0,
-      });
-    }
     const pieces = exportKey(context, first.key);
     const page = await pageOf(context, await exports.begin(id, pieces));
     if (!page.piece) exports.end(id);
@@ -211,7 +210,6 @@ async function pageOf(
   const { key, alarm, rows, number, isLast, isPartial } = piece;
   let after: string | null = key;
   if (isLast && key === mainKeyOf(context)) {
-    // An owner of 0.4.0 would answer a further task for a queue with that queue again.
     const keys = [...await own.keys("", ""), ...await own.keys("", key)];
     after = keys.some((other) => other !== key) ? "" : null;
   }
@@ -219,31 +217,6 @@ async function pageOf(
     return { entries: [], after, piece, serial };
   }
   return { entries: hasData(piece) ? [{ key, alarm, rows }] : [], after };
-}
-
-/** Returns all pieces of a key as one, with its pending data, for a tool of 0.4.0. */
-async function joined(context: TaskContext, key: string): Promise<KeyPiece> {
-  const { cold, pending } = context.traits;
-  const refusal = (why: string): RangeError =>
-    new RangeError(
-      `${why} for this version of the command: use devts 0.5.0 or later`,
-    );
-  const rows = new Map<string, Uint8Array>();
-  let size = 0;
-  for await (const piece of exportKey(context, key)) {
-    applyPiece(rows, piece);
-    if (piece.isLast) {
-      const items = takeItems(rows);
-      if (items.length > 0 && !pending?.join) {
-        throw refusal("its outbox has rows of a kind that is too new");
-      }
-      if (items.length > 0) pending?.join?.(rows, items);
-      return { ...piece, rows, changes: NO_ROWS, number: 0, isPartial: false };
-    }
-    for (const { length } of piece.rows.values()) size += length;
-    if (size > (piece.isPartial ? cold?.maxWhole ?? 0 : MAX_DATA)) break;
-  }
-  throw refusal("it is too large");
 }
 
 /** Resolves to true if a key holds nothing that a restore could lose. */

@@ -31,6 +31,7 @@ import {
 } from "../wire/object_messages.ts";
 import type { Outcome } from "../../types.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import { tooOld } from "../old_nodes.ts";
 import type { CallRunner } from "../owner/call_runner.ts";
 import { encodeError } from "../owner/replies.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
@@ -267,11 +268,12 @@ export class CallChannel {
   }
 
   #readCalls(source: Uint8Array, from: string): void {
-    const { table, encoder, ownerClock } = this.#context;
+    const { table, encoder, ownerClock, exchange, runner } = this.#context;
     const reader = new Reader(source);
     table.compare(from, readTableNumber(reader));
     const caller = readCaller(reader);
     const now = ownerClock.now();
+    const refusal = exchange.old.has(from) ? tooOld([from]) : null;
     while (!reader.done) {
       let call = readCall(reader, caller);
       const carrier = call.method === TRACE_METHOD ? call : null;
@@ -280,9 +282,11 @@ export class CallChannel {
       let reply: Reply | Promise<Reply>;
       try {
         const args = encoder.decodeList(call.args);
-        reply = carrier
+        reply = refusal !== null
+          ? runner.refuse(call, refusal)
+          : carrier
           ? this.#executeTraced(carrier, call, args, now)
-          : this.#context.runner.run(call, args, now);
+          : runner.run(call, args, now);
       } catch (error) {
         reply = encodeError(error);
       }

@@ -57,7 +57,7 @@ interface Situation {
   readonly id: string;
   /** Why this node cannot be a host. */
   readonly failure: string | null;
-  /** The cause, if the database is the cause or shows it. */
+  /** The cause, if it is an old node, or if the database is the cause or shows it. */
   readonly known: string | null;
   readonly hasTable: boolean;
   /** `true` if the keys are in a database, and no server that stores them is a member. */
@@ -80,8 +80,6 @@ interface WaitingCall {
   readonly node: string;
   /** `true` if the class of the last owner has no such method. */
   readonly isMissing: boolean;
-  /** `true` if it has an idempotency key. */
-  readonly isKeyed: boolean;
 }
 
 /** Returns the error of a call without an answer in time. */
@@ -120,7 +118,7 @@ function whyNoTable(
 
 /** Says why no owner of the key has answered. */
 function whyNoAnswer(
-  { node, isMissing, isKeyed }: WaitingCall,
+  { node, isMissing }: WaitingCall,
   { entry, others, lack, absent, freeze, lacksServer }: Situation,
 ): string {
   if (freeze) return describeFreeze(freeze);
@@ -133,9 +131,6 @@ function whyNoAnswer(
     return `the key has no owner; check that a majority of its replicas run, ${hint}`;
   }
   const owner = nodeOf(entry.owner);
-  if (isMissing && isKeyed) {
-    return `node "${owner}" has no such method, or a version of devts without idempotencyKey; start it with this version of the application`;
-  }
   if (isMissing) {
     return `the class of node "${owner}" has no such method; start it with this version of the application, or give the two classes different names in node.use()`;
   }

@@ -27,7 +27,8 @@ import {
 } from "../wire/encoded_values.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { type Lack, Outages } from "./outages.ts";
-import { keyArgument, withoutShare } from "./shares.ts";
+import { tooOld } from "../old_nodes.ts";
+import { keyArgument } from "./shares.ts";
 import { CallChannel, type CallTarget } from "./call_channel.ts";
 import {
   closedMeanwhile,
@@ -117,8 +118,7 @@ export interface CallsContext {
   readonly database: DatabaseConnection | null;
   /** `null` unless this node has `callOnly`. */
   readonly servers: ServerMonitor | null;
-  /** `null` if the feature itself deals with owners that lack a method. */
-  readonly missing: MissingMethods | null;
+  readonly missing: MissingMethods;
   readonly tracer: Tracer | null;
 }
 
@@ -453,7 +453,7 @@ export class Calls implements CallTarget {
     now = this.#clock.now(),
     partition = this.#partitionOf(call.key),
   ): void {
-    const { table, counters, scope, owned, runner } = this.#context;
+    const { table, counters, scope, owned, runner, exchange } = this.#context;
     const { key, args } = call;
     const method = call.isKeyed ? KEYED_METHOD + call.method : call.method;
     if (call.attempts > 0) {
@@ -462,8 +462,8 @@ export class Calls implements CallTarget {
       this.#renew(call);
     }
     const entry = table.current?.partitions[partition];
-    const node = entry ? this.#nodeOf(entry.owner) : "";
-    call.node = node;
+    const owner = entry ? this.#nodeOf(entry.owner) : "";
+    const node = call.node = exchange.old.has(owner) ? "" : owner;
     if (!entry || node === "") return void call.attempts++;
     const { epoch } = entry;
     if (epoch !== call.epoch) call.refusals = 0;
@@ -522,13 +522,6 @@ export class Calls implements CallTarget {
   }
 
   #refused(call: OpenCall, why: Refused): void {
-    const plain = why === "missing" && call.isKeyed &&
-      withoutShare(this.#encoder.decodeList(call.args));
-    if (plain) {
-      // An owner of 0.4.0 takes the idempotency key only without its user.
-      call.args = this.#encoder.encodeList(plain);
-      return this.#send(call);
-    }
     const title = this.#titleOf(call);
     switch (why) {
       case "interrupted":
@@ -561,9 +554,9 @@ export class Calls implements CallTarget {
   /** Rejects a call whose method the owner lacks, unless a deploy may bring it in time. */
   #judgeMissing(call: OpenCall): void {
     const { missing, scope } = this.#context;
-    const { method, isKeyed, node: owner, epoch, until, begun } = call;
+    const { method, node: owner, epoch, until, begun } = call;
     const isPatient = Math.round(until - begun) > TIMEOUT;
-    missing?.judge({ method, isKeyed, owner }, isPatient).then((why) => {
+    missing.judge({ method, owner }, isPatient).then((why) => {
       // Another attempt may be under way.
       const isRefused = call.node === "" && call.isMissing &&
         this.#entryOf(call.key)?.epoch === epoch;
@@ -654,8 +647,10 @@ export class Calls implements CallTarget {
   }
 
   #timeoutOf(call: OpenCall): TimeoutError {
-    const { scope, needed, table } = this.#context;
+    const { scope, needed, table, exchange, database } = this.#context;
     const entry = this.#entryOf(call.key);
+    const old = [entry?.owner ?? "", ...entry?.copies ?? []].map(nodeOf)
+      .filter((node) => exchange.old.has(node));
     const voters = needed.ids ?? [];
     // Without voters, nobody knows which nodes should have the objects.
     const isKnown = !entry && needed.ids !== undefined;
@@ -663,8 +658,9 @@ export class Calls implements CallTarget {
     return timedOut(this.#titleOf(call), call, {
       id: scope.id,
       failure: this.hostFailure,
-      known: this.#context.database?.explain(nodeOf(entry?.owner ?? "")) ??
-        null,
+      known: old.length > 0
+        ? tooOld(new Set(old))
+        : database?.explain(nodeOf(entry?.owner ?? "")) ?? null,
       entry,
       others,
       voters,

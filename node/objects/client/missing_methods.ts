@@ -3,8 +3,7 @@
  * rolling deploy, the key soon moves to a server that has it. If no server has it and none is being replaced, the
  * caller was deployed before the servers, and waiting only hides that.
  *
- * Servers list their methods in the report for tools, which 0.4.0 also sends. One that does not say counts as having
- * the method.
+ * Servers list their methods in the report for tools. One that does not say counts as having the method.
  */
 import { isAway } from "../../behaviours/members.ts";
 import type { Scope } from "../../behaviours/scope.ts";
@@ -35,8 +34,6 @@ export interface MissingMethodsContext {
 /** A call that an owner has refused. */
 export interface RefusedMethod {
   readonly method: string;
-  /** `true` if it has an idempotency key, which 0.3.0 refuses in the same way. */
-  readonly isKeyed: boolean;
   readonly owner: string;
 }
 
@@ -99,11 +96,7 @@ export class MissingMethods {
     const others = this.#servers
       .filter((node) => node !== owner && members.has(node));
     const answers = await Promise.all(
-      others.map((node) =>
-        this.#context.isOwnClass
-          ? this.#isOutdated(owner) && this.#isOutdated(node)
-          : this.#lacks(node, method)
-      ),
+      others.map((node) => this.#lacks(node, method)),
     );
     // A server may have joined meanwhile.
     return answers.every(Boolean) &&
@@ -133,12 +126,8 @@ export class MissingMethods {
       );
   }
 
-  #isOutdated(node: string): boolean {
-    return serviceOf(this.#context.scope).outdated().has(node);
-  }
-
   #describe(
-    { owner, isKeyed }: RefusedMethod,
+    { owner }: RefusedMethod,
   ): { readonly lacks: string; readonly remedy: string } {
     if (this.#context.isOwnClass) {
       return {
@@ -147,9 +136,7 @@ export class MissingMethods {
       };
     }
     return {
-      lacks: isKeyed
-        ? `node "${owner}" has no such method, or a version of devts without idempotencyKey`
-        : `the class of node "${owner}" has no such method`,
+      lacks: `the class of node "${owner}" has no such method`,
       remedy:
         "deploy the method to all servers that own keys, and its calls afterwards, or give the two classes different names in node.use()",
     };

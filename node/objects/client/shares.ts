@@ -16,9 +16,3 @@ export function keyArgument(options: SharedCallOptions): unknown {
   const { idempotencyKey, [SHARE]: share } = options;
   return share === undefined ? idempotencyKey : [idempotencyKey, share];
 }
-
-/** Returns the arguments of a call without its user, or `null` if they name none. */
-export function withoutShare(args: readonly unknown[]): unknown[] | null {
-  const [first, ...rest] = args;
-  return Array.isArray(first) ? [first[0], ...rest] : null;
-}

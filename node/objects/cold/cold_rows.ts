@@ -102,9 +102,9 @@ export class ColdRows {
         : "its replicas are being moved; try again later");
   }
 
-  /** Why the key must still fit into memory: as above, or as another server would load it whole. */
+  /** Why the key must fit into memory: see {@linkcode whyNotPartial}. */
   get whyNotLong(): string | null {
-    return this.whyNotPartial ?? this.#context.limits.whyNotLong();
+    return this.whyNotPartial;
   }
 
   /** Sets the object that says which rows its calls need. */

@@ -6,15 +6,11 @@ import { databaseStorage } from "../../database/connection.ts";
 import { Node } from "../../node.ts";
 import { simulatedParts } from "../../testing.ts";
 import { Log } from "../../tests/_support.ts";
-import { serviceOf } from "../admin/service.ts";
 import { KeyedObject } from "../keyed_object.ts";
 import { singleObject } from "../objects.ts";
 import { builtIn } from "../traits.ts";
 import type { Objects, Remote } from "../types.ts";
 import { type Shelf, shelfOf } from "./_shelf.ts";
-
-/** Servers whose ids begin with `old` count as those of 0.4.0. */
-const OUTDATED = ["old1", "old2", "old3", "old4", "old5"];
 
 interface Server {
   readonly node: Node;
@@ -41,8 +37,6 @@ class World {
       "shelf",
       singleObject(shelfOf({ KeyedObject, builtIn }), {}),
     );
-    serviceOf(node.use("scope", (scope) => scope)).outdated = () =>
-      new Set(OUTDATED);
     await this.clock.settle(
       node.start({ listen: `virtual://${id}` }),
     );
@@ -59,31 +53,6 @@ class World {
     return server;
   }
 }
-
-Deno.test("beside servers of 0.4.0, a key must not grow long, and they do not get it", async () => {
-  const world = new World();
-  const { clock } = world;
-  const first = await world.withShelf();
-  const old: Server[] = [];
-  for (const id of OUTDATED) old.push(await world.start(id));
-  await clock.pass(20_000);
-  assertEquals(first.shelves.counters.ownedPartitions, 1);
-  const next = await world.start("next");
-  await clock.pass(3_000);
-  await clock.settle(first.node.drain());
-  const why = async (): Promise<unknown> =>
-    (await clock.settle(next.shelf.state())).whyNotLong;
-  assertEquals(
-    await why(),
-    `devts 0.4.0 runs on ${
-      OUTDATED.map((id) => `"${id}"`).join(", ")
-    }; upgrade all servers`,
-  );
-  assertEquals(next.shelves.counters.ownedPartitions, 1);
-  await clock.settle(Promise.all(old.map(({ node }) => node.drain())));
-  await clock.pass(15_000);
-  assertEquals(await why(), null);
-});
 
 Deno.test("calls wait for their rows while the database is down", async () => {
   const world = new World();

@@ -25,8 +25,6 @@ const RETRY = 50;
 export interface ColdLimits {
   /** Says why the partition cannot select rows, or is about to get other replicas. */
   whyNotPartial(): string | null;
-  /** Says which server could become the owner, and would load the whole key. */
-  whyNotLong(): string | null;
 }
 
 /** What the reads of a partition need. */

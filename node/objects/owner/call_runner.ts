@@ -6,6 +6,7 @@ import {
   type Reply,
 } from "../wire/call_messages.ts";
 import type { OwnedPartition } from "./partition.ts";
+import { encodeError } from "./replies.ts";
 
 /** Options of a {@linkcode CallRunner}. */
 export interface CallRunnerContext {
@@ -37,6 +38,13 @@ export class CallRunner {
     const own = this.#context.owned.get(partition);
     if (own?.quorum.epoch !== epoch) return "moved";
     return own.call(key, id, method, args, now);
+  }
+
+  /** Fails a call with a message, or returns `"moved"` if this node does not own its partition. */
+  refuse({ partition }: ReceivedCall, why: string): Reply {
+    const { owned, title } = this.#context;
+    if (!owned.has(partition)) return "moved";
+    return encodeError(new Error(`Cannot call ${title}: ${why}`));
   }
 
   /** Runs a call of a method within the trace of its caller. `trace` is unchecked. */

@@ -68,7 +68,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
       outboxFailed: () => {},
       published: () => {},
       onAlarmSet: () => {},
-      limits: { whyNotPartial: () => null, whyNotLong: () => null },
+      limits: { whyNotPartial: () => null },
       warn: () => {},
       hosts: {
         clock,

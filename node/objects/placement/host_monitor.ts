@@ -2,7 +2,7 @@
 import type { Scope } from "../../behaviours/scope.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import { LEAVING, Use } from "../wire/object_messages.ts";
-import { Liveness } from "./liveness.ts";
+import { Liveness, type LivenessFollower } from "./liveness.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";
 
 /** Is told about the other hosts. */
@@ -14,7 +14,7 @@ export interface HostFollower {
 }
 
 /** Follows the other hosts of the table. */
-export class HostMonitor {
+export class HostMonitor implements LivenessFollower {
   readonly liveness: Liveness;
   follower: HostFollower | null = null;
   readonly #id: string;
@@ -34,12 +34,7 @@ export class HostMonitor {
         this.#leftAt.set(member.id, scope.clock.now());
       }
     });
-    this.liveness = new Liveness(scope, exchange, {
-      changed: () => {
-        this.#look();
-        this.follower?.livenessChanged();
-      },
-    });
+    this.liveness = new Liveness(scope, exchange, this);
     exchange.on(LEAVING, (reader, from) => {
       const use = reader.u8();
       if (use === Use.begun) this.#draining.delete(from);
@@ -81,6 +76,11 @@ export class HostMonitor {
   /** Returns when a node last left the cluster, in ms, or `-Infinity`. */
   leftAt(node: string): number {
     return this.#leftAt.get(node) ?? -Infinity;
+  }
+
+  changed(): void {
+    this.#look();
+    this.follower?.livenessChanged();
   }
 
   /** Applies a new table. */

@@ -22,13 +22,13 @@ import { isMajority } from "../../common/majority.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { settledWithin } from "../../drainer.ts";
 import type { ObjectCounts } from "../counters.ts";
+import type { OldNodes } from "../old_nodes.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import { PING } from "../wire/object_messages.ts";
 import { FailoverBackoff } from "./failover_backoff.ts";
 import type { HostFollower } from "./host_monitor.ts";
-import type { OutdatedHosts } from "./outdated_hosts.ts";
 import type { Placement, PlacementContext } from "./placement.ts";
 import {
   claimedEntry,
@@ -106,7 +106,7 @@ type Phase = "serving" | "draining" | "closing";
 /** What an {@linkcode Ownership} needs. */
 export interface OwnershipContext extends PlacementContext {
   readonly placement: Placement;
-  readonly outdated: OutdatedHosts;
+  readonly oldNodes: Pick<OldNodes, "admit">;
   readonly ownerClock: LeaseClock;
   /** Time after which an unused object is evicted, in ms. */
   readonly idle: number;
@@ -155,7 +155,7 @@ export class Ownership implements HostFollower {
   #maintenance: Promise<void> | null = null;
 
   constructor(host: PartitionHost, context: OwnershipContext) {
-    const { scope, exchange, hosts, placement } = context;
+    const { scope, exchange, hosts, placement, oldNodes } = context;
     this.#host = host;
     this.#context = context;
     this.#placement = placement;
@@ -164,10 +164,11 @@ export class Ownership implements HostFollower {
     this.ticks = { now: this.#restlessAt };
     hosts.follower = this;
     // An empty ping asks whether this host takes partitions.
-    exchange.on(
-      PING,
-      (reader) => this.#phase !== "serving" && reader.done ? null : () => {},
-    );
+    exchange.on(PING, (reader, from) => {
+      if (!reader.done) return oldNodes.admit() ? () => {} : null;
+      const takes = this.#phase === "serving" && !exchange.old.has(from);
+      return takes && oldNodes.admit() ? () => {} : null;
+    });
   }
 
   /** Checks the partitions at intervals, until the behaviour ends. */
@@ -329,8 +330,8 @@ export class Ownership implements HostFollower {
 
   /** Compares the state of each partition with the table, and starts the transitions that are due. */
   #check(): void {
-    const { table: { current }, scope, counters } = this.#context;
-    if (!current || scope.signal.aborted) return;
+    const { table: { current }, scope, counters, oldNodes } = this.#context;
+    if (!current || scope.signal.aborted || !oldNodes.admit()) return;
     const claims: number[] = [];
     let ownerless = 0;
     for (const [n, entry] of current.partitions.entries()) {
@@ -379,8 +380,13 @@ export class Ownership implements HostFollower {
 
   /** Returns true for a member that does not answer, unlike one that has exited or has only lost the database. */
   #hangs(node: string): boolean {
-    const { scope, hosts } = this.#context;
-    return scope.members.has(node) && !hosts.liveness.has(node);
+    return this.#isPeer(node) && !this.#context.hosts.liveness.has(node);
+  }
+
+  /** Returns true for a member that may own partitions, unlike one with an old release. */
+  #isPeer(node: string): boolean {
+    const { scope, exchange } = this.#context;
+    return scope.members.has(node) && !exchange.old.has(node);
   }
 
   // Failover: vacant → claiming → owned
@@ -408,7 +414,7 @@ export class Ownership implements HostFollower {
     const [{ takenAt, backoff }, now] = [this.#slot(n), scope.clock.now()];
     // Two hosts that only a third one reaches would take it from each other again and again.
     const isTaken = now - takenAt < RECLAIM_DELAY;
-    if (isTaken && scope.members.has(nodeOf(owner))) return false;
+    if (isTaken && this.#isPeer(nodeOf(owner))) return false;
     const order = [...alive.filter((host) => host !== last), last];
     const turn = order.indexOf(self) * placement.claimDelay;
     if (owner !== "" && backoff.protects(entry.epoch, now - turn)) return false;
@@ -538,25 +544,11 @@ export class Ownership implements HostFollower {
   async #successorOf(n: number): Promise<string> {
     const { table, hosts } = this.#context;
     const entry = table.current?.partitions[n];
-    for (const host of entry ? this.#candidates(n, entry) : []) {
+    for (const host of entry ? this.#placement.candidates(n, entry) : []) {
       if (!hosts.stays(host)) continue;
       if (await hosts.liveness.isReady(nodeOf(host))) return host;
     }
     return "";
-  }
-
-  /** Returns the hosts that should own a partition, the preferred one first. Outdated ones would load a long key whole. */
-  #candidates(n: number, entry: PartitionEntry): readonly string[] {
-    const { owned, outdated, hosts } = this.#context;
-    const all = this.#placement.candidates(n, entry);
-    if (!owned.get(n)?.hasPartialKey) return all;
-    const current = all.filter((host) => !outdated.has(host));
-    const hasOne = current.some((host) =>
-      host === this.#placement.self
-        ? this.#phase === "serving"
-        : hosts.stays(host)
-    );
-    return hasOne ? current : all;
   }
 
   /** Gives a partition that takes no more calls to a successor, or to the first host that claims it. */
@@ -619,8 +611,10 @@ export class Ownership implements HostFollower {
 
   /** Lets the placement repair replicas, then moves a few partitions to their preferred owners. */
   async #maintain(): Promise<void> {
-    const { table, owned } = this.#context;
-    if (this.#phase !== "serving" || !table.current) return;
+    const { table, owned, oldNodes } = this.#context;
+    if (this.#phase !== "serving" || !table.current || !oldNodes.admit()) {
+      return;
+    }
     await this.#placement.maintain(table.current, this.#isCalm);
     if (this.#phase !== "serving" || !this.#isCalm) return;
     let left = MAX_MOVING;
@@ -640,7 +634,7 @@ export class Ownership implements HostFollower {
   #betterOwner(n: number, own: OwnedPartition): string {
     const placement = this.#placement;
     const entry = this.#context.table.current?.partitions[n];
-    const [first = ""] = entry ? this.#candidates(n, entry) : [];
+    const [first = ""] = entry ? placement.candidates(n, entry) : [];
     if (first === placement.self || !placement.isAlive(first)) return "";
     const mayYield = this.#host.hasLongAlarms &&
       this.#context.scope.clock.now() >= this.#slot(n).yieldsAt;

@@ -28,13 +28,11 @@ export interface RemovalStatus {
 export interface RemovalContext {
   readonly scope: Pick<Scope, "id" | "members">;
   readonly table: SharedTable;
-  /** The nodes whose version ignores removals. */
-  readonly outdated: ReadonlySet<string>;
 }
 
 /** Returns how far a server is removed, or `null` if this node knows no table of replicas on disks. */
 export function removalStatus(
-  { scope, table, outdated }: RemovalContext,
+  { scope, table }: RemovalContext,
   id: string,
 ): RemovalStatus | null {
   const { current, voters } = table;
@@ -52,7 +50,6 @@ export function removalStatus(
     !copies.every((host) => hosts.includes(host))
   );
   const stuck = open.filter(({ copies }) => !majorityHas(copies, runs));
-  const old = others.map(nodeOf).filter((node) => outdated.has(node));
   const refusal = voters.includes(id)
     ? `it is a voter. To replace it, start a server with the id "${id}" and an empty storage`
     : others.length < count
@@ -61,10 +58,6 @@ export function removalStatus(
     ? `${stuck.length} partitions have no majority of their replicas. Start ${
       listed([...isAway(scope, id) ? [id] : [], ...down])
     }; if their disks are lost, see \`acceptLoss\``
-    : old.length > 0
-    ? `the servers ${
-      listed(old)
-    } run an older version of devts. Upgrade them first`
     : "";
   const left = Math.max(open.length, hosts.some(isIt) ? 1 : 0);
   return { isKnown, left, down, refusal };

@@ -84,7 +84,7 @@ class Hosts {
         outboxFailed: () => {},
         published: () => {},
         onAlarmSet: () => {},
-        limits: { whyNotPartial: () => null, whyNotLong: () => null },
+        limits: { whyNotPartial: () => null },
         warn: () => {},
         timeout: 30_000,
         scope: {},

@@ -105,7 +105,6 @@ export class Cluster {
       onAlarmSet: () => {},
       limits: {
         whyNotPartial: () => this.whyNotPartial,
-        whyNotLong: () => null,
       },
       hosts: {
         clock,

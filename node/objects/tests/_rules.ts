@@ -196,7 +196,7 @@ async function versionsAfterLoad(
       warn: () => {},
       readOwn: () => Promise.resolve({ keys: [], end: null }),
       onAlarmSet: () => {},
-      limits: { whyNotPartial: () => null, whyNotLong: () => null },
+      limits: { whyNotPartial: () => null },
       hosts: {
         clock,
         lease: LEASE,

@@ -118,7 +118,7 @@ Deno.test("a user whose results fill a key leaves room for others, whose results
   assertEquals(await add("bob", "second"), 28);
   await world.clock.pass(MINUTE + 2_000);
   assertEquals([await add("ada", "27"), await add("bob", "first")], [29, 1]);
-  // A gateway of 0.4.0 names no user.
+  // The user is no part of the key.
   const again = counters.get("c", { idempotencyKey: "second" }).add();
   assertEquals((await world.clock.settle(again))[0], 28);
 });

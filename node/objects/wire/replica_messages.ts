@@ -122,7 +122,7 @@ export const SET_COMPARED: ReplicaQuestion<[version: Version], true> = {
   ...DONE,
 };
 
-/** As `CONFIRM`, for more terms after the first one. Version 0.3.0 does not answer it. */
+/** As `CONFIRM`, for more terms after the first one. */
 export const CONFIRM_ALL: ReplicaQuestion<
   [others: readonly Term[]],
   readonly Answer<true>[]

@@ -1,0 +1,132 @@
+/**
+ * Refuses the nodes that use a feature with a release before 0.5.0. They would ignore options, and misread rows.
+ *
+ * The side that runs first keeps the feature. A node that starts beside old ones takes no part. An old one that joins
+ * later counts as down: it gets no partitions, replicas or calls, and its own calls fail.
+ *
+ * No release states its number, but each node announces the events that it handles. With stored objects, 0.4.0 added
+ * `features` of the service for tools, and 0.5.0 added `stored`. Guests are not judged, as they own nothing.
+ */
+import { pause } from "@devts/routing/clock";
+import { internalsOf } from "../behaviours/scope_internals.ts";
+import type { Scope } from "../behaviours/scope.ts";
+import { listed } from "../common/options.ts";
+import { serviceOf } from "./admin/service.ts";
+import type { ExchangeEvents } from "./exchange.ts";
+
+/** Interval at which a starting node checks whether all members have announced their events, in ms. */
+const CHECK = 20;
+
+/** Says that nodes are too old, and how to upgrade. */
+export function tooOld(nodes: Iterable<string>): string {
+  const ids = [...nodes].sort();
+  return `devts 0.4.0 or earlier runs on ${ids.length > 1 ? "nodes" : "node"} ${
+    listed(ids)
+  }. Upgrade all servers to 0.5.0 first, or stop all old servers: later releases open their data`;
+}
+
+/** Options of {@linkcode OldNodes}. */
+export interface OldNodesContext {
+  readonly scope: Scope<ExchangeEvents>;
+  /** `true` if the feature offers no service for tools. */
+  readonly isTransient: boolean;
+  /** Returns true once this node has met the servers that decide. */
+  isConnected(): boolean;
+  /** Returns true if this node may own keys. */
+  isHost(): boolean;
+  /** Is called if a member has become old, or has ceased to be. */
+  onChange(): void;
+  /** Is called if this node takes no part, as old ones were there first. */
+  onRefused(why: string): void;
+}
+
+/** The members that use a feature with an old release. */
+export class OldNodes {
+  readonly #context: OldNodesContext;
+  readonly #ids = new Set<string>();
+  /** The members that are known to be recent. While one closes, it may lack the service. */
+  readonly #recent = new Set<string>();
+  #state: "starting" | "admitted" | "refused" = "starting";
+  #isAnnounced = false;
+
+  constructor(context: OldNodesContext) {
+    const { scope } = this.#context = context;
+    internalsOf(scope).node.followHandlers(
+      (id) => this.#judge(id),
+      scope.signal,
+    );
+    scope.onSystem("join", ({ id }) => this.#judge(id));
+    scope.onSystem("leave", ({ member: { id } }) => {
+      this.#recent.delete(id);
+      this.#ids.delete(id);
+    });
+  }
+
+  /** The ids of the old members. The set follows them. */
+  get ids(): ReadonlySet<string> {
+    return this.#ids;
+  }
+
+  /** `true` if this node takes no part. */
+  get isRefused(): boolean {
+    return this.#state === "refused";
+  }
+
+  /** Returns true if this node takes part. The first call at which it knows the cluster decides. */
+  admit(): boolean {
+    if (this.#state !== "starting") return this.#state === "admitted";
+    const { scope, isConnected, onRefused } = this.#context;
+    if (!isConnected()) return false;
+    const internals = internalsOf(scope);
+    const members = [...scope.members.keys()];
+    if (members.some((id) => internals.node.isUnannounced(id))) return false;
+    for (const id of members) this.#judge(id);
+    const isRefused = this.#ids.size > 0 &&
+      !members.some((id) => internals.handles(id, "refuses"));
+    this.#state = isRefused ? "refused" : "admitted";
+    if (isRefused) onRefused(tooOld(this.#ids));
+    else if (this.#ids.size > 0) this.#report(this.#ids);
+    return !isRefused;
+  }
+
+  /** Resolves once {@linkcode admit} has decided, or the feature is closed. */
+  async decided(): Promise<void> {
+    const { clock, signal } = this.#context.scope;
+    while (!this.admit() && !this.isRefused && !signal.aborted) {
+      await pause(clock, CHECK, signal);
+    }
+  }
+
+  #judge(id: string): void {
+    const isOld = this.#isOld(id);
+    if (isOld === null || isOld === this.#ids.has(id)) return;
+    if (isOld) this.#ids.add(id);
+    else this.#ids.delete(id);
+    if (this.#state !== "admitted") return;
+    if (isOld) this.#report([id]);
+    this.#context.onChange();
+  }
+
+  /** Returns `null` if the events of a node show nothing, as while it drains. */
+  #isOld(id: string): boolean | null {
+    const { scope, isTransient } = this.#context;
+    const own = internalsOf(scope);
+    const isUser = scope.members.has(id) && own.handles(id, "m");
+    if (!isUser || own.isGuest(id) || scope.signal.aborted) return null;
+    const service = internalsOf(serviceOf(scope).scope);
+    if (service.handles(id, "stored")) {
+      this.#recent.add(id);
+      return false;
+    }
+    if (service.handles(id, "features")) return true;
+    return isTransient || this.#recent.has(id) ? null : true;
+  }
+
+  #report(ids: Iterable<string>): void {
+    const { scope, isHost } = this.#context;
+    scope.logger.error(`refuses old nodes: ${tooOld(ids)}`);
+    if (!isHost() || this.#isAnnounced || scope.draining.aborted) return;
+    this.#isAnnounced = true;
+    scope.on("refuses", () => {});
+  }
+}
