@@ -1,4 +1,4 @@
-/** Backups of a long queue and of a large key, with real servers and the command line, also those of 0.4.0. */
+/** Backups of a long queue and of a large key, with real servers and the command line, also those of released versions. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
 import { BacklogServer } from "./harness/backlog_server.ts";
@@ -7,7 +7,8 @@ import { checkoutOf } from "./harness/released.ts";
 /** Enough for a long queue. */
 const JOBS = 22_000;
 const MEGABYTES = 3;
-const OLD = await checkoutOf("0.4.0");
+const OLD = await checkoutOf("0.5.0");
+const version4 = await checkoutOf("0.4.0");
 
 /** Fails unless a server has all data, and the jobs of one moment. */
 async function assertRestored(server: BacklogServer): Promise<void> {
@@ -45,18 +46,13 @@ Deno.test({
       await assertRestored(target);
     });
 
-    await test.step("into a server of 0.4.0", async () => {
+    await test.step("into a server of 0.5.0", async () => {
       await using target = new BacklogServer(`${folder}/old.db`, old);
-      await assertRejects(
-        () => target.devts(["restore", file], old),
-        Error,
-        "has format 2",
-      );
       await target.devts(["restore", file]);
       await assertRestored(target);
     });
 
-    await test.step("over a long queue, from the file and with the command of 0.4.0", async () => {
+    await test.step("over a long queue, from the file and with the command of 0.5.0", async () => {
       await source.ask("fill", 1_000);
       await assertRejects(
         () => source.devts(["restore", file]),
@@ -67,7 +63,7 @@ Deno.test({
       await assertRestored(source);
     });
 
-    await test.step("with the jobs in its outbox, by both commands and into a server of 0.4.0", async () => {
+    await test.step("with the jobs in its outbox, by both commands and into a server of 0.5.0", async () => {
       const before = await source.ask("state");
       const [first, last, waiting] = Array.isArray(before) ? before : [];
       // A frozen queue takes no rows.
@@ -77,7 +73,7 @@ Deno.test({
         "select devts.add_job('shop', 'mails', '1', id) from unnest('{new,!first}'::text[]) id",
       );
       await source.devts(["backup", file, "--freeze"]);
-      await source.devts(["backup", oldFile], old);
+      await source.devts(["backup", oldFile, "--freeze"], old);
       await using target = new BacklogServer(`${folder}/outbox.db`, old);
       for (const [name, tool] of [[file], [oldFile, old]] as const) {
         await target.devts(["restore", name, "--overwrite"], tool);
@@ -88,5 +84,42 @@ Deno.test({
         ]);
       }
     });
+  },
+});
+
+Deno.test({
+  name:
+    "the commands and servers of 0.4.0 and of this version refuse each other, and the old backup is restored",
+  ignore: version4 === null,
+  async fn() {
+    const old = version4 ?? undefined;
+    await using stack = new AsyncDisposableStack();
+    const folder = await Deno.makeTempDir();
+    stack.defer(() => Deno.remove(folder, { recursive: true }));
+    const [file, oldFile] = [`${folder}/new.devts`, `${folder}/old.devts`];
+    const source = stack.use(new BacklogServer(`${folder}/old.db`, old));
+    await source.ask("fill", 100);
+    const state = await source.ask("state");
+    await source.devts(["backup", oldFile], old);
+    for (
+      const args of [["backup", file], ["restore", oldFile, "--overwrite"]]
+    ) {
+      await assertRejects(
+        () => source.devts(args),
+        Error,
+        "Upgrade all servers to 0.5.0 first",
+      );
+    }
+    const target = stack.use(new BacklogServer(`${folder}/new.db`));
+    await target.devts(["restore", oldFile]);
+    await assertRejects(
+      () => target.devts(["backup", file, "--freeze"], old),
+      Error,
+      "use devts 0.5.0 or later",
+    );
+    assertEquals([await source.ask("state"), await target.ask("state")], [
+      state,
+      state,
+    ]);
   },
 });

@@ -223,9 +223,9 @@ Deno.test({
       await assertRejects(
         () => run(...args),
         Error,
-        'before 0.4.0 on "caller". Upgrade all nodes first',
+        'runs on node "caller". Upgrade all servers to 0.5.0 first',
       );
     }
-    assertEquals(await cluster.node("caller").order("add", "one", 1), [1, 1]);
+    assertEquals(await cluster.node("n0").order("add", "one", 1), [1, 1]);
   },
 });

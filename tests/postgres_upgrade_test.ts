@@ -1,18 +1,13 @@
-/** Servers of 0.4.0 and of this version on one PostgreSQL. */
+/** Servers of 0.5.0 and of this version on one PostgreSQL. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { createNode } from "@devts/devts";
-import { jobs } from "@devts/devts/jobs";
-import { KeyedObject, objects } from "@devts/devts/objects";
-import { postgres } from "@devts/devts/storage/postgres";
-import { topic } from "@devts/devts/topics";
-import { workflow } from "@devts/devts/workflows";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
+import { VERSION } from "../devts/postgres/schema.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
-import { eventually, Log } from "../node/tests/_support.ts";
 import { commandOf, Fleet } from "./harness/postgres_fleet.ts";
 import { checkoutOf } from "./harness/released.ts";
 
-const root = await checkoutOf("0.4.0");
+const root = await checkoutOf("0.5.0");
+const version4 = await checkoutOf("0.4.0");
 const ignore = root === null || !POSTGRES_BIN;
 const OLD = { command: commandOf(root ?? undefined) };
 const RELAYED = { command: ["env", "RELAY=true", ...commandOf()] };
@@ -63,8 +58,7 @@ class Extras {
 }
 
 Deno.test({
-  name:
-    "a rolling upgrade from 0.4.0 migrates under load, and a rollback loses nothing",
+  name: "a rolling upgrade from 0.5.0 under load and a rollback lose nothing",
   ignore,
   async fn() {
     await using database = await Postgres.start();
@@ -74,13 +68,12 @@ Deno.test({
     const version = async (): Promise<unknown> =>
       (await sql(url, "select max(version) from devts.migrations"))[0]?.max;
     await Promise.all([fleet.start(OLD), fleet.start(OLD)]);
-    assertEquals(await version(), 1);
     fleet.load();
     await extras.round();
     await fleet.progress();
     for (const next of [RELAYED, {}, OLD, OLD]) {
       await extras.during(fleet.start(next));
-      assertEquals(await version(), 4);
+      assertEquals(await version(), VERSION);
       await extras.round();
       await fleet.progress();
       await extras.during(fleet.signalFirst(1, "SIGTERM"));
@@ -110,7 +103,7 @@ Deno.test({
 
 Deno.test({
   name:
-    "beside a server of 0.4.0, another secret is refused and a rotation is not",
+    "beside a server of 0.5.0, another secret is refused and a rotation is not",
   ignore,
   async fn() {
     await using database = await Postgres.start();
@@ -132,53 +125,16 @@ Deno.test({
 
 Deno.test({
   name:
-    "topics and workflows work beside a server of 0.4.0, and what objects publish to its queue waits for the upgrade",
-  ignore,
+    "beside a server of 0.4.0, which stores no proof of its secret, another one is refused",
+  ignore: ignore || version4 === null,
   async fn() {
     await using database = await Postgres.start();
-    const { url } = database;
-    await using fleet = new Fleet(url);
-    const secret = encodeSecret(createSecret());
-    const old = await fleet.start({ ...OLD, secret });
-    await old.ask("add", "first");
-    const logger = new Log();
-    await using node = createNode({
-      cluster: "shop",
-      secret,
-      storage: postgres(url),
-      logger,
-    });
-    const mails = node.use("mails", jobs<string, string>({ lease: 5_000 }));
-    const orders = node.use("orders", topic<string>());
-    const flows = node.use(
-      "flows",
-      workflow((step, name: string) => step.do("greet", () => `hello ${name}`)),
+    await using fleet = new Fleet(database.url);
+    await fleet.start({ command: commandOf(version4 ?? undefined) });
+    await assertRejects(
+      () => fleet.start({ secret: encodeSecret(createSecret()) }),
+      Error,
+      "shares no `secret`",
     );
-    class Concert extends KeyedObject {
-      buy(): void {
-        this.publish(mails, "seat", { id: "seat" });
-        this.publish(orders, "from an object");
-      }
-    }
-    const concerts = node.use("concerts", objects(Concert));
-    await node.start({ listen: "tcp://127.0.0.1:0" });
-    const handled: string[] = [];
-    orders.consume("billing", (text) => void handled.push(text));
-    await concerts.get("opera").buy();
-    await sql(
-      url,
-      `select devts.publish('shop', 'orders', '"from SQL"'), devts.add_job('shop', 'flows', '"ada"', 'ada')`,
-    );
-    assertEquals(await flows.result("ada"), "hello ada");
-    await eventually(() => handled.length === 2);
-    assertEquals(handled.sort(), ["from SQL", "from an object"]);
-    await eventually(() =>
-      logger.of("warn").some((line) =>
-        line.includes("0.4.0 or older owns the queue")
-      )
-    );
-    await fleet.signal(old, "SIGTERM");
-    mails.work((text) => `sent ${text}`);
-    await eventually(async () => (await mails.get("seat"))?.state === "done");
   },
 });

@@ -1,4 +1,4 @@
-/** `this.publish()` across a rollback to 0.4.0, which knows no outbox of objects. */
+/** A file that 0.4.0 has used after a rollback. That release knows no outbox of objects. */
 import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { jobs } from "@devts/devts/jobs";

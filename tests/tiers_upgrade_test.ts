@@ -1,7 +1,6 @@
-/** A web tier of this version calls methods that its workers of 0.4.0 lack. */
+/** A web tier of this version calls a method that its workers of 0.5.0 lack. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
-import { fastifySessionStore } from "@devts/devts/adapters/express-session";
 import { KeyedObject, ObjectError, objects } from "@devts/devts/objects";
 import { sessions } from "@devts/devts/sessions";
 import { postgres } from "@devts/devts/storage/postgres";
@@ -9,7 +8,7 @@ import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { eventually, Log } from "../node/tests/_support.ts";
 import { checkoutOf } from "./harness/released.ts";
 
-const root = await checkoutOf("0.4.0");
+const root = await checkoutOf("0.5.0");
 /** Enough keys for each worker to own some. */
 const KEYS = Array.from({ length: 40 }, (_, n) => `key${n}`);
 
@@ -19,7 +18,7 @@ class Room extends KeyedObject {
   }
 }
 
-/** Starts a worker of 0.4.0. Disposing drains it. */
+/** Starts a worker of 0.5.0. Disposing drains it. */
 async function worker(...args: string[]): Promise<AsyncDisposable> {
   assert(root);
   const child = new Deno.Command(Deno.execPath(), {
@@ -43,7 +42,7 @@ async function worker(...args: string[]): Promise<AsyncDisposable> {
 
 Deno.test({
   name:
-    "beside workers of 0.4.0, a missing method fails at once, and waits once one of them has it",
+    "beside workers of 0.5.0, a missing method fails at once, and waits once one of them has it",
   ignore: root === null || !POSTGRES_BIN,
   async fn() {
     await using database = await Postgres.start();
@@ -58,25 +57,14 @@ Deno.test({
     const logins = node.use("logins", sessions());
     await node.start({ listen: "tcp://127.0.0.1:0" });
 
-    const store = fastifySessionStore(logins);
-    const session = { cookie: { originalMaxAge: 60_000 } };
-    const save = (): Promise<unknown> =>
-      new Promise((_, reject) =>
-        store.compareAndSet("ada", "ada", session, reject)
-      );
-    const errors = await Promise.all([
-      assertRejects(
-        () => rooms.get("lobby").added(),
-        ObjectError,
-        "has no such method",
-      ),
-      assertRejects(
-        save,
-        ObjectError,
-        "upgrade devts on all servers",
-      ),
-    ]);
-    assertEquals(errors.map(({ reason }) => reason), ["method", "method"]);
+    await logins.create("ada", { name: "Ada" }, 60_000);
+    assertEquals(await logins.get("ada"), { name: "Ada" });
+    const { reason } = await assertRejects(
+      () => rooms.get("lobby").added(),
+      ObjectError,
+      "has no such method",
+    );
+    assertEquals(reason, "method");
 
     await using _updated = await worker(url, "new");
     const hasMethod = (key: string): Promise<boolean> =>

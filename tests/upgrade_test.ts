@@ -7,6 +7,7 @@ const released = await checkoutOf("0.1.0");
 const version2 = await checkoutOf("0.2.0");
 const version3 = await checkoutOf("0.3.0");
 const version4 = await checkoutOf("0.4.0");
+const version5 = await checkoutOf("0.5.0");
 const ignore = released === null;
 const SECRET = "A".repeat(43);
 const ROUTERS = ["peer", "hop", "path", "map", "gossip"] as const;
@@ -43,6 +44,7 @@ const MIXES = [
   ...ROUTERS.map((router) => ({ router, version: "0.1.0", root: released })),
   { router: "peer", version: "0.3.0", root: version3 },
   { router: "peer", version: "0.4.0", root: version4 },
+  { router: "peer", version: "0.5.0", root: version5 },
 ] as const;
 
 for (const { router, version, root } of MIXES) {

@@ -1,4 +1,4 @@
-/** Sessions, strict rate limits and documents in one cluster with a released node. */
+/** Sessions, strict rate limits and documents in one cluster with a node of the previous release. */
 import { assert, assertEquals } from "@std/assert";
 import { rateLimitStore } from "@devts/devts/adapters/rate-limit";
 import { WebsocketProvider } from "y-websocket";
@@ -31,64 +31,62 @@ async function type(name: string, ports: readonly unknown[]): Promise<void> {
   }
 }
 
-for (const version of ["0.3.0", "0.4.0"] as const) {
-  const root = await checkoutOf(version);
-  Deno.test({
-    name:
-      `sessions, strict limits and documents are shared with a node of ${version}`,
-    ignore: root === null,
-    // The client of `y-websocket` leaves a timer behind when it is closed.
-    sanitizeOps: false,
-    sanitizeResources: false,
-    async fn() {
-      assert(root);
-      await using a = await webServer("a");
-      await using b = await webServer("b", ...a.node.addresses);
-      const program = new URL("web_features.ts", root);
-      await Deno.copyFile(
-        new URL("harness/web_features.ts", import.meta.url),
-        program,
+const root = await checkoutOf("0.5.0");
+
+Deno.test({
+  name: "sessions, strict limits and documents are shared with a node of 0.5.0",
+  ignore: root === null,
+  // The client of `y-websocket` leaves a timer behind when it is closed.
+  sanitizeOps: false,
+  sanitizeResources: false,
+  async fn() {
+    assert(root);
+    await using a = await webServer("a");
+    await using b = await webServer("b", ...a.node.addresses);
+    const program = new URL("web_features.ts", root);
+    await Deno.copyFile(
+      new URL("harness/web_features.ts", import.meta.url),
+      program,
+    );
+    await using _old = new Deno.Command(Deno.execPath(), {
+      args: [
+        "run",
+        "-A",
+        "--no-check",
+        program.pathname,
+        ...a.node.addresses,
+      ],
+      cwd: root,
+      stdin: "piped",
+    }).spawn();
+    await Promise.all([a.ready, b.ready]);
+    const ask = (id: string, name: string, key = ""): Promise<unknown> =>
+      b.node.request(id, name, key, { timeout: 60_000 });
+    const ports = [await ask("old", "port"), await ask("a", "port")];
+    const store = rateLimitStore(b.limit);
+
+    await Promise.all(KEYS.map(async (key) => {
+      await ask("old", "take", key);
+      await a.limit.take(key);
+      const hits = [await store.increment(key), await store.increment(key)];
+      assertEquals(hits.map(({ totalHits }) => totalHits), [
+        RULE.limit,
+        RULE.limit + 1,
+      ]);
+      assertEquals(
+        propertiesOf(await ask("old", "take", key)).isAllowed,
+        false,
       );
-      await using _old = new Deno.Command(Deno.execPath(), {
-        args: [
-          "run",
-          "-A",
-          "--no-check",
-          program.pathname,
-          ...a.node.addresses,
-        ],
-        cwd: root,
-        stdin: "piped",
-      }).spawn();
-      await Promise.all([a.ready, b.ready]);
-      const ask = (id: string, name: string, key = ""): Promise<unknown> =>
-        b.node.request(id, name, key, { timeout: 60_000 });
-      const ports = [await ask("old", "port"), await ask("a", "port")];
-      const store = rateLimitStore(b.limit);
 
-      await Promise.all(KEYS.map(async (key) => {
-        await ask("old", "take", key);
-        await a.limit.take(key);
-        const hits = [await store.increment(key), await store.increment(key)];
-        assertEquals(hits.map(({ totalHits }) => totalHits), [
-          RULE.limit,
-          RULE.limit + 1,
-        ]);
-        assertEquals(
-          propertiesOf(await ask("old", "take", key)).isAllowed,
-          false,
-        );
-
-        await a.logins.create(key, { key }, 1e300);
-        assertEquals(await ask("old", "session", key), { key });
-        await a.logins.change(key, {}, {}, -2e12);
-        assertEquals(await ask("old", "session", key), null);
-      }));
-      for (const key of KEYS) {
-        await type(key, ports);
-        const doc = await b.texts.read(key);
-        assertEquals(`${doc.getText("text")}`, "012");
-      }
-    },
-  });
-}
+      await a.logins.create(key, { key }, 1e300);
+      assertEquals(await ask("old", "session", key), { key });
+      await a.logins.change(key, {}, {}, -2e12);
+      assertEquals(await ask("old", "session", key), null);
+    }));
+    for (const key of KEYS) {
+      await type(key, ports);
+      const doc = await b.texts.read(key);
+      assertEquals(`${doc.getText("text")}`, "012");
+    }
+  },
+});

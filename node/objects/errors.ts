@@ -15,7 +15,8 @@ export type ObjectFailure =
   | "method"
   /**
    * The node has begun as the only voter, and other voters have objects of the same name. Its log says
-   * how to keep the data that counts. The method may have run.
+   * how to keep the data that counts. The method may have run. Or it has started beside nodes of devts 0.4.0 or
+   * earlier, and makes no calls.
    */
   | "conflict"
   /** The node or the behaviour is closed. The method may have run. */

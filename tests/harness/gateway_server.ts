@@ -1,5 +1,5 @@
 /**
- * A server with a gateway, for this version and for 0.4.0. As a program, it stores the objects, prints its URL and
+ * A server with a gateway, for this version and released ones. As a program, it stores the objects, prints its URL and
  * its address, and exits at the end of its input.
  */
 import { createNode } from "@devts/devts";

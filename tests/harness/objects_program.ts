@@ -155,8 +155,6 @@ const COMMANDS: Readonly<Record<string, (args: Args) => unknown>> = {
     doubles?.add(args.number(1), { id: args.text(0), delay: args.number(2) }),
   result: (args) => doubles?.result(args.text(0)),
   add: (args) => counts.get(args.text(0)).add(args.number(1)),
-  addOnce: (args) =>
-    counts.get(args.text(0), { idempotencyKey: args.text(1) }).add(1),
   sum: (args) => counts.get(args.text(0)).sum(),
   /** Returns the id of the node that owns a key. */
   owner: (args) => counts.get(args.text(0)).owner(),

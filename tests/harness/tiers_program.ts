@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console -- it reports its start on stdout
 
 /**
- * A worker with objects and sessions, with the API of 0.4.0. Its argument is the URL of the database. With a second
+ * A worker with objects and sessions. Its argument is the URL of the database. With a second
  * one, its class has one more method. It drains at the end of its input.
  */
 import { createNode } from "@devts/devts";

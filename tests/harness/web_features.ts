@@ -1,5 +1,5 @@
 /**
- * Sessions, a strict rate limit and documents, with the API of 0.3.0. Run with the address of another node,
+ * Sessions, a strict rate limit and documents, for this version and the one before. Run with the address of another node,
  * it starts the voter "old", and exits at the end of its input.
  */
 import { createNode, type Node } from "@devts/devts";
