@@ -1,10 +1,5 @@
 /** Real servers of 0.3.0 and 0.4.0 beside this version: whichever side runs first keeps serving, and loses nothing. */
-import {
-  assert,
-  assertEquals,
-  assertRejects,
-  assertStringIncludes,
-} from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { propertiesOf } from "@devts/node/internal";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { eventually } from "../node/tests/_support.ts";
@@ -62,7 +57,8 @@ for (const [version, root] of Object.entries(ROOTS)) {
 
       const all = [...HOSTS, "caller"];
       await Promise.all(all.map((id) => cluster.node(id).kill()));
-      for (const id of all) await cluster.restart(id).catch(() => {});
+      cluster.forgetAddresses();
+      for (const id of all) await cluster.restart(id);
       const next = cluster.node("caller");
       for (const key of KEYS) assertEquals(await next.order("sum", key), 1);
       assertEquals(await next.order("result", "job"), 42);
@@ -186,7 +182,6 @@ Deno.test({
     }
     await fleet.progress();
     assertEquals(await fleet.losses(), [], fleet.log);
-    assertEquals(fleet.failures.filter((one) => !one.includes(PATH)), []);
-    assertStringIncludes(old.log, PATH);
+    assertEquals(fleet.failures, [], fleet.log);
   },
 });

@@ -78,6 +78,11 @@ export class ObjectsCluster implements AsyncDisposable {
     if (others.length > 0) await node.order("join", ...others);
   }
 
+  /** Lets nodes start again after all have stopped: the first one joins nobody. */
+  forgetAddresses(): void {
+    this.#addresses.clear();
+  }
+
   async ready(id: string): Promise<void> {
     await this.node(id).order("ready");
   }
