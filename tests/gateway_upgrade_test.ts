@@ -67,7 +67,7 @@ for (const version of ["0.4.0", "0.5.0"] as const) {
         const date = new Date(0);
         assertEquals(
           await api.rooms("b").echo(undefined, date),
-          isShared ? [undefined, date] : [null, date.toJSON()],
+          [isShared ? undefined : null, date.toJSON()],
         );
         await api.noted.emit("123");
         if (!isShared) return;
