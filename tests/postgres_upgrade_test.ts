@@ -1,7 +1,6 @@
 /** Servers of 0.5.0 and of this version on one PostgreSQL. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
-import { VERSION } from "../devts/postgres/schema.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
 import { commandOf, Fleet } from "./harness/postgres_fleet.ts";
 import { checkoutOf } from "./harness/released.ts";
@@ -73,7 +72,7 @@ Deno.test({
     await fleet.progress();
     for (const next of [RELAYED, {}, OLD, OLD]) {
       await extras.during(fleet.start(next));
-      assertEquals(await version(), VERSION);
+      assertEquals(await version(), 4);
       await extras.round();
       await fleet.progress();
       await extras.during(fleet.signalFirst(1, "SIGTERM"));
