@@ -377,7 +377,7 @@ export interface Jobs<T, R> {
     cron: string,
     options: ScheduleOptions<T>,
   ): Promise<void>;
-  /** Does the same for jobs that need no data. */
+  /** Sets a schedule whose jobs need no data. */
   schedule(
     name: string,
     cron: string,

@@ -310,7 +310,7 @@ export interface Topic<T, I = T> {
     handler: MessageHandler<T>,
     options?: ConsumeOptions,
   ): ConsumerWorker;
-  /** Does the same as {@linkcode Topic.consume} for a handler that writes in bulk. */
+  /** Starts a worker as {@linkcode Topic.consume} does, whose handler gets batches. */
   consumeBatches(
     name: string,
     handler: BatchHandler<T>,

@@ -85,7 +85,7 @@ export interface Step {
     name: string,
     work: (context: StepContext) => T | PromiseLike<T>,
   ): Promise<T>;
-  /** Does the same with options for this step. */
+  /** Calls a function as a step, with its own `attempts`, `backoff` or `runTimeout`. */
   do<T>(
     name: string,
     options: StepOptions,

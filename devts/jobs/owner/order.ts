@@ -116,7 +116,7 @@ export class Order<T extends { readonly number: number }> {
     this.length--;
   }
 
-  /** Does the same for an item that becomes cold. */
+  /** Stops counting an item that becomes cold, and moves the horizon before it. */
   evict(item: T): void {
     this.horizon.evict(this.#sorting.rankOf(item), item.number);
     this.forget();

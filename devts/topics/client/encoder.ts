@@ -45,7 +45,7 @@ export class MessageEncoder {
     return { key, id, trace, data: this.data(what, data) };
   }
 
-  /** Does the same for a key and an id. */
+  /** Checks the key and the id of a message. */
   fields(what: string, { key = "", id }: Fields): Pick<Encoded, "key" | "id"> {
     checkText(`${what}its key`, key, 0);
     if (id === undefined) return { key, id: "" };
@@ -53,7 +53,7 @@ export class MessageEncoder {
     return { key, id };
   }
 
-  /** Does the same for data. */
+  /** Checks and encodes the data of a message. */
   data(what: string, data: unknown): Uint8Array {
     let value = data;
     try {

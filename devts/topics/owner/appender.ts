@@ -77,7 +77,7 @@ export class Appender {
     return isLarge && this.#contended-- <= 0 ? part : undefined;
   }
 
-  /** Does the same as {@linkcode Appender.append}, but writes straight into a segment. No other seal may run. */
+  /** Appends records straight to a segment. No other seal may run. */
   async appendLarge(
     call: CallName,
     part: Part,

@@ -195,7 +195,7 @@ export class Head extends KeyedObject<Announcement> {
     return await this.#page(place, true);
   }
 
-  /** Does the same without the batches. */
+  /** Returns the position of a place, without batches. */
   async locate(place: Place): Promise<Page> {
     return await this.#page(place, false);
   }

@@ -84,7 +84,7 @@ export function invokeOne<T>(
   };
 }
 
-/** Does the same for batches. A span has one parent, so a batch continues the trace of its first message. */
+/** Returns the function that calls the handler of batches. A span has one parent, so a batch continues the trace of its first message. */
 export function invokeBatch<T>(
   { scope, consumer, payloads, tracer }: AttemptContext,
   handler: BatchHandler<T>,

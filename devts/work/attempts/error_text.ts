@@ -40,8 +40,7 @@ export function errorText(
 
 /** Returns a text that every owner can store. */
 export function storable(text: string): string {
-  // An owner of 0.3.0 cannot decode a string that starts with a byte order mark.
-  return head(text.replace(/^\uFEFF+/, "").toWellFormed(), MAX_ERROR);
+  return head(text.toWellFormed(), MAX_ERROR);
 }
 
 /** Returns an object as JSON, without nested ones: the errors of HTTP clients hold requests with their credentials. */

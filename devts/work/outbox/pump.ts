@@ -151,7 +151,7 @@ export class OutboxPump {
     return this.#wait(promise, { resolve, reject });
   }
 
-  /** Does the same, but resolves to `"moving"` as soon as the backlog turns out to take long. The move continues. */
+  /** Moves the committed rows as `flush` does, but resolves to `"moving"` as soon as the backlog turns out to take long. The move continues. */
   flushUnlessLong(): Promise<number | null | "moving"> {
     if (this.#isLong) return Promise.resolve("moving");
     const { promise, resolve, reject } = Promise.withResolvers<

@@ -1,7 +1,7 @@
 /** The ordering key in the options of a row. They are `jsonb`, which refuses U+0000, but not its escape sequence as text. */
 import type { OutboxRow } from "@devts/node/internal";
 
-/** Returns the options that hold a key. The view and servers of 0.4.0 read only `key`. */
+/** Returns the options that hold a key. The SQL view reads only `key`. */
 export function keyOptions(key: string): { key: string; quotedKey?: string } {
   if (!key.includes("\0")) return { key };
   return {

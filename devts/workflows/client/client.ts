@@ -252,7 +252,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     return this.#call("retry", id, others, retry);
   }
 
-  /** Does the same for the command line. */
+  /** Retries a run, and says which failed steps it does not repeat. */
   retryWithNote(id: string): Promise<Retried | null> {
     return this.#call("retry", id, [], (runner) => runner.retry());
   }
