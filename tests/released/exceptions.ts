@@ -27,14 +27,22 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     file: "devts/jobs/jobs_test.ts",
     test:
+      "jobs() gives the unfinished jobs of a closed node to others, and keeps the results of finished ones",
+    error: '"job 2, run 1"',
+    corrected:
+      "A handler that returned a value after a shutdown had aborted its signal completed the job, even with part of an answer. The job now runs again.",
+  },
+  {
+    file: "devts/jobs/jobs_test.ts",
+    test:
       "instanceof accepts the errors of another copy of the module, but not those of a base class",
     error: "AssertionError",
-    internal: "loads a second copy of two internal modules by their paths",
+    internal: "It loads a second copy of two internal modules by their paths.",
   },
   {
     file: "devts/jobs/tests/features_test.ts",
     test: "a queue counts the attempts of its node",
     error: "This checkout has no queuesOf",
-    internal: "reads the counters from the dashboard's registry of queues",
+    internal: "It reads counters from the dashboard's registry of queues.",
   },
 ];
