@@ -113,6 +113,19 @@ export function isMisspelled(name: string): boolean {
   return !isKnown(name) && /ssl|tls|cert|^channel|^require/.test(name);
 }
 
+/** Returns the name of a parameter for a message. An unknown one after a password may be the rest of that. */
+export function shownName(
+  parameters: ReadonlyMap<string, string>,
+  name: string,
+): string {
+  const names = [...parameters.keys()];
+  const followsPassword = names.slice(0, names.indexOf(name))
+    .some((one) => one.endsWith("password"));
+  return followsPassword && !isKnown(name)
+    ? "[one after the password; write & in a password as %26]"
+    : quoted(name);
+}
+
 /** Returns the warnings about the parameters of a URL that have no effect. */
 export function warningsOf(
   parameters: ReadonlyMap<string, string>,
@@ -122,7 +135,7 @@ export function warningsOf(
     isUnreadTuning(name, value) ||
     !Object.hasOwn(APPLIED, name) && !isMisspelled(name) && name !== "schema" &&
       !IGNORED.get(name)?.test(value)
-  ).map(([name]) => quoted(name));
+  ).map(([name]) => shownName(parameters, name));
   const warnings: string[] = [];
   if (ignored.length > 0) {
     warnings.push(

@@ -9,6 +9,7 @@ import {
   isMisspelled,
   isUnreadTuning,
   type Parameter,
+  shownName,
   type SslMode,
   sslModeOf,
 } from "./parameters.ts";
@@ -72,7 +73,7 @@ function valuesOf(
   if (misspelled !== undefined) {
     throw new ConfigurationError(
       `its URL has the unknown parameter ${
-        quoted(misspelled)
+        shownName(parameters, misspelled)
       }. Correct its name, as in sslmode=verify-full, or remove it`,
     );
   }

@@ -19,6 +19,9 @@ const SCHEME = /^(?:jdbc:)?postgres(?:ql)?(?:\+\w+)?:\/\//i;
 const LOCATION =
   /^(?:\[([\da-f:.]+)\]|([^:/?#@[\]\s]*))(?::(\d*))?(?:\/([^?#]*))?(?:\?((?:[^=@#]*=.*)?))?$/is;
 
+/** Matches a password in another part, which messages would show, as in `/shop;password=…`. */
+const STRAY_PASSWORD = /[;&?,\s](?:password|pwd)\s*=/i;
+
 /** @throws {TypeError} If the string is no URL of PostgreSQL. */
 export function parseUrl(typed: string): Target {
   // Files of environment variables keep their quotation marks in some tools.
@@ -45,6 +48,17 @@ export function parseUrl(typed: string): Target {
     password: part("password", colon < 0 ? "" : credentials.slice(colon + 1)),
     database: part("dbname", database),
   };
+  const shown = [
+    texts.host,
+    texts.user,
+    texts.database,
+    ...[...parameters].filter(([name]) => !name.endsWith("password")).map((
+      pair,
+    ) => pair.join("=")),
+  ];
+  if (shown.some((text) => STRAY_PASSWORD.test(text))) {
+    throw malformed("its parameters must follow a ?, with & between them");
+  }
   if (texts.host.includes(",")) throw severalHosts();
   const number = part("port", port);
   if (number !== "" && !isPort(number)) {

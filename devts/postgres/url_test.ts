@@ -155,3 +155,34 @@ Deno.test("timeouts in the spelling of other drivers get a warning, and stop no 
     'postgres() ignores these parameters of its URL: "connect_timeout", "keepalives"',
   ]);
 });
+
+Deno.test("no message has a part of a password that is in the wrong place", () => {
+  const messagesOf = (url: string): string => {
+    try {
+      const target = parseUrl(`postgres://${url}`);
+      settingsOf(target, {});
+      return [
+        titleOf(target),
+        target.user,
+        ...warningsOf(target.parameters, "devts"),
+      ].join();
+    } catch (error) {
+      return String(error);
+    }
+  };
+  for (
+    const [url, remedy] of [
+      ["db/shop?password=k7&hush", "%26"],
+      ["db/shop?password=k7&hush=1&user=app", "%26"],
+      ["db/shop?password=k7&hushssl", "%26"],
+      ["db/shop;user=app;password=hush", "must follow a ?"],
+      ["db/shop&password=hush", "must follow a ?"],
+      ["db;Pwd=hush", "must follow a ?"],
+      ["db/shop?user=app;password=hush", "must follow a ?"],
+      ["db/shop?schema=a?password=hush", "must follow a ?"],
+    ] as const
+  ) {
+    const text = messagesOf(url);
+    assert(text.includes(remedy) && !text.includes("hush"), text);
+  }
+});
