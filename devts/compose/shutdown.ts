@@ -124,6 +124,10 @@ function stop(): void {
   endConnections();
   setTimeout(ignore, SAME_REQUEST);
   const { process } = globalThis;
+  // The signal may have ended the reader of the output. To report that would fail again, for ever.
+  for (const output of [process.stdout, process.stderr]) {
+    output.on("error", () => {});
+  }
   process.on("uncaughtException", report);
   process.on("unhandledRejection", report);
   leave([...nodes]).finally(() => process.exit(status));
