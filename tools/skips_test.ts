@@ -43,6 +43,19 @@ Deno.test("reportSkips() names any other skip, and what to install", () => {
   assertStringIncludes(lines.join("\n"), "apt-get install chromium");
 });
 
+Deno.test("a run that finds no test fails", async () => {
+  const file = await Deno.makeTempFile({ suffix: "_test.ts" });
+  try {
+    const { code, stdout } = await new Deno.Command(Deno.execPath(), {
+      args: ["run", "-A", import.meta.resolve("./test.ts"), "--no-check", file],
+    }).output();
+    assertStringIncludes(new TextDecoder().decode(stdout), "found no test");
+    assertEquals(code, 1);
+  } finally {
+    await Deno.remove(file);
+  }
+});
+
 Deno.test("a skip that is not expected fails a run only in CI", async () => {
   const file = await Deno.makeTempFile({ suffix: "_test.ts" });
   try {
