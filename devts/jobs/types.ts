@@ -189,8 +189,8 @@ export interface JobContext {
   /** Number of this attempt, from 1. Those that were postponed, or whose worker was lost, do not count. */
   readonly attempt: number;
   /**
-   * `true` if this job may have run before: an attempt threw, was stopped, or lost its worker. Unlike `attempt`, this includes crashes and
-   * shutdowns. It is optional only for contexts that tests create.
+   * `true` if a handler may have run for this job before. Unlike `attempt`, this includes crashes and
+   * shutdowns. devts always sets it. It is optional so that your tests can omit it.
    */
   readonly isRepeated?: boolean;
   /**

@@ -154,8 +154,8 @@ export interface BatchOptions extends ConsumeOptions {
 /** The second argument of the handler of a batch. */
 export interface BatchContext {
   /**
-   * `true` if the handler may have run before: it threw, was stopped, or lost its worker with one of these messages. Unlike `attempt`, this includes crashes and
-   * shutdowns. It is optional only for contexts that tests create.
+   * `true` if a handler may have run for one of these messages before. Unlike `attempt`, this includes crashes and
+   * shutdowns. devts always sets it. It is optional so that your tests can omit it.
    */
   readonly isRepeated?: boolean;
   /**

@@ -59,8 +59,8 @@ export interface StepContext {
   /** Number of this attempt, from 1. */
   readonly attempt: number;
   /**
-   * `true` if this step may have run before: it threw, or its run was interrupted or retried. Unlike `attempt`, this includes crashes and
-   * shutdowns. It is optional only for contexts that tests create.
+   * `true` if a handler may have run for this step before. Unlike `attempt`, this includes crashes and
+   * shutdowns. devts always sets it. It is optional so that your tests can omit it.
    */
   readonly isRepeated?: boolean;
   /** Aborts at the `runTimeout`, when the run is cancelled or removed, and when it moves to another server. After a move, the step runs again whatever it returns. After `cancel`, one that stops early must throw. */

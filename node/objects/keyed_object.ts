@@ -108,8 +108,8 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
 
   /**
    * Aborts when the server of this object begins to shut down, or with `signal`. The shutdown waits for methods that
-   * run, so pass it to long work. The object can still store its progress. An `onAlarm` that has read it may have
-   * stopped early, so after an abort the next server calls it again, whatever it returns.
+   * run, so pass it to long work. The object can still store its progress. An `onAlarm` that has read this
+   * property may stop early at the abort. So its alarm stays, whatever it returns, unless it has set or deleted that.
    */
   get drainSignal(): AbortSignal {
     return this.#context.drainSignal;

@@ -250,7 +250,7 @@ function taskOf(id: string, job: JobRow, data: Uint8Array): Task {
     data,
     added: job.added,
     isRepeated: job.losses > 0,
-    // The error outlives `retry`.
+    // `retry` resets `attempts`, but keeps the error.
     hasRun: job.wasStopped || job.error !== "" || undefined,
     maxAttempts: job.maxAttempts,
     runTimeout: job.runTimeout,

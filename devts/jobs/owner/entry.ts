@@ -71,7 +71,8 @@ export function entryOf(id: string, job: JobRow, length: number): Entry {
     ended,
     size: sizeOfRow(id, length),
     isRetry: job.attempts > 0 || job.started !== undefined,
-    isSuspect: job.losses >= SUSPECT,
+    // 0.5.0 stores no start at a loss, so such a job would not keep its place in its key.
+    isSuspect: job.losses >= SUSPECT && job.started !== undefined,
     status: place === "blocked" ? "ready" : place,
     place,
     storedPlace: place,

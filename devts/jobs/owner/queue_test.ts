@@ -64,6 +64,7 @@ async function withQueue(
       rules: { ...rulesOf({ ...storage, ...options }), ...options },
       maxLength: 1_000,
       wallClock: () => scope.wallClock() + passed,
+      random: scope.random,
       clock: scope.clock,
       now: () => scope.clock.now() + passed,
       heartbeats: new Heartbeats(scope, "own"),

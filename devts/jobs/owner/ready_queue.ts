@@ -5,12 +5,15 @@
 import type { Entry } from "./entry.ts";
 import type { Keys } from "./keys.ts";
 import { BY_DUE, BY_TURN, Order } from "./order.ts";
+import { JOB_WEIGHT } from "./sizes.ts";
 
 /** The waiting jobs. */
 export class ReadyQueue {
   /** The ready jobs that are not blocked. */
   readonly turns = new Order(BY_TURN);
   readonly delays = new Order(BY_DUE);
+  /** Weight of the suspects that `peek` has last passed, if only cold jobs follow them; otherwise 0. */
+  passedInVain = 0;
   readonly #keys: Keys;
   readonly #moved: (entry: Entry) => void;
   /** The suspects that `peek` has passed; `null` outside of `withoutSuspects`. */
@@ -88,6 +91,9 @@ export class ReadyQueue {
       return use();
     } finally {
       this.#passed = null;
+      this.passedInVain = this.turns.needsRead
+        ? passed.reduce((sum, { size }) => sum + JOB_WEIGHT + size, 0)
+        : 0;
       for (const entry of passed) this.turns.add(entry);
     }
   }

@@ -21,6 +21,9 @@ export interface Sizes {
 /** Memory of a job or a key besides its row, in bytes. */
 export const JOB_WEIGHT = 1_000;
 
+/** Weight of the waiting suspects that a long queue keeps in memory, so that other jobs can pass them, in windows. */
+export const SUSPECT_WINDOWS = 16;
+
 const MIB = 2 ** 20;
 
 /** The sizes for applications. */

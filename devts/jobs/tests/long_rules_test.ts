@@ -99,6 +99,23 @@ async function startLimited(
   return scene;
 }
 
+/** Lets 20 jobs lose two workers, and checks that the third worker still fills its slots. */
+async function passSuspects(start: Start): Promise<void> {
+  const { cluster, add, queue, wait } = await start({ lease: 3_000 });
+  await add("a", 200);
+  for (let crashes = 0; crashes <= 2; crashes++) {
+    // The jobs of the last worker are free before the next one starts.
+    if (crashes > 0) await cluster.failOver();
+    await cluster.clock.pass(10_000);
+    const worker = cluster.servers[0]?.queue.work(() => new Promise(() => {}), {
+      concurrency: 20,
+    });
+    await cluster.clock.passUntil(() => worker?.running === 20, 2_000);
+    await cluster.clock.pass(500);
+  }
+  assertEquals((await wait(queue.get("a19")))?.state, "waiting");
+}
+
 /** Checks that all jobs finish within some ms. No call wakes the queue meanwhile. */
 async function assertDone(
   { cluster, queue, wait }: Scene,
@@ -375,6 +392,18 @@ const RULES: Readonly<
       assertEquals((await wait(queue.counts())).waiting, jobs.length);
     },
     { file: "cache.ts", code: "jobs.indexes && jobs.flush()", fault: "{}" },
+  ],
+  "19: jobs pass more suspects than a window has": [
+    passSuspects,
+    { file: "cache.ts", code: "ready.passedInVain > 0", fault: "false" },
+  ],
+  "19: these suspects are not evicted": [
+    passSuspects,
+    {
+      file: "eviction.ts",
+      code: "entry.isSuspect && forSuspects > 0",
+      fault: "false",
+    },
   ],
   "a large offset is skipped in steps, between which other calls run": [
     async (start) => {

@@ -401,7 +401,7 @@ export class Group {
         warn(
           `message ${entry.position} may crash the workers of the consumer "${this.#name}": ${error}`,
         );
-        this.#delay(entry, pauseAfterLoss(entry.losses));
+        this.#delay(entry, pauseAfterLoss(entry.losses, this.#context.random));
         this.#error = error;
       }
       if (isOver && this.#bury(entry, error)) this.#close(entry, lease);

@@ -9,9 +9,13 @@ export const SUSPECT = 2;
 /** Number of losses after which it fails. */
 export const MAX_LOSSES = 10;
 
-/** Returns the pause of an item after a loss, in ms. The other suspects run meanwhile. */
-export function pauseAfterLoss(losses: number): number {
-  return losses > SUSPECT ? backoff(losses - SUSPECT - 1, 1_000, 3_600_000) : 0;
+/**
+ * Returns the pause of an item after a loss, in ms. It is random, as a process can have several workers, each with a
+ * suspect. An item that misses one crash has fewer losses than their cause, and so outlasts it.
+ */
+export function pauseAfterLoss(losses: number, random: () => number): number {
+  if (losses <= SUSPECT) return 0;
+  return Math.ceil(random() * backoff(losses - SUSPECT, 1_000, 3_600_000));
 }
 
 /**

@@ -86,6 +86,42 @@ const PROMISES = {
     assertEquals(await world.finish(), ["poison"]);
   },
 
+  async "so does an item of another feature in that process"(feature) {
+    const both: Feature = (node, options, rules, handler) => {
+      const [one, other] = ["one", "other"].map((name) =>
+        feature(node, options, rules, handler, name)
+      );
+      assert(one && other);
+      return {
+        ...one,
+        ready: Promise.all([one.ready, other.ready]),
+        submit: (item) => (item === "poison" ? one : other).submit(item),
+        isIdle: async () => await one.isIdle() && await other.isIdle(),
+        failed: async () => [...await one.failed(), ...await other.failed()],
+      };
+    };
+    const [world] = await poisoned(both, 20_000);
+    await world.submit("slow", "poison");
+    assertEquals(await world.finish(), ["poison"]);
+  },
+
+  async "a worker keeps suspects apart for a lease, and for longer after each crash"(
+    feature,
+  ) {
+    const [world] = await poisoned(feature, 60 * MINUTE);
+    await world.submit("one", "other");
+    const gaps: number[] = [];
+    for (let calls = 2; calls <= 8; calls += 2) {
+      await world.clock.passUntil(
+        () => world.calls.length === calls,
+        5 * MINUTE,
+      );
+      gaps.push(Math.round(Number(pausesOf(world).at(-1)) / 10) * 10);
+      world.crash();
+    }
+    assertEquals(gaps, [0, 0, 30, 60]);
+  },
+
   async "items that were there at two crashes block no later one"(feature) {
     const [world, done] = await poisoned(feature, 20_000);
     await world.submit(...HEALTHY);

@@ -41,6 +41,7 @@ export type Feature = (
   options: ObjectsOptions,
   rules: Partial<RetryRules>,
   handler: Handler | null,
+  name?: string,
 ) => Handle;
 
 /** A call of a handler. */

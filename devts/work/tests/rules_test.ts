@@ -9,9 +9,9 @@ import { type PromiseName, testWork } from "./_suite.ts";
 import { type Feature, World } from "./_world.ts";
 
 function queueOf(create: typeof jobs): Feature {
-  return (node, options, rules, handler) => {
+  return (node, options, rules, handler, name = "work") => {
     const queue = node.use(
-      "work",
+      name,
       create<string, unknown>({ ...options, ...rules }),
     );
     if (handler) queue.work(handler);
@@ -28,8 +28,8 @@ function queueOf(create: typeof jobs): Feature {
 }
 
 function consumerOf(create: typeof topic): Feature {
-  return (node, options, rules, handler) => {
-    const log = node.use("work", create<string>(options));
+  return (node, options, rules, handler, name = "work") => {
+    const log = node.use(name, create<string>(options));
     const consumer = log.consumer("all");
     if (handler) log.consume("all", handler, rules);
     return {
@@ -44,9 +44,9 @@ function consumerOf(create: typeof topic): Feature {
 }
 
 function stepOf(create: typeof workflow): Feature {
-  return (node, options, rules, handler) => {
+  return (node, options, rules, handler, name = "work") => {
     const runs = node.use(
-      "work",
+      name,
       create(
         (step, item: string) =>
           step.do("only", (context) => handler?.(item, context)),
@@ -65,7 +65,7 @@ function stepOf(create: typeof workflow): Feature {
 }
 
 function alarmOf({ KeyedObject, objects }: typeof objectParts): Feature {
-  return (node, options, _, handler) => {
+  return (node, options, _, handler, name = "work") => {
     const { now } = node.use("time", (scope) => ({ now: scope.wallClock }));
     class Timer extends KeyedObject {
       submit(): void {
@@ -80,7 +80,7 @@ function alarmOf({ KeyedObject, objects }: typeof objectParts): Feature {
         });
       }
     }
-    const timers = node.use("work", objects(Timer, options));
+    const timers = node.use(name, objects(Timer, options));
     return {
       ready: timers.ready,
       submit: (key) => timers.get(key).submit(),
@@ -127,11 +127,17 @@ const OF_WORKERS: readonly Fault[] = [
   [
     "its process stays up for longer and longer",
     "losses.ts",
-    "return losses > SUSPECT ?",
-    "return false ?",
+    "if (losses <= SUSPECT)",
+    "if (true)",
   ],
   [
-    "an item that takes minutes survives it, too",
+    "so does an item of another feature in that process",
+    "losses.ts",
+    "random() * backoff",
+    "backoff",
+  ],
+  [
+    "a worker keeps suspects apart for a lease, and for longer after each crash",
     "losses.ts",
     "return lease * 2 **",
     "return lease * 1 **",
@@ -156,6 +162,7 @@ const OF_WORKERS: readonly Fault[] = [
   ],
 ];
 const WITH_WORKERS: readonly PromiseName[] = [
+  "a worker keeps suspects apart for a lease, and for longer after each crash",
   "a disposed worker finishes its handlers, and starts no others",
   "an idle worker ends without an owner",
   "a disposed worker is freed",
@@ -239,6 +246,7 @@ testWork("alarms", {
     "an alarm never fails, as nothing could bring it back": [
       "it fails alone, after ten crashes",
       "an item that takes minutes survives it, too",
+      "so does an item of another feature in that process",
       "an item fails after its attempts",
       "PermanentError fails it at once",
       "runTimeout aborts the signal and fails the attempt, whatever the handler returns",

@@ -14,6 +14,8 @@ const LOSSES = `${RESERVED}losses`;
 const FIRST_PAUSE = 2_000;
 const GROWTH = 4;
 const MAX_PAUSE = 3_600_000;
+/** Longest time until a paused alarm is looked at again, in ms. The outbox of its object retries only then. */
+const CHECK = 30_000;
 
 interface Losses {
   /** Number of servers in a row on which `onAlarm` has started, and not ended. */
@@ -32,7 +34,7 @@ export interface LossContext {
 
 /**
  * Counts this server as lost with the alarm at a time, until {@linkcode clearLosses}. If the alarm pauses instead,
- * returns the end of that pause, in ms since 1970.
+ * returns the time at which to call this again, in ms since 1970.
  */
 export function countAlarm(
   store: KeyStore,
@@ -46,11 +48,11 @@ export function countAlarm(
     const time = Math.ceil(longest * (1 + random()) / 2);
     store.set(LOSSES, { count, pause: [at, now + time] });
     paused(count, time);
-    return now + time;
+    return now + Math.min(time, CHECK);
   }
   // A clock that was ahead may have planned a later end.
   const left = pause?.[0] === at ? pause[1] - now : 0;
-  if (left > 0 && left <= longest) return now + left;
+  if (left > 0 && left <= longest) return now + Math.min(left, CHECK);
   store.set(LOSSES, { count: count + 1 });
   return null;
 }

@@ -364,7 +364,7 @@ export class Alarms {
       const fired = await own.fire(key, at, isLate);
       if (fired === true || this.#owned.get(partition) !== own) return;
       const wait = backoff(failures, 1_000, MAX_PAUSE);
-      const due = fired || scope.wallClock() + wait;
+      const due = fired === false ? scope.wallClock() + wait : fired;
       this.set(partition, key, at, failures + 1, due);
     } catch (error) {
       if (!scope.signal.aborted) scope.fault(error, "an alarm failed");

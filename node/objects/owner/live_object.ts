@@ -515,7 +515,7 @@ export class LiveObject
     return true;
   }
 
-  /** Prepares for an alarm that may crash this server. If it has crashed others, returns the end of its pause. */
+  /** Prepares for an alarm that may crash this server. If it has crashed others, returns the time of the next try. */
   #countAlarm(at: number): number | null {
     const { Class, counters, random, wallClock, warn } = this.#context;
     // Built-in classes run no code of the application here, or count their losses themselves.

@@ -13,7 +13,7 @@ import { JOB } from "../../rows.ts";
 import { readEntry } from "../entry.ts";
 import type { Scan, Scanned } from "../scan.ts";
 import type { Key } from "../key.ts";
-import { JOB_WEIGHT } from "../sizes.ts";
+import { JOB_WEIGHT, SUSPECT_WINDOWS } from "../sizes.ts";
 import { hasFilter } from "../table.ts";
 import type { CacheContext, CachedQueue } from "./cached_queue.ts";
 import { buildIndexes, dropIndexes } from "./conversion.ts";
@@ -51,8 +51,8 @@ export class JobCache {
 
   constructor(queue: CachedQueue, context: CacheContext) {
     const { cold, jobs } = queue;
-    const { turns, delays } = jobs.ready;
-    const { keys } = jobs;
+    const { keys, ready } = jobs;
+    const { turns, delays } = ready;
     const { wakes, unread } = keys;
     this.#queue = queue;
     this.#context = context;
@@ -71,6 +71,12 @@ export class JobCache {
       () => !!jobs.indexes?.totals.unreviewed && wake(() => this.#reviewKeys()),
       () => unread.size > 0 && (() => this.#readLanes()),
       () => turns.needsRead && read(TURN, turns),
+      () =>
+        ready.passedInVain > 0 &&
+        ready.passedInVain < SUSPECT_WINDOWS * context.sizes.window && (() => {
+          ready.passedInVain = 0;
+          return read(TURN, turns)();
+        }),
       () => delays.needsRead && read(DUE, delays),
       ...(["done", "failed", "cancelled"] as const).map((status) => () => {
         const horizon = jobs.horizons[status];

@@ -4,7 +4,7 @@ import { JOB, KEY_RATE } from "../../rows.ts";
 import { type Entry, isWaiting } from "../entry.ts";
 import { BY_WAKE } from "../keys.ts";
 import { BY_DUE, BY_TURN, type Sorting } from "../order.ts";
-import { JOB_WEIGHT } from "../sizes.ts";
+import { JOB_WEIGHT, SUSPECT_WINDOWS } from "../sizes.ts";
 import type { JobTable } from "../table.ts";
 import { INDEX } from "./index_rows.ts";
 
@@ -55,9 +55,12 @@ function evictJobs(cold: ColdRows, jobs: JobTable, window: number): void {
     const key = isLane ? jobs.keys.get(first.key) : null;
     const isIdle = key?.running === 0 && !jobs.keys.unread.has(key);
     let room = (isLane ? window / lanes : window) - (isIdle ? JOB_WEIGHT : 0);
+    let forSuspects = first.place === "ready" ? SUSPECT_WINDOWS * window : 0;
     for (const entry of entries.sort(compare)) {
       const isKept = room > 0 && horizon.covers(rankOf(entry), entry.number);
-      room -= JOB_WEIGHT + entry.size;
+      const weight = JOB_WEIGHT + entry.size;
+      if (entry.isSuspect && forSuspects > 0) forSuspects -= weight;
+      else room -= weight;
       if (!isKept && cold.evict(JOB + entry.id)) jobs.evict(entry);
     }
   }
