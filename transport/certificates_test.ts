@@ -94,11 +94,15 @@ Deno.test("secretCredentials() renew the certificate before it expires", async (
   await lasting.current();
   assertEquals(made, 1);
   const short = secretCredentials({ ...options, lifetime: 30 });
-  const renewed = Promise.withResolvers<void>();
   const before = await short.current();
-  using _watch = short.onChange(() => renewed.resolve());
-  await renewed.promise;
-  assert((await short.current()).cert !== before.cert);
+  const renewed = await new Promise<typeof before>((resolve) => {
+    const watch = short.onChange(() => {
+      // On a busy machine, further renewals would start and outlast the test.
+      watch[Symbol.dispose]();
+      resolve(short.current());
+    });
+  });
+  assert(renewed.cert !== before.cert);
 });
 
 Deno.test("secretCredentials() report a new certificate soon after the wall clock has jumped", async () => {
