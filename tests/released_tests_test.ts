@@ -19,7 +19,7 @@ const REQUIRED: readonly string[] = [
   "devts/client/client_test",
   "devts/documents/",
   "devts/gateway/gateway_test",
-  "devts/gateway/watches_test",
+  "devts/gateway/watches",
   "devts/jobs/",
   "devts/postgres/outbox_test",
   "devts/postgres/transactions_test",

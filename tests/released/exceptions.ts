@@ -12,11 +12,11 @@ export type Exception =
     readonly file: string;
     /** Its name; for a step, `test > step`. */
     readonly test: string;
-    /** A part of the error with which it fails. */
+    /** A part of the error with which it fails, or of its stack. */
     readonly error: string;
   }
   & (
-    /** The wrong result that was corrected. Users can see the change, so `compatibility.md` has it too. */
+    /** The wrong result that was corrected. Users can see the change, so the manual must name it too. */
     | { readonly corrected: string }
     /** What the test depends on that no application can. */
     | { readonly internal: string }
@@ -36,7 +36,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     file: "devts/jobs/jobs_test.ts",
     test:
       "instanceof accepts the errors of another copy of the module, but not those of a base class",
-    error: "AssertionError",
+    error: "jobs_test.ts:550:",
     internal: "It loads a second copy of two internal modules by their paths.",
   },
   {
@@ -44,5 +44,13 @@ export const EXCEPTIONS: readonly Exception[] = [
     test: "a queue counts the attempts of its node",
     error: "This checkout has no queuesOf",
     internal: "It reads counters from the dashboard's registry of queues.",
+  },
+  {
+    file: "node/objects/cold/database_test.ts",
+    test:
+      "beside servers of 0.4.0, a key must not grow long, and they do not get it",
+    error: "database_test.ts:70:",
+    internal:
+      "It fakes servers of 0.4.0 by replacing an internal method. Real ones are now refused.",
   },
 ];
