@@ -4,4 +4,9 @@
  *
  * @module
  */
-export { internalObjects, secretObjects, singleObject } from "./objects.ts";
+export {
+  internalObject,
+  internalObjects,
+  secretObjects,
+  singleObject,
+} from "./objects.ts";

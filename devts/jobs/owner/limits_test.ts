@@ -4,9 +4,9 @@ import { Limits } from "./limits.ts";
 
 Deno.test("the default of maxJobs rises only where no owner must load the whole queue", () => {
   const allowed = (
-    whyNotLong: string | null,
+    whyNotPartial: string | null,
   ): boolean[] => {
-    const limits = new Limits({ whyNotLong }, {
+    const limits = new Limits({ whyNotPartial }, {
       rules: rulesOf({}),
       warn: () => {},
     });

@@ -441,7 +441,7 @@ const RULES: Readonly<
     },
     fault: {
       file: "key_import.ts",
-      code: "isFirst && cold?.whyNotLong === null",
+      code: "isFirst && cold?.whyNotPartial === null",
       fault: "isFirst",
     },
   },

@@ -102,11 +102,6 @@ export class ColdRows {
         : "its replicas are being moved; try again later");
   }
 
-  /** Why the key must fit into memory: see {@linkcode whyNotPartial}. */
-  get whyNotLong(): string | null {
-    return this.whyNotPartial;
-  }
-
   /** Sets the object that says which rows its calls need. */
   follow(follower: ColdFollower): void {
     this.#follower = follower;

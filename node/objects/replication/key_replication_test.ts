@@ -89,6 +89,7 @@ class Hosts {
         timeout: 30_000,
         scope: {},
         wallClock: () => 0,
+        random: () => 0,
         failed: () => {},
         hosts: {
           clock,
