@@ -16,6 +16,8 @@ import type { ExchangeEvents } from "./exchange.ts";
 
 /** Interval at which a starting node checks whether all members have announced their events, in ms. */
 const CHECK = 20;
+/** Longest wait for those, in ms. A member that hangs must not hold up a start. It is judged once it announces them. */
+const PATIENCE = 2_000;
 
 /** Says that nodes are too old, and how to upgrade. */
 export function tooOld(nodes: Iterable<string>): string {
@@ -47,6 +49,8 @@ export class OldNodes {
   /** The members that are known to be recent. While one closes, it may lack the service. */
   readonly #recent = new Set<string>();
   #state: "starting" | "admitted" | "refused" = "starting";
+  /** Time at which this node first knew the cluster, in ms. */
+  #connectedAt: number | null = null;
   #isAnnounced = false;
 
   constructor(context: OldNodesContext) {
@@ -79,7 +83,10 @@ export class OldNodes {
     if (!isConnected()) return false;
     const internals = internalsOf(scope);
     const members = [...scope.members.keys()];
-    if (members.some((id) => internals.node.isUnannounced(id))) return false;
+    const now = scope.clock.now();
+    const waits = now - (this.#connectedAt ??= now) < PATIENCE &&
+      members.some((id) => internals.node.isUnannounced(id));
+    if (waits) return false;
     for (const id of members) this.#judge(id);
     const isRefused = this.#ids.size > 0 &&
       !members.some((id) => internals.handles(id, "refuses"));

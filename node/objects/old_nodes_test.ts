@@ -2,6 +2,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { VirtualNetwork } from "@devts/routing/testing";
 import type { Scope } from "../behaviours/scope.ts";
+import { internalsOf } from "../behaviours/scope_internals.ts";
 import { Node } from "../node.ts";
 import { memoryStorage } from "../storage/memory.ts";
 import { simulatedParts } from "../testing.ts";
@@ -94,4 +95,16 @@ Deno.test("a node that has more events than it announces is not old", async () =
   announce(node, "many", ...Array.from({ length: 20 }, (_, n) => `e${n}`));
   announce(node, "devts.objects", "features", "stored");
   assertEquals(await world.refusals(), 0);
+});
+
+Deno.test("a member that never announces its events holds up a start only briefly", async () => {
+  const world = new World();
+  const server = await world.start("server");
+  const { node } = server.use(
+    "internals",
+    (scope) => ({ node: internalsOf(scope).node }),
+  );
+  await world.start("hanging");
+  Object.assign(node, { isUnannounced: (id: string) => id === "hanging" });
+  await world.clock.settle(roomsOn(server).ready, 3_000);
 });
