@@ -1,6 +1,7 @@
 /** The example `tiers.ts` and the command line, each process in a network namespace that reaches only the database. */
 import { assertEquals } from "@std/assert";
 import { PGBOUNCER_BIN, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { TEST_CONFIG } from "../tools/members.ts";
 import { Networks } from "./harness/networks.ts";
 
 const PROGRAM = new URL("./harness/_isolated_tiers.ts", import.meta.url);
@@ -28,7 +29,13 @@ for (const way of ["directly", "through PgBouncer"]) {
       const { code, stderr } = await new Deno.Command(command, {
         args: [
           ...[...prefix, Deno.execPath(), "run", "-A", "--no-check"],
-          ...[PROGRAM.pathname, way, JSON.stringify(hosts)],
+          ...[
+            "--config",
+            TEST_CONFIG,
+            PROGRAM.pathname,
+            way,
+            JSON.stringify(hosts),
+          ],
         ],
       }).output();
       assertEquals(code, 0, new TextDecoder().decode(stderr));

@@ -156,7 +156,7 @@ const RULES: Readonly<
     },
     {
       file: "eviction.ts",
-      code: "room -= JOB_WEIGHT + entry.size;",
+      code: "else room -= weight;",
       fault: "",
     },
   ],
