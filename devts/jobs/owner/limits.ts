@@ -21,7 +21,7 @@ export function weightOf(status: Finished, size: number): number {
 }
 
 /** Tells whether the queue may keep rows out of memory. */
-type Storage = Pick<ColdRows, "whyNotPartial">;
+type Storage = Pick<ColdRows, "whyNotLong">;
 
 /** Options of {@linkcode Limits}. */
 export interface LimitsContext {
@@ -72,7 +72,7 @@ export class Limits {
 
   /** Says why the queue takes no further job, and what to do. */
   whyFull(): string {
-    const why = this.#cold?.whyNotPartial;
+    const why = this.#cold?.whyNotLong;
     if (why === undefined) return QUEUE_FULL;
     return why === null
       ? `the queue is full: its open jobs have reached maxJobs, which is ${this.#inStorage}; add workers, or raise maxJobs`
@@ -80,6 +80,6 @@ export class Limits {
   }
 
   get #keepsColdRows(): boolean {
-    return this.#cold?.whyNotPartial === null;
+    return this.#cold?.whyNotLong === null;
   }
 }

@@ -4,9 +4,9 @@ import { Limits } from "./limits.ts";
 
 Deno.test("the default of maxJobs rises only where no owner must load the whole queue", () => {
   const allowed = (
-    whyNotPartial: string | null,
+    whyNotLong: string | null,
   ): boolean[] => {
-    const limits = new Limits({ whyNotPartial }, {
+    const limits = new Limits({ whyNotLong }, {
       rules: rulesOf({}),
       warn: () => {},
     });

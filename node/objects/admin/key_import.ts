@@ -62,7 +62,7 @@ export function importPiece(
     const { store } = object;
     const { cold } = store;
     const isFirst = piece.number === 0 && piece.isPartial;
-    if (isFirst && cold?.whyNotPartial === null) cold.begin();
+    if (isFirst && cold?.whyNotLong === null) cold.begin();
     if (!cold) return apply(context, object, piece);
     await cold.load(
       [...piece.changes.keys()].filter((name) =>

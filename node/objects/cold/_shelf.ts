@@ -134,7 +134,7 @@ export function shelfOf(
 
     state(): ShelfState {
       this.#evict();
-      const { isPartial, whyNotPartial: whyNotLong } = this.#cold;
+      const { isPartial, whyNotLong } = this.#cold;
       const inMemory = [...this.#store.inMemory()].sort();
       return {
         isPartial,

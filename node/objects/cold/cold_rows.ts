@@ -93,7 +93,7 @@ export class ColdRows {
   }
 
   /** Why the key must be whole in memory, as a clause that names the way out; `null` if it need not. */
-  get whyNotPartial(): string | null {
+  get whyNotLong(): string | null {
     if (this.isPartial) return null;
     const { quorum, limits } = this.#context;
     return limits.whyNotPartial() ??
@@ -110,11 +110,11 @@ export class ColdRows {
   /**
    * Lets the key be partly loaded from now on. Its derived rows must be complete.
    *
-   * @throws {Error} If there is a {@linkcode whyNotPartial}.
+   * @throws {Error} If there is a {@linkcode whyNotLong}.
    */
   begin(): void {
     if (this.isPartial) return;
-    const why = this.whyNotPartial;
+    const why = this.whyNotLong;
     if (why !== null) {
       throw new Error(`Cannot evict rows of ${this.#object.title}: ${why}`);
     }

@@ -192,7 +192,7 @@ export class JobCache {
     const { jobs, cold } = this.#queue;
     const { longOpen, longWeight } = this.#context.sizes;
     return (jobs.open >= longOpen || jobs.weight >= longWeight) &&
-      cold.whyNotPartial === null;
+      cold.whyNotLong === null;
   }
 
   #isShort(): boolean {

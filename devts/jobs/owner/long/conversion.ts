@@ -38,7 +38,7 @@ export async function buildIndexes(
       const key = jobs.keys.all.get(name);
       if (key) jobs.keys.touch(key);
     });
-    if (cold.whyNotPartial === null) cold.begin();
+    if (cold.whyNotLong === null) cold.begin();
   } finally {
     if (!cold.isPartial && !queue.signal.aborted) {
       cold.becomeWhole();
