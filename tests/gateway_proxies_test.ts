@@ -1,4 +1,4 @@
-/** Watches behind two nginx with their default settings, the inner of which balances two servers. */
+/** The gateway behind two nginx, the inner of which balances two servers. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { client } from "@devts/devts/client";
 import {
@@ -9,7 +9,7 @@ import {
   until,
 } from "../devts/gateway/_app.ts";
 import { findChromium, openPage } from "../examples/tests/_chromium.ts";
-import { hasNginx, startNginx } from "../examples/tests/_nginx.ts";
+import { hasNginx, PASS_HOST, startNginx } from "../examples/tests/_nginx.ts";
 import { freePort } from "../tools/_ports.ts";
 
 const chromium = findChromium();
@@ -32,7 +32,7 @@ else {
 }
 </script>`;
 
-async function start(recheck: number) {
+async function start(recheck: number, settings = PASS_HOST) {
   await using stack = new AsyncDisposableStack();
   const nameOf = ({ headers }: Request): unknown =>
     headers.get("cookie")?.replace("user=", "");
@@ -49,7 +49,7 @@ async function start(recheck: number) {
             modes.set(searchParams.get("client"), searchParams.get("mode"));
           }
           if (pathname.startsWith("/api/")) return handler(request);
-          return new Response(PAGE, {
+          return new Response(pathname === "/empty" ? "" : PAGE, {
             headers: { "content-type": "text/html", "set-cookie": "user=ada" },
           });
         },
@@ -60,7 +60,7 @@ async function start(recheck: number) {
   // The web servers wait for the watches, which end with their nodes.
   stack.use(apps);
   const inner = freePort();
-  stack.use(await startNginx(inner, hosts));
+  stack.use(await startNginx(inner, hosts, "", settings));
   const outer = freePort();
   stack.use(await startNginx(outer, [`127.0.0.1:${inner}`], "/"));
   return Object.assign(stack.move(), { apps, modes, inner, outer });
@@ -163,3 +163,47 @@ Deno.test({
     );
   },
 });
+
+const ALLOW_ALL = `add_header Access-Control-Allow-Origin $http_origin always;
+  add_header Access-Control-Allow-Credentials true always;
+  add_header Access-Control-Allow-Headers $http_access_control_request_headers always;
+  if ($request_method = OPTIONS) { return 204; }`;
+
+for (
+  const [name, settings, page, expected] of [
+    ["that passes Host, the own page calls", PASS_HOST, "app", "200"],
+    ["that passes Host, another origin is refused", PASS_HOST, "wiki", "403"],
+    ["that replaces Host, the own page is told the line", "", "app", "403"],
+  ] as const
+) {
+  Deno.test({
+    name: `in Chromium on plain HTTP, behind a proxy with open CORS ${name}`,
+    ignore: !hasNginx || chromium === null,
+    async fn(): Promise<void> {
+      assert(chromium);
+      await using world = await start(10_000, ALLOW_ALL + settings);
+      const urlOf = (host: string): string =>
+        `http://${host}.corp.test:${world.inner}`;
+      await using browser = await openPage(chromium, `${urlOf(page)}/empty`, [
+        "--host-resolver-rules=MAP *.corp.test 127.0.0.1, MAP * ~NOTFOUND",
+      ]);
+      await browser.until('location.pathname === "/empty"');
+      // The client of 0.5.0 sends the first header.
+      await browser.until(`(window.call ??= (
+        document.cookie = "user=ada; max-age=0", document.cookie = "user=ada; domain=corp.test",
+        fetch("${urlOf("app")}/api/objects/rooms/a/say", {
+          method: "POST", credentials: "include", body: '["hi"]',
+          headers: { "devts-origin": origin, "x-forwarded-host": location.host, "content-type": "application/json" },
+        }).then(async (answer) => window.outcome = answer.status + await answer.text())
+      ), window.outcome)`);
+      const isServed = expected === "200";
+      assertEquals(
+        await world.apps[0].rooms.get("a").lines(),
+        isServed ? ["ada: hi"] : [],
+      );
+      await browser.until(
+        `outcome.startsWith("${expected}") && outcome.includes("${PASS_HOST}") === ${!isServed}`,
+      );
+    },
+  });
+}

@@ -1,7 +1,5 @@
 /** Names that the client and the gateway agree on. */
 
-/** The header with which a page on plain HTTP says that the gateway has the page's own origin. */
-export const OWN_ORIGIN = "devts-origin";
 /** The parameter that repeats a key or an id with slashes, as a proxy may decode and merge those in a path. */
 export const EXACT_KEY = "devts-key";
 /** Begins the name of a watch that reads a topic. Its key says where it begins. */

@@ -1,6 +1,5 @@
 /** Sends requests with the client's present credentials, and retries calls with the same idempotency key. */
 import { delayAfter, Failure, failureOf, isTransient } from "./failure.ts";
-import { OWN_ORIGIN } from "./names.ts";
 import type { ClientOptions } from "./types.ts";
 import { fieldsOf, tagged, TYPED, untagged } from "./values.ts";
 
@@ -73,10 +72,6 @@ export class Transport {
     if (body !== undefined) {
       headers.set("content-type", "application/json");
       Object.assign(init, { method: "POST", body });
-      const { isSecureContext, origin } = fieldsOf(globalThis);
-      if (isSecureContext === false && this.url().origin === origin) {
-        headers.set(OWN_ORIGIN, origin);
-      }
     }
     for (const [name, value] of Object.entries(own)) headers.set(name, value);
     const response = await request(this.base + path, init);

@@ -1,6 +1,5 @@
 /** Decides whose requests the gateway answers: origins, users and their limits. */
 import { hash } from "node:crypto";
-import { OWN_ORIGIN } from "../client/names.ts";
 import type { Definition, Rule } from "./definition.ts";
 import { Refusal } from "./errors.ts";
 import type { Incoming } from "./http.ts";
@@ -25,36 +24,39 @@ export function listedOrigin(
   return origin !== null && origins.has(origin) ? origin : null;
 }
 
-/** @throws {Refusal} Unless a request is from a page of the gateway's own origin, or from no browser. */
+/** Refuses a page on plain HTTP that has another origin, or is behind a proxy that replaces `Host`. */
+export class UnprovenOrigin extends Refusal {
+  constructor({ origin }: URL) {
+    super(
+      403,
+      `Cannot serve a page of ${origin}: the request has another Host. If a proxy replaces that header, pass it on (nginx: \`proxy_set_header Host $http_host;\`). Or, if the page is yours, add \`origins: ["${origin}"]\` to the gateway`,
+      "origin",
+    );
+  }
+}
+
+/**
+ * Trusts only headers that a page cannot set. Where a proxy or a middleware allows CORS, it can set all others,
+ * including `X-Forwarded-Host`.
+ *
+ * @throws {Refusal} Unless a request is from a page of the gateway's own origin, or from no browser.
+ */
 export function demandOwnOrigin(incoming: Incoming): void {
-  const origin = incoming.header("origin");
   // Unlike Host, this header passes proxies unchanged. Browsers send it over HTTPS and to localhost.
   const site = incoming.header("sec-fetch-site");
   if (site === "same-origin" || site === "none") return;
-  if (site === null && (origin === null || isOwnOverHttp(incoming, origin))) {
-    return;
+  if (site === null) {
+    const origin = incoming.header("origin");
+    if (origin === null) return;
+    const page = URL.parse(origin);
+    if (page?.host === incoming.header("host")) return;
+    if (page?.protocol.startsWith("http")) throw new UnprovenOrigin(page);
   }
   throw new Refusal(
     403,
     "Pages of this origin may not use the gateway: list it in `origins`",
     "origin",
   );
-}
-
-function isOwnOverHttp(incoming: Incoming, origin: string): boolean {
-  const forwarded = incoming.header("x-forwarded-host");
-  if (URL.parse(origin)?.host === (forwarded ?? incoming.header("host"))) {
-    return true;
-  }
-  // By default, nginx replaces Host, and the browser's `Connection: keep-alive`. The client then confirms its origin in a
-  // header that a page of another origin could only send after a preflight, which is refused, unless a CORS
-  // middleware allows it.
-  const allowed = incoming.answerHeader("access-control-allow-origin");
-  if (allowed === origin || allowed === "*") return false;
-  const isHostLost = forwarded === null &&
-    incoming.header("connection") !== "keep-alive";
-  return isHostLost && origin.startsWith("http:") &&
-    incoming.header(OWN_ORIGIN) === origin;
 }
 
 /** @throws {Refusal} Unless the rule exists and returns true. `what` ends the sentence "You may not". */

@@ -72,14 +72,15 @@ export class Problems {
   of(error: unknown): Problem {
     const refusal = refusalOf(error);
     if (!refusal) {
-      this.#report(error instanceof BusyError ? error.cause : error);
+      this.report(error instanceof BusyError ? error.cause : error);
     }
     const { status, code, message } = refusal ?? failureOf(error);
     this.counts[code] = (this.counts[code] ?? 0) + 1;
     return { status, code, message };
   }
 
-  #report(error: unknown): void {
+  /** Passes an error to `onError`, unless too many came in this second. */
+  report(error: unknown): void {
     const second = Math.floor(performance.now() / 1_000);
     if (second !== this.#second) this.#reports = 0;
     this.#second = second;

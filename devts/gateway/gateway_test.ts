@@ -118,13 +118,12 @@ Deno.test("each route needs a user and a right, and only listed origins are serv
       ["403 origin", { origin: "null" }],
       ["403 origin", { origin: "http://app.test:81" }],
       ["403 origin", { "sec-fetch-site": "same-site" }],
-      ["403 origin", { ...vouched, connection: "keep-alive" }],
-      ["403 origin", { ...vouched, "x-forwarded-host": "app.test" }],
+      ["403 origin", vouched],
+      ["403 origin", { ...vouched, "x-forwarded-host": "a.test" }],
       ["403 origin", { ...vouched, "sec-fetch-site": "cross-site" }],
-      ["200", vouched],
       ["200", { origin: "http://app.test" }],
       ["200", { origin: "https://a.test", "sec-fetch-site": "same-origin" }],
-      ["200", { origin: "http://a.test", "x-forwarded-host": "a.test" }],
+      ["200", { origin: "http://app.test", "x-forwarded-host": "a.test" }],
     ] as const
   ) assertEquals(await outcome(app.send(SAY, ["x"], headers)), expected);
   const headers = {
@@ -141,6 +140,16 @@ Deno.test("each route needs a user and a right, and only listed origins are serv
       headers.origin,
     );
   }
+});
+
+Deno.test("the refusal of an unproven origin names the lines to add, and is reported once", async () => {
+  await using app = await startApp();
+  const headers = { origin: "http://shop.test:81" };
+  const { error } = await (await app.send(SAY, ["x"], headers)).json();
+  assert(error.message.includes("proxy_set_header Host $http_host;"));
+  assert(error.message.includes('origins: ["http://shop.test:81"]'));
+  assertEquals(await outcome(app.send(SAY, ["x"], headers)), "403 origin");
+  assertEquals(app.errors.map(String), [`Error: ${error.message}`]);
 });
 
 Deno.test("errors show only what the application has made public", async () => {

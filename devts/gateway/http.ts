@@ -19,8 +19,6 @@ export interface Incoming {
   request(): Request;
   readonly context: unknown;
   header(name: string): string | null;
-  /** Returns a header that a middleware has set for the answer, as far as the mount shows it. */
-  answerHeader(name: string): string | null;
   /** Reads the body. @throws {Refusal} If it has more than `limit` bytes. */
   body(limit: number): Body | Promise<Body>;
   /** Asks the web server to let the answer take some seconds. Returns how many it may take. */
@@ -141,14 +139,6 @@ export class WebIncoming implements Incoming {
     const value = this.#headers.get(name);
     // HTTP/2 has no such header.
     return value ?? (name === "host" ? new URL(this.#request.url).host : null);
-  }
-
-  answerHeader(name: string): string | null {
-    // The context of Hono has them.
-    const { headers } = propertiesOf(propertiesOf(this.context).res);
-    const { get } = propertiesOf(headers);
-    const value: unknown = typeof get === "function" && get.call(headers, name);
-    return typeof value === "string" ? value : null;
   }
 
   allowWait(seconds: number): number {

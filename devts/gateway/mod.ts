@@ -9,6 +9,7 @@ import {
   listedOrigin,
   Quotas,
   rateLimited,
+  UnprovenOrigin,
 } from "./access.ts";
 import { Backlog } from "./watches/backlog.ts";
 import { CLIENT_SCRIPT } from "./client_script.generated.ts";
@@ -103,6 +104,7 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
     running: new Map(),
   };
   let requests = 0;
+  let hasReportedOrigin = false;
 
   /** Never rejects. */
   async function answer(incoming: Incoming): Promise<Answer> {
@@ -111,7 +113,7 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
     let watched: Target | null = null;
     try {
       const target = targetOf(incoming.target, definition.start);
-      // The script is public, and a request for a module has an Origin but no header of the client to confirm it.
+      // The script is public. A page that is refused must still load it, to show the reason.
       if (target.segments[0] === "client.js" && incoming.method === "GET") {
         return withOrigin(CLIENT, origin);
       }
@@ -135,6 +137,11 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
       const request = new UserRequest(shared, incoming, caller);
       return withOrigin(await route(request, target), origin);
     } catch (error) {
+      // The operator must learn of a proxy that locks out all users. Any site can cause this error, so once is enough.
+      if (error instanceof UnprovenOrigin && !hasReportedOrigin) {
+        hasReportedOrigin = true;
+        problems.report(error);
+      }
       const problem = problems.of(error);
       const refusal =
         watched && failedWatchAnswer(incoming, watched, problem, error) ||
@@ -159,9 +166,7 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
     counters,
     node(request: object, response: object): void {
       const outgoing = new NodeOutgoing(response);
-      answer(new NodeIncoming(request, outgoing)).then((answer) =>
-        outgoing.send(answer)
-      )
+      answer(new NodeIncoming(request)).then((answer) => outgoing.send(answer))
         .catch((error) => {
           problems.of(error);
           outgoing.destroy();

@@ -24,10 +24,8 @@ export class NodeIncoming implements Incoming {
   readonly method: string;
   readonly target: string;
   readonly #message: IncomingMessage;
-  readonly #outgoing: NodeOutgoing;
 
-  constructor(readonly context: object, outgoing: NodeOutgoing) {
-    this.#outgoing = outgoing;
+  constructor(readonly context: object) {
     const { raw, originalUrl } = propertiesOf(context);
     // The mounts pass this or, in Fastify, its wrapper.
     const message = this.#message = (raw ?? context) as IncomingMessage;
@@ -55,10 +53,6 @@ export class NodeIncoming implements Incoming {
     const value = headers[name] ??
       (name === "host" ? headers[":authority"] : undefined);
     return value === undefined ? null : String(value);
-  }
-
-  answerHeader(name: string): string | null {
-    return this.#outgoing.header(name);
   }
 
   allowWait(seconds: number): number {
@@ -154,7 +148,6 @@ interface FastifyReply {
 export class NodeOutgoing {
   readonly #raw: ServerResponse;
   readonly #reply: FastifyReply | null;
-  readonly #headers: Pick<FastifyReply, "getHeader">;
 
   constructor(response: object) {
     const fields: Properties = propertiesOf(response);
@@ -163,19 +156,12 @@ export class NodeOutgoing {
       ? response as FastifyReply
       : null;
     this.#raw = reply?.raw ?? response as ServerResponse;
-    this.#headers = reply ?? this.#raw;
     // An application that has hijacked the reply wants no hooks.
     this.#reply = reply?.sent ? null : reply;
     if (!reply || reply.sent) return;
     // Fastify sends an empty answer when an async handler around `api.node` resolves.
     const send = reply.send.bind(reply);
     reply.send = (payload) => payload === undefined ? reply : send(payload);
-  }
-
-  /** Returns a header that the answer has so far. */
-  header(name: string): string | null {
-    const value = this.#headers.getHeader(name);
-    return value === undefined ? null : String(value);
   }
 
   destroy(): void {

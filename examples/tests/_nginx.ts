@@ -1,6 +1,9 @@
-/** nginx as a load balancer, with its default settings. */
+/** nginx as a load balancer, with the settings that the manual names. */
 
 const PATH = "/usr/sbin/nginx";
+
+/** The directive that lets the gateway recognize its own pages on plain HTTP. */
+export const PASS_HOST = "proxy_set_header Host $http_host;";
 
 /** `true` if nginx is installed. */
 export const hasNginx: boolean = await Deno.stat(PATH).then(
@@ -12,11 +15,13 @@ export const hasNginx: boolean = await Deno.stat(PATH).then(
  * Starts nginx on a port, in front of some hosts with their ports. Resolves once it accepts connections.
  *
  * @param path The path of `proxy_pass`. With one, nginx decodes and normalizes the paths of requests.
+ * @param settings The other directives of the location.
  */
 export async function startNginx(
   port: number,
   hosts: readonly string[],
   path = "",
+  settings = PASS_HOST,
 ): Promise<AsyncDisposable> {
   const folder = await Deno.makeTempDir({ prefix: "devts_nginx_" });
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
@@ -30,7 +35,7 @@ export async function startNginx(
       upstream app { ${
       hosts.map((host) => `server ${host} fail_timeout=1s;`).join(" ")
     } }
-      server { listen 127.0.0.1:${port}; location / { proxy_pass http://app${path}; } }
+      server { listen 127.0.0.1:${port}; location / { ${settings} proxy_pass http://app${path}; } }
     }`,
   );
   const args = ["-e", "stderr", "-c", `${folder}/nginx.conf`];

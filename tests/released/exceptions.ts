@@ -25,6 +25,14 @@ export type Exception =
 /** All exceptions. */
 export const EXCEPTIONS: readonly Exception[] = [
   {
+    file: "devts/gateway/gateway_test.ts",
+    test:
+      "each route needs a user and a right, and only listed origins are served",
+    error: "403 origin",
+    corrected:
+      "On plain HTTP, a page could vouch for its own origin with a header, so behind open CORS any site called as the user. Now only Host and `origins` count.",
+  },
+  {
     file: "devts/jobs/jobs_test.ts",
     test:
       "jobs() gives the unfinished jobs of a closed node to others, and keeps the results of finished ones",
