@@ -11,6 +11,7 @@ import {
 import { StorageError } from "@devts/node/storage";
 import type { Database } from "./database.ts";
 import {
+  anything,
   array,
   base64,
   bytes,
@@ -20,7 +21,6 @@ import {
   nullable,
   number,
   oneOf,
-  record,
   type Shape,
   string,
   tuple,
@@ -29,7 +29,7 @@ import { LIBRARIES, transactionOf } from "./transactions.ts";
 
 const TEXT = nullable(string);
 const ROWS = array(
-  tuple(integer, string, TEXT, nullable(bytes), record, number),
+  tuple(integer, string, TEXT, nullable(bytes), anything, number),
 );
 const LOOK = tuple(nullable(integer), array(string));
 const BACKLOGS = array(
@@ -179,8 +179,9 @@ export class PostgresOutbox implements Outbox {
       n,
       id: bytes ? escaped(id) : id,
       data: bytes ? { bytes } : { json: json ?? "null" },
-      options,
+      options: propertiesOf(options),
       age,
+      ...!isObject(options) && { fault: "its options are no object" },
     }));
   }
 
@@ -201,6 +202,10 @@ export class PostgresOutbox implements Outbox {
       shape,
     });
   }
+}
+
+function isObject(value: unknown): boolean {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function storedRow({ id, options, bytes }: NewOutboxRow): object {

@@ -519,6 +519,45 @@ Deno.test({
     );
 
     await step(
+      "a row with malformed options is refused, and stops no other",
+      async (shop) => {
+        const { mails } = await shop.serve();
+        const long = "x".repeat(8_001);
+        for (
+          const row of [
+            { id: "a", options: null },
+            { id: "a", options: [] },
+            { id: "a" },
+            { id: "a", options: { trace: long.slice(0, 1_001) } },
+            { id: "a", options: { nonce: long } },
+            { id: long, options: {} },
+          ]
+        ) {
+          const args = { cluster: "shop", queue: "mails", rows: [row] };
+          await assertRejects(
+            () =>
+              shop.sql("select devts.add_encoded($1)", [JSON.stringify(args)]),
+            Error,
+            "Cannot add the row",
+          );
+        }
+        // Version 4 has let such rows in.
+        await shop.sql(
+          `insert into devts.outbox (cluster, queue, id, data, options)
+          select 'shop', 'mails', options, '0', options::jsonb from unnest(array['null', '1', '"a"', '[]']) options`,
+        );
+        await shop.add("after");
+        assertEquals(await dataOf(mails), ["after"]);
+        assertEquals(
+          await shop.sql(
+            "select error, count(*)::int from devts.jobs where state = 'refused' group by error",
+          ),
+          [{ error: "its options are no object", count: 4 }],
+        );
+      },
+    );
+
+    await step(
       "jobs that no server takes show in the metrics, the dashboard and the command line",
       async (shop) => {
         const { node } = await shop.serve();

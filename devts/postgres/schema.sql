@@ -244,7 +244,10 @@ CREATE FUNCTION devts.add_encoded(args text) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'devts', 'pg_temp'
     AS $_$
-declare a jsonb = args;
+declare
+  a jsonb = args; _is_malformed boolean; _replaces boolean;
+  -- Here, current_user is the owner of the function.
+  _caller name = coalesce(nullif(current_setting('role'), 'none'), session_user);
 begin
 
   declare _stack text; _home regnamespace;
@@ -257,6 +260,22 @@ begin
     end if;
   end;
 
+  -- devts stays far below these lengths, except for the trace, which it cuts to this one.
+  select bool_or(jsonb_typeof(one->'options') is distinct from 'object' or length(one #>> '{options,trace}') > 1000
+      or octet_length(one->>'id') + octet_length(one->>'options') > 8000),
+    bool_or(one #> '{options,replace}' = 'true')
+    into _is_malformed, _replaces from jsonb_array_elements(a->'rows') one;
+  if _is_malformed then
+    raise invalid_parameter_value using message =
+      'Cannot add the row: its options are no object, or it has too long an id or option. Call add_job() or publish()';
+  end if;
+  if _replaces and not has_function_privilege(_caller, 'call(text, text)', 'execute')
+    and not has_function_privilege(_caller, 'replace_jobs()', 'execute')
+  then
+    raise insufficient_privilege using message = format(
+      'Cannot replace a job: the role %1$I may only add. To let it replace any job, run: grant execute on function %2$I.replace_jobs() to %1$I',
+      _caller, current_schema);
+  end if;
   insert into outbox (cluster, queue, id, bytes, options)
     select a->>'cluster', a->>'queue', one->>'id', decode(one->>'bytes', 'base64'), one->'options'
     from jsonb_array_elements(a->'rows') with ordinality given (one, i) order by i;
@@ -974,6 +993,10 @@ CREATE FUNCTION devts.renew_inbox(a jsonb) RETURNS boolean
   return true;
 end $$;
 
+CREATE FUNCTION devts.replace_jobs() RETURNS void
+    LANGUAGE plpgsql
+    AS $$ begin end $$;
+
 CREATE FUNCTION devts.schema_versions() RETURNS json
     LANGUAGE plpgsql
     AS $$ begin
@@ -1265,6 +1288,7 @@ REVOKE ALL ON FUNCTION devts.relay(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.relay_with_exits(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.remove_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.renew_inbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.replace_jobs() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.schema_versions() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.select_rows(a jsonb) FROM PUBLIC;

@@ -16,6 +16,7 @@ import { WORKFLOWS } from "./migrations/003_workflows.ts";
 import { LEASES } from "./migrations/004_leases.ts";
 import { RELAY } from "./migrations/004_relay.ts";
 import { TIERS } from "./migrations/004_tiers.ts";
+import { ADDING, REPLACING_FUNCTION } from "./migrations/005_adding.ts";
 import { BACKLOGS } from "./migrations/005_backlogs.ts";
 import { EXITS } from "./migrations/005_exits.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
@@ -30,10 +31,17 @@ interface Migration {
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
 const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS, WORKFLOWS];
 const FOURTH: readonly Part[] = [RELAY, TIERS, LEASES];
-const FIFTH: readonly Part[] = [BACKLOGS, EXITS];
+const FIFTH: readonly Part[] = [BACKLOGS, EXITS, ADDING];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];
+
+/** The functions that let a role do more than add. All others need rights to tables, or only convert a value. */
+const PRIVILEGED_FUNCTIONS = [
+  "call(text, text)",
+  "find_job(text, text, text)",
+  REPLACING_FUNCTION,
+];
 
 /** Migration N is at index N - 1. A released one never changes. */
 const MIGRATIONS: readonly Migration[] = [
@@ -177,21 +185,65 @@ end $devts$`;
 
 /** Returns the statements that let a role run servers and add jobs. */
 export function grantSql(schema: string, role: string): string {
-  return grantsOf(schema, role, ["call(text, text)", ...WRITING_FUNCTIONS]);
+  const all = qualified(schema, ["call(text, text)", ...WRITING_FUNCTIONS]);
+  return `grant usage on schema "${schema}" to ${quoted(role)};
+grant execute on function ${all.join(",\n  ")} to ${quoted(role)}`;
 }
 
-/** Returns the statements that let a role add jobs, and nothing else. */
+/** Returns the statements that let a role add jobs, and nothing else. It can use the schema only after the last one. */
 export function grantAddingSql(schema: string, role: string): string {
-  return grantsOf(schema, role, WRITING_FUNCTIONS);
+  const to = quoted(role);
+  const all = qualified(schema, WRITING_FUNCTIONS);
+  return `grant execute on function ${all.join(",\n  ")} to ${to};
+revoke execute on function "${schema}".${REPLACING_FUNCTION} from ${to};
+${revokePublicSql(schema, role)};
+grant usage on schema "${schema}" to ${to}`;
 }
 
-function grantsOf(
-  schema: string,
-  role: string,
-  functions: readonly string[],
-): string {
-  const to = `"${role.replaceAll('"', '""')}"`;
-  const all = functions.map((name) => `"${schema}".${name}`);
-  return `grant usage on schema "${schema}" to ${to};
-grant execute on function ${all.join(",\n  ")} to ${to}`;
+/**
+ * Returns the statement that takes the privileged functions from `PUBLIC`, which has them after `pg_restore --no-acl`.
+ * Servers and readers may rely on that, so the roles that can use the schema get grants of their own, unless these
+ * would reach an adding role. It warns if `role` still has one of the functions.
+ */
+function revokePublicSql(schema: string, role: string): string {
+  const name = `'${role.replaceAll("'", "''")}'`;
+  const functions = qualified(schema, PRIVILEGED_FUNCTIONS).map((one) =>
+    `'${one}'`
+  );
+  const granteesOf = (signature: string): string =>
+    `select grantee from pg_proc, aclexplode(coalesce(proacl, acldefault('f', proowner)))
+    where oid = '"${schema}".${signature}'::regprocedure`;
+  return `do $devts$
+declare
+  _function regprocedure; _role name;
+  _adders oid[] = array(${granteesOf("add_encoded(text)")} and grantee <> 0
+    except ${granteesOf("call(text, text)")}
+    except select oid from pg_roles where rolsuper);
+  _users oid[] = array(select grantee from pg_namespace, aclexplode(nspacl) where nspname = '${schema}');
+begin
+foreach _function in array array[${functions.join(", ")}] loop
+  if has_function_privilege('public', _function, 'execute') then
+    for _role in select rolname from pg_roles
+      where not rolsuper and rolname !~ '^pg_' and has_schema_privilege(oid, '${schema}', 'usage')
+        and not exists (select from unnest(_adders) adder
+          where pg_has_role(adder, oid, 'member') or pg_has_role(oid, adder, 'usage') and oid <> all (_users))
+    loop
+      execute format('grant execute on function %s to %I', _function, _role);
+      raise notice 'PUBLIC loses the function %, and the role % keeps it', _function, _role;
+    end loop;
+    execute format('revoke execute on function %s from public', _function);
+  end if;
+  if has_function_privilege(${name}, _function, 'execute') then
+    raise warning 'the role % can do more than add: it may execute %. Revoke that, unless it is intended', ${name}, _function;
+  end if;
+end loop;
+end $devts$`;
+}
+
+function qualified(schema: string, functions: readonly string[]): string[] {
+  return functions.map((name) => `"${schema}".${name}`);
+}
+
+function quoted(role: string): string {
+  return `"${role.replaceAll('"', '""')}"`;
 }

@@ -23,6 +23,8 @@ export interface OutboxRow {
   readonly options: Readonly<Record<string, unknown>>;
   /** Time since it was inserted, in ms. */
   readonly age: number;
+  /** The reason why no feature can take it, if the database has found one. */
+  readonly fault?: string;
 }
 
 /** A row that its feature can never take. */

@@ -151,6 +151,7 @@ export class Mover<T> {
   #read(rows: readonly OutboxRow[], refused: RefusedRow[] | null): Batch<T> {
     const batch = rows.flatMap((row): Batch<T> => {
       try {
+        if (row.fault) throw new TypeError(row.fault);
         return [[row.n, this.#receiver.read(row)]];
       } catch (cause) {
         refused?.push({ n: row.n, error: reasonOf(cause) });
