@@ -1,5 +1,5 @@
 /** Spans and metrics of two nodes, as a collector of OpenTelemetry receives them from Deno. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { telemetry } from "@devts/devts/telemetry";
 import * as api from "@opentelemetry/api";
 import { z } from "zod";
@@ -18,6 +18,8 @@ const Span = z.object({
   name: z.string(),
   kind: z.number(),
   attributes: Attributes,
+  events: z.array(z.object({ attributes: Attributes })).default([]),
+  links: z.array(z.object({ spanId: z.string() })).default([]),
   status: z.object({ message: z.string().optional() }).optional(),
 });
 const Traces = z.object({
@@ -132,6 +134,40 @@ Deno.test("telemetry() joins the spans of all nodes, and measures times", async 
   const handled = broken.find(({ name }) => name.startsWith("process"));
   assertEquals(handled?.attributes["devts.from"], "till");
   assertEquals(handled?.status?.message, "there is no price");
+
+  const named = (wanted: string) => spans.filter(({ name }) => name === wanted);
+  const exceptionsOf = (name: string) =>
+    named(name).flatMap(({ events }) => events.map((one) => one.attributes));
+  for (
+    const [name, type, message] of [
+      ["process broken", "TypeError", "there is no price"],
+      ["process mails", "Error", "try again"],
+      ["step charge", "Error", "try again"],
+      ["process Cart.refund", "RangeError", "nothing was paid"],
+    ] as const
+  ) {
+    const [exception] = exceptionsOf(name);
+    assertEquals(exception?.["exception.type"], type, name);
+    assertEquals(exception?.["exception.message"], message, name);
+    assertMatch(exception?.["exception.stacktrace"] ?? "", /telemetry_program/);
+  }
+  assertEquals(
+    exceptionsOf("process queries").map((one) => one["exception.message"]),
+    ["execution 1"],
+  );
+
+  const batches = named("process depot of parcels");
+  assertEquals(
+    batches.flatMap(({ links }) => links.map(({ spanId }) => spanId)).sort(),
+    named("publish parcels").map(({ spanId }) => spanId).sort(),
+  );
+  assertEquals(
+    [batches[0], ...named("process billing of sales")].map((span) => [
+      span?.attributes["messaging.destination.name"],
+      span?.attributes["messaging.consumer.group.name"],
+    ]),
+    [["parcels", "depot"], ["sales", "billing"]],
+  );
 
   const expected = [
     "messaging.client.operation.duration deliver order ",

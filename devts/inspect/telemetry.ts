@@ -8,7 +8,13 @@
  * @module
  */
 import type { Middleware } from "@devts/node";
-import { MAX_TRACE, TRACER, type Tracer } from "@devts/node/internal";
+import {
+  MAX_TRACE,
+  reasonOf,
+  type SpanDetails,
+  TRACER,
+  type Tracer,
+} from "@devts/node/internal";
 
 /** The module `@opentelemetry/api`, as far as {@linkcode telemetry} uses it. */
 export interface TelemetryApi {
@@ -51,12 +57,22 @@ export interface TelemetryApi {
       /** Starts a span. */
       startSpan(
         name: string,
-        options?: { kind: number; attributes: TelemetryAttributes },
+        options?: {
+          kind: number;
+          attributes: TelemetryAttributes;
+          links?: {
+            context: { traceId: string; spanId: string; traceFlags: number };
+          }[];
+        },
         context?: object,
       ): TelemetrySpan;
     };
     /** Returns a context with a span. */
     setSpan(context: object, span: TelemetrySpan): object;
+    /** Returns the ids of the span in a context. */
+    getSpanContext?(
+      context: object,
+    ): { traceId: string; spanId: string; traceFlags: number } | undefined;
   };
   /** Makes a source of metrics that records nothing. */
   createNoopMeter(): object;
@@ -88,6 +104,8 @@ export interface TelemetrySpan {
   spanContext(): { readonly traceId: string };
   /** Sets the result. */
   setStatus(status: { code: number; message: string }): unknown;
+  /** Adds an event with the type, message and stack of an error. */
+  recordException?(exception: Error | string): unknown;
   /** Ends the span. */
   end(): void;
 }
@@ -131,7 +149,7 @@ const GETTER = {
  * Makes middleware that records a span for each sent event and each call of a handler, also for
  * requests and deliveries. Spans of handlers belong to the trace of the sender, on all nodes
  * with this middleware. So do those of the methods of objects, the handlers of jobs, and the steps of workflows.
- * It also records two histograms: `messaging.client.operation.duration`
+ * A span that fails records the exception. The middleware also records two histograms: `messaging.client.operation.duration`
  * and `messaging.process.duration`.
  *
  * Deno exports both if the environment variable `OTEL_DENO` is `true`. In Node.js and Bun,
@@ -192,6 +210,7 @@ export function telemetry(api: TelemetryApi): Middleware {
     durations: TelemetryHistogram,
     attributes: TelemetryAttributes,
     run: () => T,
+    thrownIn?: SpanDetails<T>["thrownIn"],
   ): T {
     const start = performance.now();
     function end(labels = attributes): void {
@@ -201,15 +220,22 @@ export function telemetry(api: TelemetryApi): Middleware {
     function fail(error: unknown): void {
       const [type, message] = error instanceof Error
         ? [error.name, error.message]
-        : ["_OTHER", String(error)];
+        : ["_OTHER", reasonOf(error)];
+      span.recordException?.(error instanceof Error ? error : message);
       span.setAttribute("error.type", type);
       span.setStatus({ code: ERROR, message });
       end({ ...attributes, "error.type": type });
     }
-    try {
-      const result = api.context.with(context, run);
-      if (result instanceof Promise) result.then(() => end(), fail);
+    function settle(result: Awaited<T>): void {
+      const thrown = thrownIn?.(result);
+      if (thrown) fail(thrown.error);
       else end();
+    }
+    try {
+      const result = api.context.with(context, () => promised(run()));
+      if (result instanceof Promise) result.then(settle, fail);
+      // It is no promise, so `await` would return it unchanged.
+      else settle(result as Awaited<T>);
       return result;
     } catch (error) {
       fail(error);
@@ -232,18 +258,25 @@ export function telemetry(api: TelemetryApi): Middleware {
       api.propagation.inject(api.context.active(), headers, SETTER);
       return joined(headers);
     },
-    resume(trace, name, work, id, step) {
-      const headers = new Map(new URLSearchParams(trace));
-      const more = id === undefined ? {} : { "messaging.message.id": id };
-      return step === undefined ? handle(name, headers, more, work) : handle(
-        name,
-        headers,
-        { ...more, "devts.step": step },
-        work,
-        `step ${step}`,
-      );
+    resume(trace, name, work, id, step, details = {}) {
+      const { consumer } = details;
+      const more = {
+        ...id !== undefined && { "messaging.message.id": id },
+        ...step !== undefined && { "devts.step": step },
+        ...consumer && {
+          "messaging.destination.name": consumer.topic,
+          "messaging.consumer.group.name": consumer.name,
+        },
+      };
+      const title = step === undefined ? undefined : `step ${step}`;
+      return handle(name, split(trace), more, work, title, details);
     },
   };
+
+  /** Returns the context in some headers. The current one may be that in which the application opened the connection. */
+  function contextIn(headers: ReadonlyMap<string, string>): object {
+    return api.propagation.extract(api.ROOT_CONTEXT, headers, GETTER);
+  }
 
   /** Runs a handler in a span whose parent is in the headers. */
   function handle<T>(
@@ -252,15 +285,22 @@ export function telemetry(api: TelemetryApi): Middleware {
     more: TelemetryAttributes,
     run: () => T,
     title = `process ${name}`,
+    { links, thrownIn }: SpanDetails<T> = {},
   ): T {
-    // The current context may be the one in which the application opened the connection.
-    const parent = api.propagation.extract(api.ROOT_CONTEXT, headers, GETTER);
+    const parent = contextIn(headers);
     const span = tracer.startSpan(title, {
       kind: CONSUMER,
       attributes: { ...attributesOf("process", name), ...more },
+      ...links && {
+        links: [...new Set(links)].flatMap((trace) => {
+          const context = api.trace.getSpanContext?.(contextIn(split(trace)));
+          return context ? [{ context }] : [];
+        }),
+      },
     }, parent);
     const context = api.trace.setSpan(parent, span);
-    return measure(span, context, handling, seriesOf("process", name), run);
+    const labels = seriesOf("process", name);
+    return measure(span, context, handling, labels, run, thrownIn);
   }
 
   const middleware: Middleware = {
@@ -286,6 +326,15 @@ export function telemetry(api: TelemetryApi): Middleware {
   return Object.assign(middleware, { [TRACER]: features });
 }
 
+/** Turns a thenable, such as a query of an ORM, into a promise. Each call of its own `then` may run it again. */
+function promised<T>(result: T): T {
+  const isThenable = typeof result === "object" && result !== null &&
+    "then" in result && typeof result.then === "function";
+  if (!isThenable || result instanceof Promise) return result;
+  // Callers only await a thenable.
+  return Promise.resolve(result) as T;
+}
+
 function attributesOf(operation: string, name: string): TelemetryAttributes {
   return {
     "messaging.system": "devts",
@@ -293,6 +342,11 @@ function attributesOf(operation: string, name: string): TelemetryAttributes {
     "messaging.operation.type": operation === "process" ? "process" : "send",
     "messaging.destination.name": name,
   };
+}
+
+/** Returns the headers that {@linkcode joined} has written. */
+function split(trace: string | undefined): ReadonlyMap<string, string> {
+  return new Map(new URLSearchParams(trace));
 }
 
 /** Returns headers as a query string, which jobs store. It leaves out those that do not fit, the longest first. */

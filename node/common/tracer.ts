@@ -9,6 +9,21 @@ export const TRACER: unique symbol = Symbol.for("devts.tracer");
 /** Maximum length of a trace context, in characters. */
 export const MAX_TRACE = 1_000;
 
+/** What only some spans of handlers have. */
+export interface SpanDetails<T> {
+  /** The consumer that processes messages of a topic. */
+  readonly consumer?: { readonly topic: string; readonly name: string };
+  /** The trace contexts of all messages of a batch. */
+  readonly links?: readonly (string | undefined)[];
+  /** Returns what was thrown, if a result of the work stands for an error. */
+  readonly thrownIn?: (result: Awaited<T>) => Thrown | undefined;
+}
+
+/** What a handler has thrown, which may be `undefined`. */
+export interface Thrown {
+  readonly error: unknown;
+}
+
 /** Records spans. A span ends when its work returns, or when the promise that it returns settles. */
 export interface Tracer {
   /** Runs work in a child of the current span. */
@@ -26,6 +41,7 @@ export interface Tracer {
     work: () => T,
     id?: string,
     step?: string,
+    details?: SpanDetails<T>,
   ): T;
 }
 

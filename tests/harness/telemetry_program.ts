@@ -44,6 +44,11 @@ class Cart extends KeyedObject {
     await shop.request("till", "stock");
     return await mails.add("receipt");
   }
+
+  async refund(): Promise<void> {
+    await Promise.resolve();
+    throw new RangeError("nothing was paid");
+  }
 }
 const own = shop.use("carts", objects(Cart, stored));
 const carts = till.use("carts", objects(Cart, { voters }));
@@ -60,6 +65,28 @@ const ids = await Promise.all([
 ]);
 ids.push(await own.get("eve").pay());
 for (const id of ids) await mails.result(id);
+await carts.get("ada").refund().catch(() => {});
+
+// The handler returns a thenable, as the queries of ORMs are.
+const queries = shop.use(
+  "queries",
+  jobs<null, unknown>({ ...stored, attempts: 1 }),
+);
+let executions = 0;
+queries.work((): unknown => ({
+  then: (_: unknown, reject: (reason: unknown) => void) =>
+    reject(`execution ${++executions}`),
+}));
+await queries.result(await queries.add(null)).catch(() => {});
+if (executions !== 1) throw new Error(`the query ran ${executions} times`);
+
+const parcels = shop.use("parcels", topic(stored));
+for (const parcel of [1, 2, 3]) await parcels.publish(parcel);
+await new Promise<void>((resolve) =>
+  parcels.consumeBatches("depot", (batch) => {
+    if (batch.some(({ data }) => data === 3)) resolve();
+  })
+);
 
 // "till" starts a run, and "shop" executes it.
 const run = async (step: Step): Promise<void> => {

@@ -73,6 +73,7 @@ export function invokeOne<T>(
   handler: MessageHandler<T>,
 ): Invoke {
   const span = `${consumer} of ${scope.name}`;
+  const details = { consumer: { topic: scope.name, name: consumer } };
   return ([task], call, isRepeated) => {
     if (!task) return;
     const { position, record: { id, data, trace } } = task;
@@ -80,11 +81,12 @@ export function invokeOne<T>(
     const value = decode<T>(payloads, data);
     if (!tracer) return callHandler(handler, value, context);
     const run = (): unknown => callHandler(handler, value, context);
-    return tracer.resume(trace, span, run, id || String(position));
+    const messageId = id || String(position);
+    return tracer.resume(trace, span, run, messageId, undefined, details);
   };
 }
 
-/** Returns the function that calls the handler of batches. A span has one parent, so a batch continues the trace of its first message. */
+/** Returns the function that calls the handler of batches. A span has one parent, so a batch continues the trace of its first message, and links to those of all. */
 export function invokeBatch<T>(
   { scope, consumer, payloads, tracer }: AttemptContext,
   handler: BatchHandler<T>,
@@ -106,7 +108,12 @@ export function invokeBatch<T>(
       },
     };
     const run = (): unknown => callHandler(handler, messages, context);
-    return tracer ? tracer.resume(tasks[0]?.record.trace, span, run) : run();
+    if (!tracer) return run();
+    const links = tasks.map(({ record }) => record.trace);
+    return tracer.resume(links[0], span, run, undefined, undefined, {
+      consumer: { topic: scope.name, name: consumer },
+      links,
+    });
   };
 }
 

@@ -6,7 +6,7 @@ import {
   type Reply,
 } from "../wire/call_messages.ts";
 import type { OwnedPartition } from "./partition.ts";
-import { encodeError } from "./replies.ts";
+import { encodeError, thrownIn } from "./replies.ts";
 
 /** Options of a {@linkcode CallRunner}. */
 export interface CallRunnerContext {
@@ -48,12 +48,16 @@ export class CallRunner {
   }
 
   /** Runs a call of a method within the trace of its caller. `trace` is unchecked. */
-  traced<T>(trace: unknown, method: string, run: () => T): T {
+  traced(
+    trace: unknown,
+    method: string,
+    run: () => Reply | Promise<Reply>,
+  ): Reply | Promise<Reply> {
     const { tracer, title } = this.#context;
     if (!tracer || typeof trace !== "string" || trace.length > MAX_TRACE) {
       return run();
     }
     const name = `${title}.${method.replace(KEYED_METHOD, "")}`;
-    return tracer.resume(trace, name, run);
+    return tracer.resume(trace, name, run, undefined, undefined, { thrownIn });
   }
 }

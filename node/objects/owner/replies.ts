@@ -1,9 +1,11 @@
 /** The results of methods as their callers get them. */
+import type { Thrown } from "../../common/tracer.ts";
 import { reasonOf, whyNotReturned } from "../../errors.ts";
 import {
   decodeMethodError,
   encodeMethodError,
   NOTHING,
+  type Reply,
   VALUE,
 } from "../wire/call_messages.ts";
 import {
@@ -15,6 +17,8 @@ import {
 import { InterruptedError } from "../errors.ts";
 
 const NO_RESULT = encodedIn(Uint8Array.of(NOTHING));
+/** The errors that this process has encoded, for spans. A reply has no stack. */
+const originals = new WeakMap<Encoded, Thrown>();
 
 /** Encodes a result. If that is not possible, returns the error for the caller. */
 export function encodeResult(
@@ -51,11 +55,18 @@ export function encodeError(error: unknown): Encoded {
   const name = error instanceof Error ? error.name : "Error";
   const code = error instanceof Error && "code" in error ? error.code : "";
   const hasCode = typeof code === "number" || typeof code === "string";
-  return encodeMethodError({
+  const encoded = encodeMethodError({
     name,
     message: reasonOf(error),
     code: hasCode ? code : undefined,
   });
+  originals.set(encoded, { error });
+  return encoded;
+}
+
+/** Returns what a method has thrown, if it has just replied with an error. */
+export function thrownIn(reply: Reply): Thrown | undefined {
+  return typeof reply === "string" ? undefined : originals.get(reply);
 }
 
 /**
