@@ -1,6 +1,6 @@
 /** Describes the routes of a gateway in OpenAPI 3.1. */
 import type { StandardSchema } from "@devts/node";
-import { propertiesOf } from "@devts/node/internal";
+import { describedBy, propertiesOf } from "@devts/node/internal";
 import { type Definition, JOB_OPTIONS, type Method } from "./definition.ts";
 import { MAX_ARGUMENTS, MAX_JOB_WAIT, MAX_KEY } from "./input.ts";
 import { MAX_CLIENT, MODES } from "./watch_routes.ts";
@@ -301,16 +301,9 @@ class Schemas {
   /** Those with references, and their named parts. */
   readonly components: Record<string, unknown> = {};
 
-  /** Returns a schema as JSON Schema, or the one for any value if its library cannot describe it. */
+  /** Returns a schema as JSON Schema. What its library cannot describe, such as a date, allows any value. */
   describe(schema: StandardSchema | undefined): object {
-    let described: Record<string, unknown>;
-    try {
-      described =
-        schema?.["~standard"].jsonSchema?.input({ target: "draft-2020-12" }) ??
-          {};
-    } catch {
-      return {};
-    }
+    const described = (schema && describedBy(schema)) ?? {};
     const { $schema: _, $defs, ...own } = described;
     if (!JSON.stringify(described).includes('"$ref"')) return own;
     // A reference is resolved against the whole description, so its target moves to the components.

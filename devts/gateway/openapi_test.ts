@@ -30,6 +30,10 @@ Deno.test("openapi.json allows exactly the bodies that the gateway takes, and de
         methods: {
           order: { args: [Tree, Address.optional()], run() {} },
           maybe: { args: [z.number().optional()], run: () => new Date() },
+          book: {
+            args: [z.object({ seats: z.number(), at: z.coerce.date() })],
+            run() {},
+          },
           fail: (room) => room.fail(false),
         },
       },
@@ -121,6 +125,9 @@ Deno.test("openapi.json allows exactly the bodies that the gateway takes, and de
     await check(`${room}/order`, 400, wrong);
   }
   await check(`${room}/maybe`, 200, []);
+  await check(`${room}/book`, 200, [{ seats: 2, at: "2027-01-01" }]);
+  await check(`${room}/book`, 400, [{ seats: "2", at: "2027-01-01" }]);
+  await check(`${room}/book`, 400, ["no object"]);
   await check(`${room}/fail`, 500, []);
   await check(`${room}/fail`, 400, Array(65).fill(0));
   await check(`${room}/events`, 200);
