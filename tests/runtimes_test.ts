@@ -9,6 +9,8 @@ import { createSecret, encodeSecret } from "@devts/protocol/secret";
 
 const PROGRAM = new URL("harness/package_program.ts", import.meta.url).pathname;
 const WEB_PROGRAM = new URL("harness/web_program.ts", import.meta.url).pathname;
+const SQLITE_PROGRAM =
+  new URL("harness/sqlite_program.ts", import.meta.url).pathname;
 const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 
 /** Starts a node in a runtime, and resolves once it has joined. */
@@ -107,6 +109,25 @@ Deno.test({
 });
 
 for (const runtime of runtimes) {
+  Deno.test(`SQLite's thread in ${runtime} runs no preload of the application`, async () => {
+    const folder = await Deno.makeTempDir();
+    try {
+      const preload = `${folder}/preload.cjs`;
+      await Deno.writeTextFile(
+        preload,
+        'if (!require("node:worker_threads").isMainThread) throw new Error("preloaded again");',
+      );
+      const { stdout, stderr } = await new Deno.Command(runtime, {
+        args: ["--require", preload, SQLITE_PROGRAM, `${folder}/state.db`],
+        env: { NODE_OPTIONS: `--require "${preload}"` },
+      }).output();
+      const decoder = new TextDecoder();
+      assertEquals(decoder.decode(stdout), "opened\n", decoder.decode(stderr));
+    } finally {
+      await Deno.remove(folder, { recursive: true });
+    }
+  });
+
   Deno.test(`after a signal, node:http of ${runtime} writes an answer to its end`, async () => {
     const length = 20_000_000;
     const child = new Deno.Command(runtime, {

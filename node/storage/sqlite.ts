@@ -27,6 +27,7 @@ import {
   type StoredRow,
   type StoredTable,
 } from "./types.ts";
+import { withoutPreloads } from "./worker_flags.ts";
 
 const encoder = new TextEncoder();
 
@@ -333,7 +334,10 @@ function startWorker(
     return worker;
   }
   const threads = process.getBuiltinModule("node:worker_threads");
-  const worker = new threads.Worker(new URL(workerUrl), { workerData: name });
+  const worker = new threads.Worker(new URL(workerUrl), {
+    workerData: name,
+    ...withoutPreloads(process),
+  });
   worker.on("message", answered);
   worker.on("error", ({ message }) => failed(message));
   return worker;
