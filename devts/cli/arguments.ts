@@ -19,6 +19,12 @@ export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
     ].map((name) => [name, []] as const),
   ]);
 
+/** The options of all commands that join a cluster. */
+export const JOIN_OPTIONS: readonly string[] = [
+  ...["join", "cluster", "schema", "secret", "identity", "grant", "authority"],
+  ...["router", "listen", "timeout", "json"],
+];
+
 /** The options with a list of names. If they are repeated, all names count. */
 const LISTS: readonly string[] = ["emit", "handle", "skip"];
 
@@ -37,6 +43,8 @@ export class UsageError extends Error {}
 export interface Arguments {
   /** The arguments that are no options. */
   readonly args: readonly string[];
+  /** The names of the options that are given. */
+  readonly names: readonly string[];
   readonly isJson: boolean;
   readonly isHelp: boolean;
   /** Returns true if an option without a value is given. */
@@ -54,12 +62,22 @@ export interface Arguments {
   number(name: string, usual: number, max?: number): number;
 }
 
-/** A command. */
-export interface Command {
+/** What a command accepts. */
+export interface Declaration {
   /** Its arguments, those in brackets optional: `NAME [DATA]`. `…` stands for any number. */
   readonly args: string;
   /** Description for the usage, of one line or more. */
   readonly about: string;
+  /** The options that it applies. */
+  readonly options?: readonly string[];
+  /** Options of other commands that are harmless here, though they usually change the outcome. */
+  readonly ignores?: readonly string[];
+  /** `true` if it creates and changes nothing, so that few options could change its outcome. */
+  readonly isReadOnly?: boolean;
+}
+
+/** A command. */
+export interface Command extends Declaration {
   /** Runs the command. Rejects with an error whose message is for people. */
   run(options: Arguments): void | Promise<void>;
 }
@@ -105,6 +123,7 @@ export function readArguments(given: readonly string[]): Arguments {
   };
   return {
     args: _.map((arg) => String(arg).replace(MARK, "")),
+    names: Object.keys(options).filter((name) => flag(name) || text(name)),
     isJson: flag("json"),
     isHelp: flag("help") || h === true,
     flag,
@@ -135,17 +154,6 @@ export function stateOf<S extends string>(
   if (given === undefined || state) return state;
   const hint = hintFor(given, states) || `: use ${states.join(", ")}`;
   throw new UsageError(`Unknown state ${quoted(given)}${hint}`);
-}
-
-/** Parses JSON. Integers that a number may round become strings. */
-export function parseJson(text: string): unknown {
-  const exact = (
-    _key: string,
-    value: unknown,
-    { source = "" }: { readonly source?: string } = {},
-  ): unknown =>
-    /^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? source : value;
-  return JSON.parse(text, exact);
 }
 
 /** Returns a question that names the known word most similar to a misspelled one, or "". */

@@ -1,9 +1,10 @@
 // deno-lint-ignore-file no-console -- writes for a person
 
 /** The commands `devts backup`, `devts restore` and `devts unfreeze`. */
+import { fchmodSync, fstatSync } from "node:fs";
 import process from "node:process";
 import type { Node } from "@devts/node";
-import { printable } from "@devts/node/internal";
+import { printable, reasonOf } from "@devts/node/internal";
 import {
   backup,
   type BackupSummary,
@@ -23,6 +24,9 @@ export const BACKUP_COMMANDS: readonly SessionCommand[] = [
   {
     name: "backup",
     args: "FILE",
+    options: ["freeze", "skip"],
+    // It replaces its file anyway.
+    ignores: ["overwrite"],
     about:
       "writes all stored data into a file (needs --allow-write), or with -\nto the output; --freeze stops all calls first, for a move, and\n--skip NAMES leaves features out",
     run: runBackup,
@@ -30,6 +34,7 @@ export const BACKUP_COMMANDS: readonly SessionCommand[] = [
   {
     name: "restore",
     args: "FILE",
+    options: ["overwrite", "skip"],
     about:
       "loads a backup into a running, empty cluster, with - from the input;\n--overwrite deletes its data first, and --skip NAMES leaves features out",
     run: runRestore,
@@ -47,8 +52,10 @@ async function runBackup(
 ): Promise<void> {
   const freeze = flag("freeze");
   const skip = namesIn(text("skip"));
+  const isOutput = await isStandardOutput(file);
+  if (isOutput) protectOutput();
   // The output must have nothing but the backup.
-  const print = await isStandardOutput(file) ? console.error : console.log;
+  const print = isOutput ? console.error : console.log;
   const summary = await transfer(
     node,
     "Backing up",
@@ -65,6 +72,20 @@ async function runBackup(
   if (freeze) {
     print(
       'The cluster is frozen. Restore the file elsewhere, or continue here with "devts unfreeze".',
+    );
+  }
+}
+
+/** Makes the file of `backup - > FILE`, which the shell has created, as private as other backups. */
+function protectOutput(): void {
+  if (process.platform === "win32") return;
+  try {
+    if (fstatSync(1).isFile()) fchmodSync(1, 0o600);
+  } catch (error) {
+    console.error(
+      `Warning: other users may be able to read the backup: ${
+        reasonOf(error)
+      }. Run "chmod 600" on its file`,
     );
   }
 }

@@ -6,18 +6,22 @@
  */
 import { explanationText, type Node, nodeReport } from "@devts/node";
 import { map } from "@devts/node/state";
-import { eventDataOf } from "./values.ts";
 import {
   type Arguments,
   type Command,
-  parseJson,
+  JOIN_OPTIONS,
   UsageError,
 } from "./arguments.ts";
 import { BACKUP_COMMANDS } from "./backup.ts";
 import { runBench } from "./bench.ts";
-import { joinCluster, type Session } from "./cluster_session.ts";
+import {
+  joinCluster,
+  type Session,
+  type SessionCommand,
+} from "./cluster_session.ts";
 import { causeInCluster } from "./failure_cause.ts";
 import { freezesOf } from "./freezes.ts";
+import { readInput } from "./input.ts";
 import { JOB_COMMANDS } from "./jobs.ts";
 import { readValue, writeMap } from "./map_file.ts";
 import { OBJECT_COMMANDS } from "./objects.ts";
@@ -26,124 +30,156 @@ import { printEach } from "./print_each.ts";
 import { remove } from "./remove.ts";
 import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
 import { servePage } from "../inspect/server.ts";
-import { readPrivateText, readText } from "../compose/key_files.ts";
+import { readPrivateText } from "../compose/key_files.ts";
 import { TOPIC_COMMANDS } from "./topics.ts";
+import { warnOfIgnored } from "./surplus_options.ts";
+import { eventDataOf, parseJson, readData } from "./values.ts";
 import { WORKFLOW_COMMANDS } from "./workflows.ts";
 
+const COMMANDS: readonly SessionCommand[] = [
+  {
+    name: "members",
+    args: "",
+    isReadOnly: true,
+    about: "lists the nodes",
+    run: members,
+  },
+  {
+    name: "topology",
+    args: "",
+    isReadOnly: true,
+    about: "lists the connections and their problems",
+    run: topology,
+  },
+  {
+    name: "explain",
+    args: "ID",
+    isReadOnly: true,
+    about: "says how messages reach a node, or why they do not",
+    run: explain,
+  },
+  {
+    name: "ping",
+    args: "ID",
+    options: ["count"],
+    isReadOnly: true,
+    about: "measures the time to a node and back, --count N times (4)",
+    run: ping,
+  },
+  {
+    name: "bench",
+    args: "[ID …]",
+    options: ["rate", "size", "seconds"],
+    about:
+      "measures round trips and events per second, with at most\n--rate N messages per second (1000) of --size N bytes (128),\nfor --seconds N (4)",
+    run: bench,
+  },
+  {
+    name: "objects",
+    args: "",
+    isReadOnly: true,
+    about: "lists who owns objects, the calls that wait, and the largest keys",
+    run: objects,
+  },
+  {
+    name: "remove",
+    args: "ID",
+    about:
+      "retires a storage server for good, running or not, and waits until\nevery key has its replicas again; pass the whole ID",
+    run: remove,
+  },
+  ...OBJECT_COMMANDS,
+  ...JOB_COMMANDS,
+  ...TOPIC_COMMANDS,
+  ...WORKFLOW_COMMANDS,
+  ...BACKUP_COMMANDS,
+  {
+    name: "emit",
+    args: "NAME [DATA]",
+    about: "sends an event; fails if no node handles it, which `tail` does not",
+    run: emit,
+  },
+  {
+    name: "request",
+    args: "ID NAME [DATA]",
+    about: "sends a request to a node, and prints the reply",
+    run: request,
+  },
+  {
+    name: "tail",
+    args: "PATTERN",
+    options: ["count"],
+    isReadOnly: true,
+    about:
+      'prints events as they are sent, such as "order.>", until Ctrl-C\nor --count N events',
+    run: tail,
+  },
+  {
+    name: "state get",
+    args: "NAME [KEY]",
+    isReadOnly: true,
+    about: "prints a replicated map, or one value",
+    run: stateGet,
+  },
+  {
+    name: "state set",
+    args: "NAME KEY DATA",
+    ignores: ["overwrite"],
+    about: "sets a value of a replicated map",
+    run: stateSet,
+  },
+  {
+    name: "state export",
+    args: "NAME",
+    isReadOnly: true,
+    about:
+      'prints a replicated map as JSON from which "state import"\nrestores each value',
+    run: stateExport,
+  },
+  {
+    name: "state import",
+    args: "NAME FILE",
+    ignores: ["overwrite"],
+    about:
+      'sets the keys of a JSON object, as "state export" prints;\nwith - from the input',
+    run: stateImport,
+  },
+  {
+    name: "state watch",
+    args: "NAME [KEY]",
+    options: ["count"],
+    isReadOnly: true,
+    about:
+      "prints changes of a replicated map until Ctrl-C\nor --count N changes",
+    run: stateWatch,
+  },
+  {
+    name: "page",
+    args: "",
+    options: ["port", "credential"],
+    isReadOnly: true,
+    about:
+      "shows the dashboard until Ctrl-C, on --port N; with the password in\n--credential FILE, it also retries jobs and shows rows",
+    run: page,
+  },
+  {
+    name: "node",
+    args: "",
+    ignores: ["id"],
+    isReadOnly: true,
+    about:
+      "relays for other nodes until Ctrl-C, at --listen ADDRESS;\n--join is optional",
+    run: relay,
+  },
+];
+
 /** The commands that join a cluster. */
-export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map([
-  inCluster("members", "", "lists the nodes", members),
-  inCluster(
-    ...["topology", "", "lists the connections and their problems"] as const,
-    topology,
-  ),
-  inCluster(
-    "explain",
-    "ID",
-    "says how messages reach a node, or why they do not",
-    explain,
-  ),
-  inCluster(
-    "ping",
-    "ID",
-    "measures the time to a node and back, --count N times (4)",
-    ping,
-  ),
-  inCluster(
-    "bench",
-    "[ID …]",
-    "measures round trips and events per second, with at most\n--rate N messages per second (1000) of --size N bytes (128),\nfor --seconds N (4)",
-    ({ node, args, ...rest }) =>
-      runBench(node, args.map((id) => nodeOf(node, id)), { args, ...rest }),
-  ),
-  inCluster(
-    "objects",
-    "",
-    "lists who owns objects, the calls that wait, and the largest keys",
-    objects,
-  ),
-  inCluster(
-    "remove",
-    "ID",
-    "retires a storage server for good, running or not, and waits until\nevery key has its replicas again; pass the whole ID",
-    remove,
-  ),
-  ...[
-    ...OBJECT_COMMANDS,
-    ...JOB_COMMANDS,
-    ...TOPIC_COMMANDS,
-    ...WORKFLOW_COMMANDS,
-    ...BACKUP_COMMANDS,
-  ].map((
-    { name, args, about, run },
-  ) => inCluster(name, args, about, run)),
-  inCluster(
-    "emit",
-    "NAME [DATA]",
-    "sends an event; fails if no node handles it, which `tail` does not",
-    emit,
-  ),
-  inCluster(
-    "request",
-    "ID NAME [DATA]",
-    "sends a request to a node, and prints the reply",
-    request,
-  ),
-  inCluster(
-    "tail",
-    "PATTERN",
-    'prints events as they are sent, such as "order.>", until Ctrl-C\nor --count N events',
-    tail,
-  ),
-  inCluster(
-    "state get",
-    "NAME [KEY]",
-    "prints a replicated map, or one value",
-    stateGet,
-  ),
-  inCluster(
-    "state set",
-    "NAME KEY DATA",
-    "sets a value of a replicated map",
-    stateSet,
-  ),
-  inCluster(
-    "state export",
-    "NAME",
-    'prints a replicated map as JSON from which "state import"\nrestores each value',
-    stateExport,
-  ),
-  inCluster(
-    "state import",
-    "NAME FILE",
-    'sets the keys of a JSON object, as "state export" prints',
-    stateImport,
-  ),
-  inCluster(
-    "state watch",
-    "NAME [KEY]",
-    "prints changes of a replicated map until Ctrl-C\nor --count N changes",
-    stateWatch,
-  ),
-  inCluster(
-    "page",
-    "",
-    "shows the dashboard until Ctrl-C, on --port N; with the password in\n--credential FILE, it also retries jobs and shows rows",
-    page,
-  ),
-  inCluster(
-    "node",
-    "",
-    "relays for other nodes until Ctrl-C, at --listen ADDRESS;\n--join is optional",
-    relay,
-  ),
-]);
+export const CLUSTER_COMMANDS: ReadonlyMap<string, Command> = new Map(
+  COMMANDS.map(inCluster),
+);
 
 function inCluster(
-  name: string,
-  args: string,
-  about: string,
-  work: (session: Session) => Promise<void>,
+  { name, run: work, ...declared }: SessionCommand,
 ): [string, Command] {
   const run = async (options: Arguments): Promise<void> => {
     const timeout = options.number("timeout", 10_000);
@@ -151,6 +187,9 @@ function inCluster(
       throw new UsageError(
         "This command needs --listen ADDRESS, such as --listen 0.0.0.0:7946",
       );
+    }
+    if (options.text("grant") && !options.text("identity")) {
+      warnOfIgnored("grant", "without --identity");
     }
     // `tail` prints the events of `emit`, too.
     await using joined = await joinCluster(options, name === "tail");
@@ -165,7 +204,8 @@ function inCluster(
       throw error;
     });
   };
-  return [name, { args, about, run }];
+  const options = [...JOIN_OPTIONS, ...declared.options ?? []];
+  return [name, { ...declared, options, run }];
 }
 
 // -- Commands --
@@ -327,18 +367,24 @@ async function roundTripTo(
   throw new Error(`Cannot ping: node "${id}" does not answer`);
 }
 
+function bench(session: Session): Promise<void> {
+  const { node, args } = session;
+  return runBench(node, args.map((id) => nodeOf(node, id)), session);
+}
+
 async function emit({ node, args, isJson }: Session): Promise<void> {
   const [name = "", data] = args;
-  const outcome = await node.emit(name, eventDataOf(data));
+  const outcome = await node.emit(name, await readData(data, eventDataOf));
   if (outcome.nodes === 0) throw new Error(`No node handles "${name}"`);
   if (isJson) return printJson(outcome);
   console.log(`sent to ${outcome.nodes} node${outcome.nodes > 1 ? "s" : ""}`);
 }
 
 async function request({ node, args, timeout }: Session): Promise<void> {
-  const [id, name = "", data] = args;
+  const [id, name = "", text] = args;
+  const data = await readData(text, eventDataOf);
   const to = nodeOf(node, id);
-  printJson(await node.request(to, name, eventDataOf(data), { timeout }));
+  printJson(await node.request(to, name, data, { timeout }));
 }
 
 async function tail(session: Session): Promise<void> {
@@ -378,13 +424,14 @@ async function stateExport(session: Session): Promise<void> {
 
 async function stateSet(session: Session): Promise<void> {
   const { node, timeout, args: [, key = "", value] } = session;
-  await (await mapOf(session)).set(key, eventDataOf(value));
+  const data = await readData(value, eventDataOf);
+  await (await mapOf(session)).set(key, data);
   await node.drain({ timeout });
 }
 
 async function stateImport(session: Session): Promise<void> {
   const { node, timeout, args: [, file = ""] } = session;
-  const given: unknown = parseJson(await readText(file));
+  const given: unknown = parseJson(await readInput(file));
   if (typeof given !== "object" || given === null || Array.isArray(given)) {
     throw new TypeError(`Cannot import "${file}": it is not a JSON object`);
   }

@@ -16,10 +16,16 @@ import { websocket } from "@devts/transport/websocket";
 import { readIdentityFile, readSecretFile } from "../compose/identity.ts";
 import { createNode } from "../compose/create_node.ts";
 import { exitOnSignal } from "../compose/shutdown.ts";
-import { type Arguments, hintFor, UsageError } from "./arguments.ts";
+import {
+  type Arguments,
+  type Declaration,
+  hintFor,
+  UsageError,
+} from "./arguments.ts";
 import { secretsOfEnvironment, variable } from "./environment.ts";
 import { advised } from "./join_advice.ts";
 import { clusterAt, DEFAULT_ADDRESS } from "./local_server.ts";
+import { warnOfIgnored } from "./surplus_options.ts";
 
 /** A node in the cluster, and the arguments of a command. */
 export interface Session extends Arguments {
@@ -29,10 +35,8 @@ export interface Session extends Arguments {
 }
 
 /** A command that needs a {@linkcode Session}. */
-export interface SessionCommand {
+export interface SessionCommand extends Declaration {
   readonly name: string;
-  readonly args: string;
-  readonly about: string;
   readonly run: (session: Session) => Promise<void>;
 }
 
@@ -83,6 +87,7 @@ export async function joinCluster(
   if (cluster === undefined || (join ?? listen) === undefined) {
     return await joinCluster(await withLocalServer(options), isDialled);
   }
+  if (text("schema")) warnOfIgnored("schema", "with --join or --listen");
   const joinWith = (secret: Access["secret"]): Promise<Joined> =>
     joined(
       options,

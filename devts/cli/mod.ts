@@ -38,6 +38,7 @@ import { CLUSTER_COMMANDS } from "./cluster_commands.ts";
 import { completionsFor } from "./completions.ts";
 import { NEW } from "./new.ts";
 import { SCHEMA } from "./schema.ts";
+import { checkOptions } from "./surplus_options.ts";
 
 const DAY = 86_400_000;
 /** Width of the first column of the usage. */
@@ -53,12 +54,14 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
   ["schema", SCHEMA],
   ["keys new", {
     args: "FILE",
+    ignores: ["overwrite"],
     about:
       "creates a key in a new file, and prints its public key\n(needs --allow-read --allow-write)",
     run: ({ args: [file = ""] }) => makeKey(file),
   }],
   ["keys sign", {
     args: "AUTHORITY KEY",
+    options: ["cluster", "days", "emit", "handle"],
     about: `signs a public key with the authority in a file, and prints the
 grant, for --cluster NAME and --days N (365). For a guest, add the
 events that it may use: --emit NAMES --handle NAMES`,
@@ -66,6 +69,7 @@ events that it may use: --emit NAMES --handle NAMES`,
   }],
   ["completions", {
     args: "SHELL",
+    isReadOnly: true,
     about: "prints the completions for bash, zsh or fish",
     run: ({ args: [shell = ""] }) =>
       console.log(completionsFor(shell, [...COMMANDS.keys()])),
@@ -91,8 +95,8 @@ Options of the commands that join a cluster:
   --timeout MS            time limit for joining and for replies (10000)
   --json                  prints JSON
 
-DATA is JSON, or else a string. Integers beyond 2^53 become strings.
-The first letters of an ID are enough.`;
+DATA is JSON, or else a string; - reads it from the standard input.
+Integers beyond 2^53 become strings. The first letters of an ID are enough.`;
 
 /**
  * Runs a command line.
@@ -120,6 +124,7 @@ export async function main(args: readonly string[]): Promise<number> {
           : `"${name}" does not take "${given[max]}"`,
       );
     }
+    checkOptions(name, command, options);
     await command.run({ ...options, args: given });
     return 0;
   } catch (error) {

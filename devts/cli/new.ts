@@ -32,6 +32,7 @@ const TEMPLATES: ReadonlyMap<string, Template> = new Map([
 /** Writes a project for the runtime that runs the command. */
 export const NEW: Command = {
   args: "TEMPLATE [FOLDER]",
+  ignores: ["overwrite"],
   about: `writes a small project to a new folder (needs --allow-write, and
 --allow-read):
 ${

@@ -10,38 +10,38 @@ import {
 } from "@devts/node/objects/internal";
 import { hintFor, UsageError } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
+import { STANDARD_INPUT } from "./input.ts";
 import { oneLine, printJson, printTable } from "./output.ts";
-import { dataOf, plainOf, textOf } from "./values.ts";
+import { plainOf, readData, textOf } from "./values.ts";
 
 /** Stands for the value of a secret row. */
 const HIDDEN = "(hidden)";
 
 /** The commands for objects. */
 export const OBJECT_COMMANDS: readonly SessionCommand[] = [
-  command(
-    "keys",
-    "[NAME] [PREFIX]",
-    "lists the features, or --count N keys (1000) of one",
-    keys,
-  ),
-  command(
-    "show",
-    "NAME KEY",
-    "prints the alarm and the first --count N rows (100) of an object",
-    show,
-  ),
-  command(
-    "call",
-    "NAME KEY METHOD [DATA …]",
-    "calls a method of an object, and prints its result",
-    call,
-  ),
+  command({
+    name: "objects keys",
+    args: "[NAME] [PREFIX]",
+    options: ["count"],
+    isReadOnly: true,
+    about: "lists the features, or --count N keys (1000) of one",
+  }, keys),
+  command({
+    name: "objects show",
+    args: "NAME KEY",
+    options: ["count"],
+    isReadOnly: true,
+    about: "prints the alarm and the first --count N rows (100) of an object",
+  }, show),
+  command({
+    name: "objects call",
+    args: "NAME KEY METHOD [DATA …]",
+    about: "calls a method of an object, and prints its result",
+  }, call),
 ];
 
 function command(
-  name: string,
-  args: string,
-  about: string,
+  declared: Omit<SessionCommand, "run">,
   work: (session: Session, client: AdminClient) => Promise<void>,
 ): SessionCommand {
   const run = async (session: Session): Promise<void> => {
@@ -53,12 +53,12 @@ function command(
     } catch (cause) {
       if (cause instanceof UsageError) throw cause;
       throw new Error(
-        printable(`"objects ${name}" has failed: ${reasonOf(cause)}`),
+        printable(`"${declared.name}" has failed: ${reasonOf(cause)}`),
         { cause },
       );
     }
   };
-  return { name: `objects ${name}`, args, about, run };
+  return { ...declared, run };
 }
 
 async function keys(
@@ -129,7 +129,12 @@ async function call(
   { args: [name = "", key = "", method = "", ...texts], isJson }: Session,
   client: AdminClient,
 ): Promise<void> {
-  const args = texts.map(dataOf);
+  if (texts.filter((text) => text === STANDARD_INPUT).length > 1) {
+    throw new UsageError(
+      `Only one DATA can be "-", the standard input. For a dash, pass '"-"'`,
+    );
+  }
+  const args = await Promise.all(texts.map((text) => readData(text)));
   const feature = await findFeature(client, name);
   const { methods } = feature;
   if (methods === null) {

@@ -28,6 +28,10 @@ const ROUND_TRIPS: Readonly<Record<string, readonly [string, string]>> = {
     "ln -s /dev/fd/1 out && devts backup out > f && test -L out",
     "devts restore - --overwrite < f",
   ],
+  "an output that is a file, which becomes private": [
+    'umask 022 && devts backup - --overwrite > f && test -n "$(find f -perm 600)"',
+    "devts restore f --overwrite",
+  ],
   "named pipes": [
     "mkfifo p && { cat p > f & devts backup p && wait && test -p p; }",
     "cat f > p & devts restore p --overwrite",
@@ -39,7 +43,7 @@ const ROUND_TRIPS: Readonly<Record<string, readonly [string, string]>> = {
 };
 
 Deno.test({
-  name: "backups go through pipes in both directions",
+  name: "backups and data go through pipes in both directions",
   ignore: Deno.build.os === "windows",
   async fn(test) {
     await using node = createNode({
@@ -83,6 +87,13 @@ Deno.test({
         assertEquals(await note.swap(text), text);
       });
     }
+    await test.step("DATA comes from a pipe, too", async () => {
+      const { success, errors } = await shell(
+        `printf '\\xff\\xfeh\\0i\\0\\r\\0\\n\\0' | devts objects call notes a swap -`,
+      );
+      assert(success, errors);
+      assertEquals(await note.swap(text), "hi");
+    });
     for (const target of ["- > q", "q"]) {
       await test.step(`a signal ends the freeze of backup ${target} although the reader has stopped`, async () => {
         // The reader takes the start, so the freeze is complete, and then only holds the pipe open.

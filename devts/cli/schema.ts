@@ -13,6 +13,8 @@ import type { Command } from "./arguments.ts";
 /** Prints the SQL that creates or upgrades the schema. */
 export const SCHEMA: Command = {
   args: "",
+  options: ["schema", "role", "adding-role"],
+  isReadOnly: true,
   about: `prints the SQL that creates or upgrades the schema in PostgreSQL.
 --schema NAME (devts); --role NAME adds the grants for an application,
 and --adding-role NAME those for adding jobs alone`,

@@ -8,7 +8,7 @@ import { ClusterTopics, type TopicView } from "../admin/topics.ts";
 import { type CommandEvents, READ_WAIT } from "../topics/admin/commands.ts";
 import type { Place } from "../topics/messages.ts";
 import type { ConsumerStats, Message, TopicStats } from "../topics/types.ts";
-import { hintFor, UsageError } from "./arguments.ts";
+import { hintFor } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { checkAnswered } from "./failure_cause.ts";
 import { freezesOf } from "./freezes.ts";
@@ -20,8 +20,9 @@ import {
   report,
   timeOf,
 } from "./output.ts";
+import { placeOf, PLACES, positionOf } from "./places.ts";
 import { printEach } from "./print_each.ts";
-import { dataOf, plainOf, textOf } from "./values.ts";
+import { plainOf, readData, textOf } from "./values.ts";
 
 /** Number of earlier messages that `tail` prints first. */
 const RECENT = 10;
@@ -33,8 +34,6 @@ const UNITS: Readonly<Record<string, number>> = {
 };
 const NO_TOPIC =
   "No node reports a topic: check that the application uses topic(), and that this node is no guest";
-const PLACES =
-  "start, end, a position, an age such as 2h, or a time such as 2027-01-31T12:00Z";
 
 /** A topic, and a node that has it. */
 interface Target {
@@ -49,12 +48,15 @@ export const TOPIC_COMMANDS: readonly SessionCommand[] = [
   {
     name: "topics list",
     args: "",
+    isReadOnly: true,
     about: "lists the topics, and their consumers with lag and dead letters",
     run: list,
   },
   {
     name: "topics tail",
     args: "TOPIC [FROM]",
+    options: ["count"],
+    isReadOnly: true,
     about:
       `prints the last ${RECENT} messages and new ones, up to --count N; FROM is\n${PLACES}`,
     run: tail,
@@ -62,6 +64,7 @@ export const TOPIC_COMMANDS: readonly SessionCommand[] = [
   {
     name: "topics publish",
     args: "TOPIC DATA",
+    options: ["key", "id"],
     about:
       "publishes a message, and prints its position; takes --key KEY, --id ID",
     run: publish,
@@ -75,6 +78,8 @@ export const TOPIC_COMMANDS: readonly SessionCommand[] = [
   {
     name: "topics failed",
     args: "TOPIC CONSUMER",
+    options: ["count"],
+    isReadOnly: true,
     about: "lists the oldest --count N dead letters (20) with their errors",
     run: failed,
   },
@@ -148,11 +153,12 @@ function printTopics(all: readonly TopicView[]): void {
 
 async function tail(session: Session): Promise<void> {
   const [, given] = session.args;
-  const place = given === undefined ? null : placeOf(given);
+  const place = given === undefined ? null : readPlace(given);
   const target = await findTopic(session);
   const { scope, server, topic, options } = target;
   const { start, end } = await statsOf(target);
   const from = place ?? (end - start > RECENT ? end - RECENT : "start");
+  checkReached(target, from, end);
   let after = await scope.request(server, "cursor", { topic, from }, options);
   const timeout = options.timeout + READ_WAIT;
   await printEach(session, async (print) => {
@@ -178,7 +184,7 @@ async function tail(session: Session): Promise<void> {
 }
 
 async function publish(session: Session): Promise<void> {
-  const data = dataOf(session.args[1]);
+  const data = await readData(session.args[1]);
   const [key, id] = [session.text("key"), session.text("id")];
   const given = { ...key && { key }, ...id && { id } };
   const { scope, server, topic, options } = await findTopic(session);
@@ -193,13 +199,14 @@ async function publish(session: Session): Promise<void> {
 }
 
 async function seek(session: Session): Promise<void> {
-  const to = placeOf(session.args[2] ?? "");
+  const to = readPlace(session.args[2] ?? "");
   const target = await findTopic(session);
   const { scope, server, topic, options } = target;
   const { name: consumer, position: before } = await findConsumer(
     session,
     target,
   );
+  checkReached(target, to, (await statsOf(target)).end);
   // The workers move on at once, so the place is resolved first.
   const cursor = await scope.request(
     server,
@@ -251,13 +258,8 @@ async function change(
   session: Session,
   method: "retry" | "discard",
 ): Promise<void> {
-  const [, , given = "all"] = session.args;
-  if (!/^(all|\d+)$/.test(given)) {
-    throw new UsageError(
-      `${quoted(given)} is no position: "topics failed" lists them`,
-    );
-  }
-  const only: [position?: number] = given === "all" ? [] : [Number(given)];
+  const given = positionOf(session.args[2] ?? "all");
+  const only: [position?: number] = given === "all" ? [] : [given];
   const target = await findTopic(session);
   const { scope, server, topic, options } = target;
   const { name: consumer } = await findConsumer(session, target);
@@ -347,16 +349,22 @@ function missing(kind: string, name: string, known: readonly string[]): Error {
   return new Error(printable(`There is no ${kind} ${quoted(name)}${hint}`));
 }
 
-/** @throws {UsageError} If a text names no place in a topic. */
-function placeOf(text: string): Place {
-  if (text === "start" || text === "end") return text;
-  if (/^\d{1,15}$/.test(text)) return Number(text);
-  const [, count, unit = ""] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
-  const time = /^\d{4}-\d\d-\d\d/.test(text)
-    ? Date.parse(text)
-    : Math.max(0, Date.now() - Number(count) * (UNITS[unit] ?? NaN));
-  if (Number.isFinite(time)) return { time };
-  throw new UsageError(`FROM must be ${PLACES}, not ${quoted(text)}`);
+function readPlace(text: string): Place {
+  return placeOf(text, {
+    now: Date.now(),
+    isUtc: (time) => new Date(time).getTimezoneOffset() === 0,
+    warn: (message) => console.error(`Warning: ${message}`),
+  });
+}
+
+/** Refuses a position that the topic has not reached. The topic itself would suspect a restore. */
+function checkReached({ topic }: Target, place: Place, end: number): void {
+  if (typeof place !== "number" || place <= end) return;
+  throw new Error(printable(
+    `Cannot use position ${place}: ${
+      quoted(topic)
+    } ends at position ${end}. FROM is ${PLACES}`,
+  ));
 }
 
 function exported<M extends Message<unknown>>(message: M): M {

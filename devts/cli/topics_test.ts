@@ -89,6 +89,24 @@ Deno.test("`topics tail` prints old messages and new ones, and `publish` checks 
   assertStringIncludes(invalid.errors, "its data is invalid");
 });
 
+Deno.test("`topics` changes nothing for a filter that it lacks, or a place that does not exist", async () => {
+  await using shop = await startShop();
+  const { cli, orders } = shop;
+  const [filtered, future, beyond, surplus] = await Promise.all([
+    cli("discard", "orders", "billing", "all", "--key", "test"),
+    cli("seek", "orders", "audit", "2999-01-01T00:00Z"),
+    cli("seek", "orders", "audit", "40"),
+    cli("list", "--count", "5", "--schema", "devts"),
+  ]);
+  assertStringIncludes(filtered.errors, "does not take --key");
+  assertStringIncludes(future.errors, "in the future");
+  assertStringIncludes(beyond.errors, '"orders" ends at position 4');
+  assertMatch(surplus.errors, /--count has no effect.*\n.*--schema has no/);
+  assertStringIncludes(surplus.out, "billing");
+  const [audit, billing] = (await orders.stats()).consumers;
+  assertEquals([audit?.position, billing?.failed], [0, 2]);
+});
+
 Deno.test("the owner reports consumers in its metrics, and the dashboard of any node retries dead letters", async () => {
   await using shop = await startShop();
   const credential = "0123456789abcdef";

@@ -111,7 +111,8 @@ async function explainMissing<T>(
 
 // In Deno, its own functions are used, since programs may rely on `Deno.errors`.
 
-async function readBytes(path: string | URL): Promise<Uint8Array> {
+/** Reads a file. The error for a missing one says where it was sought. */
+export async function readBytes(path: string | URL): Promise<Uint8Array> {
   if (typeof Deno !== "undefined") {
     return await explainMissing(path, Deno.readFile(path));
   }
@@ -200,7 +201,7 @@ function parsed(json: string): object {
 }
 
 /** Returns the encoding of a text that begins with a byte-order mark or an ASCII character. */
-function encodingOf([first, second]: Uint8Array): string {
+export function encodingOf([first, second]: Uint8Array): string {
   if (first === 0xff && second === 0xfe || second === 0) return "utf-16le";
   if (first === 0xfe && second === 0xff || first === 0) return "utf-16be";
   return "utf-8";

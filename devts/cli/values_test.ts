@@ -1,0 +1,80 @@
+import { Buffer } from "node:buffer";
+import { assertEquals, assertThrows } from "@std/assert";
+import fc from "fast-check";
+import { UsageError } from "./arguments.ts";
+import { decodeInput } from "./input.ts";
+import { dataOf, eventDataOf } from "./values.ts";
+
+const RUNS = { seed: 1, numRuns: Number(Deno.env.get("SEEDS") || 500) };
+const PARSERS = fc.constantFrom(dataOf, eventDataOf);
+const TEXTS = fc.string({ unit: "grapheme" });
+const LEAVES = fc.oneof(TEXTS, fc.integer(), fc.boolean(), fc.constant(null));
+const RECORDS = fc.record({ to: TEXTS, items: fc.array(LEAVES) }, {
+  noNullPrototype: true,
+});
+/** The ways in which editors and shells save a text. */
+const ENCODERS = fc.constantFrom<(text: string) => Uint8Array>(
+  (text) => Buffer.from(text),
+  (text) => Buffer.from(`\uFEFF${text}`),
+  (text) => Buffer.from(`\uFEFF${text}`, "utf16le"),
+  (text) => Buffer.from(`\uFEFF${text}`, "utf16le").swap16(),
+  (text) => Buffer.from(text, "utf16le"),
+);
+const LINE_ENDS = fc.constantFrom("", "\n", "\r\n", "\r\n\r\n");
+
+Deno.test("any JSON and any word is the same in each encoding, with any line ends", () => {
+  const saved = fc.oneof(
+    fc.tuple(fc.oneof(LEAVES, RECORDS), fc.nat(2)).map(([value, indent]) => ({
+      value,
+      text: JSON.stringify(value, null, indent).replaceAll("\n", "\r\n"),
+    })),
+    fc.stringMatching(/^x[a-zé€ ]*$/).map((text) => ({ value: text, text })),
+  );
+  fc.assert(
+    fc.property(
+      saved,
+      ENCODERS,
+      LINE_ENDS,
+      PARSERS,
+      ({ value, text }, encode, end, parse) => {
+        assertEquals(parse(decodeInput(encode(text + end), "it")), value);
+        assertEquals(parse(`\uFEFF${text}`), value);
+      },
+    ),
+    RUNS,
+  );
+});
+
+Deno.test("no truncated object, and no sequence of objects, becomes a string", () => {
+  fc.assert(
+    fc.property(RECORDS, fc.nat(), PARSERS, (value, at, parse) => {
+      const text = JSON.stringify(value);
+      const part = text.slice(0, 2 + at % (text.length - 2));
+      assertThrows(() => parse(part), UsageError, "no valid JSON");
+      assertThrows(() => parse(`${text}\n${text}`), UsageError, "more lines");
+    }),
+    RUNS,
+  );
+});
+
+Deno.test("data that would arrive as something else is refused with the reason", () => {
+  for (const parse of [dataOf, eventDataOf]) {
+    for (
+      const [text, why] of [
+        ["{to:ada}", "no valid JSON"],
+        ["[{'to': 'ada'}]", "no valid JSON"],
+        ["123e456", "too large for a number"],
+        ['\uFFFD\uFFFD{"to":1}', "not UTF-8"],
+      ] as const
+    ) assertThrows(() => parse(text), UsageError, why);
+    assertEquals(parse('"-"'), "-");
+  }
+  for (
+    const [bytes, why] of [
+      [Buffer.from(""), "it is empty"],
+      [Buffer.from("\uFEFF\r\n"), "it is empty"],
+      [Buffer.from('"café"', "latin1"), "Save it as UTF-8"],
+      [Buffer.from([0xff, 0xfe, 0, 0, 0x31, 0, 0, 0]), "Save it as UTF-8"],
+    ] as const
+  ) assertThrows(() => decodeInput(bytes, "it"), UsageError, why);
+});
