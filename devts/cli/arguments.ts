@@ -5,7 +5,7 @@ import { parseArgs } from "@std/cli/parse-args";
 /** The options that have a value, with what a shell completes: files, these words, or nothing. */
 export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
   new Map<string, "files" | readonly string[]>([
-    ...["secret", "identity", "grant", "credential"].map((name) =>
+    ...["secret", "identity", "grant", "credential", "layers"].map((name) =>
       [name, "files"] as const
     ),
     ["router", ["peer", "hop", "path", "map", "gossip"]],
@@ -22,7 +22,7 @@ export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
 /** The options of all commands that join a cluster. */
 export const JOIN_OPTIONS: readonly string[] = [
   ...["join", "cluster", "schema", "secret", "identity", "grant", "authority"],
-  ...["router", "listen", "timeout", "json"],
+  ...["router", "layers", "listen", "timeout", "json"],
 ];
 
 /** The options with a list of names. If they are repeated, all names count. */

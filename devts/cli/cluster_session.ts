@@ -23,7 +23,8 @@ import {
   UsageError,
 } from "./arguments.ts";
 import { secretsOfEnvironment, variable } from "./environment.ts";
-import { advised } from "./join_advice.ts";
+import { advised, USE_LAYERS } from "./join_advice.ts";
+import { type Layers, loadLayers } from "./layers.ts";
 import { clusterAt, DEFAULT_ADDRESS } from "./local_server.ts";
 import { warnOfIgnored } from "./surplus_options.ts";
 
@@ -51,7 +52,7 @@ const ROUTERS: ReadonlyMap<string, () => RouterFactory> = new Map([
 const NATS = /^nats:\/\//;
 /** Advice if a node accepts the connection, but sends nothing on it. */
 const OTHER_ROUTER =
-  "use the router of the cluster, such as --router hop, or its NATS server, such as --join nats://HOST:4222";
+  `use the router of the cluster, such as --router hop, or its NATS server, such as --join nats://HOST:4222, or ${USE_LAYERS}`;
 /** Addresses of this machine. */
 const LOCAL = /^tcp:\/\/(?:127\.|localhost:|\[::1\])/;
 /** Time without a new member after which all are known, in ms. */
@@ -175,9 +176,13 @@ async function joined(
   const { text } = options;
   const [identity, authority, listen] = ["identity", "authority", "listen"]
     .map(text);
+  const file = text("layers");
+  const layers = file === undefined ? {} : await loadLayers(file);
   const node = createNode({
+    transport: combine(tcp(), websocket()),
+    ...layers,
     cluster,
-    router: await routerOf(options, cluster),
+    router: await routerOf(options, cluster, layers),
     ...(identity && {
       identity: await readIdentityFile(identity, text("grant")),
     }),
@@ -185,7 +190,6 @@ async function joined(
     ...(authority && { trust: { authorities: [authority] } }),
     ...(secret && { secret }),
     ...(mayBeOpen && { insecure: true }),
-    transport: combine(tcp(), websocket()),
     logLevel: listen === undefined ? "none" : "info",
   });
   exitOnSignal(node, { timeout: listen === undefined ? 1_000 : 10_000 });
@@ -201,7 +205,15 @@ async function joined(
 async function routerOf(
   { text }: Arguments,
   cluster: string,
+  { router: own }: Layers,
 ): Promise<RouterFactory> {
+  const servers = text("join") ?? "";
+  if (own !== undefined) {
+    if (text("router") === undefined && !NATS.test(servers)) return own;
+    throw new UsageError(
+      "The module of --layers has a router, so the command takes neither --router nor the address of a NATS server",
+    );
+  }
   const name = text("router") ?? "peer";
   const router = ROUTERS.get(name);
   if (router === undefined) {
@@ -209,7 +221,6 @@ async function routerOf(
     const hint = hintFor(name, names) || `: use ${names.join(", ")}`;
     throw new UsageError(`Unknown router "${name}"${hint}`);
   }
-  const servers = text("join") ?? "";
   if (!NATS.test(servers)) return router();
   if ((text("router") ?? text("listen")) !== undefined) {
     throw new UsageError(

@@ -1,5 +1,9 @@
 /** Says at the command line why a cluster cannot be joined. */
 
+/** Advice for a cluster that has replaced a layer. */
+export const USE_LAYERS =
+  "pass --layers FILE, a module that exports the application's transport, router, codec and plugins";
+
 /** Replaces errors that advise applications by advice for people at the command line. */
 const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
   [
@@ -25,8 +29,16 @@ const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
     "it uses NATS: use --join nats://HOST:4222",
   ],
   [
-    /this node's router is ".*", its "(.*)"/,
+    /this node's router is ".*", its "(peer|hop|path|map|gossip)"/,
     "it uses another router: use --router $1",
+  ],
+  [
+    /this node's (router|membership) is ".*", its (".*")/,
+    `it uses the $1 $2: ${USE_LAYERS}`,
+  ],
+  [
+    /this node's data has the format ".*", its (".*")/,
+    `it uses the codec $1: ${USE_LAYERS}`,
   ],
   [
     /(refused|timed out|unreachable|No route to host)( \(os error \d+\))?$/,
@@ -40,7 +52,10 @@ const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
     /(failed to lookup address|getaddrinfo).*/,
     "this host name does not exist: check --join",
   ],
-  [/the transport of this node knows.*/, 'use "tcp://HOST:PORT" or "ws://…"'],
+  [
+    /the transport of this node knows.*/,
+    `use "tcp://HOST:PORT" or "ws://…", or ${USE_LAYERS}`,
+  ],
 ];
 
 /** Returns the message of an error, with advice for the command line. */
@@ -49,5 +64,7 @@ export function advised(error: unknown): string {
   for (const [pattern, advice] of ADVICE) {
     if (pattern.test(text)) return text.replace(pattern, advice);
   }
-  return text;
+  return text.startsWith("Cannot join") && !text.includes(USE_LAYERS)
+    ? `${text}\nIf the cluster has replaced a layer, ${USE_LAYERS}`
+    : text;
 }

@@ -92,6 +92,8 @@ Options of the commands that join a cluster:
   --identity FILE         file with a key, --grant FILE with its grant, and
                           --authority KEY, the public key of the authority
   --router NAME           router of the cluster: peer (default), hop, path, map, gossip
+  --layers FILE           module whose default export has the application's own
+                          transport, router, codec or plugins
   --timeout MS            time limit for joining and for replies (10000)
   --json                  prints JSON
 
