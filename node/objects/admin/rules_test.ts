@@ -341,7 +341,7 @@ const RULES: Readonly<
         await changedBackup(parts),
         await Owner.of(parts),
       ];
-      target.cluster.whyNotLong = "it has three replicas";
+      target.cluster.whyNotPartial = "it has three replicas";
       await target.restore(pieces, async ({ piece }) => {
         if (!piece?.isLast) return;
         target.failOver();
@@ -428,7 +428,7 @@ const RULES: Readonly<
   "a restore into several replicas keeps the key whole": {
     async check(parts) {
       const target = await Owner.of(parts);
-      target.cluster.whyNotLong = "it has three replicas";
+      target.cluster.whyNotPartial = "it has three replicas";
       await target.restore(await changedBackup(parts));
       const { isPartial, inMemory } = await stateOf(target.cluster);
       assertEquals([
