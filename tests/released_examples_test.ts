@@ -8,6 +8,8 @@ const REWORDED: ReadonlyMap<Release, readonly [string, string][]> = new Map([
   ["0.1.0", [['a way to node "cyd"$', 'a route to node "cyd"']]],
   ["0.2.0", [['a route to node "cyd"$', 'a route to node "cyd"']]],
 ]);
+/** A test that skips the lines which it has got so far, although its program may have printed all at once. */
+const RACING = "examples/router_alone_test.ts";
 const PATHS = ["README.md", "docs", "examples"];
 /** The configuration that links the packages, and has the libraries of the examples. */
 const CONFIG = "examples/deno.json";
@@ -34,6 +36,9 @@ async function run(
   }
   const tests = await changedTests(root);
   for (const test of tests) await replaceIn(new URL(test, root), texts);
+  if (tests.includes(RACING)) {
+    await replaceIn(new URL(RACING, root), [["process.lines.length", "0"]]);
+  }
   const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
     args: ["test", ...flags, "README.md", "docs/", ...tests],
@@ -77,7 +82,8 @@ async function changedTests(root: URL): Promise<string[]> {
 async function example(root: URL, file: string): Promise<string> {
   const url = new URL(`examples/${file}`, root);
   const source = await Deno.readTextFile(url).catch(() => "");
-  return source.replaceAll(/from "(?:\.\.?\/)+/g, 'from "');
+  return source.replaceAll(/from "(?:\.\.?\/)+/g, 'from "')
+    .replaceAll('"lib/process.ts"', '"_process.ts"');
 }
 
 async function replaceIn(

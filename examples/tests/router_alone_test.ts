@@ -5,11 +5,8 @@ Deno.test("router_alone.ts connects workers over message ports", async () => {
   await using process = start("router_alone.ts", []);
   await process.line(/^ada says "hello" to cyd, by way of (bob|dan)$/);
   await process.line(/^cyd heard "hello" from ada$/);
-  const since = process.lines.length;
-  await process.line(/^ada says "hello again" to cyd, by way of dan$/, {
-    since,
-  });
-  await process.line(/^cyd heard "hello again" from ada$/, { since });
+  await process.line(/^ada says "hello again" to cyd, by way of dan$/);
+  await process.line(/^cyd heard "hello again" from ada$/);
   assertEquals((await process.status).code, 0);
   for (const id of ["bob", "cyd", "dan"]) {
     assert(process.lines.includes(`${id} heard "good night" from ada`));
