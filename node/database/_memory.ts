@@ -41,6 +41,8 @@ export class MemoryDatabase {
   skew = 0;
   /** Time of each way to it, in ms. */
   latency: number;
+  /** Further time that the writes of objects take to reach it, in ms, by their node. */
+  readonly slowWrites = new Map<string, number>();
   /** Number of statements so far. */
   statements = 0;
   /** The nodes that have replaced their connections. */
@@ -119,6 +121,8 @@ export class MemoryDatabase {
       }),
       replica: (name, holder, signal) =>
         this.#replica(name, holder, async (work, op) => {
+          const delay = op === "write" && this.slowWrites.get(id);
+          if (delay) await pause(clock, delay, signal);
           while (!signal.aborted) {
             try {
               return await once(work, op && `${op} ${name}`);

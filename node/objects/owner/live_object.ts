@@ -288,6 +288,11 @@ export class LiveObject
       this.replicas.isCommitted && !this.#outbox?.isSending;
   }
 
+  /** `true` if a change of owner would lose changes. */
+  get isWriting(): boolean {
+    return this.#hasChanges || !this.replicas.isCommitted;
+  }
+
   /** Returns true if the object may be evicted: no replica needs it to catch up. */
   get isIdle(): boolean {
     return this.isSettled && this.#repeatable + this.retained === 0 &&

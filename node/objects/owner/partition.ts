@@ -396,6 +396,11 @@ export class OwnedPartition {
     return this.#objects.values().every((object) => object.isCommitted);
   }
 
+  /** `true` if a change of owner would lose changes. */
+  get isWriting(): boolean {
+    return this.#objects.values().some((object) => object.isWriting);
+  }
+
   /** Returns true if a method has not returned yet. */
   get isRunning(): boolean {
     return this.#objects.values().some((object) => object.isRunning);
@@ -405,7 +410,7 @@ export class OwnedPartition {
   async returned(isUrgent: () => boolean): Promise<void> {
     const calls = [...this.#objects.values()]
       .flatMap(({ running }) => [...running]);
-    await this.#until(() =>
+    await this.until(() =>
       isUrgent() || calls.every(({ hasReturned }) => hasReturned)
     );
   }
@@ -416,11 +421,11 @@ export class OwnedPartition {
    */
   async close(timeout: number): Promise<boolean> {
     this.#closing = "nested";
-    await this.#until(() => !this.isRunning, timeout / 2);
+    await this.until(() => !this.isRunning, timeout / 2);
     this.#closing = "yes";
     const isDone = (): boolean =>
       this.#objects.values().every(({ isSettled }) => isSettled);
-    await this.#until(isDone, timeout / 2);
+    await this.until(isDone, timeout / 2);
     return isDone();
   }
 
@@ -442,7 +447,7 @@ export class OwnedPartition {
   }
 
   /** Waits until a condition holds, the time is over, or the ownership ends. */
-  async #until(isDone: () => boolean, timeout = Infinity): Promise<void> {
+  async until(isDone: () => boolean, timeout = Infinity): Promise<void> {
     const { clock, signal } = this.#context;
     const end = clock.now() + timeout;
     while (!isDone() && !this.quorum.isLost && !signal.aborted) {

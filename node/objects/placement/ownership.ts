@@ -99,7 +99,7 @@ interface Slot {
 
 /**
  * - `draining`: running methods finish, and partitions leave once they have a successor.
- * - `closing`: running methods get little time, and all partitions leave.
+ * - `closing`: all partitions leave. Running methods get little time, unless a drain has some left.
  */
 type Phase = "serving" | "draining" | "closing";
 
@@ -143,6 +143,8 @@ export class Ownership implements HostFollower {
   readonly #placement: Placement;
   readonly #slots: Slot[] = [];
   #phase: Phase = "serving";
+  /** `true` if `drain` has ended before its timeout. That timeout then also limits the closing. */
+  #hasDrained = false;
   /** When the phase began, in ms. */
   #phaseAt = 0;
   /** Is notified of each change of the phase, a state, the table or another host, and at each tick. */
@@ -260,6 +262,7 @@ export class Ownership implements HostFollower {
     const isClosing = (): boolean => this.#phase === "closing";
     await this.#changed.until(() => isClosing() || !this.#has("leaving"));
     await this.#placement.evacuate?.(isClosing);
+    this.#hasDrained = !isClosing();
   }
 
   /**
@@ -274,6 +277,9 @@ export class Ownership implements HostFollower {
       );
     }
     this.#advance("closing");
+    if (this.#hasDrained) {
+      await this.#changed.until(() => !this.#has("leaving", "kept"));
+    }
     const released = this.#changed.until(() =>
       !this.#has("leaving", "kept", "releasing")
     );
@@ -505,7 +511,7 @@ export class Ownership implements HostFollower {
 
   // Handoff, at the owner: owned → leaving ⇄ kept → releasing → foreign
 
-  /** Hands a partition off once its methods have returned and another host can own it. */
+  /** Hands a partition off once its methods have returned, their changes are committed, and another host can own it. */
   async #leave(n: number, held: Held): Promise<void> {
     const { times: { handoff }, scope, hosts } = this.#context;
     const { own } = held;
@@ -526,10 +532,11 @@ export class Ownership implements HostFollower {
         successor = await this.#successorOf(n);
       }
       enter("leaving");
-      const isDone = await own.close(handoff);
+      await own.close(handoff);
+      await own.until(() => !this.#mustFinish(own));
       // Meanwhile, long methods may have begun, or the successor may drain, too.
       const stays = hosts.stays(successor);
-      if (isUrgent() || stays && (isDone || !own.isRunning)) {
+      if (isUrgent() || stays && !own.isRunning) {
         if (this.#placement.mayRelease()) {
           await this.#handOff(n, held, stays ? successor : "");
         } else if (!isOver()) this.#enter(n, { ...held, name: "owned" });
@@ -538,6 +545,18 @@ export class Ownership implements HostFollower {
       own.reopen();
     }
     if (this.#context.owned.get(n) === own && own.quorum.isLost) this.lose(n);
+  }
+
+  /**
+   * Returns true while a partition that takes no more calls has work that its successor would repeat, and the drain
+   * may have time for it. The node ends this wait at the timeout of the drain.
+   */
+  #mustFinish(own: OwnedPartition): boolean {
+    // A partition with a long method takes calls again meanwhile.
+    if (this.#phase !== "closing") return own.isWriting && !own.isRunning;
+    // Without another host, a method may be waiting for an object that has left.
+    const mayReturn = own.isRunning && this.#context.hosts.anotherStays;
+    return this.#hasDrained && (own.isWriting || mayReturn);
   }
 
   /** Returns another host that can own a partition now, or an empty string. */
