@@ -297,6 +297,16 @@ export function isTimeout(error: unknown): boolean {
   );
 }
 
+/** Returns true if the machine at the other end has answered that nobody listens there. */
+export function isRefused(error: unknown): boolean {
+  return hasCause(
+    error,
+    (cause) =>
+      cause.name === "ConnectionRefused" ||
+      ("code" in cause && cause.code === "ECONNREFUSED"), // in Node.js
+  );
+}
+
 /** Returns true if the program lacks a permission of Deno. */
 export function isForbidden(error: unknown): boolean {
   return hasCause(error, ({ name }) => name === "NotCapable");

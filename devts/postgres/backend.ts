@@ -38,11 +38,15 @@ import {
 const LANES = 16;
 
 const REGISTER = tuple(nullable(bytes), integer);
-const HEARTBEATS = tuple(
+const BEATS = tuple(
   array(tuple(string, string, array(string), number)),
   array(string),
   boolean,
+  nullable(array(tuple(string, string, array(string), number, boolean))),
 );
+/** After the restore of an older schema, the answer lacks the runs. */
+const HEARTBEATS: typeof BEATS = (value) =>
+  BEATS(Array.isArray(value) && value.length === 3 ? [...value, null] : value);
 
 /** Options of a {@linkcode PostgresBackend}. */
 export interface BackendOptions {
@@ -114,7 +118,7 @@ export class PostgresBackend implements DatabaseBackend {
     const admission = this.#admission?.claim;
     this.#hasRow = true;
     const inbox = this.relay.sleepingInbox;
-    const args = { cluster, id, run, addresses, admission, inbox };
+    const args = { cluster, id, run, addresses, admission, inbox, runs: true };
     const answer = await this.#database.probe(
       this.#heartbeats,
       { ...call("beat_with_inbox", args, HEARTBEATS), lane: "beat" },
@@ -127,6 +131,9 @@ export class PostgresBackend implements DatabaseBackend {
         addresses,
         age,
       })),
+      runs: answer[3]?.map(([id, run, addresses, age, isConnected]) => (
+        { id, run, addresses, age, isConnected }
+      )),
       queues: answer[1],
     };
   }

@@ -194,6 +194,17 @@ CREATE UNLOGGED TABLE devts.relay_packets (
 );
 ALTER TABLE ONLY devts.relay_packets ALTER COLUMN bytes SET STORAGE EXTERNAL;
 
+CREATE UNLOGGED TABLE devts.runs (
+    cluster text NOT NULL,
+    run text NOT NULL,
+    id text NOT NULL,
+    addresses jsonb NOT NULL,
+    instance text NOT NULL,
+    backend integer NOT NULL,
+    seen timestamp with time zone NOT NULL
+)
+WITH (fillfactor='20');
+
 ALTER TABLE ONLY devts.admissions
     ADD CONSTRAINT admissions_pkey PRIMARY KEY (cluster, ticket);
 
@@ -235,6 +246,9 @@ ALTER TABLE ONLY devts.relay_packets
 
 ALTER TABLE ONLY devts.rows
     ADD CONSTRAINT rows_pkey PRIMARY KEY (id, slot);
+
+ALTER TABLE ONLY devts.runs
+    ADD CONSTRAINT runs_pkey PRIMARY KEY (cluster, run);
 
 CREATE INDEX keys_feature_part_due_idx ON devts.keys USING btree (feature, part, due) WHERE (due IS NOT NULL);
 
@@ -434,6 +448,27 @@ begin
   return json_build_array(_answer->0, _answer->1, exists (select from relay_packets where inbox = a->>'inbox'));
 end $$;
 
+CREATE FUNCTION devts.beat_with_runs(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare
+  _answer json = beat_with_inbox(a); _cluster text = a->>'cluster';
+  _instance text = extract(epoch from pg_postmaster_start_time()) || ' ' || current_database();
+begin
+  insert into runs values (_cluster, a->>'run', a->>'id', a->'addresses', _instance, pg_backend_pid(), clock_timestamp())
+    on conflict (cluster, run) do update
+    set addresses = excluded.addresses, instance = _instance, backend = excluded.backend, seen = excluded.seen;
+  delete from runs where ctid = any (array(
+    select ctid from runs where cluster = _cluster and case
+      when seen between now() - interval '1 minute' and now() + interval '1 minute' then false
+      else instance <> _instance or seen < now() - interval '1 day' or not exists (select from pg_stat_get_activity(backend)) end
+    for update skip locked));
+  return json_build_array(_answer->0, _answer->1, _answer->2, array(
+    select json_build_array(id, run, addresses, abs(1000 * extract(epoch from clock_timestamp() - seen)),
+        backend = pg_backend_pid() or exists (select from pg_stat_get_activity(backend)))
+      from runs where cluster = _cluster and instance = _instance));
+end $$;
+
 CREATE FUNCTION devts.bounded_page(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$ begin
@@ -470,6 +505,8 @@ begin
   elsif op = 'leave' then delete from admissions where cluster = a->>'cluster' and run = a->>'run';
   end if;
 
+  if op = 'leave' then delete from runs where cluster = a->>'cluster' and run = a->>'run'; end if;
+
   case op
     when 'write' then return write(a);
     when 'confirm' then return json_build_array(fences_of(a), '[]'::json);
@@ -499,7 +536,7 @@ begin
     when 'select' then return select_rows(a);
     when 'count_alarms' then return count_alarms(a);
     when 'relay' then return case when a ? 'exits' then relay_with_exits(a) else relay(a) end;
-    when 'beat_with_inbox' then return beat_with_inbox(a);
+    when 'beat_with_inbox' then return case when a ? 'runs' then beat_with_runs(a) else beat_with_inbox(a) end;
     when 'find_inbox' then return json_build_array((select name from relay_inboxes
       where cluster = a->>'cluster' and id = a->>'id' order by seen desc limit 1));
     when 'sweep_relay' then return sweep_relay();
@@ -1254,6 +1291,7 @@ REVOKE ALL ON FUNCTION devts.alarms(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.attach(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.beat(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.beat_with_inbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.beat_with_runs(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.bounded_page(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.call(op text, args text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.change_register(a jsonb) FROM PUBLIC;

@@ -1,5 +1,6 @@
 /** What the features of devts know of their node, beyond their scope. */
 import type { Tracer } from "../common/tracer.ts";
+import type { KnockResult } from "../network/dialer.ts";
 import type { Security } from "../network/security.ts";
 import type { Relay } from "../network/transports.ts";
 import type { Storage } from "../storage/types.ts";
@@ -42,7 +43,7 @@ export interface NodeInternals {
   addRelay(relay: Relay): Promise<void>;
   /** Returns the addresses at which others can dial this node, if `ips` returns those of its machine. */
   addressesAt(ips: () => readonly string[]): readonly string[];
-  /** Returns the time at which a node closed its link, in ms; `null` if that is open, has timed out, or was ended here. */
+  /** Returns the time at which a node closed its link without a goodbye, in ms; `null` if that is open, or ended otherwise. */
   linkClosedAt(id: string): number | null;
   /** Returns true if this node reaches another one, and does not know yet which events it handles. */
   isUnannounced(id: string): boolean;
@@ -50,11 +51,8 @@ export interface NodeInternals {
   followHandlers(follower: (id: string) => void, signal: AbortSignal): void;
   /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */
   dial(id: string, address: string): Promise<string | null>;
-  /** Dials a node once. Resolves to `"unproven"` if one answers that this node does not trust. */
-  knock(
-    id: string,
-    address: string,
-  ): Promise<"linked" | "unproven" | "unknown">;
+  /** Dials a node once, and says who is at the address. */
+  knock(id: string, address: string): Promise<KnockResult>;
   /**
    * Returns the result of a behaviour that all features of the node share. The first call creates it. Without
    * a name, it is the next connection to a storage.

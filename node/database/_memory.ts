@@ -33,6 +33,10 @@ export class MemoryDatabase {
   readonly cutOff = new Set<string>();
   /** Nodes that still reach an old primary, which cannot commit. */
   readonly atOldPrimary = new Map<string, Contents>();
+  /** Runs whose connections have closed. A test that kills a node adds them, unless there is a pooler. */
+  readonly disconnected = new Set<string>();
+  /** Time for which the heartbeats of a node wait for their commit, in ms. */
+  readonly commitDelays = new Map<string, number>();
   /** Planted faults. */
   readonly faults = new Set<SchemaFault>();
   /** The primary. Assign a copy for a restart, a failover or a restore. */
@@ -58,6 +62,14 @@ export class MemoryDatabase {
   addStale(id: string, addresses: readonly string[], age: number): void {
     const at = this.#now() - age;
     this.contents.members.set(id, { id, run: id, addresses, at });
+    this.disconnected.add(id);
+  }
+
+  /** Closes the connections of a node. */
+  disconnect(node: string): void {
+    for (const { id, run } of this.contents.members.values()) {
+      if (id === node) this.disconnected.add(run);
+    }
   }
 
   /** Returns the backend of a node. `Class` may have a planted fault. */
@@ -103,16 +115,24 @@ export class MemoryDatabase {
       open: () => Promise.resolve(),
       reconnect: () => void this.reconnected.push(id),
       ips: () => [],
-      heartbeat: (run, addresses) =>
-        once(({ members }) => {
+      heartbeat: async (run, addresses) => {
+        const delay = this.commitDelays.get(id) ?? 0;
+        if (delay > 0) {
+          await new Promise<void>((done) => clock.after(delay, done));
+        }
+        return await once(({ members }) => {
           const now = this.#now();
-          members.set(run, { id, run, addresses, at: now });
+          members.set(run, { id, run, addresses, at: now - delay });
           const nodes = Array.from(
             members.values(),
             ({ at, ...node }) => ({ ...node, age: Math.abs(now - at) }),
           );
-          return { nodes, queues: [] };
-        }, "beat").catch(() => null),
+          const runs = nodes.map((node) => (
+            { ...node, isConnected: !this.disconnected.has(node.run) }
+          ));
+          return { nodes, runs, queues: [] };
+        }, "beat").catch(() => null);
+      },
       registers: (name) => ({
         read: (key) => once((contents) => contents.read(`${name} ${key}`)),
         change: (key, ...rest) =>

@@ -19,6 +19,12 @@ export interface Heartbeat {
   readonly age: number;
 }
 
+/** A run that has not left, however old its last heartbeat is. */
+export interface StoredRun extends Heartbeat {
+  /** `false` if the connection of that heartbeat has closed since. */
+  readonly isConnected: boolean;
+}
+
 /** The answer to a heartbeat. */
 export interface Heartbeats {
   /**
@@ -26,6 +32,8 @@ export interface Heartbeats {
    * those that it has inherited: their nodes use the original.
    */
   readonly nodes: readonly Heartbeat[];
+  /** The runs of this release and later ones. Missing if the storage does not keep them. */
+  readonly runs?: readonly StoredRun[] | undefined;
   /** The queues with jobs in the outbox. */
   readonly queues: readonly string[];
 }

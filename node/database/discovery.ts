@@ -6,16 +6,14 @@ import { pause } from "@devts/routing/clock";
 import type { NodeInternals } from "../behaviours/node_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { JoinError } from "../errors.ts";
-import { INTERVAL, type Roster, type RunningNode, TTL } from "./roster.ts";
+import { OVERDUE, type Roster, type RunningNode, TTL } from "./roster.ts";
 
 /** Interval at which a running node that could not be reached is dialled again, in ms. */
 const REDIAL = 5_000;
-/** Age from which a heartbeat no longer delays a start, in ms: the next one is overdue. */
-const STALE = 1.25 * INTERVAL;
 /** Interval at which a starting node checks who it waits for, in ms. */
 const CHECK = 20;
 /** Maximum number of addresses of a node that are dialled. */
-const MAX_ADDRESSES = 8;
+export const MAX_ADDRESSES = 8;
 
 /** A node on the roster that is no member. */
 interface Stranger {
@@ -26,6 +24,8 @@ interface Stranger {
   dialledAt: number;
   /** Why the last dial failed; `null` while one runs, or if it succeeded. */
   failure: string | null;
+  /** Number of dials that run. */
+  dials: number;
   isReported: boolean;
 }
 
@@ -62,19 +62,21 @@ export class Discovery {
     const begun = clock.now();
     const first = [...this.#roster.running.values()]
       .filter(({ id }) => id !== self);
-    const latestOf = ({ id, at }: RunningNode): number =>
-      this.#roster.running.get(id)?.at ?? at;
-    const isPending = (node: RunningNode): boolean => {
-      const { id, run } = node;
-      if (members.has(id) || clock.now() - begun >= TTL) return false;
-      const hasFailed = typeof this.#strangers.get(run)?.failure === "string";
+    const isPending = ({ id }: RunningNode): boolean => {
+      const node = this.#roster.running.get(id);
+      if (!node || members.has(id)) return false;
+      const { failure = null, dials = 0 } = this.#strangers.get(node.run) ?? {};
+      if (dials === 0 && clock.now() - begun >= TTL) return false;
+      if (failure === null) return true;
       // Without a secret, the next heartbeat tells a node that has stopped from one on another host.
-      return !hasFailed ||
-        !this.#node.mayListenOutside && latestOf(node) <= begun;
+      if (!this.#node.mayListenOutside) {
+        return node.at <= begun || node.addresses.length === 0;
+      }
+      // If it runs, it dials this node.
+      return !node.isDisconnected;
     };
     const isAwaited = (node: RunningNode): boolean =>
-      isPending(node) &&
-      (latestOf(node) > begun || clock.now() - latestOf(node) < STALE);
+      isPending(node) && !this.seemsGone(node.id, begun);
     while (!signal.aborted && first.some(isPending)) {
       if (!first.some(isAwaited)) {
         // The roster may be as old as the heartbeat that seems overdue.
@@ -93,6 +95,19 @@ export class Discovery {
     if (apart?.addresses.length) {
       throw new JoinError(`Cannot start: ${this.whyApart(apart.id)}`);
     }
+  }
+
+  /**
+   * Returns true if a node on the roster has most likely exited before a time: its heartbeat is overdue, and it has
+   * closed its connection or cannot be dialled. One that is only late may be starved.
+   */
+  seemsGone(id: string, time: number): boolean {
+    const node = this.#roster.running.get(id);
+    if (!node) return true;
+    const hasFailed =
+      typeof this.#strangers.get(node.run)?.failure === "string";
+    return node.at < time && this.#scope.clock.now() - node.at > OVERDUE &&
+      (node.isDisconnected || hasFailed);
   }
 
   /** Says why a node on the roster is no member, and what to do. */
@@ -124,6 +139,7 @@ export class Discovery {
           dialled: "",
           dialledAt: -Infinity,
           failure: null,
+          dials: 0,
           isReported: false,
         };
       strangers.set(node.run, stranger);
@@ -151,10 +167,12 @@ export class Discovery {
     stranger.dialledAt = this.#scope.clock.now();
     if (this.#node.isLinkedByRouter) return;
     stranger.failure = null;
+    stranger.dials++;
     const failures = await Promise.all(
       addresses.slice(0, MAX_ADDRESSES)
         .map((address) => this.#node.dial(id, address)),
     );
+    stranger.dials--;
     if (failures.includes(null)) return;
     stranger.failure = failures.join("; ") || "it does not listen";
   }

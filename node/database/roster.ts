@@ -5,14 +5,21 @@
 import { pause } from "@devts/routing/clock";
 import type { NodeInternals } from "../behaviours/node_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
-import type { DatabaseBackend, Heartbeat } from "./backend.ts";
+import { printable } from "../common/printable.ts";
+import { newPartName } from "../behaviours/process_names.ts";
+import type { DatabaseBackend, Heartbeat, StoredRun } from "./backend.ts";
 
 /** Interval between two heartbeats, in ms. */
 export const INTERVAL = 1_000;
 /** Time without a heartbeat after which a node counts as gone, in ms. */
 export const TTL = 4_000;
-/** Longest time between two heartbeats of this node that is no outage, in ms. */
-const MAX_GAP = 2.5 * INTERVAL;
+/** Longest time between two heartbeats of a node that is no outage, in ms. */
+export const MAX_GAP = 2.5 * INTERVAL;
+/** Age at which a heartbeat should have been followed by another, in ms. */
+export const OVERDUE = 1.25 * INTERVAL;
+
+/** Difference below which two readings count as the same heartbeat, in ms. The two clocks drift. */
+const JITTER = 50;
 
 /** Is told what the heartbeats show. */
 export interface RosterFollower {
@@ -26,6 +33,25 @@ export interface RosterFollower {
 export interface RunningNode extends Omit<Heartbeat, "age"> {
   /** A time before its last heartbeat, by the clock of this node, in ms. */
   readonly at: number;
+  /** `true` if the connection of that heartbeat is known to have closed. */
+  readonly isDisconnected: boolean;
+}
+
+/** The runs that the storage has, at the time of a heartbeat. */
+export interface Runs {
+  readonly rows: readonly StoredRun[];
+  /** When the heartbeat was sent, in ms. */
+  readonly asked: number;
+  /** `true` if the storage has answered for so long that all running nodes have connected to it. */
+  readonly isSteady: boolean;
+}
+
+/** What this node has seen of the heartbeats of a member. Times are in ms. */
+interface Progress {
+  /** A time after the last one that it has seen. */
+  readonly before: number;
+  /** When the member was last known to commit, or was first missed. */
+  readonly heardAt: number;
 }
 
 /** The runs of each node: it has one for each storage, and two storages may be the same database. */
@@ -45,10 +71,12 @@ export class Roster {
   #cutOff: ReadonlySet<string> = new Set();
   /** The members that have sent heartbeats. Others may use no database. */
   #senders: ReadonlySet<string> = new Set();
-  /** When each member was last known to send heartbeats, or was first missed, in ms. */
-  #heardAt: ReadonlyMap<string, number> = new Map();
+  #progress: ReadonlyMap<string, Progress> = new Map();
+  #runs: Runs | null = null;
   /** The first and the last own heartbeat without a long gap or another instance between them, in ms. */
   #since = 0;
+  /** Time for which they must go on until all other nodes have sent one too, in ms. */
+  #settling = 0;
   #last = -Infinity;
   /** When the instance of the storage last changed, in ms, and the nodes that have not shown up in the new one. */
   #changedAt = -Infinity;
@@ -56,7 +84,7 @@ export class Roster {
   #beating: Promise<boolean> | null = null;
 
   constructor(scope: Scope, node: NodeInternals, backend: DatabaseBackend) {
-    this.run = Math.floor(scope.random() * 2 ** 48).toString(36);
+    this.run = newPartName(scope);
     ownRuns.set(node, new Set(ownRuns.get(node)).add(this.run));
     this.#scope = scope;
     this.#node = node;
@@ -71,6 +99,11 @@ export class Roster {
   /** The other nodes with recent heartbeats, by id. One may have the id of this node. */
   get running(): ReadonlyMap<string, RunningNode> {
     return this.#running;
+  }
+
+  /** The runs as of the last heartbeat; `null` if the storage does not keep them. */
+  get runs(): Runs | null {
+    return this.#runs;
   }
 
   /**
@@ -103,9 +136,11 @@ export class Roster {
   /** Sends heartbeats until the behaviour ends. */
   async keepBeating(): Promise<void> {
     const { clock, signal } = this.#scope;
-    while (!signal.aborted) {
-      await pause(clock, INTERVAL, signal);
+    for (let time = 0; !signal.aborted;) {
+      await pause(clock, Math.max(0, INTERVAL - time), signal);
+      const start = clock.now();
       await this.beat();
+      time = clock.now() - start;
     }
   }
 
@@ -127,20 +162,36 @@ export class Roster {
     const answer = await this.#backend.heartbeat(this.run, addresses);
     if (answer === null) this.failures++;
     if (answer === null || signal.aborted) return false;
-    if (asked - this.#last > MAX_GAP) this.#since = asked;
+    if (asked - this.#last > MAX_GAP) {
+      this.#since = asked;
+      // After an outage, the others may first have to give up a statement.
+      this.#settling = this.#settling === 0 ? OVERDUE : 2 * TTL;
+    }
     this.#last = asked;
     const before = this.#summary;
     const own = ownRuns.get(this.#node);
     const others = answer.nodes.filter(({ run }) => !own?.has(run))
       .sort((a, b) => b.age - a.age);
+    const isSteady = asked - this.#since >= this.#settling;
+    this.#runs = answer.runs ? { rows: answer.runs, asked, isSteady } : null;
+    const connections = new Map(
+      answer.runs?.map(({ run, isConnected }) => [run, isConnected]),
+    );
     this.#running = new Map(
-      others.filter(({ age }) => age < TTL)
-        .map(({ age, ...node }) => [node.id, { ...node, at: asked - age }]),
+      // With slow commits, even the newest heartbeat of a node is old.
+      others.filter(({ run, age }) =>
+        age < (connections.get(run) ? 2 : 1) * TTL
+      )
+        .map(({ age, ...node }) => [node.id, {
+          ...node,
+          at: asked - age,
+          isDisconnected: connections.get(node.run) === false,
+        }]),
     );
     this.#unattached = new Set(
       this.#unattached.values().filter((id) => !this.#running.has(id)),
     );
-    this.#findCutOff(asked);
+    this.#findCutOff(asked, clock.now());
     const hasChanged = this.#summary !== before;
     for (const follower of [...this.#followers]) {
       follower.heard?.(answer.queues);
@@ -150,34 +201,58 @@ export class Roster {
   }
 
   /** Finds the silent members by the clock of this node: the storage may have lost their rows, or set its clock. */
-  #findCutOff(now: number): void {
-    const heardAt = new Map<string, number>();
+  #findCutOff(asked: number, answered: number): void {
+    const progress = new Map<string, Progress>();
     const cutOff = new Set<string>();
     for (const id of this.#scope.members.keys()) {
-      const running = this.#running.get(id);
-      const at = running?.at ?? this.#heardAt.get(id) ?? now;
-      heardAt.set(id, at);
+      const at = this.#running.get(id)?.at;
+      const last = this.#progress.get(id);
+      const isNew = at !== undefined &&
+        at > (last?.before ?? -Infinity) + JITTER;
+      const next = isNew
+        // One that is overdue when it appears has waited for its commit.
+        ? {
+          before: at + answered - asked,
+          heardAt: asked - at > OVERDUE ? asked : at,
+        }
+        : last ?? { before: -Infinity, heardAt: asked };
+      progress.set(id, next);
       // After an outage of the storage, all heartbeats are old.
-      const isSilent = now - Math.max(at, this.#since) >= TTL;
-      if (!running && (isSilent || this.#cutOff.has(id))) cutOff.add(id);
+      const isSilent = asked - Math.max(next.heardAt, this.#since) >= TTL;
+      const isRecent = at !== undefined && asked - at < TTL;
+      if (!isNew && !isRecent && (isSilent || this.#cutOff.has(id))) {
+        cutOff.add(id);
+      }
     }
     const hasSent = (id: string): boolean => this.#senders.has(id);
     const lost = [...cutOff].filter((id) =>
       !this.#cutOff.has(id) && hasSent(id)
     );
     this.#senders = new Set(
-      heardAt.keys().filter((id) => this.#running.has(id) || hasSent(id)),
+      progress.keys().filter((id) => this.#running.has(id) || hasSent(id)),
     );
-    this.#heardAt = heardAt;
+    this.#progress = progress;
     this.#cutOff = cutOff;
     if (lost.length === 0) return;
     // It may be this node that still uses an old primary.
     this.#backend.reconnect();
-    for (const id of lost) {
-      this.#scope.logger.warn(
-        `node "${id}" is in the cluster, but its heartbeats do not reach ${this.#backend.title}: it cannot commit, or one of the two nodes uses an old primary`,
-      );
-    }
+    for (const id of lost) void this.#report(id);
+  }
+
+  /** Logs a member without heartbeats, unless it hangs or was only slow. */
+  async #report(id: string): Promise<void> {
+    const answer = await this.#scope.request(id, "outage", null, {
+      timeout: INTERVAL,
+    })
+      .catch(() => undefined);
+    if (answer === undefined || !this.#cutOff.has(id)) return;
+    this.#scope.logger.warn(
+      `node "${id}" is in the cluster, but its heartbeats do not reach ${this.#backend.title}: ${
+        typeof answer === "string"
+          ? printable(answer)
+          : "it cannot commit, or one of the two nodes uses an old primary"
+      }`,
+    );
   }
 
   get #summary(): string {

@@ -25,6 +25,10 @@ class World {
   readonly clock = this.network.clock;
   readonly database = new MemoryDatabase(this.clock);
   readonly log = new Log();
+  /** Ends the method `wait`. */
+  readonly released = Promise.withResolvers<void>();
+  /** Number of times that it has started. */
+  waits = 0;
 
   /** Starts a server. An `isolated` one listens where nobody reaches it, and reaches nobody. */
   async start(
@@ -66,7 +70,20 @@ class World {
       },
     });
     const node = await this.clock.settle(made.promise);
-    const counts = node.use("counts", objects(Count));
+    const wait = (): Promise<void> => {
+      this.waits++;
+      return this.released.promise;
+    };
+    const counts = node.use(
+      "counts",
+      objects(
+        class extends Count {
+          wait(): Promise<void> {
+            return wait();
+          }
+        },
+      ),
+    );
     await this.clock.settle(node.start({ listen: `virtual://${name}` }));
     /** Writes to all keys, and returns their sums and the time, in ms. */
     const addAll = async (timeout = 30_000) => {
@@ -117,6 +134,62 @@ Deno.test("start waits for a slow link to a running server, whenever that sent i
     const { node } = await world.start("b");
     assert(node.members.has("a"), `after ${age} ms`);
   }
+});
+
+Deno.test("a server that starts beside a starved one links to it, and takes none of its keys", async () => {
+  const world = new World();
+  const old = await world.start("a");
+  await world.clock.settle(old.addAll());
+  old.machine.stall(3_500);
+  const { node } = await world.start("b");
+  assert(node.members.has("a"));
+  await world.clock.pass(100);
+  assertEquals(old.counts.counters.lost, 0);
+});
+
+Deno.test("a server whose commits are slow keeps its keys", async () => {
+  const world = new World();
+  const [a, b] = [await world.start("a"), await world.start("b")];
+  await world.clock.pass(10_000);
+  for (const delay of [2_900, 0, 2_900]) {
+    world.database.commitDelays.set("a", delay);
+    await world.clock.pass(30_000);
+    await world.clock.settle(b.addAll());
+  }
+  await world.start("c");
+  await world.clock.pass(30_000);
+  assertEquals(a.counts.counters.lost, 0);
+  assertEquals([...world.log.of("warn"), ...world.log.of("error")], []);
+});
+
+Deno.test("a server that drains is not given up for a late answer, unlike one that stays", async () => {
+  for (const drains of [true, false]) {
+    const world = new World();
+    const [a, b] = [await world.start("a"), await world.start("b")];
+    await world.clock.pass(10_000);
+    const waits = KEYS.map((key) => b.counts.get(key).wait());
+    await world.clock.pass(100);
+    if (drains) a.node.drain();
+    await world.clock.pass(500);
+    a.machine.stall(3_500);
+    await world.clock.settle(b.addAll());
+    await world.clock.pass(4_000);
+    world.released.resolve();
+    await world.clock.settle(Promise.all(waits));
+    assertEquals(world.waits > KEYS.length, !drains);
+  }
+});
+
+Deno.test("the log blames no primary for a server that hangs", async () => {
+  const world = new World();
+  const [a] = [await world.start("a"), await world.start("b")];
+  await world.clock.pass(10_000);
+  a.machine.stall(5_500);
+  await world.clock.pass(20_000);
+  assertEquals(
+    world.log.of("warn").filter((line) => /heartbeats/.test(line)),
+    [],
+  );
 });
 
 Deno.test("after a scale to zero, the next server answers at once", async () => {

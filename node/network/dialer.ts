@@ -13,6 +13,7 @@ import { pause } from "@devts/routing/clock";
 import {
   isForbidden,
   isLate,
+  isRefused,
   isTlsMismatch,
   isUnproven,
   reasonOf,
@@ -475,6 +476,22 @@ function isMisplaced(result: DialResult): boolean {
     isTlsMismatch(error);
   return !hasConnected && !isForbidden(error) &&
     !(error instanceof RefrainedError);
+}
+
+/**
+ * Who is at the address of a node: that node; one that this node does not trust; or nobody or another node, so that
+ * the address is `vacant`.
+ */
+export type KnockResult = "linked" | "unproven" | "vacant" | "unknown";
+
+/** Returns what a dial has shown of an address. */
+export function knockResult(result: DialResult): KnockResult {
+  if (result.type === "linked") return "linked";
+  if (result.type !== "failed") {
+    return isMisplaced(result) ? "vacant" : "unknown";
+  }
+  if (isUnproven(result.error)) return "unproven";
+  return isRefused(result.error) ? "vacant" : "unknown";
 }
 
 /** Describes how a dial ended. */

@@ -235,7 +235,7 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
     this.#logEnd(link, reason, error);
     parts.history.failed(id, `its link ended: ${reason}`);
     if (link.isGivenUp) parts.deliveries.silent(id);
-    else parts.history.closed(id);
+    else if (error !== null) parts.history.closed(id);
     this.#changed({ type: "down", id, reason });
     parts.bootstrap.lost(id);
     // Streams to nodes behind other links may have waited for this one.

@@ -29,7 +29,7 @@ import type {
 import { makeLayer } from "../common/options.ts";
 import type { NodeContext } from "../context.ts";
 import { settledWithin } from "../drainer.ts";
-import { isUnproven, JoinError, reasonOf } from "../errors.ts";
+import { JoinError, reasonOf } from "../errors.ts";
 import type { EventReports } from "../event_reports.ts";
 import type { Backpressure } from "../events/backpressure.ts";
 import type { Replies } from "../events/replies.ts";
@@ -39,7 +39,7 @@ import type { NodeParts } from "../types.ts";
 import { PeerHistory } from "./peer_history.ts";
 import { type AddressScope, scopeOfRemote } from "./address.ts";
 import { Bootstrap, candidatesOf } from "./bootstrap.ts";
-import { Dialer, resultText } from "./dialer.ts";
+import { Dialer, type KnockResult, knockResult, resultText } from "./dialer.ts";
 import { Explainer } from "./explain.ts";
 import { Framer } from "../wire/framer.ts";
 import { GuestFilter } from "./guests.ts";
@@ -347,19 +347,11 @@ export class Network {
     return result.type === "linked" ? null : resultText(result);
   }
 
-  /** Dials a node once. Resolves to `"unproven"` if one answers that this node does not trust. */
-  async knock(
-    id: NodeId,
-    address: Address,
-  ): Promise<"linked" | "unproven" | "unknown"> {
-    const result = await this.#dialer.dial(address, {
-      expect: id,
-      isProbe: true,
-    });
-    if (result.type === "linked") return "linked";
-    return result.type === "failed" && isUnproven(result.error)
-      ? "unproven"
-      : "unknown";
+  /** Dials a node once, and says who is at the address. */
+  async knock(id: NodeId, address: Address): Promise<KnockResult> {
+    return knockResult(
+      await this.#dialer.dial(address, { expect: id, isProbe: true }),
+    );
   }
 
   /** Replaces the metadata of this node, and announces it. */

@@ -38,7 +38,7 @@ export class PeerHistory {
     this.#touch(id).error = { reason: reason.slice(0, MAX_REASON), at };
   }
 
-  /** Records that the link to a node has closed, and not by a timeout of this node. */
+  /** Records that the link to a node has closed without a goodbye, and not by a timeout of this node. */
   closed(id: NodeId): void {
     this.#touch(id).closedAt = this.#clock.now();
   }

@@ -190,7 +190,12 @@ class Dial {
   #refuse(delay: number): void {
     this.#host.later(
       delay,
-      () => this.#fail(this.#error("nobody listens there")),
+      () =>
+        this.#fail(
+          Object.assign(this.#error("nobody listens there"), {
+            code: "ECONNREFUSED",
+          }),
+        ),
       "dial refused",
     );
   }

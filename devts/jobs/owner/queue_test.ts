@@ -68,6 +68,7 @@ async function withQueue(
       clock: scope.clock,
       now: () => scope.clock.now() + passed,
       heartbeats: new Heartbeats(scope, "own"),
+      processes: { hasExited: () => false, onExit() {} },
       codec: scope.codec,
       warn: () => {},
       node: scope.id,

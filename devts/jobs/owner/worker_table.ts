@@ -2,7 +2,7 @@
  * The workers of a queue, and their jobs. A worker with jobs renews its lease at least once a second. It is
  * lost
  *
- * - at once if its process has exited (see `heartbeats.ts`), or if the same node has restarted;
+ * - at once if its process has exited, or if the same node has restarted;
  * - after its lease if it is silent, as a node that hangs may continue.
  */
 import { LeaseTimer } from "../../work/workers/lease_timer.ts";

@@ -10,7 +10,7 @@ import {
   nextContext,
   SCANNED,
 } from "@devts/node/objects/internal";
-import type { Heartbeats } from "../../work/workers/heartbeats.ts";
+import type { Processes } from "@devts/node/internal";
 import {
   type Batch,
   type Receipt,
@@ -65,7 +65,7 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set<keyof Head>([
 /** What a head needs from its node. */
 export interface HeadContext {
   readonly scope: Pick<Scope, "clock" | "wallClock" | "random" | "logger">;
-  readonly heartbeats: Pick<Heartbeats, "hasExited" | "onExit">;
+  readonly processes: Pick<Processes, "hasExited" | "onExit">;
   readonly retention: RetentionRules;
   /** Maximum length of the messages in a row, a call or a reply, in bytes. */
   readonly maxLength: number;
@@ -107,7 +107,7 @@ export class Head extends KeyedObject<Announcement> {
     const own = nextContext();
     super();
     this.#context = context;
-    const { scope: { clock, wallClock, random, logger }, heartbeats } = context;
+    const { scope: { clock, wallClock, random, logger }, processes } = context;
     const { store, signal, segments } = own;
     if (!(store instanceof KeyStore)) throw new TypeError("A head needs rows");
     const common = {
@@ -134,14 +134,14 @@ export class Head extends KeyedObject<Announcement> {
       ...common,
       log,
       now: () => clock.now(),
-      hasExited: (process) => heartbeats.hasExited(process),
+      hasExited: processes.hasExited,
     });
     this.#retention = new Retention({ ...common, log, consumers });
     const isFull = (): boolean => this.#retention.isFull;
     this.#appender = new Appender({ ...common, log, ids, calls, isFull });
     const onSilence = (): void => this.#changed();
     this.#wakes = new Wakes({ consumers, clock, signal, onSilence });
-    heartbeats.onExit(() => this.#tick(), signal);
+    processes.onExit(() => this.#tick(), signal);
     this.#announced = log.end;
     for (const [row, records] of store.entries<Uint8Array>(PENDING)) {
       this.#appender.force(records);

@@ -108,7 +108,7 @@ export class HeadWorld {
     const wallClock = (): number => offset + this.step + clock.now();
     const Class = this.#parts.headClass({
       scope: { clock, wallClock, random, logger: this.log },
-      heartbeats: { hasExited: () => false, onExit() {} },
+      processes: { hasExited: () => false, onExit() {} },
       retention: { maxBytes: MAX_BYTES },
       maxLength: MAX_LENGTH,
       idle: 60_000,

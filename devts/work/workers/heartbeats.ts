@@ -1,12 +1,9 @@
 /**
- * Tells a process that has exited from one that hangs. The links of the first are closed from its end. Those of the
- * second time out, and it may continue. A proxy can close a link, too, so fences and leases remain the guard of safety.
- *
- * Heartbeats tell which process a node is. Nodes with jobs send them to all nodes that store the queue, as any of
- * these may own it next.
+ * Nodes with jobs or messages send heartbeats to all nodes that store the queue or topic, as any of these may own it
+ * next. They show which workers answer now, and which process a node of 0.5.0 is.
  */
 import type { Scope } from "@devts/node";
-import { internalsOf, setBounded } from "@devts/node/internal";
+import type { Processes } from "@devts/node/internal";
 
 /** The event of {@linkcode Heartbeats}. */
 export interface HeartbeatEvents {
@@ -18,20 +15,11 @@ export interface HeartbeatEvents {
 const INTERVAL = 500;
 /** Time after a heartbeat for which its process counts as alive, in ms. */
 const FRESH = 1_500;
-/**
- * Time after its last heartbeat within which an exited process has left the cluster, in ms. It decides only if this
- * node has seen no link close, as with a router that links no two nodes directly.
- */
-const LEAVES_WITHIN = 3_000;
-/** Maximum number of exited processes that are remembered. */
-const MAX_EXITED = 1_000;
 
 /** The heartbeats of the processes with workers. */
 export class Heartbeats {
   readonly #scope: Scope<HeartbeatEvents>;
   readonly #self: string;
-  readonly #exited = new Map<string, true>();
-  readonly #listeners = new Set<(process: string) => void>();
   /** The last heartbeats by node, with their times in ms. */
   readonly #beats = new Map<
     string,
@@ -47,35 +35,19 @@ export class Heartbeats {
   }
 
   /** Follows the other nodes from now on. */
-  listen(): void {
+  listen(processes: Pick<Processes, "heard">): void {
     const { clock, members } = this.#scope;
     this.#scope.on("working", (process, { from }) => {
-      this.#exited.delete(process);
-      if (members.has(from)) {
-        this.#beats.set(from, { process, at: clock.now() });
-      }
+      if (!members.has(from)) return;
+      processes.heard(from, process);
+      this.#beats.set(from, { process, at: clock.now() });
     });
-    this.#scope.onSystem("leave", ({ member: { id }, reason }) => {
-      const beat = this.#beats.get(id);
-      this.#beats.delete(id);
-      if (!beat) return;
-      if (reason === "failed" && this.#wasSilent(id, beat.at)) return;
-      setBounded(this.#exited, beat.process, true, MAX_EXITED);
-      for (const listener of this.#listeners) listener(beat.process);
-    });
+    this.#scope.onSystem(
+      "leave",
+      ({ member }) => this.#beats.delete(member.id),
+    );
     // After a pause of this node, old heartbeats look new.
-    this.#scope.onSystem("resume", () => {
-      this.#beats.clear();
-      this.#exited.clear();
-    });
-  }
-
-  /** Returns true if a node that has just failed may still run. */
-  #wasSilent(node: string, beatAt: number): boolean {
-    const closedAt = internalsOf(this.#scope).node.linkClosedAt(node);
-    // A heartbeat after the end of the link came through other nodes.
-    if (closedAt !== null && closedAt >= beatAt) return false;
-    return this.#scope.clock.now() - beatAt > LEAVES_WITHIN;
+    this.#scope.onSystem("resume", () => this.#beats.clear());
   }
 
   /** Sends a heartbeat, unless one was just sent. */
@@ -93,17 +65,5 @@ export class Heartbeats {
     const beat = this.#beats.get(node);
     return beat?.process === process &&
       this.#scope.clock.now() - beat.at < FRESH;
-  }
-
-  /** Returns true if a process has exited. */
-  hasExited(process: string): boolean {
-    return this.#exited.has(process);
-  }
-
-  /** Calls back with each process that exits, until the signal aborts. */
-  onExit(listener: (process: string) => void, signal: AbortSignal): void {
-    if (signal.aborted) return;
-    this.#listeners.add(listener);
-    signal.addEventListener("abort", () => this.#listeners.delete(listener));
   }
 }

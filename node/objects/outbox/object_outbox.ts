@@ -34,6 +34,8 @@ interface Alarms {
 interface OwnOffer extends Offer {
   /** Settles once `remove` has deleted its rows in memory, or has left them. The next offer waits for that. */
   deleted?: Promise<boolean>;
+  /** Returns true if the last check of the lease still counts. On a slow storage, a lease ends before it arrives. */
+  isConfirmed?: () => boolean;
 }
 
 /** The object of an outbox. */
@@ -197,9 +199,11 @@ export class ObjectOutbox {
         if (!offer) return;
         // Nobody may see what a failover could undo.
         if (!await source.committed()) return;
-        if (!quorum.hasLease()) await quorum.confirm();
         const sender = this.#context.senderOf(name);
         if (!sender) throw new Error(NO_TARGET);
+        const { view } = sender;
+        if (!quorum.hasLease()) await quorum.confirm();
+        offer.isConfirmed = () => sender.view === view;
         await sender.send(offer).finally(() => offer.deleted);
       }
     } catch (error) {
@@ -233,7 +237,9 @@ export class ObjectOutbox {
       entries: rows.map(([row, [id, item]]) => {
         return { id, item, size: store.bytesOf(row)?.length ?? 0 };
       }),
-      isCurrent: () => !signal.aborted && this.#context.quorum.hasLease(),
+      isCurrent: () =>
+        !signal.aborted &&
+        (offer.isConfirmed?.() || this.#context.quorum.hasLease()),
       isSaved: () =>
         positionOf(rows[0]?.[0] ?? "") <= (store.get<string>(SAVED) ?? ""),
       remove: (count) => {

@@ -39,7 +39,7 @@ export interface Entry {
 /** The leading entries of an object's outbox. They are committed. */
 export interface Offer {
   readonly entries: readonly Entry[];
-  /** Returns true if no other node can own the object by now. */
+  /** Returns true if no other node could own the object at some time since the `view` of the sender last changed. */
   isCurrent(): boolean;
   /** Returns true if a backup of the object has the first entry. */
   isSaved(): boolean;
@@ -95,6 +95,11 @@ export class Sender {
     this.#scope = scope;
     this.target = target;
     scope.signal.addEventListener("abort", () => this.#cancelConfirm?.());
+  }
+
+  /** Changes when the sender learns of another epoch or generation of its target. */
+  get view(): string {
+    return `${this.#epoch} ${this.#generation}`;
   }
 
   /** Returns an id that no other entry has. */

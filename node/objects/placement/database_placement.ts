@@ -8,7 +8,6 @@
 import { pause } from "@devts/routing/clock";
 import type { DatabaseReplica } from "../../database/backend.ts";
 import type { DatabaseConnection } from "../../database/connection.ts";
-import { INTERVAL } from "../../database/roster.ts";
 import { withKeyFilters } from "../replica/key_filter.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import { isOk, type Replica } from "../wire/replica.ts";
@@ -33,8 +32,6 @@ const STORAGE = "storage#0";
 const REPLICAS: Hosts = { copies: [STORAGE], next: null };
 /** Time after which a host that is down leaves the table, in ms. It never comes back under this name. */
 const AWAY = 10_000;
-/** Age at which a heartbeat should long have been followed by another, in ms. */
-const OVERDUE = 1.5 * INTERVAL;
 
 /** The dependencies of a {@linkcode DatabasePlacement}. */
 export interface DatabasePlacementContext extends PlacementContext {
@@ -168,25 +165,26 @@ export class DatabasePlacement implements Placement {
 
   follow(): void {}
 
-  /** A member without heartbeats counts as down, since it cannot commit. */
+  /** A member without heartbeats counts as down, since it cannot commit. One that drains leaves by itself. */
   isAlive(host: string): boolean {
     if (host === this.self || host === STORAGE) return true;
-    return this.#context.hosts.alive.has(host) &&
-      !this.#connection.roster.isCutOff(nodeOf(host));
+    const [{ hosts }, node] = [this.#context, nodeOf(host)];
+    return hosts.alive.has(host) &&
+      (!this.#connection.roster.isCutOff(node) || hosts.drains(node));
   }
 
   /**
    * A host runs apart if it is no member, but has sent a heartbeat since it left. Two such hosts would take
-   * partitions from each other for ever. One without a heartbeat since this host began has most likely crashed,
-   * and gets less time: nobody else answers for it meanwhile.
+   * partitions from each other for ever. One that has exited before this host began gets less time: nobody else
+   * answers for it meanwhile.
    */
   runsApart(host: string): boolean {
     const { scope, table, hosts } = this.#context;
     const node = nodeOf(host);
     if (node === scope.id || scope.members.has(node)) return false;
-    const at = this.#connection.roster.running.get(node)?.at ?? -Infinity;
-    const hasCrashed = at < this.#begun && scope.clock.now() - at > OVERDUE;
-    return !hasCrashed && at > hosts.leftAt(node) &&
+    const { roster, discovery } = this.#connection;
+    const at = roster.running.get(node)?.at ?? -Infinity;
+    return !discovery.seemsGone(node, this.#begun) && at > hosts.leftAt(node) &&
       table.current?.hosts.includes(host) === true;
   }
 

@@ -68,6 +68,11 @@ export class HostMonitor implements LivenessFollower {
     return this.alive.values().some((host) => this.stays(host));
   }
 
+  /** Returns true if another node has announced that it drains. */
+  drains(node: string): boolean {
+    return this.#draining.get(node) === true;
+  }
+
   /** Returns true for another host that answers and does not drain. */
   stays(host: string): boolean {
     return this.#alive.has(host) && !this.#draining.has(nodeOf(host));

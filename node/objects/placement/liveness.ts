@@ -1,6 +1,7 @@
 /**
  * Which nodes answer. Members that have left are gone. A node that hangs stays a member for some
- * seconds, so one that keeps callers waiting is asked whether it still runs.
+ * seconds, so one that keeps callers waiting is asked whether it still runs. One that drains is
+ * not given up for a late answer: it often shares its cores with a server that starts.
  */
 import { pause } from "@devts/routing/clock";
 import { backoff } from "@devts/routing/internal";
@@ -21,6 +22,8 @@ const CALM = 60_000;
 export interface LivenessFollower {
   /** Another node has begun or ceased to answer. */
   changed(): void;
+  /** Returns true if another node has announced that it drains. */
+  drains(node: string): boolean;
 }
 
 /** Knows which other nodes answer. */
@@ -83,6 +86,7 @@ export class Liveness {
         if (await this.#runs(node)) break;
         const time = clock.now() - asked;
         if (wasPaused(time, this.#timeout)) continue;
+        if (time >= this.#timeout && this.#follower.drains(node)) break;
         // A node that starts refuses at once.
         if (time >= this.#timeout) isSlow = true;
         if (members.has(node) && !this.#silent.has(node)) {
