@@ -53,8 +53,9 @@ export interface SqliteStorage extends Storage {
  * - **Group commit.** Commits that wait while a transaction runs share the next one.
  * - **Size.** If more than half of the file is free, further commits make it smaller. Files that
  *   version 0.1.0 created keep their size, and reuse the space.
- * - **One process.** The file is locked while it is open. Within a process, several storages
- *   with the same path share it.
+ * - **One server.** A second process is refused, by a lock on a file whose name ends in `-lock`.
+ *   Within a process, several storages with the same path share the file.
+ * - **Tools.** `sqlite3` and Litestream can read the file while it is in use.
  * - **Bundles.** In an application that `deno bundle` has put into one file, there is no worker
  *   thread: the event loop waits for the disk.
  *

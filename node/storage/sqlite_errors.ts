@@ -17,6 +17,10 @@ export class Refusal extends Error {
   }
 }
 
+/** Why a file that another server has cannot be used. */
+export const IN_USE =
+  "another process has it open; give each process its own file, as in sqlite(`${id}.db`)";
+
 /** The kinds of failure by the primary result codes of SQLite. */
 const FAILURES: Readonly<Record<number, StorageFailure>> = {
   5: "busy",
@@ -31,12 +35,7 @@ export function explain(error: unknown): Failure {
     return { failure: error.failure, message: error.message };
   }
   const failure = failureOf(error);
-  if (failure === "busy") {
-    const message =
-      "another process has it open; give each process its own file, as in sqlite(`${id}.db`)";
-    return { failure, message };
-  }
-  return { failure, message: messageOf(error) };
+  return { failure, message: failure === "busy" ? IN_USE : messageOf(error) };
 }
 
 /** Returns the kind of an error of SQLite. Errors of `exec` only have a message. */

@@ -2,30 +2,29 @@
  * The worker thread of `sqlite()`, so that the event loop does not wait for the disk. It gets
  * one request after the other: open a table, read a page, commit rows, back up, close.
  */
-import { existsSync, statSync } from "node:fs";
 import { open, rename, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import process, { platform, versions } from "node:process";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { clearInterval, setInterval } from "node:timers";
 import { eachRow, packRows, type RawRow } from "./packed.ts";
 import { explain, type Failure, failureOf, Refusal } from "./sqlite_errors.ts";
+import { checkPages, isLarge, pragma } from "./sqlite_format.ts";
+import { builtIn } from "./sqlite_locks.ts";
+import { checkCluster, FileOwner } from "./sqlite_owner.ts";
 
-/** "devt" in ASCII, in the header of every file of this storage. */
-const APPLICATION_ID = 0x64657674;
-/** Version of the tables in a file. */
-const VERSION = 1;
 /** Number of rows that one statement sets, as each statement has a fixed cost. */
 const BATCH = 32;
-/** Maximum size of the write-ahead log after its pages have been copied, in bytes. */
-const LOG_SIZE = 8_388_608;
 /** Number of free pages that are never removed. */
 const FREE_PAGES = 1_024;
 /** Maximum number of free pages that are removed after a transaction, so that it ends soon. */
 const REMOVED_PAGES = 4_096;
-/** Maximum number of pages that are checked when a file is opened. It takes up to 0.2 s. */
-const CHECKED_PAGES = 8_192;
 /** A page ends with the row that brings it to this size, in bytes. */
 const PAGE_SIZE = 262_144;
+/** Interval at which a file without commits gets a lost lock back, in ms. */
+const CHECK_INTERVAL = 1_000;
+/** Maximum number of times that a commit is made, if the file loses its lock or its log each time. */
+const ATTEMPTS = 10;
 
 /** A request to the worker. */
 export type Question =
@@ -108,13 +107,38 @@ export function fileKey(path: string): string {
   return path === ":memory:" ? crypto.randomUUID() : resolve(path);
 }
 
-/** An open database file. */
-export class SqliteDatabase {
-  #database: DatabaseSync | null = null;
-  /** The absolute path of the file; `null` if it is in memory, or named by a URL. */
-  #file: string | null = null;
+/** A connection with its prepared statements. */
+class Session {
+  readonly database: DatabaseSync;
   readonly #tables = new Map<string, Statements>();
   #commitStatements: CommitStatements | null = null;
+
+  constructor(database: DatabaseSync) {
+    this.database = database;
+  }
+
+  get commitStatements(): CommitStatements {
+    return this.#commitStatements ??= {
+      begin: this.database.prepare("BEGIN IMMEDIATE"),
+      commit: this.database.prepare("COMMIT"),
+      freePages: this.database.prepare("PRAGMA freelist_count"),
+    };
+  }
+
+  statementsOf(name: string): Statements {
+    const statements = this.#tables.get(name) ?? prepare(this.database, name);
+    this.#tables.set(name, statements);
+    return statements;
+  }
+}
+
+/** An open database file. */
+export class SqliteDatabase {
+  #owner: FileOwner | null = null;
+  #session: Session | null = null;
+  #timer: ReturnType<typeof setInterval> | undefined;
+  /** The running backup, which needs the present connection. */
+  #copying: Promise<unknown> | null = null;
 
   /** Executes a request. Never rejects: a failure is an answer, too. */
   async answer(question: Question): Promise<Answer> {
@@ -125,7 +149,7 @@ export class SqliteDatabase {
       const file = question.op === "open" ? fileOf(question.path) : null;
       // To open and close the file of an open database would remove its locks.
       const isKnown = failure !== "io" || error instanceof Refusal ||
-        file === null || this.#database !== null;
+        file === null || this.#owner !== null;
       const reason = isKnown ? null : await refusalOfSystem(file);
       return { failure, message: reason ?? message };
     }
@@ -137,109 +161,152 @@ export class SqliteDatabase {
     switch (question.op) {
       case "open":
         return this.#open(question.path, question.cluster, question.name);
-      case "read":
-        if (question.after === null && isLarge(this.#opened())) {
-          checkPages(this.#opened(), tableOf(this.#opened(), question.name));
+      case "read": {
+        const session = this.#opened();
+        if (question.after === null && isLarge(session.database)) {
+          checkPages(
+            session.database,
+            tableOf(session.database, question.name),
+          );
         }
-        return read(this.#statementsOf(question.name), question.after);
+        return read(session.statementsOf(question.name), question.after);
+      }
       case "get":
-        return get(this.#statementsOf(question.name), question.rows);
+        return get(this.#opened().statementsOf(question.name), question.rows);
       case "list":
-        return list(this.#statementsOf(question.name), question);
+        return list(this.#opened().statementsOf(question.name), question);
       case "commit":
-        return this.#commit(question.batches);
+        return this.#commit((session) => {
+          for (const { name, rows } of question.batches) {
+            apply(session.statementsOf(name), rows);
+          }
+        });
       case "backup":
-        return backUp(this.#opened(), question.path);
+        return this.#backUp(question.path);
       case "close":
-        this.#database?.close();
-        this.#database = null;
-        this.#tables.clear();
-        this.#commitStatements = null;
+        clearInterval(this.#timer);
+        this.#owner?.close();
+        this.#owner = this.#session = null;
         return null;
     }
   }
 
-  #open(path: string, cluster: string, name: string): null {
-    const database = this.#database ??= openFile(path);
-    this.#file = fileOf(path);
-    checkCluster(database, cluster);
-    const table = tableOf(database, name);
-    database.exec(
-      `CREATE TABLE IF NOT EXISTS ${table} (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`,
+  async #open(path: string, cluster: string, name: string): Promise<null> {
+    const owner = this.#owner ??= new FileOwner(path, cluster);
+    this.#timer ??= setInterval(() => this.#check(), CHECK_INTERVAL).unref();
+    checkCluster(owner.cluster, cluster);
+    await this.#restore();
+    const table = tableOf(owner.database, name);
+    const columns = owner.database.prepare(`PRAGMA table_info(${table})`).all();
+    if (columns.length > 0) return null;
+    return await this.#commit(({ database }) =>
+      database.exec(
+        `CREATE TABLE IF NOT EXISTS ${
+          tableOf(database, name)
+        } (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`,
+      )
     );
-    const put = (rows: number): string =>
-      `INSERT INTO ${table} (key, value) VALUES ${
-        Array(rows).fill("(?, ?)").join(", ")
-      } ON CONFLICT (key) DO UPDATE SET value = excluded.value`;
-    // Node.js 22 passes empty bytes as NULL.
-    const range =
-      `SELECT key, value FROM ${table} WHERE key >= coalesce(?, x'') AND key < ? ORDER BY key`;
-    this.#tables.set(name, {
-      put: database.prepare(put(1)),
-      putAll: database.prepare(put(BATCH)),
-      remove: database.prepare(`DELETE FROM ${table} WHERE key = ?`),
-      first: database.prepare(`SELECT key, value FROM ${table} ORDER BY key`),
-      next: database.prepare(
-        `SELECT key, value FROM ${table} WHERE key > ? ORDER BY key`,
-      ),
-      get: database.prepare(`SELECT value FROM ${table} WHERE key = ?`),
-      range: database.prepare(range),
-      reversed: database.prepare(`${range} DESC`),
-    });
-    return null;
   }
 
-  #commit(batches: readonly Batch[]): null {
-    const database = this.#opened();
-    const statements = this.#commitStatements ??= {
-      begin: database.prepare("BEGIN IMMEDIATE"),
-      commit: database.prepare("COMMIT"),
-      freePages: database.prepare("PRAGMA freelist_count"),
-    };
-    try {
-      this.#transact(statements, batches);
-    } catch (error) {
-      if (failureOf(error) !== "full") throw error;
-      // A checkpoint empties the log, which frees space.
-      database.exec("PRAGMA wal_checkpoint(TRUNCATE)");
-      this.#transact(statements, batches);
-    }
-    shrink(database, Number(statements.freePages.get()?.freelist_count ?? 0));
-    // The system lets an application write to a deleted file, and drops it at the end.
-    if (this.#file !== null && isMissing(this.#file)) {
-      throw new Refusal("io", "it was deleted; restart this process");
-    }
-    return null;
-  }
-
-  #transact(
-    { begin, commit }: CommitStatements,
-    batches: readonly Batch[],
-  ): void {
-    const database = this.#opened();
-    begin.run();
-    try {
-      for (const { name, rows } of batches) {
-        apply(this.#statementsOf(name), rows);
+  /** Commits the changes of `write`, which must be idempotent. */
+  async #commit(write: (session: Session) => void): Promise<null> {
+    const owner = this.#owned();
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      if (attempt > 0 || !owner.isIntact()) await this.#reopen();
+      const { database, commitStatements } = this.#opened();
+      try {
+        this.#transact(write);
+      } catch (error) {
+        if (failureOf(error) !== "full") throw error;
+        // A checkpoint empties the log, which frees space.
+        database.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+        this.#transact(write);
       }
+      const free = commitStatements.freePages.get()?.freelist_count;
+      shrink(database, Number(free ?? 0));
+      if (owner.confirmCommit()) return null;
+    }
+    throw new Refusal(
+      "io",
+      "this process keeps opening and closing the file, which removes its lock; copy it with storage.backup()",
+    );
+  }
+
+  #transact(write: (session: Session) => void): void {
+    const session = this.#opened();
+    const { database, commitStatements: { begin, commit } } = session;
+    try {
+      begin.run();
+      this.#owned().checkClaim();
+      write(session);
       commit.run();
     } catch (error) {
       // SQLite rolls back by itself if the disk is full.
       if (database.isTransaction) database.exec("ROLLBACK");
-      throw error;
+      if (error instanceof Refusal || failureOf(error) !== "busy") throw error;
+      throw new Refusal(
+        "busy",
+        "another program holds its write lock; end that program's transaction",
+      );
     }
   }
 
-  #opened(): DatabaseSync {
-    if (this.#database) return this.#database;
+  async #backUp(path: string): Promise<null> {
+    await this.#restore();
+    const copying = backUp(this.#opened().database, path);
+    this.#copying = copying.catch(() => {}).then(() => this.#copying = null);
+    return await copying;
+  }
+
+  /** Takes the lock and the log again, if they were lost. */
+  async #restore(): Promise<void> {
+    const owner = this.#owned();
+    if (!owner.isIntact() || !owner.confirmCommit()) await this.#reopen();
+  }
+
+  async #reopen(): Promise<void> {
+    while (this.#copying) await this.#copying;
+    this.#owned().reopen();
+  }
+
+  #check(): void {
+    // The next commit reports a failure.
+    if (this.#owner?.isConnected) this.#restore().catch(() => {});
+  }
+
+  #owned(): FileOwner {
+    if (this.#owner) return this.#owner;
     throw new Refusal("io", "it is closed");
   }
 
-  #statementsOf(name: string): Statements {
-    const statements = this.#tables.get(name);
-    if (statements) return statements;
-    throw new Refusal("io", `"${name}" is not open`);
+  #opened(): Session {
+    const { database } = this.#owned();
+    if (this.#session?.database === database) return this.#session;
+    return this.#session = new Session(database);
   }
+}
+
+function prepare(database: DatabaseSync, name: string): Statements {
+  const table = tableOf(database, name);
+  const put = (rows: number): string =>
+    `INSERT INTO ${table} (key, value) VALUES ${
+      Array(rows).fill("(?, ?)").join(", ")
+    } ON CONFLICT (key) DO UPDATE SET value = excluded.value`;
+  // Node.js 22 passes empty bytes as NULL.
+  const range =
+    `SELECT key, value FROM ${table} WHERE key >= coalesce(?, x'') AND key < ? ORDER BY key`;
+  return {
+    put: database.prepare(put(1)),
+    putAll: database.prepare(put(BATCH)),
+    remove: database.prepare(`DELETE FROM ${table} WHERE key = ?`),
+    first: database.prepare(`SELECT key, value FROM ${table} ORDER BY key`),
+    next: database.prepare(
+      `SELECT key, value FROM ${table} WHERE key > ? ORDER BY key`,
+    ),
+    get: database.prepare(`SELECT value FROM ${table} WHERE key = ?`),
+    range: database.prepare(range),
+    reversed: database.prepare(`${range} DESC`),
+  };
 }
 
 /** Returns the absolute path of a file, or `null` if it is in memory, or named by a URL. */
@@ -271,93 +338,6 @@ async function refusalOfSystem(file: string): Promise<string | null> {
   }
 }
 
-function isMissing(file: string): boolean {
-  // It takes a tenth of the time, and also returns false for other reasons.
-  if (existsSync(file)) return false;
-  try {
-    return statSync(file, { throwIfNoEntry: false }) === undefined;
-  } catch {
-    return false;
-  }
-}
-
-function openFile(path: string): DatabaseSync {
-  const opened = new (builtIn().DatabaseSync)(path, { timeout: 0 });
-  try {
-    // Locks the file. SQLite then keeps the index of the log in memory: on a full disk, it
-    // could not create the file for it.
-    opened.exec("PRAGMA locking_mode = EXCLUSIVE");
-    // A commit returns once it is on the disk.
-    opened.exec("PRAGMA synchronous = FULL");
-    // On macOS, `fsync` alone leaves data in the cache of the disk. Elsewhere, these pragmas
-    // have no effect.
-    opened.exec("PRAGMA fullfsync = ON");
-    opened.exec("PRAGMA checkpoint_fullfsync = ON");
-    // Free pages would keep deleted data, also in backups.
-    opened.exec("PRAGMA secure_delete = ON");
-    opened.exec(`PRAGMA journal_size_limit = ${LOG_SIZE}`);
-    if (isNew(opened)) initialize(opened);
-    else if (!isLarge(opened)) checkPages(opened, "1");
-    return opened;
-  } catch (error) {
-    opened.close();
-    throw error;
-  }
-}
-
-/**
- * Returns true if a file is empty. Must be called before anything is written to it.
- *
- * @throws {Refusal} If the file is not from this storage, or from a newer version.
- */
-function isNew(opened: DatabaseSync): boolean {
-  const id = pragma(opened, "application_id");
-  const version = pragma(opened, "user_version");
-  if (id === 0 && pragma(opened, "schema_version") === 0) return true;
-  if (id !== APPLICATION_ID) {
-    throw new Refusal("malformed", "it is no database of devts");
-  }
-  if (version <= VERSION) return false;
-  throw new Refusal(
-    "version",
-    `it has version ${version}, and this version of devts reads up to ${VERSION}`,
-  );
-}
-
-/**
- * Returns true if it takes long to check all pages of a file. Then a table is checked before all of it is
- * read, and tables that are read row by row are not, so that the start does not take longer with each row.
- */
-function isLarge(opened: DatabaseSync): boolean {
-  return pragma(opened, "page_count") > CHECKED_PAGES;
-}
-
-/**
- * Checks that all pages of a table, or of the file (`1`), belong together. That takes little compared to
- * reading the rows. If a disk has put a page in the wrong place, queries may leave out rows without an
- * error.
- *
- * @throws {Refusal} If they do not.
- */
-function checkPages(opened: DatabaseSync, what: string): void {
-  const row = opened.prepare(`PRAGMA quick_check(${what})`).get();
-  if (row?.quick_check === "ok") return;
-  throw new Refusal("malformed", `it is damaged: ${row?.quick_check}`);
-}
-
-function initialize(opened: DatabaseSync): void {
-  // Only possible before anything else is written.
-  opened.exec("PRAGMA auto_vacuum = INCREMENTAL");
-  opened.exec("PRAGMA journal_mode = WAL");
-  opened.exec(`
-    BEGIN;
-    CREATE TABLE devts (key TEXT PRIMARY KEY, value TEXT NOT NULL);
-    PRAGMA user_version = ${VERSION};
-    PRAGMA application_id = ${APPLICATION_ID};
-    COMMIT;
-  `);
-}
-
 /**
  * Returns space to the system if more than half of a file is free.
  *
@@ -383,30 +363,6 @@ function tableOf(opened: DatabaseSync, name: string): string {
     "SELECT name = ? AS isOwn, hex(?) AS bytes FROM sqlite_master WHERE name = ? COLLATE NOCASE",
   ).get(usual, name, usual);
   return quoted(!row || row.isOwn ? usual : `state-hex:${row.bytes}`);
-}
-
-function checkCluster(opened: DatabaseSync, cluster: string): void {
-  const row = opened.prepare("SELECT value FROM devts WHERE key = 'cluster'")
-    .get();
-  if (row === undefined) {
-    opened.prepare("INSERT INTO devts VALUES ('cluster', ?)").run(cluster);
-    return;
-  }
-  if (row.value === cluster) return;
-  throw new Refusal(
-    "cluster",
-    `it belongs to cluster "${row.value}", this node to "${cluster}"`,
-  );
-}
-
-/** Loads SQLite at its first use. Node.js 22 warns when it is loaded, also in a server that then uses PostgreSQL. */
-function builtIn(): typeof import("node:sqlite") {
-  return process.getBuiltinModule("node:sqlite");
-}
-
-function pragma(opened: DatabaseSync, name: string): number {
-  const row = opened.prepare(`PRAGMA ${name}`).get();
-  return Number(row?.[name] ?? 0);
 }
 
 function read(

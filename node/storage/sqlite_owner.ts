@@ -1,0 +1,358 @@
+/**
+ * The connection of the only process that may commit to a SQLite file. Tools such as `sqlite3` and Litestream can
+ * open the file beside it, so SQLite's own locks neither keep a second server out, nor always protect the log.
+ *
+ * 1. A {@linkcode ServerLock} refuses a second server.
+ * 2. That lock can be lost, so the file also has a fence: opening commits a **claim**, and each transaction checks
+ *    it. Once a process has opened the file, no earlier one commits.
+ * 3. The claim takes the place of the row `cluster`. Versions up to 0.5.0 know no claims, but insert that row when
+ *    they open the file, which voids the claim too.
+ * 4. A commit counts only if the connection had its lock and its log before and after it. Otherwise the file is
+ *    opened again, and if the claim still stands, the commit is repeated.
+ */
+import { statSync } from "node:fs";
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { failureOf, IN_USE, Refusal } from "./sqlite_errors.ts";
+import { configure, prepareFile } from "./sqlite_format.ts";
+import {
+  builtIn,
+  closeWithoutCheckpoint,
+  isPermitted,
+  LockReport,
+  retakeLock,
+  ServerLock,
+} from "./sqlite_locks.ts";
+
+/** Time for which a commit waits for a tool that writes, as Litestream does, in ms. */
+const WRITE_TIMEOUT = 5_000;
+/** Time for which opening waits for a tool that closes the file, in ms. */
+const OPEN_TIMEOUT = 1_000;
+/** Time after which a lock is taken again if the system does not report on it, in ms. */
+const RETAKE = 100;
+/** Length of a claim without the name of its cluster. */
+const CLAIM_ID = 36;
+
+/** What changes if a file is replaced or written. */
+interface Stamp {
+  readonly ino: number;
+  readonly size: number;
+  readonly mtimeMs: number;
+}
+
+/** The stamps of a database and its log; `null` for a file that is missing, or that Deno does not show. */
+interface Stamps {
+  readonly file: Stamp | null;
+  readonly log: Stamp | null;
+}
+
+/** An open connection. */
+interface Connection {
+  readonly database: DatabaseSync;
+  readonly report: LockReport | null;
+  /** `true` if it keeps tools out, as the disk had no room for the index of the log. */
+  readonly isExclusive: boolean;
+  readonly claim: StatementSync;
+  /** Rises with each commit of a tool. */
+  dataVersion: unknown;
+  /** When the lock was last taken, in ms. */
+  lockedAt: number;
+}
+
+/** A file that this process has claimed. */
+export class FileOwner {
+  readonly cluster: string;
+  readonly #path: string;
+  readonly #claim: string;
+  /** The real path; empty for a database in memory. */
+  readonly #file: string;
+  /** The paths that Deno lets this process look at. */
+  readonly #watched: { readonly file: boolean; readonly log: boolean };
+  readonly #lock: ServerLock | null;
+  #connection: Connection | null = null;
+  #seen: Stamps = { file: null, log: null };
+  /** What the file has in place of the claim, until that is committed. */
+  #former: string | null = null;
+  /** Why there is no connection. */
+  #failure: unknown;
+
+  /** Opens and claims a file. Throws if another server has it. */
+  constructor(path: string, cluster: string) {
+    this.cluster = cluster;
+    this.#path = path;
+    this.#claim = crypto.randomUUID() + cluster;
+    const file = this.#file = realPathOf(path);
+    this.#watched = {
+      file: file !== "" && isPermitted("read", file),
+      log: file !== "" && isPermitted("read", `${file}-wal`),
+    };
+    this.#lock = file === "" ? null : ServerLock.take(file);
+    try {
+      this.#start();
+    } catch (error) {
+      this.#lock?.release();
+      throw error;
+    }
+    this.#seen = this.#look();
+  }
+
+  /** The present connection. Throws if it was lost. */
+  get database(): DatabaseSync {
+    return this.#connected().database;
+  }
+
+  /** `true` unless the connection was lost. */
+  get isConnected(): boolean {
+    return this.#connection !== null;
+  }
+
+  /** Returns true if the connection can commit. Otherwise call `reopen`. */
+  isIntact(): boolean {
+    const connection = this.#connection;
+    if (!connection) return false;
+    if (this.#file === "") return true;
+    if (connection.report) return connection.report.isHeld();
+    return !this.#hasOutsider(connection) && this.#renewLock(connection);
+  }
+
+  /**
+   * Must be called in each transaction that writes.
+   *
+   * @throws {Refusal} If another process has claimed the file.
+   */
+  checkClaim(): void {
+    const { database, claim } = this.#connected();
+    const found = claim.get()?.claim;
+    if (found === this.#claim) return void (this.#former = null);
+    if (found !== this.#former) throw new DisplacedError();
+    database.exec("DELETE FROM devts WHERE key IN ('cluster', 'owner')");
+    database.prepare("INSERT INTO devts VALUES ('owner', ?)").run(this.#claim);
+  }
+
+  /** Returns true if the next process would find the last commit. Otherwise call `reopen`, and repeat it. */
+  confirmCommit(): boolean {
+    const [seen, now] = [this.#seen, this.#look()];
+    const isKept = now.file?.ino === seen.file?.ino &&
+      now.log?.ino === seen.log?.ino &&
+      this.#connection?.report?.isHeld() !== false;
+    if (isKept) this.#seen = now;
+    return isKept;
+  }
+
+  /**
+   * Replaces the connection, which takes its lock and its log again.
+   *
+   * @throws {Refusal} If the file is gone, or another process has claimed it.
+   */
+  reopen(): void {
+    if (this.#failure instanceof DisplacedError) throw this.#failure;
+    const [seen, now] = [this.#seen, this.#look()];
+    // The system lets an application write to a deleted file, and drops it at the end.
+    if (now.file?.ino !== seen.file?.ino) {
+      const what = now.file ? "replaced" : "deleted";
+      throw new Refusal("io", `it was ${what}; restart this process`);
+    }
+    // SQLite copies a log into the file before it deletes it. `rm` does not.
+    const isUncopied = this.#connection?.report?.isHeld() ||
+      isSame(now.file, seen.file);
+    if (now.log?.ino !== seen.log?.ino && isUncopied) {
+      this.#connection?.database.exec("PRAGMA wal_checkpoint(FULL)");
+    }
+    this.#disconnect();
+    try {
+      this.#lock?.renew();
+      const { claim } = this.#connect(false);
+      const found = claim.get()?.claim;
+      if (found !== this.#claim && found !== this.#former) {
+        throw new DisplacedError();
+      }
+    } catch (error) {
+      this.#disconnect();
+      this.#failure = error;
+      if (error instanceof DisplacedError) this.#lock?.close();
+      throw error;
+    } finally {
+      this.#seen = this.#look();
+    }
+  }
+
+  /** Gives the file up. If no tool has it open, its log is copied into it, and deleted. */
+  close(): void {
+    try {
+      if (!this.isIntact() || !this.confirmCommit()) this.reopen();
+      const { database, report } = this.#connected();
+      database.exec("BEGIN IMMEDIATE");
+      this.checkClaim();
+      database.prepare(
+        "UPDATE devts SET key = 'cluster', value = ? WHERE key = 'owner'",
+      ).run(this.cluster);
+      database.exec("COMMIT");
+      this.#connection = null;
+      report?.close();
+      database.close();
+    } catch (error) {
+      if (error instanceof DisplacedError) this.#lock?.close();
+      // The next process finds the file as after a crash.
+      this.#disconnect();
+    }
+    this.#lock?.release();
+  }
+
+  #start(): void {
+    try {
+      this.#claimWith(false);
+    } catch (error) {
+      const isFull = !(error instanceof Refusal) &&
+        ["full", "io"].includes(failureOf(error));
+      if (!isFull) throw error;
+      // On a full disk, the data can still be read. The first commit then claims the file.
+      this.#claimWith(true);
+    }
+  }
+
+  #claimWith(isExclusive: boolean): void {
+    const { database, claim } = this.#connect(isExclusive, prepareFile);
+    try {
+      const needsAll = this.#file !== "" && !this.#lock && !isExclusive;
+      // Without a lock of its own, a server cannot tell another one from a tool.
+      if (needsAll && !retakeLock(database, WRITE_TIMEOUT)) {
+        throw new Refusal("busy", IN_USE);
+      }
+      if (!isExclusive) database.exec("BEGIN IMMEDIATE");
+      checkCluster(clusterOf(database) ?? this.cluster, this.cluster);
+      this.#former = String(claim.get()?.claim);
+      if (isExclusive) return;
+      this.checkClaim();
+      database.exec("COMMIT");
+      this.#former = null;
+    } catch (error) {
+      this.#connection?.report?.close();
+      this.#connection = null;
+      database.close();
+      throw error;
+    }
+  }
+
+  #connect(
+    isExclusive: boolean,
+    prepare?: (database: DatabaseSync) => void,
+  ): Connection {
+    const database = new (builtIn().DatabaseSync)(this.#path, {
+      timeout: OPEN_TIMEOUT,
+    });
+    try {
+      // SQLite then keeps the index of the log in memory.
+      if (isExclusive) database.exec("PRAGMA locking_mode = EXCLUSIVE");
+      configure(database);
+      prepare?.(database);
+      database.exec(`PRAGMA busy_timeout = ${WRITE_TIMEOUT}`);
+      return this.#connection = {
+        database,
+        isExclusive,
+        claim: database.prepare(
+          "SELECT coalesce(group_concat(value), '') AS claim FROM devts NOT INDEXED WHERE key = 'cluster' OR key = 'owner'",
+        ),
+        dataVersion: dataVersionOf(database),
+        report: this.#file === "" ? null : LockReport.of(this.#file),
+        lockedAt: performance.now(),
+      };
+    } catch (error) {
+      database.close();
+      throw error;
+    }
+  }
+
+  #disconnect(): void {
+    const connection = this.#connection;
+    this.#connection = null;
+    connection?.report?.close();
+    if (connection) closeWithoutCheckpoint(connection.database, this.#file);
+  }
+
+  #connected(): Connection {
+    if (this.#connection) return this.#connection;
+    throw this.#failure;
+  }
+
+  /** Returns true if a process has changed the files without the knowledge of this connection. */
+  #hasOutsider(connection: Connection): boolean {
+    const seen = this.#seen;
+    if (!this.#watched.log) return !isSame(this.#look().file, seen.file);
+    const log = stampOf(`${this.#file}-wal`);
+    if (isSame(log, seen.log)) return false;
+    if (log?.ino !== seen.log?.ino) return true;
+    // Tools share the index of the log. A server of 0.5.0 has its own.
+    const before = connection.dataVersion;
+    connection.dataVersion = dataVersionOf(connection.database);
+    this.#seen = { ...seen, log };
+    return connection.dataVersion === before;
+  }
+
+  #renewLock(connection: Connection): boolean {
+    const now = performance.now();
+    if (now - connection.lockedAt < RETAKE || connection.isExclusive) {
+      return true;
+    }
+    if (!retakeLock(connection.database, WRITE_TIMEOUT)) return false;
+    connection.lockedAt = now;
+    return true;
+  }
+
+  #look(): Stamps {
+    const { file, log } = this.#watched;
+    return {
+      file: file ? stampOf(this.#file) : null,
+      log: log ? stampOf(`${this.#file}-wal`) : null,
+    };
+  }
+}
+
+/** Another process has claimed the file. What this one knows of its data is outdated. */
+class DisplacedError extends Refusal {
+  constructor() {
+    super(
+      "busy",
+      "another server has opened it since; stop this process, and give each server its own file",
+    );
+  }
+}
+
+/** @throws {Refusal} If a file belongs to another cluster than a node. */
+export function checkCluster(stored: string, cluster: string): void {
+  if (stored === cluster) return;
+  throw new Refusal(
+    "cluster",
+    `it belongs to cluster "${stored}", this node to "${cluster}"`,
+  );
+}
+
+function clusterOf(database: DatabaseSync): string | null {
+  const row = database.prepare(
+    "SELECT key, value FROM devts WHERE key IN ('cluster', 'owner') ORDER BY key",
+  ).get();
+  return row
+    ? String(row.value).slice(row.key === "owner" ? CLAIM_ID : 0)
+    : null;
+}
+
+/** Returns the path that SQLite makes of a link or a URL. It reads nothing, and so takes no lock. */
+function realPathOf(path: string): string {
+  const database = new (builtIn().DatabaseSync)(path);
+  try {
+    return String(database.prepare("PRAGMA database_list").get()?.file ?? "");
+  } finally {
+    database.close();
+  }
+}
+
+function dataVersionOf(database: DatabaseSync): unknown {
+  return database.prepare("PRAGMA data_version").get()?.data_version;
+}
+
+function stampOf(path: string): Stamp | null {
+  return statSync(path, { throwIfNoEntry: false }) ?? null;
+}
+
+function isSame(one: Stamp | null, other: Stamp | null): boolean {
+  return one?.ino === other?.ino && one?.size === other?.size &&
+    one?.mtimeMs === other?.mtimeMs;
+}

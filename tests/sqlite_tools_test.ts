@@ -1,0 +1,259 @@
+/**
+ * A SQLite file beside tools, copies and second servers, each in a process of its own. `RUNTIMES=node,bun` adds other
+ * runtimes; `deno task npm` has to come first.
+ */
+import { DatabaseSync } from "node:sqlite";
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { ROOT } from "../tools/members.ts";
+import { checkoutOf } from "./harness/released.ts";
+
+const PROGRAM =
+  new URL("harness/sqlite_server_program.ts", import.meta.url).pathname;
+const OLD = await checkoutOf("0.5.0");
+const IN_USE = /^refused: Cannot \w+ \S+: another process has it open/;
+const NOT_OWN = /^refused: Cannot write \S+: another (process|server) has/;
+
+/** Returns the command that runs the program with a file. */
+type Runtime = (path: string) => readonly string[];
+
+function deno(root: URL, ...flags: string[]): string[] {
+  const config = new URL("deno.json", root).pathname;
+  return [Deno.execPath(), "run", "--no-check", "--no-prompt", ...flags]
+    .concat("--config", config, PROGRAM);
+}
+
+const RUNTIMES: Record<string, Runtime> = {
+  "deno": () => deno(ROOT, "-A"),
+  // It cannot ask the system for its locks, as on macOS.
+  "deno with few permissions": () => deno(ROOT, "-RW"),
+  ...Object.fromEntries(
+    Deno.env.get("RUNTIMES")?.split(",").map((
+      name,
+    ) => [name, () => [name, PROGRAM]]) ?? [],
+  ),
+};
+
+/** A process with the file open. */
+class Server {
+  readonly #child: Deno.ChildProcess;
+  readonly #input: WritableStreamDefaultWriter<Uint8Array>;
+  readonly #output: ReadableStreamDefaultReader<string>;
+  #text = "";
+  /** Its first line. */
+  state = "";
+
+  constructor([command = "", ...args]: readonly string[]) {
+    this.#child = new Deno.Command(command, {
+      args,
+      stdin: "piped",
+      stdout: "piped",
+    }).spawn();
+    this.#input = this.#child.stdin.getWriter();
+    this.#output = this.#child.stdout.pipeThrough(new TextDecoderStream())
+      .getReader();
+  }
+
+  async line(): Promise<string> {
+    while (!this.#text.includes("\n")) {
+      const { value } = await this.#output.read();
+      assert(value !== undefined, "The server has exited");
+      this.#text += value;
+    }
+    const [line = "", ...rest] = this.#text.split("\n");
+    this.#text = rest.join("\n");
+    return line;
+  }
+
+  async ask(command: string): Promise<string> {
+    await this.#input.write(new TextEncoder().encode(`${command}\n`));
+    return await this.line();
+  }
+
+  /** Lets it read files, which drops its locks on them, and pauses it before it can take them again. */
+  async dropLocks(ends: string): Promise<void> {
+    await this.ask(`read ${ends}`);
+    this.#child.kill("SIGSTOP");
+  }
+
+  resume(): void {
+    this.#child.kill("SIGCONT");
+  }
+
+  async kill(): Promise<void> {
+    try {
+      this.#child.kill("SIGKILL");
+    } catch {
+      // It has exited.
+    }
+    await this.#child.status;
+    await this.#output.cancel();
+    await this.#input.abort().catch(() => {});
+  }
+}
+
+/** A file in a folder of its own, and its servers. */
+class Site {
+  readonly folder = Deno.realPathSync(Deno.makeTempDirSync());
+  readonly path = `${this.folder}/shop.db`;
+  readonly #servers: Server[] = [];
+
+  constructor(readonly runtime: Runtime) {}
+
+  async start(runtime = this.runtime): Promise<Server> {
+    const server = new Server([...runtime(this.path), this.path]);
+    this.#servers.push(server);
+    server.state = await server.line();
+    return server;
+  }
+
+  /** Starts a server that has committed the row "a". */
+  async first(): Promise<Server> {
+    const server = await this.start();
+    assertEquals(await server.ask("set a"), "done");
+    return server;
+  }
+
+  /** Starts a second server once the first has lost its locks. That takes them again each second, and may be faster. */
+  async beside(
+    first: Server,
+    ends: string,
+    runtime?: Runtime,
+  ): Promise<Server> {
+    for (;;) {
+      await first.dropLocks(ends);
+      const second = await this.start(runtime);
+      first.resume();
+      if (second.state === "open") return second;
+      assertMatch(second.state, IN_USE);
+    }
+  }
+
+  /** Kills all servers, and returns the keys that the next one finds. */
+  async keysAfterCrash(): Promise<string[]> {
+    for (const server of this.#servers) await server.kill();
+    return (await (await this.start()).ask("keys")).split(",");
+  }
+
+  /** Opens the file as an SQLite client does. */
+  tool(path = this.path): DatabaseSync {
+    return new DatabaseSync(path, { timeout: 5_000 });
+  }
+
+  /** Opens the file, counts its rows, and closes it. */
+  look(path = this.path): number {
+    using tool = this.tool(path);
+    const sql = 'SELECT count(*) AS count FROM "state:seats"';
+    return Number(tool.prepare(sql).get()?.count);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const server of this.#servers) await server.kill();
+    await Deno.remove(this.folder, { recursive: true });
+  }
+}
+
+for (const [name, runtime] of Object.entries(RUNTIMES)) {
+  Deno.test(`${name}: tools copy a file in use, and checkpoint it as Litestream does`, async () => {
+    await using site = new Site(runtime);
+    const first = await site.first();
+    await first.ask("load");
+    using tool = site.tool();
+    tool.exec("CREATE TABLE _litestream_seq (id INTEGER PRIMARY KEY, seq)");
+    for (let seq = 0; seq < 5; seq++) {
+      tool.exec(`REPLACE INTO _litestream_seq VALUES (1, ${seq})`);
+      tool.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    }
+    const count = Number(await first.ask("stop"));
+    const copy = `${site.folder}/copy.db`;
+    tool.prepare("VACUUM INTO ?").run(copy);
+    assertEquals(site.look(copy), count + 1);
+    assertMatch((await site.start()).state, IN_USE);
+    // The tool stays while its server restarts.
+    assertEquals((await site.keysAfterCrash()).length, count + 1);
+  });
+
+  Deno.test(`${name}: no commit is lost after a copy has dropped the lock, and a tool has deleted the log`, async () => {
+    await using site = new Site(runtime);
+    const first = await site.first();
+    await first.ask("read ");
+    site.look();
+    assertEquals(await first.ask("set b"), "done");
+    await Deno.remove(`${site.path}-wal`);
+    assertEquals(await first.ask("set c"), "done");
+    assertEquals(await site.keysAfterCrash(), ["a", "b", "c"]);
+  });
+
+  Deno.test(`${name}: after a copy of the folder, only one of two servers commits`, async () => {
+    await using site = new Site(runtime);
+    const first = await site.first();
+    const second = await site.beside(first, ",-wal,-shm,-lock");
+    assertMatch(await first.ask("set late"), NOT_OWN);
+    assertEquals(await second.ask("set b"), "done");
+    assertEquals(await second.ask("close"), "done");
+    assertMatch(await first.ask("set later"), NOT_OWN);
+    await first.ask("close");
+    assertEquals(await site.keysAfterCrash(), ["a", "b"]);
+  });
+
+  Deno.test(`${name}: a server commits nothing once another one has opened its file`, async () => {
+    await using site = new Site(runtime);
+    const first = await site.first();
+    await Deno.remove(`${site.path}-lock`);
+    const second = await site.start();
+    assertEquals(second.state, "open");
+    assertMatch(await first.ask("set late"), /another server has opened it/);
+    await first.ask("close");
+    assertEquals(await second.ask("set b"), "done");
+    assertMatch((await site.start()).state, IN_USE);
+    assertEquals(await site.keysAfterCrash(), ["a", "b"]);
+  });
+
+  Deno.test({
+    name: `${name}: of a server and one of 0.5.0, only one commits`,
+    ignore: OLD === null,
+    async fn() {
+      const old = (): string[] => deno(OLD ?? ROOT, "-A");
+      await using site = new Site(runtime);
+      const first = await site.first();
+      assertMatch((await site.start(old)).state, IN_USE);
+      const second = await site.beside(first, "", old);
+      assertEquals(await second.ask("set b"), "done");
+      assertMatch(await first.ask("set late"), NOT_OWN);
+      assertEquals(await second.ask("set c"), "done");
+      await second.kill();
+      assertMatch(await first.ask("set later"), /another server has opened it/);
+      await first.ask("close");
+      assertEquals(await site.keysAfterCrash(), ["a", "b", "c"]);
+    },
+  });
+}
+
+Deno.test({
+  name: "on Linux, no commit is lost between copies and tools under load",
+  ignore: Deno.build.os !== "linux",
+  async fn() {
+    await using site = new Site(() => deno(ROOT, "-A"));
+    const first = await site.first();
+    await first.ask("load");
+    for (let round = 0; round < 30; round++) {
+      await first.ask("read ");
+      site.look();
+    }
+    const count = Number(await first.ask("stop"));
+    assertEquals((await site.keysAfterCrash()).length, count + 1);
+  },
+});
+
+Deno.test("with permissions for the file alone, tools read it, and a second server is refused", async () => {
+  await using site = new Site((path) =>
+    // The worker thread loads its module from this checkout.
+    deno(ROOT, `--allow-read=${path},${ROOT.pathname}`, `--allow-write=${path}`)
+  );
+  const first = await site.first();
+  assertEquals(site.look(), 1);
+  assertMatch((await site.start()).state, IN_USE);
+  await first.ask("read ");
+  site.look();
+  assertEquals(await first.ask("set b"), "done");
+  assertEquals(await site.keysAfterCrash(), ["a", "b"]);
+});
