@@ -569,6 +569,7 @@ function nodeInternals(
     storage,
     voters,
     acceptLoss,
+    start: { isAlone: false, checks: new Set() },
     tracer: tracerOf(middleware),
     mayListenOutside: network.policy.security !== null ||
       network.policy.insecure,

@@ -74,9 +74,12 @@ export class Startup {
       if (listen) await network.listen(listen);
       else if (needsPort && !network.isListening) await this.#listenAnywhere();
       waitsFor = () => "its entry nodes";
-      await network.join(this.#entryNodes(join));
+      const entries = this.#entryNodes(join);
+      await network.join(entries);
       if (storage) waitsFor = () => storage.waitsFor;
       await storage?.discover();
+      node.start.isAlone = entries.length === 0 && !node.isLinkedByRouter;
+      await Promise.all(Array.from(node.start.checks, (check) => check()));
       this.#hasJoined = true;
       waitsFor = () => listed([...this.#waiting().keys()]);
       for (let left = this.#waiting(); left.size > 0; left = this.#waiting()) {

@@ -8,7 +8,7 @@ import {
 } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { VirtualNetwork } from "@devts/routing/testing";
-import { coordination } from "./coordination/mod.ts";
+import { coordination, memoryRegisters } from "./coordination/mod.ts";
 import { Node, nodeReport } from "./node.ts";
 import { KeyedObject, objects, type ObjectsOptions } from "./objects/mod.ts";
 import { memoryStorage, type Storage } from "./storage/mod.ts";
@@ -146,18 +146,95 @@ Deno.test("a signal ends the wait for start()", async () => {
   await assertRejects(() => started, Error, "enough");
 });
 
-Deno.test("without a storage, use() says what to pass", async () => {
-  await using node = createNode({ cluster: "demo", logLevel: "none" });
+Deno.test("without a storage and a node to join, start() and use() say what to pass", async () => {
   for (
     const [name, feature] of Object.entries({
       rooms: objects(Count),
       one: coordination(),
     })
   ) {
-    assertThrows(
-      () => node.use<unknown>(name, feature),
+    await using node = createNode({ cluster: "demo", logLevel: "none" });
+    const advice = "this node has no storage. Pass `storage` to createNode()";
+    node.use<unknown>(name, feature);
+    await assertRejects(
+      () => node.start({ listen: "tcp://127.0.0.1:0" }),
       TypeError,
-      `Cannot use "${name}": this node has no storage. Pass \`storage\` to createNode()`,
+      `Cannot use "${name}": ${advice}`,
+    );
+    assertThrows(
+      () => node.use<unknown>("late", feature),
+      TypeError,
+      `Cannot use "late": ${advice}`,
+    );
+  }
+});
+
+Deno.test("a script without a storage uses the only server, also after that has restarted with another id", async () => {
+  const servers = new Servers();
+  const { clock } = servers;
+  const storage = memoryStorage();
+  const first = await servers.create("1".repeat(32), { storage });
+  await clock.settle(first.start());
+  assertEquals(await first.add(), 1);
+  const script = await servers.create("script", {});
+  await clock.settle(script.start([first.listen]));
+  assertEquals(await script.add(), 2);
+  assertEquals(await clock.settle(script.one.add("n", 1)), 1);
+  assertEquals(await clock.settle(first.one.add("n", 1)), 2);
+  await first.stop();
+  const second = await servers.create("2".repeat(32), { storage });
+  await clock.settle(second.start([script.listen]));
+  assertEquals(await script.add(), 3);
+  assertEquals(await clock.settle(script.one.add("n", 1)), 3);
+  assertEquals(await second.add(), 4);
+});
+
+Deno.test("a script without a storage learns three voters, and outlasts one", async () => {
+  const servers = new Servers();
+  const [a, b] = await servers.three([1, 2, 3].map(memoryStorage));
+  assert(a && b);
+  const script = await servers.create("script", {});
+  await servers.clock.settle(script.start([a.listen]));
+  assertEquals(await script.add(), 1);
+  await a.stop();
+  assertEquals(await servers.clock.settle(script.one.add("n", 1)), 1);
+  assertEquals(await b.add(), 2);
+});
+
+Deno.test("start() refuses a node that would found a second cluster, and the first one goes on", async () => {
+  for (const isOlder of [false, true]) {
+    const servers = new Servers();
+    const create = () => servers.create("script", { storage: memoryStorage() });
+    const early = isOlder ? await create() : null;
+    await servers.clock.pass(1_000);
+    const server = await servers.create("server", { storage: memoryStorage() });
+    await servers.clock.settle(server.start());
+    assertEquals(await server.add(), 1);
+    const script = early ?? await create();
+    await assertRejects(
+      () => servers.clock.settle(script.start([server.listen])),
+      Error,
+      'has its data on "server", and this node would found a second one',
+    );
+    await assertRejects(() => script.add());
+    await servers.clock.pass(20_000);
+    assertEquals(await server.add(), 2);
+  }
+});
+
+Deno.test("start() refuses a node without the registers of its cluster", async () => {
+  for (const parts of [{}, { storage: memoryStorage() }]) {
+    const servers = new Servers();
+    const server = await servers.create("server", {}, {
+      storage: memoryStorage(),
+      registers: memoryRegisters(),
+    });
+    await servers.clock.settle(server.start());
+    const script = await servers.create("script", parts);
+    await assertRejects(
+      () => servers.clock.settle(script.start([server.listen])),
+      Error,
+      "Pass the same `storage` or `registers`",
     );
   }
 });

@@ -21,12 +21,21 @@ export interface Discoverer {
   readonly waitsFor: string;
 }
 
+/** What `Node.start` and the features of its node tell each other. */
+export interface StartFacts {
+  /** `true` once the node has started with no node to join. */
+  isAlone: boolean;
+  /** Run once the node has joined. If one rejects, so does `start`. */
+  readonly checks: Set<() => Promise<void>>;
+}
+
 /** The node of a scope. */
 export interface NodeInternals {
   /** The options of the node that its features inherit. */
   readonly storage: Storage | undefined;
   readonly voters: readonly string[] | undefined;
   readonly acceptLoss: boolean;
+  readonly start: StartFacts;
   /** Records the spans of object calls and jobs; `null` without telemetry. */
   readonly tracer: Tracer | null;
   /** `true` if the node may listen outside loopback. */

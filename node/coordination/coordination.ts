@@ -136,7 +136,8 @@ function create(
   const { ttl = DEFAULT_TTL } = options;
   warnOfOptions(scope, options, OPTIONS);
   const { registers, voters, storage, isSole } = decidersOf(scope, options);
-  if (voters) checkVoters(voters);
+  const given = options.voters ?? internalsOf(scope).node.voters;
+  if (voters && given) checkVoters(voters);
   const counters = newCounts();
   // In a large cluster, the clocks of the voters are enough.
   if (!voters || voters.includes(scope.id)) {
@@ -162,7 +163,8 @@ function create(
 export function votersOf(one: Coordination): readonly string[] | undefined {
   if (!(one instanceof NodeCoordination)) return undefined;
   const { others = [] } = one.own ?? {};
-  return others.length > 0 ? others : one.voters;
+  if (others.length > 0) return others;
+  return one.voters?.length === 0 ? undefined : one.voters;
 }
 
 /** Returns true if a coordination may serve a single node. Registers that are an object do not say it. */
@@ -302,7 +304,8 @@ class NodeCoordination implements Coordination {
     const { usable, voters } = this;
     if (!voters) return usable;
     if (!this.#ready) {
-      const needed = { event: "hello", ids: voters };
+      const ids = voters.length > 0 ? voters : undefined;
+      const needed = { event: "hello", ids };
       this.#ready = readyInRollout(
         this.#scope,
         usable,

@@ -7,6 +7,7 @@ import type { Storage } from "../storage/types.ts";
 import type { NodeParts } from "../types.ts";
 import type { Registers, RegistersFactory } from "./registers.ts";
 import { databaseRegisters } from "./database_registers.ts";
+import { noStorageError } from "./join_check.ts";
 
 /** The options that say where a feature stores its data, and who decides. */
 export interface Backing {
@@ -15,7 +16,7 @@ export interface Backing {
   readonly registers?: Registers | RegistersFactory;
 }
 
-type AnyScope = Pick<Scope, "id" | "name">;
+type AnyScope = Pick<Scope, "id" | "members" | "name">;
 
 /** @throws {TypeError} If a node cannot have this storage and these voters. */
 export function checkNodeBacking(
@@ -58,12 +59,12 @@ export function acceptsLoss(
 
 /**
  * Returns who decides for a feature: its own registers or voters, a database, the voters of the node, or
- * this node alone.
+ * this node alone. Without a storage, `voters` is empty: the node learns them from the cluster that it joins.
  *
  * Inherited voters keep their votes where the feature's own option `voters` would. So an application can move
  * the option to `createNode`, or back, in a rolling deploy.
  *
- * @throws {TypeError} If there is no storage, and nobody else decides.
+ * @throws {TypeError} If there is no storage, and the node has started alone.
  */
 export function decidersOf(
   scope: AnyScope,
@@ -81,8 +82,8 @@ export function decidersOf(
   }
   if (node.voters) return { voters: node.voters, ...stored };
   if (storage) return { voters: [scope.id], storage, isSole: true };
-  const [name] = scope.name.split("/");
-  throw new TypeError(
-    `Cannot use "${name}": this node has no storage. Pass \`storage\` to createNode(): postgres(url) for any number of servers, sqlite(path) for one, or memoryStorage() in tests`,
-  );
+  if (node.start.isAlone && scope.members.size === 0) {
+    throw noStorageError(scope);
+  }
+  return { voters: [] };
 }

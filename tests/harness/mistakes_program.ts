@@ -197,7 +197,9 @@ await fails(async () => await agreed.set("tea", 3, { since: 7 })); // says: it h
 const around = memory();
 const calls = { registers: around.registers, timeout: 3_000 };
 const rooms = one.use("rooms", objects(Room, around));
-await fails(() => void one.use("bare", objects(Room))); // says: this node has no storage
+const bare = create("bare");
+await bare.start({ listen: "tcp://127.0.0.1:0" });
+await fails(() => void bare.use("bare", objects(Room))); // says: this node has no storage
 await fails(() => void rooms.get("")); // says: it must be a string
 await fails(() => void rooms.get("x".repeat(2_000))); // says: x…" (2000 characters)
 await fails(async () => await rooms.get("lobby").shout("hello")); // says: is no method

@@ -87,6 +87,8 @@ export class Membership {
   /** Why this node has ended to vote; `null` if it has not. */
   conflict: string | null = null;
   #isClosed = false;
+  /** `true` if this run of the node has founded its configuration. */
+  #hasFounded = false;
   /** Time of the founding whose voters have answered this node. */
   founded = 0;
 
@@ -294,12 +296,36 @@ export class Membership {
     if (this.#voter?.configuration) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#askAll({ isFounder: false }, ({ configuration }) => {
-      if (configuration === null || configuration.members.length === 1) return;
+      if (configuration === null) return;
+      const isGiven = this.#context.voters.length > 0;
+      if (isGiven && configuration.members.length === 1) return;
       // The others may not be up.
       this.#known = configuration;
       resolve();
     }).then(() => resolve(), () => resolve());
     await promise;
+  }
+
+  /**
+   * Resolves to the voters of the cluster, if this node as the only voter has founded beside them, or would. One that
+   * had its data before they began is in the right: they stop, see `#findConflict`.
+   */
+  async findOtherVoters(): Promise<readonly string[]> {
+    const answers = await this.#askAll({ isFounder: false });
+    await this.#opening?.catch(() => {});
+    const own = this.#voter?.configuration;
+    if (!this.#context.isSole || (own?.members.length ?? 1) > 1) return [];
+    for (const { configuration: other } of answers.values()) {
+      if (other === null || other.founded === own?.founded) continue;
+      const ids = other.members.map(({ id }) => id);
+      if (ids.includes(this.#context.id)) continue;
+      // Without votes of its own, it can use several voters as any further server does.
+      const isRefused = ids.length > 1
+        ? Boolean(own)
+        : !own || this.#hasFounded || other.founded < own.founded;
+      if (isRefused) return ids;
+    }
+    return [];
   }
 
   /** Stops voting. */
@@ -395,6 +421,7 @@ export class Membership {
     const sorted = [wallClock(), ...times].sort((a, b) => a - b);
     const median = sorted[sorted.length >>> 1] ?? 0;
     const founded = Math.max(1, Math.floor(1_000 * median));
+    this.#hasFounded = true;
     await voter.adopt({ n: 1, founded, members });
   }
 

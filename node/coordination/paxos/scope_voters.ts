@@ -8,6 +8,7 @@ import { RequestError } from "../../errors.ts";
 import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
 import type { Storage } from "../../storage/types.ts";
 import type { Counts } from "../counters.ts";
+import { checkAtStart } from "../join_check.ts";
 import { VoterRegisters } from "./voters.ts";
 import type { MessageKind } from "./voters_context.ts";
 
@@ -86,6 +87,7 @@ export function voterRegisters(
       );
     });
   }
+  if (isSole || voters.length === 0) checkAtStart(scope, registers, isSole);
   scope.onSystem("join", ({ id }) => registers.joined(id));
   // Objects report their missing servers themselves.
   const report = isPrivate ? null : new LastingProblem(scope);

@@ -148,7 +148,18 @@ export class VoterRegisters implements Registers {
   }
 
   get others(): readonly string[] {
-    return this.#vote.others;
+    return this.#context.voters.length === 0 ? this.#voters : this.#vote.others;
+  }
+
+  /** Resolves to the voters of the cluster, if this node as the only voter would contradict them; otherwise to none. */
+  findOtherVoters(): Promise<readonly string[]> {
+    return this.#vote.findOtherVoters();
+  }
+
+  /** Lets all further calls fail. */
+  refuse(why: string): void {
+    this.#vote.conflict = why;
+    this.#conflict.resolve(why);
   }
 
   /** The voters that are not in the cluster. */
@@ -224,7 +235,7 @@ export class VoterRegisters implements Registers {
       if (answer.kind === "full") throw fullError(keyOf(command));
       // The proposer may have made the change in an earlier round, even if this node sent it only once.
       if (answer.kind === "unsure") throw this.#noResult(command, true);
-      if (this.#voters.length === 1) await this.#vote.learn();
+      if (this.#voters.length <= 1) await this.#vote.learn();
       const voters = this.#voters;
       const isElsewhere = answer.kind === "elsewhere";
       if (isElsewhere ? answer.isSent : answer.kind === "sent") {
@@ -241,7 +252,7 @@ export class VoterRegisters implements Registers {
       // With more voters, it may have another place now.
       place = Math.max(0, voters.indexOf(asked));
       avoid |= 1 << place;
-      place = (place + 1) % voters.length;
+      place = (place + 1) % voters.length || 0;
       redirects = 0;
       timeout = backoff(1, timeout, MAX_COMMAND_TIMEOUT);
       await pause(
@@ -260,6 +271,7 @@ export class VoterRegisters implements Registers {
     avoid: number,
     timeout: number,
   ): Promise<CommandAnswer> {
+    if (to === "") return { kind: "unreachable" };
     const proposerTimeout = Math.ceil(PROPOSER_PART * timeout);
     if (to === this.#context.id) {
       return await this.#executeHere(command, avoid, proposerTimeout);
@@ -295,7 +307,8 @@ export class VoterRegisters implements Registers {
       try {
         if (!isVoter) {
           await this.#execute({ kind: "read", key: "" });
-          return this.#ready.resolve();
+          this.#ready.resolve();
+          return voters.length === 0 ? await this.#followVoters() : undefined;
         }
         const command = await this.#vote.step();
         const { conflict } = this.#vote;
@@ -321,6 +334,14 @@ export class VoterRegisters implements Registers {
       if (failure !== null && !this.#isClosed && !this.#vote.isMajorityLost) {
         this.#warn(`cannot agree with others yet: ${reasonOf(failure)}`);
       }
+    }
+  }
+
+  /** Looks for the voters while none of them is in the cluster. A single server may restart with another id. */
+  async #followVoters(): Promise<void> {
+    while (!this.#isClosed) {
+      await pause(this.#context.clock, JOIN_INTERVAL, this.#stop.signal);
+      if (this.missing.length === this.#voters.length) await this.#vote.learn();
     }
   }
 
@@ -356,6 +377,9 @@ export class VoterRegisters implements Registers {
 
   #noMajority(): string {
     const { id } = this.#context;
+    if (this.#voters.length === 0) {
+      return "this node has no storage, and has found no server with this feature; join one, or pass `storage` to createNode()";
+    }
     return `no majority of the voters ${this.#voters.join(", ")} answers${
       this.#voters.includes(id) ? "" : ` node "${id}"`
     }; check that a majority of them run, and that these are their ids`;

@@ -15,7 +15,7 @@ export type MessageResult = Uint8Array | "refused" | "lost";
 /** The parts of a node that voters use. */
 export interface VotersContext {
   readonly id: string;
-  /** The ids of all voters. Nodes that were started before others may name only the first voter. */
+  /** The ids of all voters. Nodes that were started before others may name only the first voter. If there are none, this node learns them. */
   readonly voters: readonly string[];
   /** `true` if this node is the only voter because it was given none. Its id may differ at each start. */
   readonly isSole?: boolean;

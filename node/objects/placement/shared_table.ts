@@ -143,6 +143,10 @@ export class SharedTable {
       const node = others[Math.floor(random() * others.length)];
       if (node === undefined || signal.aborted) continue;
       exchange.tell(node, NUMBER, (to) => writeTableNumber(to, this.number));
+      // A single server may be back with another id, and knows no callers.
+      const isRenamed = this.voters.length === 1 && this.hasVoters &&
+        this.voters[0] !== id && others.every((one) => isAway(scope, one));
+      if (isRenamed) this.#readOnce();
     }
   }
 
