@@ -1,4 +1,4 @@
-/** A server of `mod.ts`. Its arguments are its setup, id, secret, database URL or file, and an address to join. */
+/** A server of `scenario.ts`. Its arguments are its setup, id, secret, database URL or file, lease, and an address to join. */
 import { createNode } from "@devts/devts";
 import { coordination } from "@devts/devts/coordination";
 import { jobs } from "@devts/devts/jobs";
@@ -7,10 +7,15 @@ import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
-import { serve, silent, until } from "../serve.ts";
+// @ts-types="@types/pg"
+import pg from "pg";
+import { pause, serve, silent, until } from "../serve.ts";
 
 /** Keys of objects, and ids of runs. A hundred reach all three servers. */
 const KEYS = Array.from({ length: 100 }, (_, i) => `key ${i}`);
+
+/** Time after which work counts as stuck, in ms. */
+const LIMIT = 90_000;
 
 class Counter extends KeyedObject {
   increment(): void {
@@ -27,20 +32,27 @@ async function handle(kind: string): Promise<void> {
   await new Promise(() => {});
 }
 
-const [setup, id = "", secret = "", location = "", join] = Deno.args;
-const relay = setup === "relay";
+const [setup, id = "", secret = "", location = "", time, join] = Deno.args;
+const relay = setup === "relay" || setup === "polling";
+const lease = Number(time);
+const database = setup === "polling"
+  ? new pg.Pool({ connectionString: location }).on("error", () => {})
+  : location;
 const node = createNode({
   cluster: "bench",
-  id,
   secret,
   logger: silent,
   ...(setup === "sqlite"
-    ? { storage: sqlite(location), voters: ["0", "1", "2"] }
-    : { storage: postgres(location, { relay }) }),
+    ? { id, storage: sqlite(location), voters: ["0", "1", "2"] }
+    : {
+      storage: setup === "file"
+        ? sqlite(location)
+        : postgres(database, { relay }),
+    }),
 });
 const counters = node.use("counters", objects(Counter));
-const queue = node.use("queue", jobs<string>());
-const messages = node.use("messages", topic<string>());
+const queue = node.use("queue", jobs<string>({ lease }));
+const messages = node.use("messages", topic<string>({ lease }));
 const locks = node.use("locks", coordination());
 const runs = node.use(
   "runs",
@@ -70,28 +82,29 @@ await serve({
     return {};
   },
   /** Returns the times in ms until this server has each thing that the other one held. */
-  async recover() {
-    const begun = performance.now();
+  async recover(args) {
+    const begun = args.number("isNew") ? 0 : performance.now();
     const left = Promise.withResolvers<unknown>();
     const consumed = Promise.withResolvers<unknown>();
     node.onSystem("leave", left.resolve);
     queue.work(handle);
     messages.consume("consumer", consumed.resolve);
-    const waits: Record<string, Promise<unknown>> = {
-      objects: Promise.all(KEYS.map((key) => counters.get(key).increment())),
-      steps: Promise.all(KEYS.map((id) => runs.result(id))),
-      job: queue.result("job"),
-      message: consumed.promise,
-      lock: locks.lock("lock"),
-      member: left.promise,
+    const waits: Record<string, () => Promise<unknown>> = {
+      objects: () =>
+        Promise.all(KEYS.map((key) => counters.get(key).increment())),
+      steps: () => Promise.all(KEYS.map((id) => runs.result(id))),
+      job: () => queue.result("job"),
+      message: () => consumed.promise,
+      lock: () => locks.lock("lock"),
+      member: () => left.promise,
     };
     const times: Record<string, number> = {};
-    await Promise.all(
-      Object.entries(waits).map(async ([name, wait]) => {
-        await wait;
-        times[name] = performance.now() - begun;
-      }),
-    );
+    const names = args.text("waits").split(",");
+    const all = Promise.all(names.map(async (name) => {
+      await waits[name]?.();
+      times[name] = performance.now() - begun;
+    }));
+    await Promise.race([all, pause(LIMIT)]);
     return times;
   },
 });
