@@ -47,6 +47,8 @@ export class MemoryDatabase {
   latency: number;
   /** Further time that the writes of objects take to reach it, in ms, by their node. */
   readonly slowWrites = new Map<string, number>();
+  /** With a source of randomness, a tenth of the statements, and of their answers, are up to 3 s late. */
+  slowsAt: (() => number) | null = null;
   /** Number of statements so far. */
   statements = 0;
   /** The nodes that have replaced their connections. */
@@ -77,7 +79,9 @@ export class MemoryDatabase {
     const { id, clock } = context;
     const title = "the test database";
     const travel = (): Promise<void> =>
-      new Promise((done) => void clock.after(this.latency, done));
+      new Promise((done) =>
+        void clock.after(this.latency + this.#delay(), done)
+      );
     let outage: Outage | null = null;
     const send = async <T>(commits: boolean, work: Work<T>): Promise<T> => {
       await travel();
@@ -156,6 +160,11 @@ export class MemoryDatabase {
       close: (run) =>
         once(({ members }) => void members.delete(run)).catch(() => {}),
     };
+  }
+
+  #delay(): number {
+    const random = this.slowsAt;
+    return random && random() < 0.1 ? 3_000 * random() : 0;
   }
 
   #now(): number {

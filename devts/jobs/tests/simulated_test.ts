@@ -3,6 +3,7 @@ import { assert } from "@std/assert";
 import { memoryRegisters } from "@devts/node/coordination";
 import { databaseStorage } from "@devts/node/internal";
 import { simulateStore } from "@devts/node/testing";
+import { seededRandom } from "@devts/routing/testing";
 import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { type Jobs, jobs } from "../mod.ts";
@@ -10,7 +11,11 @@ import { jobsWith } from "../jobs.ts";
 import { isLong, TINY } from "./_database_cluster.ts";
 
 /** Runs a seed on three replicas, or on a database with a tiny cache. Resolves to true if the queue has been long. */
-async function run(seed: number, isOnDatabase: boolean): Promise<boolean> {
+async function run(
+  seed: number,
+  isOnDatabase: boolean,
+  isSlow = false,
+): Promise<boolean> {
   const registers = memoryRegisters();
   /** Jobs that were added and not done. */
   const open = new Set<string>();
@@ -30,6 +35,7 @@ async function run(seed: number, isOnDatabase: boolean): Promise<boolean> {
     start({ createNode, storage, parts: { clock, random } }) {
       const options = { perKey: 2, lease: 10_000, attempts: 20 };
       const shared = database ??= new MemoryDatabase(clock, 2);
+      if (isSlow) shared.slowsAt ??= seededRandom(seed);
       const queue = createNode().use(
         "queue",
         isOnDatabase
@@ -78,5 +84,11 @@ Deno.test("jobs() does all jobs that were added, whatever fails", async () => {
 Deno.test("so does a long queue with a tiny cache", async () => {
   for (let seed = FROM; seed < FROM + rounds(3); seed++) {
     assert(await run(seed, true), `with seed ${seed}, the queue stays short`);
+  }
+});
+
+Deno.test("so does a queue whose commits are slow", async () => {
+  for (let seed = FROM; seed < FROM + rounds(2); seed++) {
+    await run(seed, true, true);
   }
 });

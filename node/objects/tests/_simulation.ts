@@ -4,6 +4,7 @@
  * linearizable, and all alarms must fire. Applications on all nodes watch the keys: they must learn of each write
  * once, or begin again with a state that shows it.
  */
+import { seededRandom } from "@devts/routing/testing";
 import {
   type History,
   HistoryError,
@@ -39,8 +40,8 @@ import type { Objects } from "../types.ts";
 export interface ObjectParts {
   readonly KeyedObject: typeof KeyedObject;
   readonly internalObjects: typeof internalObjects;
-  /** Runs on a storage that all nodes share, in place of disks. `"unfenced"` plants a fault in it. */
-  readonly database?: "fenced" | "unfenced";
+  /** Runs on a storage that all nodes share, in place of disks. `"slow"` delays some commits, and `"unfenced"` plants a fault in it. */
+  readonly database?: "fenced" | "slow" | "unfenced";
 }
 
 /** Returns true for a module with objects, such as one with a planted fault. */
@@ -91,13 +92,16 @@ class Run {
   databaseStorage(
     { id, parts }: Program,
     latency: number,
-    isFenced: boolean,
+    kind: ObjectParts["database"],
   ): Storage {
     const database = this.#database ??= new MemoryDatabase(
       parts.clock,
       latency,
     );
-    if (!isFenced) database.faults.add("checks no fences");
+    if (kind === "unfenced") database.faults.add("checks no fences");
+    if (kind === "slow") {
+      database.slowsAt ??= seededRandom(Math.floor(2 ** 31 * parts.random()));
+    }
     database.cutOff.delete(id);
     return databaseStorage("test", (context) => database.connect(context));
   }
@@ -230,7 +234,7 @@ export async function runObjects(
             ? run.databaseStorage(
               program,
               seed % 4 === 0 ? 1 : SLOW / 2,
-              database === "fenced",
+              database,
             )
             : run.diskOf(program, seed % 4 === 0 ? 0 : SLOW),
         }, {

@@ -23,6 +23,14 @@ Deno.test("objects() on a database has one order of the reads, writes and events
   }
 });
 
+Deno.test("so it has if commits are slow", async () => {
+  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+    const report = await runObjects({ ...PARTS, database: "slow" }, seed);
+    assert(report.failure === null, `${report}`);
+    assert(report.acknowledged > 0, `seed ${seed} acknowledges no write`);
+  }
+});
+
 /** Runs seeds from one that is known to find the fault. */
 async function assertFound(parts: ObjectParts, first: number): Promise<void> {
   for (let seed = first; (await runObjects(parts, seed)).failure === null;) {
