@@ -179,6 +179,7 @@ export class Services {
       dispatcher,
     });
     network.run({
+      handlesOnlyBuiltIn: () => this.#handlesOnlyBuiltIn(),
       dispatcher,
       streams,
       interest,
@@ -192,6 +193,12 @@ export class Services {
       recipients,
       targets,
     });
+  }
+
+  #handlesOnlyBuiltIn(): boolean {
+    const names = this.interest.ownNames();
+    return names.length > 0 &&
+      names.every((name) => this.#behaviours.isBuiltIn(name));
   }
 
   #makeInterest(): Interest {

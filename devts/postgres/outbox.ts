@@ -71,7 +71,11 @@ export class PostgresOutbox implements Outbox {
     const transaction = transactionOf(given);
     if (!transaction) {
       throw new TypeError(
-        `Cannot add to "${queue}": the transaction must be one of ${LIBRARIES}, or have a method query(text, values). ${ADVICE}`,
+        `Cannot add to "${queue}": the transaction must be one of ${LIBRARIES}, or have a method query(text, values). ${
+          given === undefined
+            ? "It is undefined: to add without one, leave the option out"
+            : ADVICE
+        }`,
       );
     }
     const answer = await transaction.query(

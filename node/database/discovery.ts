@@ -121,9 +121,9 @@ export class Discovery {
       ? "the router does not connect the two; give all servers the same router"
       : !this.#node.mayListenOutside
       ? "this node has no `secret`, so it uses loopback only. Servers on different hosts need the same `secret`"
-      : `${
-        failure ?? "it does not answer"
-      }. Give all servers the same \`secret\`, and ${remedy}`;
+      : failure
+      ? `${failure}. Give all servers the same \`secret\`, and ${remedy}`
+      : `it has not answered yet. It may be overloaded; otherwise, ${remedy}`;
     return `node "${id}" uses the same database, but this node cannot reach it: ${cause}`;
   }
 

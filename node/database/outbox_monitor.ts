@@ -98,6 +98,9 @@ function checked(backlog: unknown): Backlog {
 export class OutboxMonitor {
   readonly #scope: Scope;
   readonly #outbox: Outbox;
+  readonly #roster: Roster;
+  /** Number of failed heartbeats at the last one that was answered. */
+  #failures = 0;
   #reading: Promise<readonly Backlog[]> | null = null;
   /** Time of the last check, in ms; `null` before the first heartbeat. */
   #checkedAt: number | null = null;
@@ -107,6 +110,7 @@ export class OutboxMonitor {
   constructor(scope: Scope, outbox: Outbox, roster: Roster) {
     this.#scope = scope;
     this.#outbox = outbox;
+    this.#roster = roster;
     roster.follow({ heard: (names) => this.#heard(names) }, scope.signal);
     const service = serviceOf(scope);
     if (service.monitors.push(this) > 1) return;
@@ -125,6 +129,11 @@ export class OutboxMonitor {
 
   #heard(names: readonly string[]): void {
     const now = this.#scope.clock.now();
+    // Rows have waited for an outage, and not for their feature.
+    if (this.#failures !== this.#roster.failures) {
+      this.#failures = this.#roster.failures;
+      for (const seen of this.#seen.values()) seen.waiting = Infinity;
+    }
     const interval = names.length > 0 ? OVERDUE : IDLE_INTERVAL;
     if (now - (this.#checkedAt ??= now) < interval) return;
     this.#checkedAt = now;

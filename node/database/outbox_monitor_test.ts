@@ -64,3 +64,36 @@ Deno.test("a server without queues warns of jobs that stay in the outbox, every 
   await pass(clock, 600_000);
   assertEquals(log.of("warn").length, 6);
 });
+
+Deno.test("rows that have waited only for an outage of the database cause no warning", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const database = new MemoryDatabase(clock);
+  const { node, log } = world.add("a");
+  const backlog = {
+    kind: "queue" as const,
+    cluster: node.cluster,
+    name: "mails",
+    waiting: 1,
+    oldestWait: 0,
+    refused: 0,
+  };
+  const outbox = {
+    ...EMPTY_OUTBOX,
+    backlogs: () => Promise.resolve([{ ...backlog }]),
+  };
+  const storage = databaseStorage(
+    "database",
+    (context) => Object.assign(database.connect(context), { outbox }),
+  );
+  await passFor(clock, node.use("rooms", objects(Room, { storage })).ready);
+  await pass(clock, 70_000);
+  database.cutOff.add("a");
+  await pass(clock, 70_000);
+  backlog.oldestWait = 70_000;
+  database.cutOff.clear();
+  await pass(clock, 5_000);
+  assertEquals(log.of("warn").filter((line) => /outbox/.test(line)), []);
+  await pass(clock, 70_000);
+  assertMatch(log.of("warn").join(), /the outbox has held 1 job/);
+});

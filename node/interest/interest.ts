@@ -160,6 +160,11 @@ export class Interest implements Service {
 
   // -- This node --
 
+  /** Returns the names and patterns that this node handles. */
+  ownNames(): string[] {
+    return Array.from(this.#own.values(), ({ name }) => name);
+  }
+
   /**
    * Registers a handler of a name or a pattern. The same subscription may be added
    * repeatedly.

@@ -40,6 +40,8 @@ export interface RouterServices {
   readonly deliveries: DeliveryService;
   readonly deadLetters: DeadLetters;
   readonly losses: LossDetector;
+  /** `true` if the only handlers are those of the features of devts. */
+  handlesOnlyBuiltIn(): boolean;
 }
 
 /** Options of {@linkcode RouterCallbacks}. */
@@ -206,7 +208,9 @@ export class RouterCallbacks {
   missed(from: NodeId, missed: number, line: string): void {
     const { counts, diagnostics } = this.#context;
     counts.missed = Math.min(Number.MAX_SAFE_INTEGER, counts.missed + missed);
-    diagnostics.warnSometimes(line);
+    // Features repeat what they have lost.
+    if (this.#options.services.handlesOnlyBuiltIn()) diagnostics.debug(line);
+    else diagnostics.warnSometimes(line);
     diagnostics.fire("missed", { from, missed });
   }
 

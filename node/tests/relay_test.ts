@@ -4,6 +4,7 @@ import { hopRouter } from "@devts/routing/hop";
 import { wrapConnection, wrapTransport } from "@devts/transport";
 import { withLinks } from "@devts/routing/testing";
 import { ROUTERS, row } from "./_row.ts";
+import { internalsOf } from "../behaviours/scope_internals.ts";
 import { RequestError } from "../errors.ts";
 import { isSettled, pass, passFor, passUntil } from "./_support.ts";
 import { tally, virtualWorld } from "./_world.ts";
@@ -239,4 +240,34 @@ Deno.test("Node continues streams at once when a congested link ends", async () 
   await passUntil(world.clock, () => ada.node.counters.broken > 0);
   await pass(world.clock, 10);
   assertEquals(got, ["at last"]);
+});
+
+Deno.test("Node warns of lost events, unless only its features handle any", async () => {
+  for (const isFeature of [true, false]) {
+    await using world = virtualWorld();
+    let losing = false;
+    const [ada, , cyd] = await row(
+      world,
+      (context) =>
+        hopRouter()(withLinks(context, {
+          send: (id, packet, lane) =>
+            losing && id === "cyd" && lane === "data" ||
+            context.links.send(id, packet, lane),
+        })),
+    );
+    const sender = ada.node.use("own", (scope) => scope);
+    cyd.node.use("own", (scope) => {
+      if (isFeature) internalsOf(scope);
+      scope.on("say", () => {});
+    });
+    await pass(world.clock, 10);
+    for (losing of [false, true, false]) {
+      await sender.emit("say", "");
+      await pass(world.clock, 10);
+    }
+    await pass(world.clock, 2000);
+    assertEquals(cyd.node.counters.missed, 1);
+    const lines = cyd.log.of("warn").filter((line) => /not arrive/.test(line));
+    assertEquals(lines.length, isFeature ? 0 : 1);
+  }
 });

@@ -249,9 +249,12 @@ export class Inbox {
     // The last packets of a peer that has closed may still be in the table.
     if (now < this.#graceEnd || hasMore) return;
     for (const peer of gone) {
-      const error = new Error("its process has stopped");
       // As on TCP, a timeout tells the node that the process may continue.
-      if (!exited.includes(peer)) Object.assign(error, { code: "ETIMEDOUT" });
+      const error = !exited.includes(peer)
+        ? Object.assign(new Error("its process has stopped answering"), {
+          code: "ETIMEDOUT",
+        })
+        : new Error("its process has stopped");
       this.streams.break(error, peer);
     }
   }

@@ -196,7 +196,7 @@ export class OutboxPump {
 
   /** Makes a pass, and further ones while calls wait. A pass serves only the calls that came before it. */
   async #run(): Promise<void> {
-    const { scope, mover } = this.#context;
+    const { scope, mover, connection } = this.#context;
     if (this.#isRunning || !this.#isWanted()) return;
     this.#isRunning = true;
     // Calls of the same moment share the first pass.
@@ -204,13 +204,18 @@ export class OutboxPump {
     const { moved } = mover;
     do {
       const waiters = [...this.#waiters];
+      const { failures } = connection.roster;
       try {
         const blockedAt = await this.#pass();
         this.#failure = "";
         // A pass that was cut short is no answer, but nobody waited for it either.
         for (const waiter of waiters) this.#release(waiter).resolve(blockedAt);
       } catch (error) {
-        await this.#failed(error, waiters);
+        await this.#failed(
+          error,
+          waiters,
+          failures < connection.roster.failures,
+        );
       }
     } while (this.#waiters.size > 0);
     this.#isRunning = false;
@@ -267,11 +272,15 @@ export class OutboxPump {
   }
 
   /** Rejects the calls of a pass, unless the database may answer the next one. */
-  async #failed(error: unknown, waiters: readonly Waiter[]): Promise<void> {
+  async #failed(
+    error: unknown,
+    waiters: readonly Waiter[],
+    hadOutage: boolean,
+  ): Promise<void> {
     const { scope, connection } = this.#context;
     const reason = reasonOf(error);
     // The connection reports outages and failovers.
-    const isKnown = reason === this.#failure || !connection.isUp ||
+    const isKnown = reason === this.#failure || !connection.isUp || hadOutage ||
       error instanceof StorageError && error.reason === "busy" ||
       scope.draining.aborted || scope.signal.aborted || waiters.length > 0;
     if (!isKnown) scope.logger.warn(`rows wait in the outbox: ${reason}`);
