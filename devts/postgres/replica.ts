@@ -42,6 +42,10 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
     array(tuple(escaped, integer, integer, integer, DUE)),
   );
   const alarms = partitions.batched("alarms", array(tuple(escaped, number)));
+  const findResults = partitions.batched(
+    "find_results",
+    tuple(array(escaped), nullable(escaped)),
+  );
   const forget = partitions.batched("forget", boolean);
   /** The rows of a small key come with its head, and last as long as the owner holds that. */
   const loaded = new WeakMap<Version, readonly Row[]>();
@@ -112,6 +116,11 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
       };
       return mapOk(await alarms(term, range), (due = []) => due);
     },
+    keysWithResults: async (term, after) =>
+      mapOk(await findResults(term, { after: escape(after) }), (page) => {
+        const [keys = [], end = null] = page ?? [];
+        return { keys, end };
+      }),
     write: (changes) => writer.write(changes),
     async forget(term, key, [epoch, n]) {
       const answer = await forget(term, {

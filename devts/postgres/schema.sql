@@ -512,7 +512,7 @@ begin
     when 'confirm' then return json_build_array(fences_of(a), '[]'::json);
     when 'load' then return load(a);
     when 'heartbeat' then return heartbeat(a);
-    when 'seal' then return seal(a);
+    when 'seal' then return seal_keeping_results(a);
     when 'stage' then return stage(a);
     when 'page' then return bounded_page(a);
     when 'list' then return list(a);
@@ -545,6 +545,7 @@ begin
     when 'insert_outbox' then return to_json(add_encoded(a::text));
     when 'held' then return held(a);
     when 'list_backlogs' then return list_backlogs(a);
+    when 'find_results' then return find_results(a);
   end case;
 end $_$;
 
@@ -665,6 +666,23 @@ begin
   select outbox.cluster, outbox.queue, outbox.id, case when error is null then 'outbox' else 'refused' end,
     coalesce(data, decoded(bytes)), null, error, 0, nullif(options->>'key', ''), added, null, null from outbox
   where outbox.cluster = find_job.cluster and outbox.queue = find_job.queue and outbox.id = find_job.id;
+end $$;
+
+CREATE FUNCTION devts.find_results(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature';
+begin
+  return json_build_array(fences_of(a), (
+    select json_agg((
+      select json_build_array(
+        coalesce(json_agg(key) filter (where (select true from rows where id = next.id and slot >= 'r' limit 1)), '[]'),
+        case when count(*) = 200 then max(key) end)
+      from (
+        select id, key from keys where feature = _feature and part = item.part
+          and left(key, 500) >= left(after collate "C", 500) and key > after
+        order by left(key, 500), key limit 200) next) order by i)
+    from jsonb_to_recordset(a->'items') item (i int, part int, after text)));
 end $$;
 
 CREATE FUNCTION devts.forget(a jsonb) RETURNS json
@@ -1063,6 +1081,24 @@ begin
   return json_build_array(fences_of(a), '[]'::json);
 end $$;
 
+CREATE FUNCTION devts.seal_keeping_results(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _raised int[];
+begin
+  with raised as (
+    insert into fences select distinct on (part) _feature, part, epoch, a->>'holder', 0
+      from jsonb_to_recordset(a->'items') item (part int, epoch bigint) order by part, epoch desc
+    on conflict (feature, part) do update set epoch = excluded.epoch, holder = excluded.holder, turn = 0
+      where fences.epoch < excluded.epoch
+    returning part)
+  select array_agg(part) into _raised from raised;
+  delete from keys where feature = _feature and part = any (_raised) and due = -1
+    and (select true from rows where id = keys.id limit 1) is null;
+  delete from pieces where feature = _feature and part = any (_raised);
+  return json_build_array(fences_of(a), '[]'::json);
+end $$;
+
 CREATE FUNCTION devts.select_rows(a jsonb) RETURNS json
     LANGUAGE plpgsql
     SET enable_sort TO 'off'
@@ -1300,6 +1336,7 @@ REVOKE ALL ON FUNCTION devts.count_alarms(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.fences_of(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_job(cluster text, queue text, id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.find_results(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.forget(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.heartbeat(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.held(a jsonb) FROM PUBLIC;
@@ -1329,6 +1366,7 @@ REVOKE ALL ON FUNCTION devts.renew_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.replace_jobs() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.schema_versions() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.seal_keeping_results(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.select_rows(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.slot_of(name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.stage(a jsonb) FROM PUBLIC;

@@ -19,6 +19,7 @@ import { TIERS } from "./migrations/004_tiers.ts";
 import { ADDING, REPLACING_FUNCTION } from "./migrations/005_adding.ts";
 import { BACKLOGS } from "./migrations/005_backlogs.ts";
 import { EXITS } from "./migrations/005_exits.ts";
+import { RESULTS } from "./migrations/005_results.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -31,7 +32,7 @@ interface Migration {
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
 const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS, WORKFLOWS];
 const FOURTH: readonly Part[] = [RELAY, TIERS, LEASES];
-const FIFTH: readonly Part[] = [BACKLOGS, EXITS, ADDING];
+const FIFTH: readonly Part[] = [BACKLOGS, EXITS, ADDING, RESULTS];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];

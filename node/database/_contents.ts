@@ -5,14 +5,15 @@ import {
   compareVersions,
   NO_VERSION,
 } from "../objects/wire/object_versions.ts";
-import type {
-  Answer,
-  Head,
-  KeyHead,
-  Row,
-  Selected,
-  Selection,
-  SentChange,
+import {
+  type Answer,
+  type Head,
+  type KeyHead,
+  RESULT,
+  type Row,
+  type Selected,
+  type Selection,
+  type SentChange,
 } from "../objects/wire/replica.ts";
 import {
   isInRange,
@@ -80,6 +81,13 @@ export class Partition {
       taken.add([name, range?.isNamesOnly ? NO_BYTES : rows?.get(name) ?? null])
     );
     return { rows: taken.rows, isComplete };
+  }
+
+  keysWithResults(after: string): string[] {
+    return [...this.keys].filter(([key, { rows }]) =>
+      compareText(key, after) > 0 &&
+      rows.keys().some((name) => name[0] === RESULT)
+    ).map(([key]) => key);
   }
 
   get heads(): KeyHead[] {

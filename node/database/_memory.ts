@@ -245,6 +245,10 @@ export class MemoryDatabase {
             );
           return { ok: due.sort((a, b) => a[1] - b[1]) };
         }),
+      keysWithResults: (term, after) =>
+        ask(term, (partition) => ({
+          ok: { keys: partition.keysWithResults(after), end: null },
+        })),
       write: (changes) => {
         const answers = written.then(() =>
           retry(

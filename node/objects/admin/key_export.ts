@@ -15,6 +15,7 @@ import { MovedError } from "../replication/quorum.ts";
 import type { KeyEntry } from "./entries.ts";
 import { PENDING, PendingCut } from "./pending.ts";
 import { groupsOf, type KeyPiece, NO_ROWS, PIECE, weightOf } from "./pieces.ts";
+import { savedResults } from "./saved_results.ts";
 import type { TaskContext } from "./task_context.ts";
 import type { RowChanges } from "../wire/replica.ts";
 
@@ -45,7 +46,14 @@ export function entryOf(object: LiveObject): KeyEntry {
     object,
     (name) => !cold || !isDerived(cold.rules, name),
   );
+  addResults(object, rows);
   return { key, alarm: replicas.head.alarm, rows };
+}
+
+function addResults(object: LiveObject, rows: Map<string, Uint8Array>): void {
+  for (const row of savedResults(object.storedResults(), object.timeOfDay)) {
+    rows.set(...row);
+  }
 }
 
 /** Returns the next piece of a key. */
@@ -150,6 +158,7 @@ function snapshotOf(
   for (const name of rows.keys()) {
     if (rules && isDerived(rules, name)) rows.delete(name);
   }
+  addResults(object, rows);
   const changes = log?.stop() ?? NO_ROWS;
   return { rows, changes, taken, backlog, alarm: replicas.head.alarm };
 }

@@ -18,6 +18,7 @@ import type { KeyEntry, Rows } from "./entries.ts";
 import { rowsInMemory } from "./key_export.ts";
 import { numberOfItem, readItem } from "./pending.ts";
 import type { KeyPiece } from "./pieces.ts";
+import { isSavedResult, resultsIn } from "./saved_results.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 
 /** Maximum number of rows whose derived ones share a commit. */
@@ -226,7 +227,7 @@ function evictAll({ store }: LiveObject, cold: ColdRows | null): void {
   for (const name of store.inMemory()) cold.evict(name);
 }
 
-/** Returns the rows to store for some of a file. If the class has rules for the key, they merge those that are not cold with the present ones. */
+/** Returns the data to store for some rows of a file. If the class has rules for the key, they merge those that are not cold with the present ones. */
 export function mergeRows(
   { codec, traits: { cold, restore } }: TaskContext,
   object: LiveObject,
@@ -240,6 +241,7 @@ export function mergeRows(
   const rows = new Map<string, Uint8Array>();
   const merged = new Map<string, Uint8Array>();
   for (const [name, value] of restored) {
+    if (isSavedResult(name)) continue;
     // A backup through an owner of 0.4.0 has the derived rows.
     if (cold && isDerived(cold, name)) continue;
     (isMerged(name) ? merged : rows).set(name, value);
@@ -260,6 +262,7 @@ function apply(
     if (value) store.setBytes(name, value);
     else store.delete(name);
   }
+  object.restoreResults(resultsIn(piece.rows));
   // An object with rules plans its own alarm when this one fires.
   const alarm = isMerged ? 1 : piece.alarm;
   if (piece.isLast && alarm > 0) object.restoreAlarm(alarm);

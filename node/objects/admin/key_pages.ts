@@ -31,7 +31,7 @@ const lists = new WeakMap<OwnedPartition, Map<string, Listed>>();
 
 /**
  * Returns as many of the next keys as fit into memory together, and at least one. Keys that were created after the
- * first task of the reader may be missing.
+ * first task of the reader may be missing. Deleted keys are included, as they may have results.
  *
  * @param reader Names one pass through the keys; empty if there is no such name.
  * @param isGrowing `true` if keys are appended all the time, so that a pass would never reach their end.
@@ -48,7 +48,7 @@ export async function nextKeys(
     (isGrowing && reader !== "" ? await lastKey(own, after) : null);
   const heads = before?.after === after && before.heads.length > 0
     ? before.heads
-    : await own.heads("", after);
+    : await own.heads("", after, true);
   const keys: SizedKey[] = [];
   let room = PAGE;
   for (const [key, { size }] of heads) {
@@ -71,7 +71,7 @@ export async function nextKeys(
 
 async function lastKey(own: OwnedPartition, after: string): Promise<string> {
   for (let last = after;;) {
-    const next = (await own.keys("", last)).at(-1);
+    const next = (await own.heads("", last, true)).at(-1)?.[0];
     if (next === undefined) return last;
     last = next;
   }

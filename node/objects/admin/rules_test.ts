@@ -143,16 +143,18 @@ class Owner {
     pieces: readonly KeyPiece[],
     after?: (task: Task) => unknown,
   ): Promise<void> {
-    const run = async (task: Task): Promise<boolean> => {
+    const run = async (task: Task): Promise<string | null> => {
       const result = await this.run(task);
       await after?.(task);
-      return result.after !== null;
+      return result.after;
     };
     this.enter("clearing");
-    while (await run({ kind: "clear" }));
+    for (let last = await run({ kind: "clear" }); last !== null;) {
+      last = await run({ kind: "clear", after: last });
+    }
     this.enter("loading");
     for (const piece of pieces) await run({ kind: "piece", piece });
-    while (await run({ kind: "derive", name: "lobby" }));
+    while (await run({ kind: "derive", name: "lobby" }) !== null);
     this.enter();
   }
 }

@@ -23,6 +23,7 @@ import { nextKeys, PAGE } from "./key_pages.ts";
 import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
 import { PENDING } from "./pending.ts";
 import { NO_ROWS, PIECE } from "./pieces.ts";
+import { resultsIn } from "./saved_results.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 
 /** Number of keys that a task loads at the same time. */
@@ -284,6 +285,8 @@ function replaceAll(
         const { rows, isMerged } = mergeRows(context, object, entry.rows);
         object.store.clearAll();
         for (const [name, value] of rows) object.store.setBytes(name, value);
+        object.clearResults();
+        object.restoreResults(resultsIn(entry.rows));
         // Such an object plans its own alarm when this one fires.
         const alarm = isMerged ? Number(rows.size > 0) : entry.alarm;
         if (alarm > 0) object.restoreAlarm(alarm);

@@ -1,7 +1,8 @@
 /**
  * The results of calls with an idempotency key. Any node may repeat such a call, so no caller can confirm
  * its result, which expires instead. Its row is that of any other result, so that owners of earlier versions
- * preserve it: the key takes the place of the caller, and the time of day that of the number.
+ * preserve it: the key takes the place of the caller, and the time of day that of the number. With the timeout, the
+ * row so says when it expires.
  *
  * A call of the gateway names its user. A user may take three quarters of the room that the others leave, so
  * that some is always left for the next one.
@@ -37,6 +38,8 @@ export interface StoredResult {
 interface KeyedResult extends StoredResult {
   /** Time of the call on the clock of this node, in ms. */
   readonly at: number;
+  /** The stored time of its expiry, in ms since 1970. */
+  readonly expiry: number;
   readonly share: string | undefined;
 }
 
@@ -95,12 +98,11 @@ export class KeyedResults {
 
   set(
     caller: string,
-    { position, row, start }: StoredResult,
-    at: number,
-    share?: string,
+    result: KeyedResult,
   ): void {
+    const { row, at, share } = result;
     this.#remove(caller);
-    this.#results.set(caller, { position, row, start, at, share });
+    this.#results.set(caller, result);
     this.#count.add(share, 1);
     this.#bytes.add(share, row.length);
     if (at + KEEP < this.neededUntil) this.#isSorted = false;
@@ -135,6 +137,22 @@ export class KeyedResults {
       this.#deleteRow(position);
     }
     this.#crowded.clear();
+  }
+
+  /** Returns the earliest stored expiry, in ms since 1970; `Infinity` if there is no result. */
+  firstExpiry(): number {
+    return this.#results.values()
+      .reduce((first, { expiry }) => Math.min(first, expiry), Infinity);
+  }
+
+  /** Deletes the results whose stored expiry has passed by a time in ms since 1970. */
+  deleteExpired(timeOfDay: number): void {
+    for (const [caller, { position, expiry }] of this.#results) {
+      if (expiry > timeOfDay) continue;
+      this.#remove(caller);
+      this.#deleteRow(position);
+    }
+    if (this.#results.size === 0) this.neededUntil = -Infinity;
   }
 
   #fits(share: string | undefined): boolean {

@@ -137,7 +137,7 @@ export class LiveObject
   #idledAfter = NaN;
   readonly #context: LiveObjectContext;
   readonly #idempotent: ReadonlySet<string> | undefined;
-  readonly #results = new Results();
+  readonly #results: Results;
   /** `true` once there were results of calls that have changed something. */
   #hasResults = false;
   #object: KeyedObject<never> | null = null;
@@ -197,13 +197,13 @@ export class LiveObject
     this.store = new KeyStore(this, context);
     this.used = context.ticks.now;
     const now = context.clock.now();
-    const timeOfDay = context.wallClock();
+    this.#results = new Results(context.wallClock);
     for (const [name, value] of rows) {
       if (value === null) continue;
       const rest = name.slice(1);
       if (name[0] === DATA) this.store.restore(rest, value);
       else if (name[0] === RESULT) {
-        this.#results.restore(rest, value, expiryOf, now, timeOfDay);
+        this.#results.restore(rest, value, expiryOf, now);
         this.#hasResults = true;
       }
     }
@@ -225,6 +225,11 @@ export class LiveObject
 
   get isPartial(): boolean {
     return this.store.cold?.isPartial === true;
+  }
+
+  /** The time of day, in ms since 1970. */
+  get timeOfDay(): number {
+    return this.#context.wallClock();
   }
 
   get token(): number {
@@ -269,6 +274,11 @@ export class LiveObject
   /** Time from which no caller asks for a stored result, in ms. */
   get resultsNeededUntil(): number {
     return this.#results.neededUntil;
+  }
+
+  /** Time at which the first stored result expires, in ms since 1970; `Infinity` if there is none. */
+  get resultsExpiry(): number {
+    return this.#results.firstExpiry(this.#context.clock.now());
   }
 
   /** The methods that have not returned yet. */
@@ -445,11 +455,11 @@ export class LiveObject
     [first, ...args]: readonly unknown[],
   ): Reply | Promise<Reply> {
     const method = name.slice(KEYED_METHOD.length);
-    const { methods, wallClock } = this.#context;
+    const { methods } = this.#context;
     const [key, user]: unknown[] = Array.isArray(first) ? first : [first];
     if (!isKey(key) || !methods.has(method)) return "missing";
     const share = isKey(user) ? user : undefined;
-    return this.call(keyedId(method, key, wallClock(), share), method, args);
+    return this.call(keyedId(method, key, share), method, args);
   }
 
   /** Waits for an asynchronous method. Its result is stored if there are more than `emitted` events by then. */
@@ -828,6 +838,31 @@ export class LiveObject
     return [...this.store.stored(), ...this.#results.stored()];
   }
 
+  /** Returns the results of calls as they are stored. */
+  storedResults(): Iterable<Row> {
+    return this.#results.stored();
+  }
+
+  /** Adds the results that a backup has. */
+  restoreResults(rows: readonly Uint8Array[]): void {
+    if (rows.length === 0 || !this.change()) return;
+    this.#hasResults = true;
+    const now = this.#context.clock.now();
+    for (const row of rows) this.#results.addSaved(row, now);
+  }
+
+  /** Deletes all results, for a restore. */
+  clearResults(): void {
+    if (!this.#results.isEmpty && this.change()) this.#results.clear();
+  }
+
+  /** Deletes the results that have expired. That changes no data, so calls that run can still be repeated. */
+  deleteExpiredResults(): void {
+    this.flush();
+    this.#results.deleteExpired(this.#context.clock.now());
+    if (this.#results.hasChanges) this.#writeVersion();
+  }
+
   rowsOf(names: Iterable<string>): readonly Row[] {
     const changes = this.isPartial ? this.store.cold?.uncommitted() : null;
     return Array.from(names, (name): Row => {
@@ -926,14 +961,19 @@ export class LiveObject
 
   /** Stores all changes with a new version. */
   #write(now = this.#context.clock.now()): void {
-    const { quorum, numbers, onAlarmSet } = this.#context;
-    if (quorum.isLost) return;
+    if (this.#context.quorum.isLost) return;
     for (const call of this.#running.values()) {
       if (call.hasStored) continue;
       call.hasStored = true;
       this.#addResult(call.id, null, now);
     }
     this.#results.expire(now);
+    this.#writeVersion();
+  }
+
+  #writeVersion(): void {
+    const { quorum, numbers, onAlarmSet } = this.#context;
+    if (quorum.isLost) return;
     this.#outbox?.save(this.#alarm);
     const version = [quorum.epoch, numbers.next()] as const;
     this.store.cold?.beforeWrite(version);

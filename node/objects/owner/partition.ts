@@ -42,6 +42,7 @@ import {
   type Head,
   isOk,
   type KeyHead,
+  type KeysWithResults,
   type Replica,
   type Term,
 } from "../wire/replica.ts";
@@ -51,6 +52,7 @@ import {
   LiveObject,
   type LiveObjectContext,
 } from "./live_object.ts";
+import { ResultSweep } from "./result_sweep.ts";
 import type { CallId, ExpiryOf } from "./results.ts";
 
 /** Maximum number of calls of a key that wait until it is loaded, or until a majority answers. */
@@ -63,6 +65,8 @@ const RETRY = 50;
 const PROBATION = 2;
 /** Number of keys that are evicted at the same time. */
 const EVICTIONS = 4;
+/** Length from which a key deletes its expired results before its eviction, as a sweep would load it again, in bytes. */
+const LARGE = 1_048_576;
 
 /** What all partitions of a node have in common. */
 export interface PartitionContext extends
@@ -86,6 +90,7 @@ interface EvictedResults {
 /** A partition that this node owns. */
 export class OwnedPartition {
   readonly quorum: Quorum;
+  readonly sweep: ResultSweep;
   /** `true` while replicas are repaired, or the partition is handed off. */
   isBusy = false;
   /** `true` if no code of the application runs in this epoch: see `freeze.ts`. */
@@ -138,6 +143,14 @@ export class OwnedPartition {
     this.#antiEntropy = new AntiEntropy(this.#live, {
       inMemory: this.#objects,
       load: (key) => this.#loadBriefly(key),
+    });
+    this.sweep = new ResultSweep(context, {
+      expiredInMemory: () =>
+        [...this.#objects.values()]
+          .filter((object) => object.resultsExpiry <= context.wallClock())
+          .map(({ key }) => key),
+      scan: (after) => this.#keysWithResults(after),
+      deleteExpired: (keys) => this.#deleteExpiredResults(keys),
     });
     quorum.seal();
   }
@@ -257,8 +270,12 @@ export class OwnedPartition {
     return (await this.heads(start, after)).map(([key]) => key);
   }
 
-  /** Does the same as {@linkcode keys}, and returns their heads, too. */
-  async heads(start: string, after: string): Promise<KeyHead[]> {
+  /** Does the same as {@linkcode keys}, and returns their heads, too. `hasEmpty` adds keys that may have only results. */
+  async heads(
+    start: string,
+    after: string,
+    hasEmpty = false,
+  ): Promise<KeyHead[]> {
     await this.#opened();
     for (let last = after;;) {
       const { heads, end } = mergeHeads(
@@ -269,7 +286,7 @@ export class OwnedPartition {
       if (end === null) return [];
       const keys = [...heads]
         .map(([key, hosts]): KeyHead => [key, newestOf(hosts.values())])
-        .filter(([, { size, alarm }]) => size > 0 || alarm > 0);
+        .filter(([, { size, alarm }]) => hasEmpty || size > 0 || alarm > 0);
       if (keys.length > 0) return keys;
       last = end;
     }
@@ -378,6 +395,9 @@ export class OwnedPartition {
     if (!isUnused()) return;
     // If that takes time, a later run evicts the object.
     object.runOnIdle();
+    if (object.store.size >= LARGE && !object.isPartial) {
+      object.deleteExpiredResults();
+    }
     const { key, isEmpty, resultsNeededUntil: until } = object;
     const isNeeded = until > this.#context.clock.now();
     const isRemoved = isEmpty && !isNeeded && isUnused() &&
@@ -386,6 +406,9 @@ export class OwnedPartition {
     // The ownership may have ended meanwhile.
     if (!isUnused() || this.#objects.get(key) !== object) return;
     if (isNeeded) this.#evicted.set(key, { until, isEmpty });
+    // The keys of a transient class delete themselves, with their results.
+    const isLeft = !isRemoved && !traitsOf(this.#context.Class)?.isTransient;
+    this.sweep.evicted(key, isLeft ? object.resultsExpiry : Infinity);
     if (!object.replicas.isComplete) this.#antiEntropy.diverged();
     object.leave();
     this.#objects.delete(key);
@@ -557,6 +580,7 @@ export class OwnedPartition {
     const object = new LiveObject(this.#live, key, loaded);
     this.#objects.set(key, object);
     this.#evicted.delete(key);
+    this.sweep.loaded(key);
     const { Class } = this.#context;
     // The segments that an object loads must not evict it, nor wait for it.
     const isMain = traitsOf(Class)?.restore?.key === key;
@@ -603,6 +627,32 @@ export class OwnedPartition {
     }
     const until = this.#evicted.get(key)?.until ?? -Infinity;
     return () => until;
+  }
+
+  /** Asks the replica on this host, or the only one, unless it may miss writes. */
+  async #keysWithResults(after: string): Promise<KeysWithResults> {
+    const { quorum } = this;
+    const { self, missing } = this.#live;
+    const [first = self, second] = quorum.copies;
+    const isBehind = second && (this.isBusy || missing.has(self));
+    if (isBehind || this.isFrozen || !quorum.isOpen) throw new OutageError();
+    const answer = await quorum.ask(
+      second ? self : first,
+      async (replica, term) =>
+        await replica.keysWithResults?.(term, after) ?? null,
+    );
+    if (isOk(answer)) return answer.ok;
+    throw new OutageError();
+  }
+
+  async #deleteExpiredResults(keys: readonly string[]): Promise<void> {
+    if (this.isFrozen || !this.quorum.hasMajority) throw new OutageError();
+    await Promise.all(
+      keys.map((key) =>
+        this.access(key, (object) => object.deleteExpiredResults())
+      ),
+    );
+    await this.clean(-Infinity);
   }
 
   /** Lets all replicas remove a deleted key. */

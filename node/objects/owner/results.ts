@@ -2,7 +2,11 @@
  * The results of calls that have changed something. A caller that got no answer calls again, and must
  * get the first result. So each one is stored with the changes of its call, in a row of its own, until
  * its caller has it or has given up. The next result then replaces it, as that costs less than to
- * delete a row and to add another one.
+ * delete a row and to add another one. If no further call comes, `result_sweep.ts` deletes it.
+ *
+ * ```text
+ * row  timeout u48 · number u48 · caller · result, unless the call still runs
+ * ```
  */
 import { Reader, SharedBuffer } from "../../wire/bytes.ts";
 import {
@@ -41,20 +45,30 @@ export interface CallId {
 }
 
 /** Returns the id under which a call with an idempotency key is stored. */
-export function keyedId(
-  method: string,
-  key: string,
-  time: number,
-  share?: string,
-): CallId {
+export function keyedId(method: string, key: string, share?: string): CallId {
   return {
     share,
     caller: `${KEYED}${method} ${key}`,
-    number: Math.max(0, Math.floor(time)),
+    number: 0,
     lowest: 0,
     received: [],
     timeout: KEEP,
   };
+}
+
+/** Returns when a stored result expires, in ms since 1970; `null` if its call had no idempotency key. */
+export function expiryOfKeyed(row: Uint8Array): number | null {
+  const { timeout, number, caller } = headerOf(row);
+  return isKeyed(caller) ? number + timeout : null;
+}
+
+function headerOf(
+  row: Uint8Array,
+): Pick<CallId, "timeout" | "number" | "caller"> & { readonly start: number } {
+  const reader = new Reader(row, 0, "the result of a call");
+  const timeout = reader.u48();
+  const number = reader.u48();
+  return { timeout, number, caller: reader.text(), start: reader.at };
 }
 
 /** Returns a time in ms by which the caller of a stored call with this timeout has given up. */
@@ -83,6 +97,11 @@ export class Results {
   #expires = Infinity;
   /** `null` until a call has an idempotency key. */
   #keyed: KeyedResults | null = null;
+  readonly #wallClock: () => number;
+
+  constructor(wallClock: () => number) {
+    this.#wallClock = wallClock;
+  }
 
   /** Returns true if there are no stored results. */
   get isEmpty(): boolean {
@@ -98,28 +117,45 @@ export class Results {
     return until;
   }
 
+  /** Returns when the first result expires, in ms since 1970; `Infinity` if there is none. */
+  firstExpiry(now: number): number {
+    let until = Infinity;
+    for (const caller of this.#callers.values()) {
+      if (caller.results.size > 0) until = Math.min(until, caller.until);
+    }
+    const keyed = this.#keyed?.firstExpiry() ?? Infinity;
+    return Math.min(keyed, this.#wallClock() + until - now);
+  }
+
   /** Adds a row that was loaded. `expiryOf` returns when the caller of a call with a timeout has given up. */
   restore(
     name: string,
     row: Uint8Array,
     expiryOf: ExpiryOf,
     now: number,
-    timeOfDay: number,
   ): void {
     const position = Number(name);
     this.#rows.set(position, row);
     this.#end = Math.max(this.#end, position + 1);
-    const reader = new Reader(row);
-    const timeout = reader.u48();
-    const number = reader.u48();
-    const caller = reader.text();
-    const result = { position, row, start: reader.at };
+    const { timeout, number, caller, start } = headerOf(row);
+    const result = { position, row, start };
     if (isKeyed(caller)) {
-      const age = Math.max(0, timeOfDay - number);
-      return this.#keyedResults().set(caller, result, now - age);
+      const at = now - Math.max(0, this.#wallClock() - number);
+      const expiry = number + timeout;
+      const keyed = { ...result, at, expiry, share: undefined };
+      return this.#keyedResults().set(caller, keyed);
     }
     const until = Math.min(expiryOf(timeout), now + timeout);
     this.#callerOf(caller, until).results.set(number, result);
+  }
+
+  /** Adds a row of a backup with the next changes, unless it has expired. */
+  addSaved(row: Uint8Array, now: number): void {
+    if ((expiryOfKeyed(row) ?? 0) <= this.#wallClock()) return;
+    const position = this.#keyed?.get(headerOf(row).caller)?.position ??
+      this.#free.pop() ?? this.#end++;
+    this.restore(`${position}`, row, () => now, now);
+    this.#changes.add(position);
   }
 
   /** Returns false if there are too many results of calls with an idempotency key to add one. */
@@ -173,24 +209,26 @@ export class Results {
   ): void {
     const length = result ? lengthOf(result) : 0;
     const size = HEADER + 3 * caller.length + length;
+    const hasKey = isKeyed(caller);
+    const time = hasKey ? Math.max(0, Math.floor(this.#wallClock())) : 0;
     const writer = encoded.writer(size);
     const from = writer.at;
     writer.u48(Math.ceil(timeout));
-    writer.u48(number);
+    writer.u48(hasKey ? time : number);
     writer.text(caller);
     const start = writer.at - from;
     if (result) appendEncoded(writer, result);
     const row = writer.view(from);
-    const known = isKeyed(caller)
-      ? null
-      : this.#callerOf(caller, now + timeout);
+    const known = hasKey ? null : this.#callerOf(caller, now + timeout);
     const before = known ? known.results.get(number) : this.#keyed?.get(caller);
     const position = before?.position ?? this.#free.pop() ?? this.#end++;
     if (known) {
       known.lowest = Math.max(known.lowest, lowest);
       known.results.set(number, { position, row, start });
     } else {
-      this.#keyedResults().set(caller, { position, row, start }, now, share);
+      const expiry = time + timeout;
+      const keyed = { position, row, start, at: now, expiry, share };
+      this.#keyedResults().set(caller, keyed);
     }
     this.#rows.set(position, row);
     this.#changes.add(position);
@@ -209,6 +247,24 @@ export class Results {
       for (const number of caller.results.keys()) this.#delete(caller, number);
       this.#callers.delete(name);
     }
+  }
+
+  /** Does the same, and goes by the stored expiry, too. That reads all results. */
+  deleteExpired(now: number): void {
+    this.expire(now);
+    this.#keyed?.deleteExpired(this.#wallClock());
+  }
+
+  /** Deletes all results, with the next changes. */
+  clear(): void {
+    for (const position of this.#rows.keys()) this.#deleteRow(position);
+    this.#callers.clear();
+    this.#keyed = null;
+  }
+
+  /** `true` if rows have changed since the last version. */
+  get hasChanges(): boolean {
+    return this.#changes.size > 0;
   }
 
   /** Adds the changed rows to `rows`. They have a version from now on. */

@@ -21,18 +21,20 @@ import {
   NO_VERSION,
   type Version,
 } from "../wire/object_versions.ts";
-import type {
-  Alarm,
-  Answer,
-  ComparableReplica,
-  Head,
-  KeyData,
-  KeyHead,
-  KeyPage,
-  Replica,
-  Row,
-  SentChange,
-  Term,
+import {
+  type Alarm,
+  type Answer,
+  type ComparableReplica,
+  type Head,
+  type KeyData,
+  type KeyHead,
+  type KeyPage,
+  type KeysWithResults,
+  type Replica,
+  RESULT,
+  type Row,
+  type SentChange,
+  type Term,
 } from "../wire/replica.ts";
 import {
   alarmKey,
@@ -70,6 +72,8 @@ const MAX_IN_TURN = 256;
 const MAX_HEADS = 65_536;
 /** Maximum number of alarms in an answer. An owner keeps a page of each partition in memory. */
 const ALARM_PAGE = 128;
+/** Number of keys that one search for results looks at. Each takes a read. */
+const RESULTS_PAGE = 64;
 /** Interval at which a disk that cannot be read is reported, in ms. */
 const REPORT = 60_000;
 /** Limits for incomplete changes. `first` exceeds `MAX_DATA`, as a key also stores results of calls. */
@@ -308,6 +312,26 @@ export class DiskReplica implements ComparableReplica {
         [key.slice(prefix.length), decodeHead(values[i] ?? null)] as const
       );
       return { ok: heads };
+    });
+  }
+
+  keysWithResults(term: Term, after: string): Promise<Answer<KeysWithResults>> {
+    return this.#answer<KeysWithResults>(term, async () => {
+      const { table } = this.#context;
+      const { partition } = term;
+      const prefix = headPrefix(partition);
+      const page = this.#promised(partition).changes === 0
+        ? []
+        : await table.list(prefix, prefix + after, RESULTS_PAGE);
+      const all = page.slice(0, RESULTS_PAGE)
+        .map(({ key }) => key.slice(prefix.length));
+      const results = await Promise.all(
+        all.map((key) =>
+          table.list(rowPrefix(partition, key) + RESULT, undefined, 1)
+        ),
+      );
+      const keys = all.filter((_, i) => results[i]?.length);
+      return { ok: { keys, end: all.at(-1) ?? null } };
     });
   }
 

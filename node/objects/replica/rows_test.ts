@@ -37,7 +37,7 @@ Deno.test("a host writes and reads the rows of the first version", async () => {
     return { replica, table };
   };
   const term = { partition: 0x102, epoch: 3, table: 1 };
-  const results = new Results();
+  const results = new Results(Date.now);
   const call = { caller: "ada", number: 7, lowest: 7, received: [] };
   const result = encodedIn(Uint8Array.of(0, 1, 0x37));
   results.add({ ...call, timeout: 1_000 }, result, 0);

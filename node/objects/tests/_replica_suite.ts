@@ -4,6 +4,7 @@ import type { Version } from "../wire/object_versions.ts";
 import {
   type Answer,
   isOk,
+  type KeysWithResults,
   type Replica,
   type Row,
   type Selection,
@@ -295,6 +296,35 @@ const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
       "a1449",
       776,
     ]]);
+  },
+  async "gives the results of an emptied key to the next owner"([one, two]) {
+    await write(one, changeOf(FIRST, "k", [0, 0], 1, { da: "100" }));
+    const emptied = { da: null, r0: "paid 100" };
+    await write(one, changeOf(FIRST, "k", [1, 1], 2, emptied, { size: 0 }));
+    assertEquals(await two.seal(SECOND, true), OK);
+    assertEquals(await load(two, SECOND, "k"), { r0: "paid 100" });
+    assertEquals(await two.forget(SECOND, "k", [1, 2]), OK);
+    assertEquals(await two.list(SECOND, "", ""), { ok: [] });
+  },
+  async "finds each key with results, also among many without"([one, two]) {
+    const keys = Array.from({ length: 900 }, (_, i) => `k\0${1_000 + i}`);
+    const hasResult = (i: number): boolean => i < 2 || i > 600;
+    await one.write(keys.map((key, i) =>
+      changeOf(FIRST, key, [0, 0], i + 1, {
+        ...i > 0 && { dr: "" },
+        ...hasResult(i) && { r0: "", r1: "" },
+      }, { size: i })
+    ));
+    await two.seal(SECOND, true);
+    const found: string[] = [];
+    for (let after: string | null = ""; after !== null;) {
+      const page: KeysWithResults = valueOf(
+        await two.keysWithResults?.(SECOND, after) ?? null,
+      );
+      found.push(...page.keys);
+      after = page.end;
+    }
+    assertEquals(found.sort(), keys.filter((_, i) => hasResult(i)));
   },
   async "forgets a deleted key, unless it was written again"([one]) {
     await write(one, changeOf(FIRST, "k", [0, 0], 1, {}, { size: 0 }));

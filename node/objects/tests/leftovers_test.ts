@@ -1,5 +1,5 @@
 /** What stays on the disks after keys were deleted and callers have gone, in virtual time. */
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { memoryRegisters } from "../../coordination/mod.ts";
 import { memoryStorage, type Storage } from "../../storage/mod.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
@@ -78,5 +78,77 @@ for (const isRestarted of [false, true]) {
       /adar\d+$/.test(row)
     );
     assertEquals(results.length, 1);
+  });
+}
+
+class Customer extends KeyedObject {
+  rename(name: string): string {
+    this.store.set("changes", (this.store.get<number>("changes") ?? 0) + 1);
+    return name;
+  }
+  erase(name: string): string {
+    this.store.clear();
+    return name;
+  }
+  read(): void {}
+}
+
+for (const fate of ["evicted", "read all the time", "left by another owner"]) {
+  Deno.test(`the results of a key that is ${fate} leave all replicas once they expire`, async () => {
+    await using world = virtualWorld();
+    const { clock } = world;
+    const registers = memoryRegisters();
+    const storages = [memoryStorage(), memoryStorage(), memoryStorage()];
+    const serve = async () => {
+      const servers = [];
+      for (const [i, storage] of storages.entries()) {
+        const { node } = world.add(`s${i}`, { cluster: "test" });
+        await passFor(clock, node.listen(`memory://s${i}`));
+        if (i > 0) await passFor(clock, node.join("memory://s0"));
+        const options = { registers, storage, copies: 3 };
+        const all = node.use(
+          "carts",
+          internalObjects(Customer, options, TIMES),
+        );
+        servers.push({ node, all });
+      }
+      const [first] = servers;
+      assert(first);
+      await passFor(clock, Promise.all(servers.map(({ all }) => all.ready)));
+      const nodes = servers.map(({ node }) => node);
+      const close = (): Promise<unknown> =>
+        passFor(clock, Promise.all(nodes.map((node) => node.close())));
+      return { customers: first.all, close };
+    };
+    let cluster = await serve();
+    const keyed = (key: string) =>
+      cluster.customers.get(key, { idempotencyKey: "once" });
+    await passFor(clock, cluster.customers.get("plain").rename("Ada"));
+    await passFor(clock, keyed("keyed").rename("Ada"));
+    await passFor(clock, cluster.customers.get("erased").rename("Ada"));
+    await passFor(clock, keyed("erased").erase("Ada"));
+    if (fate === "left by another owner") {
+      await cluster.close();
+      cluster = await serve();
+    }
+    for (let seconds = 30; seconds <= 17 * 60; seconds += 30) {
+      await pass(clock, 30_000);
+      if (seconds === 9 * 60) {
+        assertEquals(await passFor(clock, keyed("keyed").rename("")), "Ada");
+        assertEquals(await passFor(clock, keyed("erased").erase("")), "Ada");
+      }
+      if (fate !== "read all the time") continue;
+      for (const key of ["plain", "keyed"]) {
+        await passFor(clock, cluster.customers.get(key).read());
+      }
+    }
+    await cluster.close();
+    for (const storage of storages) {
+      const rows = (await rowsOfKeys(storage)).filter((row) => row[0] === "r");
+      assertEquals(rows.map((row) => row.replace(/.*:/, "")).sort(), [
+        "keyeddchanges",
+        "plaindchanges",
+      ]);
+    }
   });
 }

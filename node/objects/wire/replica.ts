@@ -75,6 +75,12 @@ export interface KeyPage {
   readonly end: string | null;
 }
 
+/** The keys with results among some consecutive ones, and the last of these; `null` if no more follow. */
+export interface KeysWithResults {
+  readonly keys: readonly string[];
+  readonly end: string | null;
+}
+
 /** The alarm of a key, in ms since 1970. */
 export type Alarm = readonly [key: string, at: number];
 
@@ -166,6 +172,11 @@ export interface Replica {
     after: Alarm | null,
     until: number,
   ): Promise<Answer<readonly Alarm[]>>;
+  /** Looks for results in the next keys, also in deleted ones. An owner asks its own replica, so this never travels. */
+  keysWithResults?(
+    term: Term,
+    after: string,
+  ): Promise<Answer<KeysWithResults>>;
   /** Stores changes. Resolves to an answer for each, or to `null` if there are none. */
   write(
     changes: readonly SentChange[],

@@ -1,0 +1,37 @@
+/**
+ * The results of calls with an idempotency key, as a backup has them: rows beside the data of their key, under
+ * reserved names, with the bytes that a replica stores. Other results are left out. Only the process that made such a
+ * call can ask for its result, and only from the cluster that it has called.
+ */
+import { expiryOfKeyed } from "../owner/results.ts";
+import { RESERVED } from "../reserved_rows.ts";
+import { RESULT, type Row } from "../wire/replica.ts";
+import type { Rows } from "./entries.ts";
+
+const SAVED_RESULT = `${RESERVED}result/`;
+
+/**
+ * Yields the rows of a backup for the results among some stored rows of a key, unless they have expired by a time in
+ * ms since 1970. A key without data and without an alarm can have such results, too.
+ */
+export function* savedResults(
+  stored: Iterable<Row>,
+  timeOfDay: number,
+): Generator<[name: string, value: Uint8Array]> {
+  for (const [name, value] of stored) {
+    if (name[0] !== RESULT || value === null) continue;
+    const isKept = (expiryOfKeyed(value) ?? 0) > timeOfDay;
+    if (isKept) yield [SAVED_RESULT + name.slice(1), value];
+  }
+}
+
+/** Returns true if a row of a backup is a result, and no data. */
+export function isSavedResult(name: string): boolean {
+  return name.startsWith(SAVED_RESULT);
+}
+
+/** Returns the results among the rows of a backup. */
+export function resultsIn(rows: Rows): Uint8Array[] {
+  return [...rows].filter(([name]) => isSavedResult(name))
+    .map(([, value]) => value);
+}
