@@ -17,6 +17,17 @@ const REMEDIES: ReadonlyMap<string | undefined, string> = new Map([
   ["Response", "send `await response.text()`"],
   ["Request", "send `await request.text()`"],
   ["File", "send new Uint8Array(await file.arrayBuffer())"],
+  // The classes of `Temporal`.
+  ...[
+    "Duration",
+    "Instant",
+    "PlainDate",
+    "PlainDateTime",
+    "PlainMonthDay",
+    "PlainTime",
+    "PlainYearMonth",
+    "ZonedDateTime",
+  ].map((name) => [name, "send its toJSON()"] as const),
 ]);
 
 /**

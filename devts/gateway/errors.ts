@@ -112,10 +112,11 @@ export class BusyError extends Error {
 
 /**
  * Goes by names, as bundlers may load several copies of a class. What the method of an object has thrown arrives
- * as a plain `Error` with only its name. It is the stored result of the call, so a retry would not help.
+ * as a plain `Error` with its name and fields. It is the stored result of the call, so a retry would not help.
  */
 function failureOf(error: unknown): Problem {
-  const { name, reason, constructor } = propertiesOf(error);
+  const { name, constructor } = propertiesOf(error);
+  const { reason } = propertiesOf(constructor === Error ? null : error);
   if (error instanceof SetupError) {
     return { status: 500, code: "internal", message: error.message };
   }

@@ -1,5 +1,6 @@
 /** Requests and answers in a form that does not depend on the web server, and the one for `Request` handlers. */
 import { Buffer } from "node:buffer";
+import { withoutBuffers } from "@devts/node/internal";
 import { propertiesOf } from "@devts/node/internal";
 import { tagged, TYPED } from "../client/values.ts";
 import type { Body } from "./body.ts";
@@ -66,7 +67,8 @@ export function jsonFor(
   status = 200,
 ): Answer {
   const isTyped = acceptsTags(incoming);
-  return json(isTyped ? tagged({ ...value, typed: true }) : value, status);
+  const sent = withoutBuffers(isTyped ? { ...value, typed: true } : value);
+  return json(isTyped ? tagged(sent) : sent, status);
 }
 
 /** @throws {Refusal} If a body is compressed. */

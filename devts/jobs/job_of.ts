@@ -1,7 +1,10 @@
 /** A stored job, as applications see it. */
 import { decode, type Payloads } from "../work/attempts/payloads.ts";
+import { readResult } from "../work/attempts/results.ts";
+import { errorOf, type RunError } from "../work/attempts/stored_errors.ts";
+import { JobError } from "./errors.ts";
 import type { FoundJob } from "./messages.ts";
-import { CANCELLED } from "./rows.ts";
+import { CANCELLED, type JobRow } from "./rows.ts";
 import type { Job } from "./types.ts";
 
 /** Returns a job in the form for applications. */
@@ -9,7 +12,7 @@ export function jobOf<T, R>(
   payloads: Payloads,
   { id, job, state, progress }: FoundJob,
 ): Job<T, R> {
-  const { error, attempts, added, ended, data, result } = job;
+  const { error, attempts, added, ended, data } = job;
   return {
     id,
     state,
@@ -24,7 +27,23 @@ export function jobOf<T, R>(
     ended,
     attempts: attempts + Number(state === "running"),
     data: decode(payloads, data),
-    result: decode(payloads, result),
+    result: resultOf(payloads, job),
     progress: decode(payloads, progress),
   };
+}
+
+/** Returns the result of a job, or `null` unless it is done. The application names its type. */
+export function resultOf<R>(payloads: Payloads, { result, notes }: JobRow): R {
+  return (result && readResult(payloads, { bytes: result, notes })) as R;
+}
+
+/** Returns the error of a failed job. Its `cause` is a copy of what the handler has thrown. */
+export function failureOf(
+  payloads: Payloads,
+  { id, job: { error, ended, thrown } }: FoundJob,
+): JobError {
+  const options = thrown?.[0] === ended
+    ? { cause: errorOf(decode<RunError>(payloads, thrown[1])) }
+    : {};
+  return new JobError(id, `The job "${id}" has failed: ${error}`, options);
 }

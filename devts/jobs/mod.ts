@@ -6,4 +6,5 @@
 export { jobs } from "./jobs.ts";
 export { PermanentError, RetryLater } from "../work/attempts/errors.ts";
 export { JobError } from "./errors.ts";
+export type { Stored } from "../work/attempts/stored_type.ts";
 export type * from "./types.ts";

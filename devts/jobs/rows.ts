@@ -74,8 +74,12 @@ export interface JobRow extends JobSettings {
   readonly data: Uint8Array | null;
   /** Result of the handler; `null` until the job is done. */
   readonly result: Uint8Array | null;
+  /** What the result was beyond plain data: see `StoredResult`. */
+  readonly notes?: Uint8Array | undefined;
   /** Message of the last error, or an empty string. */
   readonly error: string;
+  /** The encoded `RunError` with which the job has failed, after the time of that end: 0.5.0 keeps it through a retry. */
+  readonly thrown?: readonly [ended: number, error: Uint8Array] | undefined;
   /** Time at which the job was added. It tells the job from an earlier one with the same id. */
   readonly added: number;
   /** Time at which the job finished; 0 before. */

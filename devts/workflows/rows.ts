@@ -1,5 +1,6 @@
 /** The stored layout of a run: one key, whose alarm also has its state. Times are in ms since 1970. */
 import { alarmIn, LANE, NEVER } from "@devts/node/internal";
+import type { StoredResult } from "../work/attempts/results.ts";
 import type { RunError, RunFilter, RunState, StepRecord } from "./types.ts";
 
 /** Version of the rows, and of the starts in the outbox. */
@@ -88,9 +89,8 @@ export interface Losses {
 }
 
 /** An encoded result. */
-export interface StoredValue {
-  readonly bytes: Uint8Array;
-  /** `true` if marks stand for values that the codec lacks: see `values.ts`. */
+export interface StoredValue extends StoredResult {
+  /** `true` if it may have marks. 0.5.0 goes by this, and stores no notes. */
   readonly hasMarks?: true;
 }
 

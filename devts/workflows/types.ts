@@ -1,6 +1,10 @@
 /** Public types of `workflow()`. */
 import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
 import type { PostgresTransaction } from "../postgres/transactions.ts";
+import type { RunError } from "../work/attempts/stored_errors.ts";
+import type { IfConverted, Stored } from "../work/attempts/stored_type.ts";
+
+export type { RunError, Stored };
 
 /** Options of a step. Those of the workflow are their defaults. */
 export interface StepOptions {
@@ -75,11 +79,22 @@ export interface StepContext {
  * A step is identified by its name, and by how often the run has used that name before.
  */
 export interface Step {
+  /** Calls a function whose result has instances of classes. It resolves to their {@linkcode Stored} form. */
+  do<T>(
+    name: string,
+    work: ((context: StepContext) => T | PromiseLike<T>) & IfConverted<T>,
+  ): Promise<Stored<T>>;
+  /** Calls such a function with its own `attempts`, `backoff` or `runTimeout`. */
+  do<T>(
+    name: string,
+    options: StepOptions,
+    work: ((context: StepContext) => T | PromiseLike<T>) & IfConverted<T>,
+  ): Promise<Stored<T>>;
   /**
    * Calls a function, retries it if it throws, and stores its result. The function runs at least once, and never
    * after its result is committed.
    *
-   * @returns Rejects after the last attempt, with an error that has the same `name`, `message`, `code` and `cause`.
+   * @returns Rejects after the last attempt, with an error that has the same `name`, `message`, `cause` and plain fields.
    */
   do<T>(
     name: string,
@@ -108,22 +123,6 @@ export type RunState = "running" | "blocked" | "done" | "failed" | "cancelled";
 
 /** Selects runs. `overdue` ones are running, and no server has taken up their work for a minute. */
 export type RunFilter = RunState | "overdue";
-
-/** An error as it is stored. */
-export interface RunError {
-  /** Its name, such as `TypeError`. */
-  readonly name: string;
-  /** Its message, with those of its causes. A long one is shortened. */
-  readonly message: string;
-  /** Its message without those of its causes, if that differs. A workflow that catches the error sees this one. */
-  readonly ownMessage?: string;
-  /** Its property `code`, if that is a string or a number. */
-  readonly code?: string | number;
-  /** Its `cause`, without a stack. A chain keeps its first four. */
-  readonly cause?: RunError;
-  /** Its text with the lines of the application that threw it. */
-  readonly stack?: string;
-}
 
 /** A run without its data. Times are in ms since 1970. */
 export interface RunSummary {
@@ -259,8 +258,8 @@ export interface Workflow<I, R> extends AsyncDisposable {
    */
   cancel(id: string): Promise<boolean>;
   /**
-   * Continues a failed run, and repeats the failed steps on which no later step rests. A blocked run
-   * tries again at once.
+   * Continues a failed run, and repeats the failed steps on which no later step rests, also one whose result
+   * could not be stored. A blocked run tries again at once.
    *
    * @returns Resolves to false if there is no such run.
    */

@@ -5,8 +5,8 @@ export function brand(
   Class: { readonly prototype: Error },
   name: string,
 ): void {
-  const mark = Symbol.for(`devts.${name}`);
-  Object.defineProperty(Class.prototype, mark, { value: true });
+  const mark = markOf(name);
+  withBrand(Class.prototype, name);
   Object.defineProperty(Class, Symbol.hasInstance, {
     // A class of another package may be branded by several copies of this one.
     configurable: true,
@@ -17,4 +17,18 @@ export function brand(
         : Function.prototype[Symbol.hasInstance].call(this, value);
     },
   });
+}
+
+/** Returns true if an error is one of the class with this name. */
+export function hasBrand(error: Error, name: string): boolean {
+  return markOf(name) in error;
+}
+
+/** Lets `instanceof` accept an error as one of the class with this name. */
+export function withBrand(error: Error, name: string): void {
+  Object.defineProperty(error, markOf(name), { value: true });
+}
+
+function markOf(name: string): symbol {
+  return Symbol.for(`devts.${name}`);
 }

@@ -54,6 +54,14 @@ export const EXCEPTIONS: readonly Exception[] = [
     internal: "It reads counters from the dashboard's registry of queues.",
   },
   {
+    file: "devts/workflows/tests/runs_test.ts",
+    test:
+      "a step whose result cannot be stored is neither compensated nor repeated",
+    error: "A retry of the run repeats the step",
+    corrected:
+      "After a retry, such a step resolved to undefined, so a run took a payment that it had found for missing. The retry now repeats the step.",
+  },
+  {
     file: "node/objects/cold/database_test.ts",
     test:
       "beside servers of 0.4.0, a key must not grow long, and they do not get it",

@@ -1,4 +1,5 @@
 /** A state or an event as text. All who watch a key share it. */
+import { withoutBuffers } from "@devts/node/internal";
 import { tagged } from "../../client/values.ts";
 
 /** The two forms of a value. Most often they are the same string. */
@@ -10,7 +11,8 @@ export interface Texts {
 }
 
 /** Returns the texts of a value that came through a codec, and so has no cycles. */
-export function textsOf(value: unknown): Texts {
+export function textsOf(decoded: unknown): Texts {
+  const value = withoutBuffers(decoded);
   const withTags = tagged(value);
   const typed = JSON.stringify(withTags);
   if (withTags === value) return { typed, plain: typed };

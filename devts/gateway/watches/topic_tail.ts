@@ -1,5 +1,5 @@
 /** The newest messages of a topic. All its readers on a server share them, and one read of the topic. */
-import { propertiesOf, Slots } from "@devts/node/internal";
+import { propertiesOf, Slots, withoutBuffers } from "@devts/node/internal";
 import type { Message, ReadMessage, Topic } from "../../topics/types.ts";
 import { BusyError } from "../errors.ts";
 import { shuttingDown } from "../http.ts";
@@ -31,7 +31,7 @@ export interface Link {
 export function messageTexts(
   { position, time, key, data }: Message<unknown>,
 ): Texts {
-  const shown = { position, time, key, data };
+  const shown = { position, time, key, data: withoutBuffers(data) };
   const { typed, plain } = textsOf(shown);
   // A reader cannot skip a message, so one with a bigint must not stop it.
   return { typed, plain: plain ?? JSON.stringify(asJson(shown)) };

@@ -8,7 +8,9 @@ import {
 } from "@devts/node/internal";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
+import { storeResult } from "../../work/attempts/results.ts";
 import { verdictOf } from "../../work/attempts/retries.ts";
+import { withCauses } from "../../work/attempts/stored_errors.ts";
 import { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { Failure, Outcome, Task } from "../messages.ts";
 import type { AttemptEnd } from "../../work/attempts/metrics.ts";
@@ -124,9 +126,9 @@ export class Attempt {
     const { payloads, failureLog, handlerSite } = this.#context;
     const { id, added } = this.task;
     try {
-      const bytes = payloads.encode(result, "its result");
+      const { bytes, notes } = storeResult(payloads, result, "its result");
       this.end = "done";
-      return { id, added, result: bytes };
+      return { id, added, result: bytes, ...notes && { notes } };
     } catch (error) {
       const advice = error instanceof TypeError
         ? "; return data or nothing"
@@ -142,7 +144,7 @@ export class Attempt {
   }
 
   #thrown(error: unknown): Failure {
-    const { scope: { logger }, rules, failureLog } = this.#context;
+    const { scope: { logger }, rules, failureLog, payloads } = this.#context;
     const { attempt, maxAttempts = rules.attempts } = this.task;
     const text = errorText(error);
     const { isPermanent, retryIn } = verdictOf(error);
@@ -157,7 +159,10 @@ export class Attempt {
       this.end,
       `${this.#title} ${failed}threw in attempt ${attempt}: ${text}`,
     );
-    return this.#failure(text, isPermanent);
+    const failure = this.#failure(text, isPermanent);
+    if (this.end === "retried") return failure;
+    const thrown = payloads.encode(withCauses(error), "its error");
+    return { ...failure, thrown };
   }
 
   get #title(): string {

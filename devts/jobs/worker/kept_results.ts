@@ -12,8 +12,15 @@ const MAX_AGE = 3_600_000;
 /** Interval at which the disk follows, in ms. It skips results that the queue stores meanwhile. */
 const INTERVAL = 250;
 
-/** Name of a row: the worker, the job, and the time at which it was added. */
+/**
+ * Name of a row: the worker, the job, and the time at which it was added. The row with the notes of a result has that
+ * time inverted, so that 0.5.0 takes it for the result of no job.
+ */
 type RowName = readonly [worker: string, id: string, added: number];
+
+function notesRowOf([worker, id, added]: RowName): string {
+  return JSON.stringify([worker, id, -1 - added]);
+}
 
 /** The results of a worker, and since when they are here, in ms. */
 interface Kept {
@@ -92,15 +99,21 @@ export class KeptResults {
     const identity = { cluster, name: `${name}/results` };
     const table = await storage.open(identity, logger);
     this.#table = table;
-    const before = new Map<string, Result[]>();
+    const values = new Map<string, Uint8Array>();
     for await (const rows of table.read()) {
       for (const { key, value } of rows) {
-        const [worker, id, added]: RowName = JSON.parse(key);
-        const results = before.get(worker) ?? [];
-        if (value) results.push({ id, added, result: value });
-        before.set(worker, results);
+        if (value) values.set(key, value);
         this.#stored.add(key);
       }
+    }
+    const before = new Map<string, Result[]>();
+    for (const [key, result] of values) {
+      const [worker, id, added]: RowName = JSON.parse(key);
+      if (added < 0) continue;
+      const notes = values.get(notesRowOf([worker, id, added]));
+      const results = before.get(worker) ?? [];
+      results.push({ id, added, result, ...notes && { notes } });
+      before.set(worker, results);
     }
     for (const [worker, results] of before) this.add(worker, results);
   }
@@ -118,9 +131,10 @@ export class KeptResults {
     await this.opened;
     const found = new Map<string, Uint8Array>();
     for (const [worker, { results }] of this.#kept) {
-      for (const { id, added, result } of results) {
+      for (const { id, added, result, notes } of results) {
         const name: RowName = [worker, id, added];
         found.set(JSON.stringify(name), result);
+        if (notes) found.set(notesRowOf(name), notes);
       }
     }
     this.#found = new Set(found.keys());

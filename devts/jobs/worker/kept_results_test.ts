@@ -32,3 +32,19 @@ Deno.test("the results of a worker that is lost are deleted from memory and disk
   assertEquals([names.size, kept.all().length], [0, 0]);
   await clock.settle(node.close());
 });
+
+Deno.test("a result keeps its notes through a restart", async () => {
+  const network = new VirtualNetwork();
+  const { clock } = network;
+  const storage = memoryStorage();
+  const [result, notes] = [Uint8Array.of(1), Uint8Array.of(2)];
+  const results = [{ id: "1", added: 0, result, notes }];
+  for (const id of ["before", "after"]) {
+    const node = new Node(simulatedParts(network.machine(id)));
+    const kept = node.use("kept", (scope) => new KeptResults(scope, storage));
+    await clock.settle(kept.opened);
+    if (id === "before") kept.set("worker", results);
+    assertEquals(kept.all(), [["worker", results]]);
+    await clock.settle(node.close());
+  }
+});

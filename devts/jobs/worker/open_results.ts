@@ -41,7 +41,10 @@ const FORGET_AFTER = 1_000;
 const MARGIN = 1_000;
 
 function lengthOf(results: readonly Result[]): number {
-  return results.reduce((sum, { result }) => sum + result.length, 0);
+  return results.reduce(
+    (sum, { result, notes }) => sum + result.length + (notes?.length ?? 0),
+    0,
+  );
 }
 
 /** Keeps the results of workers on other nodes. */

@@ -1,5 +1,6 @@
 /** Data and results as bytes, so that an owner knows their lengths, and stores them unread. */
 import type { Scope } from "@devts/node";
+import { decodeExact, encodeExact } from "@devts/node/internal";
 
 /** Room for all that surrounds a payload in a message or a row, in bytes. */
 const ROOM = 65_536;
@@ -27,19 +28,35 @@ export class Payloads {
     if (value === undefined) return new Uint8Array();
     let bytes: Uint8Array;
     try {
-      bytes = this.#codec.encode(value);
+      bytes = encodeExact(this.#codec, value);
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
       throw new TypeError(`${what} cannot be stored: ${why}`, { cause: error });
     }
-    if (bytes.length <= max) return bytes;
+    this.checkLength(bytes.length, what, max);
+    return bytes;
+  }
+
+  /** Returns true if a value can be encoded, whatever its length. */
+  isData(value: unknown): boolean {
+    try {
+      this.encode(value, "it", Infinity);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** @throws {RangeError} If a length in bytes is above the limit. */
+  checkLength(length: number, what: string, max = this.max): void {
+    if (length <= max) return;
     throw new RangeError(
-      `${what} takes ${bytes.length} bytes, and the limit is ${max}: store it elsewhere, and pass its name`,
+      `${what} takes ${length} bytes, and the limit is ${max}: store it elsewhere, and pass its name`,
     );
   }
 
   decode(bytes: Uint8Array): unknown {
-    return bytes.length > 0 ? this.#codec.decode(bytes) : undefined;
+    return bytes.length > 0 ? decodeExact(this.#codec, bytes) : undefined;
   }
 }
 

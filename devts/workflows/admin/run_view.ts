@@ -1,4 +1,5 @@
 /** A run as the command line and the dashboard get it: it fits into a message, and its data is JSON. */
+import { withoutBuffers } from "@devts/node/internal";
 import type { Run, RunSummary, StepRecord } from "../types.ts";
 
 /** Maximum length of the result of a step, and of the input and the result of the run, in characters. */
@@ -65,7 +66,9 @@ export function viewOf(
 }
 
 function textOf(value: unknown, max: number): string {
-  const text = value === undefined ? "" : JSON.stringify(value, plain);
+  const text = value === undefined
+    ? ""
+    : JSON.stringify(withoutBuffers(value), plain);
   return text.length > max ? `${text.slice(0, max).toWellFormed()}…` : text;
 }
 

@@ -137,7 +137,7 @@ export class Attempt {
         : "";
       const message = `${this.#title} has run, but ${
         reasonOf(cause)
-      }${advice}. A retry of the run does not repeat the step, which then resolves to undefined`;
+      }${advice}. A retry of the run repeats the step, with the same id`;
       failureLog.warn("failed", message);
       const error = { name: storeError(cause).name, message };
       return { end: "failed", attempts, error, isLost: true };

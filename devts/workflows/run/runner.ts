@@ -47,7 +47,6 @@ import {
   titleOf,
 } from "../rows.ts";
 import type { RunError, RunState, RunSummary } from "../types.ts";
-import { storeValue } from "../values.ts";
 import { blockedPause } from "./blocked.ts";
 import type { Mistake, WorkflowContext } from "./context.ts";
 import { Execution, type Outcome } from "./execution.ts";
@@ -293,10 +292,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const kept: string[] = [];
     for (const [key, row] of this.#store.entries<StepRow>(STEP)) {
       if (!hasFailed(row) || row.isCancelled) continue;
-      if (row.isRetriable && row.isLost) {
-        const value = storeValue(this.#context.payloads, undefined, "nothing");
-        this.#store.set(key, { ...row, value });
-      } else if (row.isRetriable) {
+      if (row.isRetriable) {
         this.#store.delete(key);
         this.#store.set(RETRIED + key, true);
       } else if (!row.isLost) kept.push(quoted(titleOf(key)));

@@ -38,7 +38,7 @@ interface Effect {
 export class Ledger {
   /** The rules that were broken. */
   readonly violations: string[] = [];
-  /** `true` while refunds fail. */
+  /** `true` until the repair: refunds fail, and a result cannot be stored. */
   areRefundsDown = true;
   readonly #random: () => number;
   readonly #effects = new Map<string, Effect[]>();
@@ -218,11 +218,12 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
     });
   },
 
-  /** A step that succeeds with a result that cannot be stored. It goes on after a retry. */
+  /** A step that succeeds with a result that cannot be stored. A retry repeats it, after a fix. */
   async lost({ step, id, work, ledger }) {
     await step.do(
       "charge",
-      (context) => work("charge")(context).then(() => work),
+      (context) =>
+        work("charge")(context).then(() => ledger.areRefundsDown && work),
     )
       .catch(() => ledger.check(false, `${id} takes its charge for failed`));
   },

@@ -281,17 +281,26 @@ Deno.test("messages that a run has not read are counted, and get returns them fo
   assertEquals(flow.counters.unreadMessages, 4);
 });
 
-Deno.test("a step whose result cannot be stored is neither compensated nor repeated", async () => {
+Deno.test("a step whose result cannot be stored is not compensated, and only a retry repeats it", async () => {
   await using lab = new Lab();
-  const flow = await lab.deploy((step) =>
-    step.do("provision", () => (lab.seen.push("provision"), new Response("")))
-      .then(String, () => step.do("refund", lab.effect("refund")))
-  );
+  const ids = new Set<string>();
+  const deploy = (result: unknown) =>
+    lab.deploy((step) =>
+      step.do("provision", ({ id, isRepeated }) => {
+        ids.add(id);
+        lab.seen.push(isRepeated);
+        return result;
+      }).then(String, () => step.do("refund", lab.effect("refund")))
+    );
+  const flow = await deploy(new Response(""));
   const id = await flow.start();
   await assertRejects(() => flow.result(id), WorkflowError, "has run, but");
   await flow.retry(id);
-  assertEquals([await flow.result(id), lab.seen], ["undefined", ["provision"]]);
-  assertEquals((await flow.get(id))?.steps[0]?.state, "done");
+  await assertRejects(() => flow.result(id), WorkflowError, "has run, but");
+  const fixed = await deploy(201);
+  await fixed.retry(id);
+  assertEquals(await fixed.result(id), "201");
+  assertEquals([lab.seen, ids.size], [[false, true, true], 1]);
 });
 
 Deno.test("the loser of Promise.any can fail after the return, and the run is done", async () => {

@@ -46,6 +46,7 @@ import type { ObjectEvent } from "../owner/live_object.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { Position, PositionHandler } from "./watch_source.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
+import { decodeExact } from "../../common/exact_data.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import {
@@ -371,7 +372,7 @@ export class Watches {
     const watch = this.#watches.get(key);
     if (!watch) return this.#unwatch(key, from);
     const position = { epoch, n };
-    const event = this.#codec.decode(data);
+    const event = decodeExact(this.#codec, data);
     outsideRequest(() => {
       for (const watcher of [...watch.watchers]) {
         this.#deliver(watch, watcher, position, event);

@@ -1,5 +1,6 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
+import { decodeExact, encodeExact } from "../../common/exact_data.ts";
 import { SortedKeys } from "../../common/sorted_keys.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { DATA, type Row, type RowChanges } from "../wire/replica.ts";
@@ -182,7 +183,7 @@ export class KeyStore implements Store {
         `Cannot store "${name}" of ${this.#object.title}: undefined is no value; use delete, or null`,
       );
     }
-    const bytes = codec.encode(value);
+    const bytes = encodeExact(codec, value);
     if (bytes.length + 3 * name.length > maxRow) {
       throw new RangeError(
         `Cannot store "${name}" of ${this.#object.title}: the row takes ${bytes.length} bytes, and the limit is ${maxRow}; split it into several rows, or raise limits.maxMessage of all nodes`,
@@ -267,12 +268,12 @@ export class KeyStore implements Store {
     const { codec } = this.#context;
     if (row.state === "decoded") return row.value;
     if (row.state === "encoded") {
-      const value = codec.decode(row.bytes);
+      const value = decodeExact(codec, row.bytes);
       row.state = freeze(value) ? "decoded" : "mutable";
       if (row.state === "decoded") return row.value = value;
     }
     // Decoded bytes are views, which the application could change.
-    const copy = codec.decode(row.bytes.slice());
+    const copy = decodeExact(codec, row.bytes.slice());
     freeze(copy);
     return copy;
   }

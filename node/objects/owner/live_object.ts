@@ -3,6 +3,7 @@
  * holds replies and events back until all that they may show is committed.
  */
 import type { Codec } from "@devts/protocol";
+import { encodeExact } from "../../common/exact_data.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { describeThrown } from "../../errors.ts";
@@ -913,7 +914,7 @@ export class LiveObject
   }
 
   emit(event: unknown): void {
-    const data = this.#context.codec.encode(event);
+    const data = encodeExact(this.#context.codec, event);
     const n = this.#context.numberEvent(this.key);
     if (n === null || this.#isGone) return;
     this.#emitted++;

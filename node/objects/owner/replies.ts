@@ -1,9 +1,16 @@
 /** The results of methods as their callers get them. */
+import { hasBrand, withBrand } from "../../common/brand.ts";
+import {
+  errorFieldsOf,
+  errorNameOf,
+  withFields,
+} from "../../common/error_fields.ts";
 import type { Thrown } from "../../common/tracer.ts";
 import { reasonOf, whyNotReturned } from "../../errors.ts";
 import {
   decodeMethodError,
   encodeMethodError,
+  type ErrorDetails,
   NOTHING,
   type Reply,
   VALUE,
@@ -17,6 +24,10 @@ import {
 import { InterruptedError } from "../errors.ts";
 
 const NO_RESULT = encodedIn(Uint8Array.of(NOTHING));
+/** The classes by which a method controls the retries of the job or the step that has called it. */
+const BRANDS = ["PermanentError", "RetryLater"];
+/** Maximum length of the name of a class, in characters. */
+const MAX_CLASS = 100;
 /** The errors that this process has encoded, for spans. A reply has no stack. */
 const originals = new WeakMap<Encoded, Thrown>();
 
@@ -50,7 +61,7 @@ function noResult(
   return `Cannot return the result of ${method}() of ${name}: ${why}`;
 }
 
-/** Encodes the name, the message and the code of an error. */
+/** Encodes the name, the message, the code and the plain fields of an error. */
 export function encodeError(error: unknown): Encoded {
   const name = error instanceof Error ? error.name : "Error";
   const code = error instanceof Error && "code" in error ? error.code : "";
@@ -59,9 +70,20 @@ export function encodeError(error: unknown): Encoded {
     name,
     message: reasonOf(error),
     code: hasCode ? code : undefined,
+    ...error instanceof Error && detailsOf(error),
   });
   originals.set(encoded, { error });
   return encoded;
+}
+
+function detailsOf(error: Error): { details?: ErrorDetails } {
+  const name = errorNameOf(error);
+  const details = {
+    name: name === error.name ? undefined : name.slice(0, MAX_CLASS),
+    fields: errorFieldsOf(error),
+    brand: BRANDS.find((brand) => hasBrand(error, brand)),
+  };
+  return Object.values(details).some(Boolean) ? { details } : {};
 }
 
 /** Returns what a method has thrown, if it has just replied with an error. */
@@ -78,10 +100,13 @@ export function decodeResult(encoder: Encoder, result: Encoded): unknown {
   const first = result.bytes[result.start];
   if (first === VALUE) return encoder.decode(result, 1);
   if (first === NOTHING) return undefined;
-  const { name, message, code } = decodeMethodError(result);
+  const { name, message, code, details = {} } = decodeMethodError(result);
   const error = name === InterruptedError.name
     ? new InterruptedError(message)
     : new Error(message);
-  error.name = name;
+  error.name = typeof details.name === "string" ? details.name : name;
+  withFields(error, details.fields);
+  const brand = BRANDS.find((brand) => brand === details.brand);
+  if (brand) withBrand(error, brand);
   throw code === undefined ? error : Object.assign(error, { code });
 }

@@ -8,10 +8,12 @@
  *         key · method · length · arguments
  * reply   0 u8 · length · result, or the position of a `Refused`, from 1 on, u8
  * result  type u8 = 0 · value, or type u8 = 1 for `undefined`, or type u8 = 2 · error
- * error   name · message · 1 u8 if the code is a number · code as text, empty if there is none
+ * error   name · message · 1 u8 if the code is a number · code as text, empty if there is none ·
+ *         `ErrorDetails` as JSON, if it has some; 0.5.0 neither writes nor reads them
  * ```
  */
 import type { CallId } from "../owner/results.ts";
+import { propertiesOf } from "../../common/properties.ts";
 import { MAX_NUMBER, Reader, Writer } from "../../wire/bytes.ts";
 import {
   type Encoded,
@@ -68,6 +70,16 @@ export interface MethodError {
   readonly name: string;
   readonly message: string;
   readonly code: string | number | undefined;
+  readonly details?: ErrorDetails;
+}
+
+/** What else a caller may decide by. It is checked when it is used. */
+export interface ErrorDetails {
+  /** Name of the class, if the error has none of its own. */
+  readonly name?: unknown;
+  readonly fields?: unknown;
+  /** The class of devts that it extends, if that controls retries. */
+  readonly brand?: unknown;
 }
 
 /** A call to the owner of a key. */
@@ -193,7 +205,7 @@ export function readReply(reader: Reader): Reply {
 
 /** Encodes an error as a result. */
 export function encodeMethodError(
-  { name, message, code = "" }: MethodError,
+  { name, message, code = "", details }: MethodError,
 ): Encoded {
   const writer = new Writer(256);
   writer.u8(ERROR);
@@ -201,6 +213,7 @@ export function encodeMethodError(
   writer.text(message.slice(0, MAX_MESSAGE));
   writer.u8(Number(typeof code === "number"));
   writer.text(String(code).slice(0, MAX_NAME));
+  if (details) writer.text(JSON.stringify(details));
   return encodedIn(writer.copy());
 }
 
@@ -213,5 +226,10 @@ export function decodeMethodError(
   const message = reader.text();
   const isNumber = reader.u8() === 1;
   const code = reader.text() || undefined;
-  return { name, message, code: isNumber && code ? Number(code) : code };
+  return {
+    name,
+    message,
+    code: isNumber && code ? Number(code) : code,
+    ...reader.left > 0 && { details: propertiesOf(JSON.parse(reader.text())) },
+  };
 }

@@ -3,6 +3,12 @@
  * would take longer than all other steps of a call together.
  */
 import type { Codec } from "@devts/protocol";
+import {
+  encodeExact,
+  needsLongHeader,
+  restoreExact,
+} from "../../common/exact_data.ts";
+import { isBuffer } from "../../common/buffers.ts";
 import { type Reader, ValueCodec, Writer } from "../../wire/bytes.ts";
 
 /** Length of a buffer that encoded values share, in bytes. */
@@ -22,20 +28,41 @@ export interface Encoded {
 /** First byte of encoded arguments. */
 const SINGLE = 1;
 const SEVERAL = 2;
+/**
+ * First bytes of arguments with marks for `undefined`. The second is neither MessagePack nor JSON, so an owner of
+ * 0.5.0 fails the call, instead of passing a mark to its method.
+ */
+const MARKED = [3, 0xc1] as const;
 const NOTHING = encodedIn(new Uint8Array(0));
 const NO_LIST: readonly unknown[] = [];
 
 /** Encodes and decodes values. */
 export class Encoder {
+  readonly #codec: Codec;
   readonly #values: ValueCodec;
   #writer: Writer | null = null;
 
   constructor(codec: Codec) {
+    this.#codec = codec;
     this.#values = new ValueCodec(codec);
   }
 
   /** Encodes a value, with a byte in front of it unless `first` is -1. */
   encode(value: unknown, first = -1): Encoded {
+    return this.#encodePlain(value, first) ??
+      this.#encodeExact(value, first < 0 ? [] : [first]);
+  }
+
+  #encodeExact(value: unknown, front: readonly number[]): Encoded {
+    const exact = encodeExact(this.#codec, value);
+    const bytes = new Uint8Array(front.length + exact.length);
+    bytes.set(front);
+    bytes.set(exact, front.length);
+    return encodedIn(bytes);
+  }
+
+  /** Returns `null` if the codec refuses the value, which may only need marks. */
+  #encodePlain(value: unknown, first: number): Encoded | null {
     const known = this.#writer;
     const writer = known !== null && known.at + MIN_ROOM <= BUFFER
       ? known
@@ -44,7 +71,15 @@ export class Encoder {
     this.#writer = null;
     const start = writer.at;
     const from = first < 0 ? start : start + 1;
-    const end = this.#values.encodeInto(value, writer, from);
+    let end: number;
+    try {
+      end = this.#values.encodeInto(value, writer, from);
+    } catch {
+      return null;
+    }
+    if (needsLongHeader(this.#codec, value)) {
+      return this.#encodeExact(value, first < 0 ? [] : [first]);
+    }
     const { bytes } = writer;
     if (first >= 0) bytes[start] = first;
     writer.at = end;
@@ -54,22 +89,30 @@ export class Encoder {
 
   /** Decodes a value, which shares no memory with the bytes. `skip` is the number of bytes in front. */
   decode({ bytes, start, end }: Encoded, skip = 0): unknown {
-    return this.#values.decode(bytes, start + skip, end);
+    const value = this.#values.decode(bytes, start + skip, end);
+    return restoreExact(this.#codec, value, bytes, start + skip);
   }
 
   /** Encodes the arguments of a call. A single one is not in a list, as that takes longer. */
   encodeList(list: readonly unknown[]): Encoded {
     if (list.length === 0) return NOTHING;
-    return list.length === 1
-      ? this.encode(list[0], SINGLE)
-      : this.encode(list, SEVERAL);
+    // Only a list can tell that a long byte string is a `Buffer`.
+    const isSingle = list.length === 1 && !isBuffer(list[0]);
+    const encoded = isSingle
+      ? this.#encodePlain(list[0], SINGLE)
+      : this.#encodePlain(list, SEVERAL);
+    if (encoded) return encoded;
+    // The error for a single argument has no index in its path.
+    if (isSingle) encodeExact(this.#codec, list[0] ?? null);
+    return this.#encodeExact(list, MARKED);
   }
 
   /** Decodes the arguments of a call. */
   decodeList(encoded: Encoded): readonly unknown[] {
     if (encoded.start === encoded.end) return NO_LIST;
-    const value = this.decode(encoded, 1);
-    if (encoded.bytes[encoded.start] === SINGLE) return [value];
+    const first = encoded.bytes[encoded.start];
+    const value = this.decode(encoded, first === MARKED[0] ? MARKED.length : 1);
+    if (first === SINGLE) return [value];
     return Array.isArray(value) ? value : NO_LIST;
   }
 }

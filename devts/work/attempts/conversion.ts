@@ -1,0 +1,225 @@
+/**
+ * Turns the result of a step or a job into data. Its handler has had its effect, so whatever has data is accepted:
+ * an instance becomes its `toJSON()`, or else its fields and getters. What the data lacks is noted.
+ */
+import {
+  asBytes,
+  isBuffer,
+  isRecord,
+  mapParts,
+  MARK,
+  MAX_DEPTH,
+  propertiesOf,
+} from "@devts/node/internal";
+import { storeError } from "./stored_errors.ts";
+
+/** What a part of the data lacks. */
+export interface Note {
+  readonly isBuffer?: true;
+  /** Properties that codecs skip, such as the `count` of an array of postgres.js. */
+  readonly hidden?: Readonly<Record<string, unknown>>;
+  /** Names of the properties that are not stored. */
+  readonly omitted?: readonly string[];
+}
+
+/** 0.5.0 stored a query result of `pg` without these fields, which its type does not declare. */
+const UNDECLARED_BY_PG = ["RowCtor", "rowAsArray"];
+/** Stands for an object inside of itself. */
+const CYCLE: Record<string, unknown> = {};
+CYCLE.cycle = CYCLE;
+/** Stands for the value of a getter that has thrown. */
+const UNREADABLE = Symbol("unreadable");
+
+/** One conversion. It leaves what it cannot convert as it is, and the codec explains that. */
+export class Conversion {
+  /** The notes, by the parts of the data. */
+  readonly notes = new Map<unknown, Note>();
+  /** `true` if the data has an error, or `undefined` in an array. */
+  hasMarks = false;
+  /** `true` if the data has the value of a getter. */
+  hasGetters = false;
+  readonly #isData: (value: unknown) => boolean;
+  #readsGetters: boolean;
+  /** Each object is visited once, as the paths through objects that refer to each other are countless. */
+  readonly #seen = new Map<object, unknown>();
+  /** Whether the codec encodes the instances of a class. One of the application may know further classes. */
+  readonly #isKnown = new Map<unknown, boolean>();
+
+  /** `isData` returns true if the codec encodes a value as it is. */
+  constructor(isData: (value: unknown) => boolean, readsGetters: boolean) {
+    this.#isData = isData;
+    this.#readsGetters = readsGetters;
+  }
+
+  /** Returns the data for a value. */
+  of(value: unknown, depth = 0): unknown {
+    if (typeof value !== "object" || !value || depth > MAX_DEPTH) return value;
+    if (!this.#seen.has(value)) {
+      this.#seen.set(value, CYCLE);
+      this.#seen.set(value, this.#convert(value, depth + 1));
+    }
+    const data = this.#seen.get(value);
+    return data === CYCLE ? this.#refused(data) : data;
+  }
+
+  #convert(value: object, depth: number): unknown {
+    if (isBuffer(value)) return this.#note(asBytes(value), { isBuffer: true });
+    if (ArrayBuffer.isView(value)) return value;
+    if (Array.isArray(value)) {
+      return this.#withHidden(value, this.#items(value, depth));
+    }
+    if (value.constructor === Map || value.constructor === Set) {
+      return this.#items(value, depth);
+    }
+    if (!isRecord(value) && this.#isOfKnownClass(value)) return value;
+    if (value instanceof Error) {
+      this.hasMarks = true;
+      return { [MARK]: storeError(value) };
+    }
+    const json = jsonOf(value);
+    if (json !== value) return this.#withOmitted(value, this.of(json, depth));
+    return isRecord(value)
+      ? this.#withHidden(value, this.#fields(Object.entries(value), depth))
+      : this.#instance(value, depth);
+  }
+
+  #isOfKnownClass(value: object): boolean {
+    const prototype: unknown = Object.getPrototypeOf(value);
+    const isKnown = this.#isKnown.get(prototype) ?? this.#isData(value);
+    this.#isKnown.set(prototype, isKnown);
+    return isKnown;
+  }
+
+  #items(container: object, depth: number): unknown {
+    return mapParts(container, (item) => {
+      const data = this.of(item, depth);
+      this.hasMarks ||= data === undefined;
+      return data;
+    });
+  }
+
+  #fields(
+    fields: readonly (readonly [string, unknown])[],
+    depth: number,
+  ): Record<string, unknown> {
+    return Object.fromEntries(
+      fields.filter(([, part]) => !isCode(part))
+        .map(([name, part]) => [name, this.of(part, depth)]),
+    );
+  }
+
+  #instance(value: object, depth: number): unknown {
+    // A response, a stream, a promise and the like have their content in the runtime.
+    if (Object.prototype.toString.call(value) !== "[object Object]") {
+      return this.#refused(value);
+    }
+    const isOfPg = "parseRow" in value;
+    const data = this.#fields(
+      Object.entries(value).filter(([name, part]) =>
+        !isInternal(name, part) && !(isOfPg && UNDECLARED_BY_PG.includes(name))
+      ),
+      depth,
+    );
+    for (const name of this.#readsGetters ? inheritedNames(value) : []) {
+      if (Object.hasOwn(value, name) || name.startsWith("_")) continue;
+      const part = read(value, name);
+      if (!this.#isData(part)) continue;
+      data[name] = this.of(part, depth);
+      this.hasGetters = true;
+    }
+    const isOpaque = Object.keys(data).length === 0 &&
+      /\.#[\w$]/.test(String(value.constructor));
+    return isOpaque ? this.#refused(value) : this.#withOmitted(value, data);
+  }
+
+  /** Returns a part that the codec will refuse. No further getter runs: those of a stream would consume it. */
+  #refused(part: unknown): unknown {
+    this.#readsGetters = false;
+    return part;
+  }
+
+  /** Notes the properties of an array or a plain object that its data lacks. Hidden objects are internals. */
+  #withHidden(value: object, data: unknown): unknown {
+    const [hidden, omitted]: [[string, unknown][], string[]] = [[], []];
+    for (const name of lackedNames(value, data)) {
+      const part = read(value, name);
+      const isKept = (typeof part !== "object" || part === null ||
+        Object.prototype.propertyIsEnumerable.call(value, name)) &&
+        this.#isData(part);
+      if (isKept) hidden.push([name, part]);
+      else omitted.push(name);
+    }
+    if (hidden.length + omitted.length === 0) return data;
+    return this.#note(data, { hidden: Object.fromEntries(hidden), omitted });
+  }
+
+  /** Notes the properties of an instance that its data lacks. */
+  #withOmitted(value: object, data: unknown): unknown {
+    if (!isRecord(data) || data === CYCLE) return data;
+    const omitted = lackedNames(value, data);
+    return omitted.length > 0 ? this.#note(data, { omitted }) : data;
+  }
+
+  #note(data: unknown, note: Note): unknown {
+    this.notes.set(data, { ...this.notes.get(data), ...note });
+    return data;
+  }
+}
+
+/** Returns the result of `toJSON`, or the value itself. Codecs skip a hidden one of a plain object. */
+function jsonOf(value: object): unknown {
+  const { toJSON } = propertiesOf(value);
+  const hasJson = typeof toJSON === "function" &&
+    (!isRecord(value) || Object.keys(value).includes("toJSON"));
+  return hasJson ? toJSON.call(value, "") : value;
+}
+
+function isCode(value: unknown): boolean {
+  return typeof value === "function" || typeof value === "symbol";
+}
+
+/** Returns true for a field such as `_client`, in which an instance has its parsers, sockets or credentials. An `_id` is data. */
+function isInternal(name: string, value: unknown): boolean {
+  return name.startsWith("_") && name !== "_id" && typeof value === "object";
+}
+
+function read(value: object, name: string): unknown {
+  try {
+    const part = propertiesOf(value)[name];
+    // Nobody awaits it, so its rejection would end the process.
+    if (part instanceof Promise) part.catch(() => {});
+    return part;
+  } catch {
+    return UNREADABLE;
+  }
+}
+
+/** Returns the names of the getters and values that an object has from its classes. */
+function inheritedNames(value: object): string[] {
+  const names: string[] = [];
+  let prototype: object | null = Object.getPrototypeOf(value);
+  while (
+    prototype && !Array.isArray(prototype) &&
+    !Object.hasOwn(prototype, "isPrototypeOf")
+  ) {
+    const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
+    for (const [name, member] of members) {
+      if (typeof member.value !== "function") names.push(name);
+    }
+    prototype = Object.getPrototypeOf(prototype);
+  }
+  return names;
+}
+
+/** Returns the names of the properties that a value has, and its data lacks. Any caller may look for `then` or `toJSON`. */
+function lackedNames(value: object, data: unknown): string[] {
+  const kept = propertiesOf(data);
+  const own = Object.getOwnPropertyNames(value);
+  return [
+    ...new Set(
+      [...own, ...inheritedNames(value)].filter((name) =>
+        !(name in kept) && name !== "then" && name !== "toJSON"
+      ),
+    ),
+  ];
+}

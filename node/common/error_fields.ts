@@ -1,0 +1,77 @@
+/** What a copy of an error keeps besides its message, so that its catcher can decide as on the original. */
+import { isRecord } from "./parts.ts";
+import { propertiesOf } from "./properties.ts";
+
+/** The strings, numbers and booleans among the fields of an error. */
+export type ErrorFields = Readonly<Record<string, string | number | boolean>>;
+
+/** Maximum size of the fields of an error as JSON, in bytes. */
+const MAX_FIELDS = 1_000;
+/** Fields that are kept in another way. */
+const OTHERS = ["name", "message", "stack", "cause", "code"];
+/** Libraries such as `http-errors` put these on the prototype. */
+const INHERITED = ["status", "statusCode"];
+/** devts acts on errors with these names, so a class of the application does not pass for one by chance. */
+const RESERVED_NAMES = ["GatewayError", "InterruptedError"];
+
+const encoder = new TextEncoder();
+/** The names of the fields that {@linkcode withFields} has set. */
+const restored = new WeakMap<object, readonly string[]>();
+
+/** Returns the name of an error. Many libraries leave it at "Error", and only name the class. */
+export function errorNameOf(error: Error): string {
+  const { name, constructor } = error;
+  if (name !== "Error" || Object.hasOwn(error, "name")) return name;
+  const own = constructor?.name;
+  return own && !RESERVED_NAMES.includes(own) ? own : name;
+}
+
+/**
+ * Returns the plain fields of a thrown value: the shortest ones, as many as fit. Nested objects are left out, as
+ * those of HTTP clients hold requests with their credentials.
+ */
+export function errorFieldsOf(thrown: unknown): ErrorFields | undefined {
+  if (!(thrown instanceof Error) && !isRecord(thrown)) return undefined;
+  try {
+    const own = [...Object.keys(thrown), ...restored.get(thrown) ?? []];
+    const all = propertiesOf(thrown);
+    return plainFields([...own, ...INHERITED].map((name) => [name, all[name]]));
+  } catch {
+    // A getter of the application has thrown.
+    return undefined;
+  }
+}
+
+/**
+ * Sets the plain ones of some fields on the copy of an error. They are not enumerable, so that an application which
+ * sends an error as JSON does not disclose them.
+ */
+export function withFields<E extends Error>(error: E, fields: unknown): E {
+  const plain = plainFields(Object.entries(propertiesOf(fields))) ?? {};
+  for (const [name, value] of Object.entries(plain)) {
+    const descriptor = { value, writable: true, configurable: true };
+    Object.defineProperty(error, name, descriptor);
+  }
+  restored.set(error, Object.keys(plain));
+  return error;
+}
+
+function plainFields(
+  all: readonly (readonly [string, unknown])[],
+): ErrorFields | undefined {
+  const sized = [...new Map(all)].flatMap(([name, value]) => {
+    const isPlain = typeof value === "boolean" ||
+      typeof value === "number" && Number.isFinite(value) ||
+      typeof value === "string" && value.length < MAX_FIELDS;
+    if (!isPlain || OTHERS.includes(name) || name in Object.prototype) {
+      return [];
+    }
+    const { length } = encoder.encode(JSON.stringify({ [name]: value }));
+    return [{ name, value, length }];
+  });
+  let room = MAX_FIELDS;
+  const kept = sized.sort((a, b) => a.length - b.length)
+    .filter(({ length }) => (room -= length) >= 0);
+  if (kept.length === 0) return undefined;
+  return Object.fromEntries(kept.map(({ name, value }) => [name, value]));
+}

@@ -1,0 +1,69 @@
+/** A server that describes the values which it gets. It runs with any release, until its input ends. */
+import { createNode, type Node } from "@devts/devts";
+import { type Jobs, jobs, PermanentError } from "@devts/devts/jobs";
+import { KeyedObject, type Objects, objects } from "@devts/devts/objects";
+import { sqlite } from "@devts/devts/storage/sqlite";
+import { type Workflow, workflow } from "@devts/devts/workflows";
+
+/** The features of a node. */
+interface Features {
+  readonly describers: Objects<Describer>;
+  readonly queue: Jobs<unknown, unknown>;
+  readonly runs: Workflow<void, string>;
+}
+
+function describe(value: unknown): string {
+  return Deno.inspect(value, { breakLength: Infinity, compact: true });
+}
+
+let own: Features | null = null;
+
+class Describer extends KeyedObject {
+  describe(...args: unknown[]): string {
+    return describe(args);
+  }
+  async resultOf(id: string): Promise<string> {
+    return describe(await own?.queue.result(id));
+  }
+  fail(): void {
+    throw Object.assign(new PermanentError("no funds"), { status: 402 });
+  }
+}
+
+/** Adds the features to a node. The step of a run returns `result`. */
+export function useFeatures(node: Node, result?: unknown): Features {
+  return {
+    describers: node.use("describers", objects(Describer)),
+    queue: node.use("queue", jobs<unknown, unknown>()),
+    runs: node.use(
+      "runs",
+      workflow(async (step) => {
+        const value = await step.do("work", () => result);
+        await step.waitFor("go");
+        return describe(value);
+      }),
+    ),
+  };
+}
+
+/** Returns the server of a file. */
+export function serverOf(file: string): Node {
+  const storage = sqlite(file);
+  return createNode({
+    cluster: "test",
+    id: "a",
+    voters: ["a"],
+    storage,
+    logLevel: "none",
+  });
+}
+
+if (import.meta.main) {
+  await using node = serverOf(Deno.args[0] ?? "");
+  own = useFeatures(node);
+  own.queue.work(describe);
+  const address = await node.listen("tcp://127.0.0.1:0");
+  await node.start();
+  await Deno.stdout.write(new TextEncoder().encode(address));
+  await Deno.stdin.readable.pipeTo(new WritableStream());
+}

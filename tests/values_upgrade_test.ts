@@ -1,0 +1,77 @@
+/** The previous release reads the values that this one stores and sends. */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { createNode } from "@devts/devts";
+import { eventually } from "../node/tests/_support.ts";
+import { checkoutOf } from "./harness/released.ts";
+import { serverOf, useFeatures } from "./harness/values_program.ts";
+
+const PROGRAM = new URL("./harness/values_program.ts", import.meta.url);
+const root = await checkoutOf("0.5.0");
+
+class Row {
+  pdf = Buffer.of(1);
+  price = { toJSON: (): string => "9.90" };
+  _client = {};
+}
+
+Deno.test({
+  name:
+    "0.5.0 reads converted results and buffers, and runs no method with a skipped argument",
+  ignore: root === null,
+  async fn() {
+    assert(root !== null);
+    await using stack = new AsyncDisposableStack();
+    const folder = await Deno.makeTempDir();
+    stack.defer(() => Deno.remove(folder, { recursive: true }));
+    const file = `${folder}/a.db`;
+    const rows = Object.defineProperty([new Row()], "count", { value: 1 });
+    {
+      await using node = serverOf(file);
+      const { queue, runs } = useFeatures(node, [rows, undefined]);
+      await node.listen("tcp://127.0.0.1:0");
+      await node.start();
+      await using _worker = queue.work(() => rows);
+      await queue.result(await queue.add(null, { id: "job" }));
+      await runs.start(undefined, { id: "run" });
+      await eventually(async () => (await runs.get("run"))?.steps.length === 2);
+    }
+
+    const config = new URL("deno.json", root).pathname;
+    const old = stack.use(
+      new Deno.Command(Deno.execPath(), {
+        args: ["run", "-A", "--config", config, PROGRAM.pathname, file],
+        stdin: "piped",
+        stdout: "piped",
+      }).spawn(),
+    );
+    stack.defer(() => old.stdin.close().then(() => old.status).then(() => {}));
+    const output = old.stdout.getReader();
+    const { value: address } = await output.read();
+    await output.cancel();
+    const node = stack.use(
+      createNode({ cluster: "test", voters: ["a"], logLevel: "none" }),
+    );
+    await node.join(new TextDecoder().decode(address));
+    const { describers, queue, runs } = useFeatures(node);
+    const describer = describers.get("a");
+
+    const bytes = "Uint8Array(1) [ 1 ]";
+    const read = `[ { pdf: ${bytes}, price: "9.90" } ]`;
+    assertEquals(await describer.resultOf("job"), read);
+    await runs.send("run", "go");
+    assertEquals(await runs.result("run"), `[ ${read}, undefined ]`);
+    assertEquals(await describer.describe(Buffer.of(1)), `[ ${bytes} ]`);
+    assertEquals(await queue.result(await queue.add(Buffer.of(1))), bytes);
+    assertEquals(
+      await queue.result(await queue.add({ pdf: Buffer.of(1) })),
+      `{ pdf: ${bytes} }`,
+    );
+    await assertRejects(
+      () => describer.describe(undefined, 2),
+      Error,
+      "decode",
+    );
+    await assertRejects(() => describer.fail(), Error, "no funds");
+  },
+});
