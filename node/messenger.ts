@@ -633,6 +633,7 @@ const SYSTEM_EVENTS: OptionNames<SystemEvents> = {
   contractMismatch: true,
   resume: true,
   error: true,
+  failure: true,
   close: true,
   // Deprecated names.
   gap: true,

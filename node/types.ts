@@ -384,6 +384,24 @@ export interface DrainOptions {
   readonly timeout?: number;
 }
 
+/** A failed attempt of the application's code, for an error tracker. `RetryLater` and shutdowns cause none. */
+export interface WorkFailure {
+  /** What the code has thrown. After a timeout, repeated crashes or the like, an error of devts. */
+  readonly error: unknown;
+  /** What has failed. */
+  readonly kind: "job" | "message" | "step" | "run" | "alarm";
+  /** The name under which the node uses the queue, the topic, the workflow or the objects. */
+  readonly feature: string;
+  /** The id of the job or the run, the id or else the position of the message, or the key of the object. */
+  readonly id: string;
+  /** The name of the step, or of the consumer. */
+  readonly name?: string;
+  /** Number of the attempt, from 1. A run has 1, and an alarm counts anew on each server. */
+  readonly attempt: number;
+  /** `true` unless devts tries again by itself, as it does for every alarm and for a blocked run. */
+  readonly isLast: boolean;
+}
+
 /** A failure outside any call of the program. */
 export interface NodeFault {
   /** The error that was thrown, or an error that describes the failure. */
@@ -448,6 +466,8 @@ export interface SystemEvents {
   resume: { readonly pausedFor: number };
   /** A failure outside any call of the program. */
   error: NodeFault;
+  /** A job, a message, a step, a run or an alarm has failed on this node. Unlike the log, this omits none. */
+  failure: WorkFailure;
   /** This node is closed. Fires once, as the last event. */
   close: { readonly id: string };
 }

@@ -18,7 +18,11 @@ import type { StreamHandler } from "../streams/streams.ts";
 import { BackgroundWork } from "./background_work.ts";
 import type { NodeInternals } from "./node_internals.ts";
 import type { Behaviour, Scope } from "./scope.ts";
-import { INTERNALS, type ScopeInternals } from "./scope_internals.ts";
+import {
+  INTERNALS,
+  type ReportFailure,
+  type ScopeInternals,
+} from "./scope_internals.ts";
 import type {
   DeliverOptions,
   DeliveryOutcome,
@@ -486,6 +490,12 @@ class BehaviourScope extends Closable
     const { diagnostics } = this.#context;
     diagnostics.fault("behaviour", error, `"${name}": ${text}`, fields, logged);
   }
+
+  readonly reportFailure: ReportFailure = (failure) => {
+    const event = { ...failure, feature: this.name };
+    // The caller is in the middle of a change, which a callback that uses the feature must not see.
+    queueMicrotask(() => this.#context.diagnostics.fire("failure", event));
+  };
 
   get node(): NodeInternals {
     return this.#host.node;

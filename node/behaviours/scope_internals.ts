@@ -2,9 +2,13 @@
 import { CallSite } from "../common/call_sites.ts";
 import { type OpenCall, openCall } from "../common/watched_promise.ts";
 import { describeThrown, reasonOf } from "../errors.ts";
+import type { WorkFailure } from "../types.ts";
 import { BackgroundWork } from "./background_work.ts";
 import type { NodeInternals } from "./node_internals.ts";
 import type { Scope } from "./scope.ts";
+
+/** Fires the system event `failure` for a feature. */
+export type ReportFailure = (failure: Omit<WorkFailure, "feature">) => void;
 
 /** What a scope offers beyond its public type. */
 export interface ScopeInternals {
@@ -24,6 +28,7 @@ export interface ScopeInternals {
   isGuest(id: string): boolean;
   /** Reports a pause of the process at once, instead of up to 1 s later. */
   checkPause(): void;
+  readonly reportFailure: ReportFailure;
   /** Returns the lines of the application that make the calls with a name. */
   callsOf(name: string): CallSite;
   /**
@@ -81,6 +86,7 @@ function inertInternals(): ScopeInternals {
     handles: () => false,
     isGuest: () => false,
     checkPause: () => {},
+    reportFailure: () => {},
     callsOf: () => new CallSite(),
     beginCall: openCall,
     fail: (call, error) => call.reject(error),

@@ -3,6 +3,7 @@ import type { Scope } from "@devts/node";
 import {
   callHandler,
   describeThrown,
+  internalsOf,
   reasonOf,
   type Tracer,
 } from "@devts/node/internal";
@@ -139,6 +140,7 @@ export class Attempt {
         `${this.#title} has failed: ${text}; ${describeThrown(handlerSite)}`,
       );
       this.end = "failed";
+      this.#report(error);
       return this.#failure(text, true);
     }
   }
@@ -159,10 +161,18 @@ export class Attempt {
       this.end,
       `${this.#title} ${failed}threw in attempt ${attempt}: ${text}`,
     );
+    this.#report(error);
     const failure = this.#failure(text, isPermanent);
     if (this.end === "retried") return failure;
     const thrown = payloads.encode(withCauses(error), "its error");
     return { ...failure, thrown };
+  }
+
+  #report(error: unknown): void {
+    const { id, attempt } = this.task;
+    const isLast = this.end === "failed";
+    internalsOf(this.#context.scope)
+      .reportFailure({ error, kind: "job", id, attempt, isLast });
   }
 
   get #title(): string {

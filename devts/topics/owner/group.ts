@@ -2,6 +2,7 @@
  * A consumer in the owner of its topic. There are no partitions to rebalance: a worker leases a run of messages with
  * the same key, and nobody else gets that key meanwhile.
  */
+import type { ReportFailure } from "@devts/node/internal";
 import {
   MAX_LOSSES,
   pauseAfterLoss,
@@ -44,6 +45,7 @@ export interface GroupContext {
   random(): number;
   hasExited(process: string): boolean;
   warn(message: string): void;
+  readonly reportFailure?: ReportFailure;
 }
 
 interface Lease {
@@ -404,8 +406,17 @@ export class Group {
         this.#delay(entry, pauseAfterLoss(entry.losses, this.#context.random));
         this.#error = error;
       }
-      if (isOver && this.#bury(entry, error)) this.#close(entry, lease);
-      else {
+      if (isOver && this.#bury(entry, error)) {
+        this.#close(entry, lease);
+        this.#context.reportFailure?.({
+          error: new Error(`message ${entry.position} has failed: ${error}`),
+          kind: "message",
+          id: String(entry.position),
+          name: this.#name,
+          attempt: entry.attempts + 1,
+          isLast: true,
+        });
+      } else {
         this.#rows.setTries(entry.position, entry);
         this.#release(entry, lease);
       }

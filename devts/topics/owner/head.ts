@@ -10,7 +10,7 @@ import {
   nextContext,
   SCANNED,
 } from "@devts/node/objects/internal";
-import type { Processes } from "@devts/node/internal";
+import { internalsOf, type Processes } from "@devts/node/internal";
 import {
   type Batch,
   type Receipt,
@@ -116,6 +116,7 @@ export class Head extends KeyedObject<Announcement> {
       wallClock,
       random,
       warn: (message: string): void => void logger.warn(message),
+      reportFailure: internalsOf(context.scope).reportFailure,
     };
     const tail = readTail(store);
     const log = this.#log = new Log({

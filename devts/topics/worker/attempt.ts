@@ -1,6 +1,6 @@
 /** Calls the handler of a consumer with one message or a batch, and judges what it throws. */
 import type { Scope } from "@devts/node";
-import { callHandler, type Tracer } from "@devts/node/internal";
+import { callHandler, internalsOf, type Tracer } from "@devts/node/internal";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
@@ -121,7 +121,7 @@ export function invokeBatch<T>(
 export function judge(
   { scope, consumer, failureLog }: AttemptContext,
   rules: WorkerRules,
-  { position, attempts: before }: Task,
+  { position, attempts: before, record }: Task,
   thrown: unknown,
 ): readonly [Failure, AttemptEnd] {
   const verdict = verdictOf(thrown);
@@ -139,5 +139,13 @@ export function judge(
     end,
     `${title} ${failed}threw in attempt ${attempts}: ${text}`,
   );
+  internalsOf(scope).reportFailure({
+    error: thrown,
+    kind: "message",
+    id: record.id || String(position),
+    name: consumer,
+    attempt: attempts,
+    isLast: delay === null,
+  });
   return [failure, end];
 }

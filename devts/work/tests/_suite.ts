@@ -78,6 +78,7 @@ const PROMISES = {
     await world.submit("poison", ...HEALTHY);
     assertEquals(await world.finish(), ["poison"]);
     assertEquals([world.crashes, done.size], [10, HEALTHY.length]);
+    assertEquals(world.failures.map(({ isLast }) => isLast), [true]);
   },
 
   async "an item that takes minutes survives it, too"(feature) {
@@ -314,6 +315,72 @@ const PROMISES = {
     await world.submit("mail");
     assertEquals(await world.finish(), ["mail"]);
     assertMatch(world.log.of("warn").join(), /has failed/);
+  },
+
+  // -- The event `failure` --
+
+  async "each failed attempt is reported with its error, also if another callback fails"(
+    feature,
+  ) {
+    const errors = [new Error("a"), new Error("b")];
+    const world = await World.start(feature, throwing(...errors));
+    const { node, handle } = world.server;
+    node.onSystem("failure", ({ attempt }) => {
+      if (attempt === 1) throw new Error("the tracker is down");
+      return Promise.reject(new Error("the tracker is still down"));
+    });
+    await world.submit("mail");
+    assertEquals(await world.finish(), []);
+    assertEquals(
+      world.failures.map(({ error: _, ...rest }) => rest),
+      [1, 2].map(
+        (attempt) => ({
+          ...handle.reported,
+          feature: "work",
+          id: "mail",
+          attempt,
+          isLast: false,
+        }),
+      ),
+    );
+    assert(world.failures.every(({ error }, i) => error === errors[i]));
+    assertEquals([world.calls.length, world.log.of("error").length], [3, 2]);
+  },
+
+  async "the last attempt is reported as such, however many items fail, and RetryLater is not"(
+    feature,
+  ) {
+    const world = await World.start(
+      feature,
+      (world) => (item) => {
+        const isFirst = world.callsOf(item).length === 1;
+        throw isFirst ? new RetryLater(10) : new Error(item);
+      },
+      { attempts: 1 },
+    );
+    await world.submit(...HEALTHY);
+    await world.finish();
+    const { kind } = world.server.handle.reported;
+    assertEquals(
+      world.failures.filter((one) => one.kind === kind)
+        .map(({ id, isLast }) => [id, isLast]).sort(),
+      HEALTHY.map((id) => [id, true]),
+    );
+  },
+
+  async "a shutdown that aborts a handler is not reported"(feature) {
+    const world = await World.start(
+      feature,
+      (world) => async (_, { signal }) => {
+        await world.sleep(10_000, signal);
+        signal.throwIfAborted();
+      },
+    );
+    await world.submit("mail");
+    await world.clock.passUntil(() => world.calls.length === 1);
+    await world.deploy();
+    await world.finish();
+    assertEquals(world.failures, []);
   },
 
   // -- Workers --

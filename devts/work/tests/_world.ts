@@ -1,5 +1,5 @@
 /** One server with a feature under test, in virtual time. A supervisor restarts it after a crash. */
-import { Node } from "@devts/node";
+import { Node, type WorkFailure } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
 import type { ObjectsOptions } from "@devts/node/objects";
 import { simulatedParts } from "@devts/node/testing";
@@ -25,6 +25,8 @@ export type Handler = (item: string, context: Context) => unknown;
 /** A feature on one server. */
 export interface Handle {
   readonly ready: Promise<unknown>;
+  /** What the failure of an attempt says of its handler. */
+  readonly reported: Pick<WorkFailure, "kind" | "name">;
   submit(item: string): Promise<unknown>;
   /** Resolves to true if every item is done or has failed. */
   isIdle(): Promise<boolean>;
@@ -57,6 +59,8 @@ interface Server {
 
 export class World {
   readonly calls: Call[] = [];
+  /** The events `failure` of all servers. */
+  readonly failures: WorkFailure[] = [];
   readonly log: Log = new Log();
   crashes = 0;
   readonly #network = new VirtualNetwork({ seed: FROM, latency: 2 });
@@ -89,6 +93,7 @@ export class World {
     this.#machine = this.#network.machine("A", {
       start: (machine) => {
         const node = new Node({ ...simulatedParts(machine), logger: this.log });
+        node.onSystem("failure", (failure) => this.failures.push(failure));
         const options = { registers, copies: 1, storage: disk.attach(machine) };
         this.#server = {
           node,

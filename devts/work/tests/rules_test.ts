@@ -17,6 +17,7 @@ function queueOf(create: typeof jobs): Feature {
     if (handler) queue.work(handler);
     return {
       ready: queue.ready,
+      reported: { kind: "job" },
       submit: (id) => queue.add(id, { id }),
       isIdle: () =>
         queue.counts().then((all) => all.waiting + all.running === 0),
@@ -34,7 +35,8 @@ function consumerOf(create: typeof topic): Feature {
     if (handler) log.consume("all", handler, rules);
     return {
       ready: log.ready,
-      submit: (item) => log.publish(item),
+      reported: { kind: "message", name: "all" },
+      submit: (item) => log.publish(item, { id: item }),
       isIdle: async () => (await log.stats()).consumers[0]?.lag === 0,
       failed: () => Array.fromAsync(consumer.failed(), ({ data }) => data),
       retry: () => consumer.retry(),
@@ -55,6 +57,7 @@ function stepOf(create: typeof workflow): Feature {
     );
     return {
       ready: runs.ready,
+      reported: { kind: "step", name: "only" },
       submit: (id) => runs.start(id, { id }),
       isIdle: async () =>
         (await Array.fromAsync(runs.list("running"))).length === 0,
@@ -83,6 +86,7 @@ function alarmOf({ KeyedObject, objects }: typeof objectParts): Feature {
     const timers = node.use(name, objects(Timer, options));
     return {
       ready: timers.ready,
+      reported: { kind: "alarm" },
       submit: (key) => timers.get(key).submit(),
       // An object whose alarm has succeeded stores nothing.
       isIdle: async () => (await Array.fromAsync(timers.keys())).length === 0,
@@ -249,6 +253,7 @@ testWork("alarms", {
       "so does an item of another feature in that process",
       "an item fails after its attempts",
       "PermanentError fails it at once",
+      "the last attempt is reported as such, however many items fail, and RetryLater is not",
       "runTimeout aborts the signal and fails the attempt, whatever the handler returns",
       "a generator, whose body never runs, is no success",
     ],
@@ -283,6 +288,7 @@ Deno.test("alarms: one that crashes servers is logged, and a new alarm ends its 
     world.log.of("warn").join(),
     /onAlarm of Timer "agent" may crash its servers: 5 in a row/,
   );
+  assertMatch(String(world.failures.at(-1)?.error), /5 in a row/);
   await world.submit("agent");
   await world.clock.passUntil(() => world.calls.length === 7, 1_000);
   assertEquals(await world.finish(), []);

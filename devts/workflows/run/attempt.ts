@@ -1,6 +1,6 @@
 /** One attempt of a step: calls its function, and decides what follows. */
 import { hash } from "node:crypto";
-import { callHandler, reasonOf } from "@devts/node/internal";
+import { callHandler, internalsOf, reasonOf } from "@devts/node/internal";
 import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
 import { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { AttemptEnd } from "../../work/attempts/metrics.ts";
@@ -139,6 +139,7 @@ export class Attempt {
         reasonOf(cause)
       }${advice}. A retry of the run repeats the step, with the same id`;
       failureLog.warn("failed", message);
+      this.#report(cause, true);
       const error = { name: storeError(cause).name, message };
       return { end: "failed", attempts, error, isLost: true };
     }
@@ -161,6 +162,7 @@ export class Attempt {
       logger.debug(`${this.#title} was postponed by ${delay} ms`);
       return { end: "postponed", attempts, error, delay };
     }
+    this.#report(thrown, delay === null);
     const text = `threw in attempt ${attempts}: ${
       error.stack ?? error.message
     }`;
@@ -170,6 +172,12 @@ export class Attempt {
     }
     failureLog.warn("retried", `${this.#title} ${text}`);
     return { end: "retried", attempts, error, delay };
+  }
+
+  #report(error: unknown, isLast: boolean): void {
+    const [id, { name }, attempt] = [this.#run, this.#call, this.#before + 1];
+    internalsOf(this.#context.scope)
+      .reportFailure({ error, kind: "step", id, name, attempt, isLast });
   }
 
   get #title(): string {

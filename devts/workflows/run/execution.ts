@@ -77,6 +77,8 @@ export interface Outcome {
   readonly state: Exclude<RunState, "running">;
   readonly value?: StoredValue;
   readonly error?: RunError;
+  /** What the function has thrown. */
+  readonly thrown?: unknown;
 }
 
 /** The run, as its execution uses it. */
@@ -309,7 +311,7 @@ export class Execution {
     } catch (error) {
       outcome = this.#isCancellation(error)
         ? { state: "cancelled" }
-        : { state: "failed", error: storeError(error) };
+        : { state: "failed", error: storeError(error), thrown: error };
     }
     if (this.#isInTurn) this.#outcome ??= outcome;
     else this.#fail(ONLY_STEPS);

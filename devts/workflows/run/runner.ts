@@ -12,6 +12,7 @@
  */
 import {
   alarmIn,
+  internalsOf,
   isUnderTestClock,
   LANE,
   NEVER,
@@ -47,6 +48,7 @@ import {
   titleOf,
 } from "../rows.ts";
 import type { RunError, RunState, RunSummary } from "../types.ts";
+import { errorOf } from "../values.ts";
 import { blockedPause } from "./blocked.ts";
 import type { Mistake, WorkflowContext } from "./context.ts";
 import { Execution, type Outcome } from "./execution.ts";
@@ -394,7 +396,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     });
   }
 
-  #finish({ state, value, error }: Outcome): void {
+  #finish({ state, value, error, thrown }: Outcome): void {
     const { scope, rules, counts, failureLog } = this.#context;
     const now = scope.wallClock();
     const before = this.#head;
@@ -419,6 +421,13 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const is = state === "blocked" ? "is blocked" : "has failed";
     const text = `${this.#title} ${is}: ${error.stack ?? error.message}`;
     failureLog.warn("failed", text);
+    internalsOf(scope).reportFailure({
+      error: thrown ?? errorOf(error),
+      kind: "run",
+      id: this.#id,
+      attempt: 1,
+      isLast: state === "failed",
+    });
   }
 
   /** Deletes a run whose retention is over, or the messages of one that never started. */

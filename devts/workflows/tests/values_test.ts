@@ -1,5 +1,6 @@
 /** The results and errors that libraries give to a step. */
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
+import type { WorkFailure } from "@devts/devts";
 import { WorkflowError } from "../mod.ts";
 import { DAY, Lab } from "./_lab.ts";
 
@@ -90,4 +91,28 @@ Deno.test("an error that is its own cause keeps four causes", async () => {
       .catch((stored: unknown) => chainOf(stored).length)
   );
   assertEquals(await flow.result(await flow.start()), 5);
+});
+
+Deno.test("the event `failure` has the error itself of a failed run, and tells of a blocked one", async () => {
+  await using lab = new Lab();
+  const error = new Error("no plan");
+  const deploy = (name: string) =>
+    lab.deploy(async (step, isBroken: boolean) => {
+      if (isBroken) throw error;
+      await step.sleep(name, DAY);
+    });
+  await (await deploy("old")).start(false, { id: "blocked" });
+  await lab.clock.advance(1);
+  const flow = await deploy("new");
+  const failures: WorkFailure[] = [];
+  lab.node?.onSystem("failure", (failure) => failures.push(failure));
+  await flow.start(true, { id: "failed" });
+  await lab.clock.advance(DAY);
+  assertStrictEquals(failures[0]?.error, error);
+  assertEquals(
+    failures.map((
+      { kind, feature, id, isLast },
+    ) => [kind, feature, id, isLast]),
+    [["run", "flow", "failed", true], ["run", "flow", "blocked", false]],
+  );
 });

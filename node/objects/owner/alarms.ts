@@ -361,7 +361,7 @@ export class Alarms {
     this.#running.add(alarm);
     try {
       const isLate = scope.wallClock() - this.#timeOf(at) >= BACKLOG_DELAY;
-      const fired = await own.fire(key, at, isLate);
+      const fired = await own.fire(key, at, isLate, failures + 1);
       if (fired === true || this.#owned.get(partition) !== own) return;
       const wait = backoff(failures, 1_000, MAX_PAUSE);
       const due = fired === false ? scope.wallClock() + wait : fired;

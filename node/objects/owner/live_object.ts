@@ -3,6 +3,7 @@
  * holds replies and events back until all that they may show is committed.
  */
 import type { Codec } from "@devts/protocol";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { encodeExact } from "../../common/exact_data.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
@@ -508,7 +509,7 @@ export class LiveObject
   }
 
   /** Calls `onAlarm` if the alarm is still the same. */
-  async fire(at: number): Promise<Fired> {
+  async fire(at: number, attempt: number): Promise<Fired> {
     this.openOutbox();
     this.#outbox?.fire(this.#alarm);
     // The call that runs schedules the next alarm when it ends.
@@ -521,7 +522,9 @@ export class LiveObject
       const until = this.#countAlarm(at);
       if (until !== null) return until;
       const hasSucceeded = await this.#onCommittedData(() => {
-        if (this.#alarm === at) return outsideRequest(() => this.#runOnAlarm());
+        if (this.#alarm === at) {
+          return outsideRequest(() => this.#runOnAlarm(attempt));
+        }
         this.#endAlarm();
         return true;
       });
@@ -542,11 +545,12 @@ export class LiveObject
     const paused = (losses: number, time: number): void => {
       if (losses === 1) return;
       counters.alarmErrors++;
-      warn(
+      const message =
         `onAlarm of ${this.title} may crash its servers: ${losses} in a row were lost while it ran, so it pauses for ${
           Math.ceil(time / 1_000)
-        } s`,
-      );
+        } s`;
+      warn(message);
+      this.#reportAlarm(new Error(message), 1);
     };
     return countAlarm(this.store, at, { wallClock, random, paused });
   }
@@ -575,7 +579,7 @@ export class LiveObject
     }
   }
 
-  async #runOnAlarm(): Promise<boolean> {
+  async #runOnAlarm(attempt: number): Promise<boolean> {
     this.#waiting++;
     this.#isFiring = true;
     try {
@@ -595,11 +599,25 @@ export class LiveObject
       if (this.#drain?.signal.aborted) return false;
       if (!this.#context.quorum.isLost) this.#context.counters.alarmErrors++;
       this.#hookFailed("onAlarm", error);
+      this.#reportAlarm(error, attempt);
       return false;
     } finally {
       this.#isFiring = this.#isAlarmSpent = false;
       this.#waiting--;
     }
+  }
+
+  #reportAlarm(error: unknown, attempt: number): void {
+    const { Class, quorum, scope } = this.#context;
+    // Built-in classes report the failures of the application themselves.
+    if (traitsOf(Class) || quorum.isLost) return;
+    internalsOf(scope).reportFailure({
+      error,
+      kind: "alarm",
+      id: this.key,
+      attempt,
+      isLast: false,
+    });
   }
 
   async #callOnAlarm(object: KeyedObject<never>): Promise<void> {

@@ -217,14 +217,19 @@ export class OwnedPartition {
   }
 
   /** Calls `onAlarm` of a key. `evicts` frees its object afterwards. */
-  async fire(key: string, at: number, evicts = false): Promise<Fired> {
+  async fire(
+    key: string,
+    at: number,
+    evicts = false,
+    attempt = 1,
+  ): Promise<Fired> {
     if (this.isFrozen) return true;
     if (!this.#admits(null, false)) return this.quorum.isLost;
     for (;;) {
       try {
         const object = await this.#loadWithLease(key);
         if (!object || this.#objects.get(key) !== object) continue;
-        const fired = await object.fire(at);
+        const fired = await object.fire(at, attempt);
         if (evicts) object.evictSoon();
         return fired;
       } catch (error) {
