@@ -179,7 +179,7 @@ Deno.test("objects() passes the errors of methods, and keeps changes before them
       Error,
       "setAndReturn() of Value: it returned a function",
     );
-    assertEquals(await value.get(), "changed");
+    assertEquals(await value.get(), "half");
     await assertRejects(() => value.set(() => 1), Error, "Cannot encode");
   });
 });

@@ -69,4 +69,12 @@ export const EXCEPTIONS: readonly Exception[] = [
     internal:
       "It fakes servers of 0.4.0 by replacing an internal method. Real ones are now refused.",
   },
+  {
+    file: "node/objects/objects_test.ts",
+    test:
+      "objects() passes the errors of methods, and keeps changes before them",
+    error: "objects_test.ts:182:",
+    corrected:
+      "A method whose result devts refused kept its changes, so rows that it had taken out were lost. Without await, it is now undone.",
+  },
 ];

@@ -157,7 +157,11 @@ export class ObjectOutbox {
       this.#planRetry(0);
       this.#context.published();
     }
-    this.#send(name);
+    store.undo.add(() => {
+      this.#bytes -= bytes.length;
+      this.#count--;
+    });
+    store.undo.whenKept(() => this.#send(name));
   }
 
   /** Sends what is left, if its time has come. Is called at each alarm of the key. */

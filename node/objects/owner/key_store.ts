@@ -1,5 +1,6 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
+import { isThenable } from "../../common/callbacks.ts";
 import { decodeExact, encodeExact } from "../../common/exact_data.ts";
 import { SortedKeys } from "../../common/sorted_keys.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
@@ -7,6 +8,7 @@ import { DATA, type Row, type RowChanges } from "../wire/replica.ts";
 import { RESERVED } from "../reserved_rows.ts";
 import type { Sendable } from "../sendable.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
+import { refusal, UndoLog } from "./undo_log.ts";
 
 /** Selects the rows that {@linkcode Store.list} and {@linkcode Store.entries} return. */
 export interface RowRange {
@@ -28,6 +30,9 @@ export interface RowRange {
  * the object once the changes before them are committed, so there is nothing to wait for. Values are data
  * that the codec of the node encodes. Returned values are frozen, and dates and bytes in them are copies:
  * to change a value, set another.
+ *
+ * If a method without `await` ends with an error of the store, its changes are undone. If it throws an error of its
+ * own, they stay, except those of a {@linkcode Store.transaction}.
  */
 export interface Store {
   /** Returns the value of a row, or `undefined` if there is none. */
@@ -50,10 +55,20 @@ export interface Store {
   entries<T>(prefix?: string, range?: RowRange): [name: string, value: T][];
   /** Deletes all rows and the alarm. An object without any takes no space. */
   clear(): void;
+  /**
+   * Runs `work`, and returns its result. If it throws, its rows, its alarm, its events and its published items are
+   * undone. Fields of the object and calls to others are not. Transactions can be nested.
+   *
+   * @throws {TypeError} If `work` is `async`, or returns a promise.
+   */
+  transaction<T>(work: () => T): T;
 }
 
 /** Maximum length of all data of a key, in bytes. A replica gets all of it in one change. */
 export const MAX_DATA = 1_073_741_824;
+
+const NO_AWAIT =
+  "its function must not be async, or return a promise; await before or after it";
 
 /** The object of a key, as its store uses it. */
 export interface StoredObject {
@@ -86,6 +101,7 @@ export class KeyStore implements Store {
   size = 0;
   /** The rows that may be missing in memory, if the class has such. */
   cold: ColdRows | null = null;
+  readonly undo: UndoLog = new UndoLog();
   readonly #object: StoredObject;
   readonly #context: KeyStoreContext;
   readonly #rows = new Map<string, StoredValue>();
@@ -176,6 +192,23 @@ export class KeyStore implements Store {
   }
 
   set(name: string, value: unknown): void {
+    this.undo.keep();
+    let bytes: Uint8Array;
+    try {
+      bytes = this.#encode(name, value);
+    } catch (error) {
+      throw refusal(error);
+    }
+    if (!this.#object.change()) return;
+    if (this.undo.isOpen) this.#remember(name);
+    const isPrimitive = typeof value !== "object" || value === null;
+    const state = isPrimitive ? "decoded" : "encoded";
+    this.#put(name, { bytes, value: isPrimitive ? value : undefined, state });
+    this.#changes.set(name, bytes);
+  }
+
+  /** @throws {TypeError | RangeError} If a row cannot be stored. */
+  #encode(name: string, value: unknown): Uint8Array {
     const { codec, maxRow } = this.#context;
     checkName(this.#object, name);
     if (value === undefined) {
@@ -190,19 +223,14 @@ export class KeyStore implements Store {
       );
     }
     this.#checkRoom(name, bytes);
-    if (!this.#object.change()) return;
-    const isPrimitive = typeof value !== "object" || value === null;
-    const state = isPrimitive ? "decoded" : "encoded";
-    this.#put(name, { bytes, value: isPrimitive ? value : undefined, state });
-    this.#changes.set(name, bytes);
+    return bytes;
   }
 
   delete(name: string): boolean {
     const row = this.#row(name);
     if (!row || !this.#object.change()) return false;
-    this.#rows.delete(name);
-    this.size -= sizeOf(name, row.bytes);
-    this.#names?.changed(name);
+    if (this.undo.isOpen) this.#remember(name);
+    this.#remove(name);
     this.#changes.set(name, null);
     return true;
   }
@@ -225,11 +253,29 @@ export class KeyStore implements Store {
   }
 
   clear(): void {
+    this.undo.keep();
     this.cold?.checkWhole("");
     for (const name of [...this.#rows.keys()]) {
       if (!name.startsWith(RESERVED)) this.delete(name);
     }
     this.#object.setAlarm(null);
+  }
+
+  transaction<T>(work: () => T): T {
+    const refuse = (why: string): TypeError =>
+      refusal(
+        new TypeError(
+          `Cannot run a transaction of ${this.#object.title}: ${why}`,
+        ),
+      );
+    if (typeof work !== "function") throw refuse("pass a function");
+    // What follows its first `await` would run outside of the transaction.
+    if (work.constructor?.name === "AsyncFunction") throw refuse(NO_AWAIT);
+    return this.undo.transaction(() => {
+      const result = work();
+      if (isThenable(result)) throw refuse(NO_AWAIT);
+      return result;
+    });
   }
 
   /** Does the same as `clear`, and also deletes the reserved rows. */
@@ -238,7 +284,26 @@ export class KeyStore implements Store {
     for (const name of this.names(RESERVED, {})) this.delete(name);
   }
 
+  /** Notes how to undo the next change of a row. */
+  #remember(name: string): void {
+    const row = this.#rows.get(name);
+    const change = this.#changes.get(name);
+    this.undo.add(() => {
+      if (row) this.#put(name, row);
+      else this.#remove(name);
+      if (change === undefined) this.#changes.delete(name);
+      else this.#changes.set(name, change);
+    });
+  }
+
+  #remove(name: string): void {
+    this.size -= sizeOf(name, this.#rows.get(name)?.bytes);
+    this.#rows.delete(name);
+    this.#names?.changed(name);
+  }
+
   #row(name: string): StoredValue | undefined {
+    this.undo.keep();
     const row = this.#rows.get(name);
     if (row === undefined) this.cold?.checkKnown(name);
     return row;
@@ -280,6 +345,7 @@ export class KeyStore implements Store {
 
   /** Returns the names of the rows that `entries` returns. */
   names(prefix: string, { first, last, after, before }: RowRange): string[] {
+    this.undo.keep();
     this.cold?.checkWhole(prefix);
     const names = this.#names ??= new SortedKeys(this.#rows, compareNames);
     const isBeforeStart = (name: string): boolean =>

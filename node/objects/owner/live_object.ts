@@ -48,9 +48,10 @@ import {
 } from "../replication/key_replication.ts";
 import { isKeyed } from "./keyed_results.ts";
 import { errorOf, withoutLines } from "./method_errors.ts";
-import { encodeError, encodeResult } from "./replies.ts";
+import { encodeError, encodeResult, isError } from "./replies.ts";
 import { type CallId, type ExpiryOf, keyedId, Results } from "./results.ts";
 import { type Segments, type SegmentsContext, segmentsOf } from "./segments.ts";
+import { refusal } from "./undo_log.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
 
 /** Maximum number of calls of an object that run or whose replies wait. */
@@ -139,6 +140,8 @@ export class LiveObject
   #idledAfter = NaN;
   readonly #context: LiveObjectContext;
   readonly #idempotent: ReadonlySet<string> | undefined;
+  /** `false` for a built-in class, whose fields mirror its rows. */
+  readonly #isUndoable: boolean;
   readonly #results: Results;
   /** `true` once there were results of calls that have changed something. */
   #hasResults = false;
@@ -184,6 +187,7 @@ export class LiveObject
   /** Who has read that signal: the constructor, which may keep it for every alarm, or code during this alarm. */
   #drainReader: "constructor" | "alarm" | null = null;
   #exclusive: ExclusiveQueue | null = null;
+  readonly #forgetChanges = (): void => void (this.#hasChanges = false);
 
   constructor(
     context: LiveObjectContext,
@@ -192,6 +196,7 @@ export class LiveObject
   ) {
     this.#context = context;
     this.#idempotent = traitsOf(context.Class)?.idempotent;
+    this.#isUndoable = traitsOf(context.Class) === undefined;
     this.key = key;
     this.#alarm = head.alarm;
     this.#hasInherited = head.alarm > 0 &&
@@ -296,7 +301,7 @@ export class LiveObject
   /** `true` if all changes are committed, and no events or items are under way. */
   get isCommitted(): boolean {
     return !this.store.cold?.waitingCalls && this.#events.length === 0 &&
-      !this.#hasChanges &&
+      !this.#hasChanges && !this.store.undo.isBusy &&
       this.replicas.isCommitted && !this.#outbox?.isSending;
   }
 
@@ -332,6 +337,23 @@ export class LiveObject
    * a valid lease.
    */
   call(
+    id: CallId,
+    method: string,
+    args: readonly unknown[],
+  ): Reply | Promise<Reply> {
+    return this.store.undo.isBusy
+      ? this.#callLater(id, method, args)
+      : this.#callNow(id, method, args);
+  }
+
+  /** Makes a call once the method before it can no longer be undone. */
+  #callLater(...call: Parameters<LiveObject["call"]>): Promise<Reply> {
+    return this.store.undo.after<Reply>(() =>
+      this.#isGone ? "moved" : this.#callNow(...call)
+    );
+  }
+
+  #callNow(
     id: CallId,
     method: string,
     args: readonly unknown[],
@@ -412,6 +434,7 @@ export class LiveObject
     }
     if (!isThenable(value)) {
       const result = this.#encode(method, value);
+      this.store.undo.end(this.store.undo.serial, isError(result));
       if (this.#emitted > emitted) return this.#end(id, result, true);
       const isRead = !this.#hasChanges && this.replicas.isCommitted;
       return isRead ? result : this.#end(id, result);
@@ -461,7 +484,7 @@ export class LiveObject
     const [key, user]: unknown[] = Array.isArray(first) ? first : [first];
     if (!isKey(key) || !methods.has(method)) return "missing";
     const share = isKey(user) ? user : undefined;
-    return this.call(keyedId(method, key, share), method, args);
+    return this.#callNow(keyedId(method, key, share), method, args);
   }
 
   /** Waits for an asynchronous method. Its result is stored if there are more than `emitted` events by then. */
@@ -493,8 +516,14 @@ export class LiveObject
       Promise.resolve(this.#end(id, result, hasEffect))
         .then(resolve, reject);
     };
+    const { undo } = this.store;
+    const { serial } = undo;
     value.then(
-      (value) => end(this.#encode(method, value)),
+      (value) => {
+        const result = this.#encode(method, value);
+        undo.end(serial, isError(result));
+        end(result);
+      },
       (error) => end(this.#thrown(method, error)),
     );
     return promise;
@@ -623,7 +652,7 @@ export class LiveObject
   async #callOnAlarm(object: KeyedObject<never>): Promise<void> {
     this.#isAlarmSpent = true;
     if (this.#drainReader === "alarm") this.#drainReader = null;
-    const result = object.onAlarm();
+    const result = this.#undoable(() => object.onAlarm());
     if (isThenable(result)) await this.#returned(result);
     // It may have stopped early without an error, as the streams of many libraries do.
     if (this.#isAlarmSpent && this.#drainReader) {
@@ -659,7 +688,9 @@ export class LiveObject
     if (object === null || this.#idledAfter === this.used) return;
     this.#idledAfter = this.used;
     try {
-      const result = outsideRequest(() => object.onIdle());
+      const result = outsideRequest(() =>
+        this.#undoable(() => object.onIdle())
+      );
       if (!isThenable(result)) this.flush();
       else {
         this.#returned(result).then(
@@ -703,6 +734,8 @@ export class LiveObject
     let result: Encoded;
     try {
       const value = this.#run("onWatch", []);
+      // Its events precede the state that it returns.
+      this.store.undo.keep();
       if (isThenable(value)) {
         value.then(() => {}, () => {});
         throw withoutLines(
@@ -731,12 +764,14 @@ export class LiveObject
 
   /** Gives a version to all changes so far, and sends them to the replicas. */
   flush(): void {
+    this.store.undo.keep();
     if (this.#hasChanges) this.#write();
   }
 
   async committed(): Promise<boolean> {
     await afterMethod();
-    this.flush();
+    if (this.store.undo.isBusy) await this.#flushBetweenMethods();
+    else this.flush();
     return await new Promise((resolve) => this.replicas.whenCommitted(resolve));
   }
 
@@ -822,7 +857,10 @@ export class LiveObject
   #instance(): KeyedObject<never> {
     if (this.#object) return this.#object;
     this.openOutbox();
-    this.#object = createObject(this.#context.Class, this);
+    this.#object = this.#undoable(() =>
+      createObject(this.#context.Class, this)
+    );
+    this.store.undo.keep();
     this.store.cold?.created();
     return this.#object;
   }
@@ -838,13 +876,23 @@ export class LiveObject
 
   publish(to: unknown, data: unknown, options?: unknown): void {
     this.#outbox ??= new ObjectOutbox(this, this.#context);
-    this.#outbox.add(to, data, options);
+    try {
+      this.#outbox.add(to, data, options);
+    } catch (error) {
+      throw refusal(error);
+    }
   }
 
   #run(method: string, args: readonly unknown[]): unknown {
     const object = this.#instance();
     const run: unknown = Reflect.get(object, method);
-    return typeof run === "function" ? callHandler(run, object, args) : null;
+    if (typeof run !== "function") return null;
+    return this.#undoable(() => callHandler(run, object, args));
+  }
+
+  /** Runs code of the class, which a refusal undoes. */
+  #undoable<T>(run: () => T): T {
+    return this.#isUndoable ? this.store.undo.method(run) : run();
   }
 
   #encode(method: string, value: unknown): Encoded {
@@ -903,25 +951,41 @@ export class LiveObject
     // 0 stands for no alarm.
     const time = at === null ? 0 : Math.ceil(at === 0 ? 1 : at);
     if (!(time >= 0 && time < 2 ** 48)) {
-      throw new RangeError(
-        `Cannot set the alarm of ${this.title} to ${at}: it is a time in ms since 1970`,
+      throw refusal(
+        new RangeError(
+          `Cannot set the alarm of ${this.title} to ${at}: it is a time in ms since 1970`,
+        ),
       );
     }
     const { wallClock } = this.#context;
     if (at !== null && at < FIRST_ALARM && wallClock() >= FIRST_ALARM) {
       const year = new Date(at).getUTCFullYear();
-      throw new RangeError(
-        `Cannot set the alarm of ${this.title}: ${at} is in ${year}; write a time in ms, such as \`Date.now() + ${
-          Math.min(at, 60_000)
-        }\``,
+      throw refusal(
+        new RangeError(
+          `Cannot set the alarm of ${this.title}: ${at} is in ${year}; write a time in ms, such as \`Date.now() + ${
+            Math.min(at, 60_000)
+          }\``,
+        ),
       );
     }
     if (at !== null) this.#checkOnAlarm();
+    if (this.store.undo.isOpen) this.#rememberAlarm();
     this.#isAlarmSpent = false;
     if (time === this.#alarm || !this.change()) return;
     this.#alarm = time;
     this.#isAlarmChanged = true;
     if (time === 0) clearLosses(this.store);
+  }
+
+  #rememberAlarm(): void {
+    const alarm = this.#alarm;
+    const isChanged = this.#isAlarmChanged;
+    const isSpent = this.#isAlarmSpent;
+    this.store.undo.add(() => {
+      this.#alarm = alarm;
+      this.#isAlarmChanged = isChanged;
+      this.#isAlarmSpent = isSpent;
+    });
   }
 
   /** Sets the alarm that a backup has, at any time in the past. */
@@ -932,7 +996,17 @@ export class LiveObject
   }
 
   emit(event: unknown): void {
-    const data = encodeExact(this.#context.codec, event);
+    let data: Uint8Array;
+    try {
+      data = encodeExact(this.#context.codec, event);
+    } catch (error) {
+      throw refusal(error);
+    }
+    // Watchers would take the number of an undone event for a gap.
+    this.store.undo.whenKept(() => this.#addEvent(data));
+  }
+
+  #addEvent(data: Uint8Array): void {
     const n = this.#context.numberEvent(this.key);
     if (n === null || this.#isGone) return;
     this.#emitted++;
@@ -946,7 +1020,8 @@ export class LiveObject
       while (this.#events.length > 0) {
         await afterMethod();
         const count = this.#events.length;
-        this.flush();
+        if (this.store.undo.isBusy) await this.#flushBetweenMethods();
+        else this.flush();
         await this.replicas.committed();
         this.#context.sendEvents(this.key, this.#events.splice(0, count));
       }
@@ -964,6 +1039,9 @@ export class LiveObject
       );
       return false;
     }
+    const { undo } = this.store;
+    undo.keep();
+    if (undo.isOpen && !this.#hasChanges) undo.add(this.#forgetChanges);
     this.#hasChanges = true;
     // The end of the method stores them.
     if (!this.#isInMethod) this.#flushLater();
@@ -975,11 +1053,17 @@ export class LiveObject
     this.#isFlushing = true;
     await afterMethod();
     this.#isFlushing = false;
-    this.flush();
+    if (this.store.undo.isBusy) await this.#flushBetweenMethods();
+    else this.flush();
+  }
+
+  #flushBetweenMethods(): Promise<void> {
+    return this.store.undo.after(() => this.flush());
   }
 
   /** Stores all changes with a new version. */
   #write(now = this.#context.clock.now()): void {
+    this.store.undo.keep();
     if (this.#context.quorum.isLost) return;
     for (const call of this.#running.values()) {
       if (call.hasStored) continue;

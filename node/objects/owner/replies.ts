@@ -86,6 +86,11 @@ function detailsOf(error: Error): { details?: ErrorDetails } {
   return Object.values(details).some(Boolean) ? { details } : {};
 }
 
+/** Returns true if a result is an error. */
+export function isError({ bytes, start }: Encoded): boolean {
+  return bytes[start] !== VALUE && bytes[start] !== NOTHING;
+}
+
 /** Returns what a method has thrown, if it has just replied with an error. */
 export function thrownIn(reply: Reply): Thrown | undefined {
   return typeof reply === "string" ? undefined : originals.get(reply);

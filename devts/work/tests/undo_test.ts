@@ -1,0 +1,228 @@
+/** What devts refuses, it does not half commit: rows, the alarm, events and published items are undone together. */
+import { assertEquals, assertRejects } from "@std/assert";
+import { memoryRegisters } from "@devts/node/coordination";
+import { KeyedObject, objects } from "@devts/node/objects";
+import { memoryStorage } from "@devts/node/storage";
+import { virtualWorld } from "../../../node/tests/_world.ts";
+import { topic } from "../../topics/mod.ts";
+
+const ALARM = Date.UTC(2100, 0, 1);
+const IDLE = 5_000;
+const LONG = "x".repeat(2_000_000);
+
+class Money {}
+
+/** The ways in which a method ends after its changes. */
+type End =
+  | "well"
+  | "own error"
+  | "own error for a refusal"
+  | "row"
+  | "long row"
+  | "alarm"
+  | "event"
+  | "item"
+  | "result"
+  | "long result"
+  | "async transaction";
+
+const REFUSALS: readonly End[] = [
+  "row",
+  "long row",
+  "alarm",
+  "event",
+  "item",
+  "result",
+  "long result",
+  "async transaction",
+];
+
+async function start() {
+  const world = virtualWorld();
+  const { clock } = world;
+  const { node } = world.add("a");
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const entries = node.use("entries", topic<unknown>(options));
+
+  class Account extends KeyedObject<unknown> {
+    /** Changes all that an object can change. */
+    book(n: number): void {
+      this.store.clear();
+      this.store.set("last", n);
+      this.store.set(`only ${n}`, n);
+      this.setAlarm(ALARM + n);
+      this.emit(n);
+      this.publish(entries, n);
+    }
+    now(n: number, end: End): unknown {
+      this.book(n);
+      if (end === "own error") throw new RangeError("too little");
+      if (end === "own error for a refusal") {
+        try {
+          this.store.set<unknown>("money", new Money());
+        } catch (cause) {
+          throw new RangeError("no money", { cause });
+        }
+      }
+      if (end === "row") this.store.set<unknown>("money", new Money());
+      if (end === "long row") this.store.append("", LONG);
+      if (end === "alarm") this.setAlarm(-1);
+      if (end === "event") this.emit(new Money());
+      if (end === "item") this.publish(entries, new Money());
+      if (end === "async transaction") {
+        this.store.transaction(async () => this.book(await 9));
+      }
+      return end === "result" ? new Money() : end === "long result" ? LONG : n;
+    }
+    // deno-lint-ignore require-await -- applications write such methods
+    async soon(n: number, end: End): Promise<unknown> {
+      return this.now(n, end);
+    }
+    async late(n: number, end: End): Promise<unknown> {
+      await new Promise<void>((resolve) => clock.after(10, resolve));
+      return this.now(n, end);
+    }
+    async transact(n: number, end: End): Promise<unknown> {
+      await new Promise<void>((resolve) => clock.after(10, resolve));
+      return this.store.transaction(() => this.now(n, end));
+    }
+    nest(): unknown {
+      return this.store.transaction(() => {
+        this.book(2);
+        try {
+          this.store.transaction(() => this.now(3, "own error"));
+        } catch {
+          // The outer one goes on.
+        }
+        return this.store.get("last");
+      });
+    }
+    callItself(): unknown {
+      this.book(2);
+      accounts.get(this.key).note();
+      return new Money();
+    }
+    note(): void {
+      this.store.set("note", this.store.get<number>("last") ?? 0);
+    }
+    remind(at: number): void {
+      this.setAlarm(at);
+    }
+    override onAlarm(): void {
+      this.now(2, "row");
+    }
+    state(): unknown {
+      const rows = Object.fromEntries(this.store.entries());
+      return { rows, alarm: this.alarm };
+    }
+  }
+
+  const accounts = node.use(
+    "accounts",
+    objects(Account, { ...options, idle: IDLE }),
+  );
+  const ada = accounts.get("ada");
+  const events: unknown[] = [];
+  await clock.settle(Promise.all([accounts.ready, entries.ready]));
+  const watch = accounts.watch("ada", {
+    start: () => void events.push("start"),
+    event: (event) => void events.push(event),
+  });
+  await clock.passUntil(() => events.length > 0);
+  await clock.settle(ada.book(1));
+  return {
+    clock,
+    ada,
+    accounts,
+    now: () => node.use("time", ({ wallClock }) => ({ at: wallClock() })).at,
+    /** Checks that only some bookings have happened, in memory and in the storage. */
+    async assertBooked(booked: number[], more = {}): Promise<void> {
+      const last = booked.at(-1) ?? 0;
+      const rows = { last, [`only ${last}`]: last };
+      const state = { rows, alarm: ALARM + last, ...more };
+      assertEquals(await clock.settle(ada.state()), state);
+      await clock.pass(1_000);
+      assertEquals(events, ["start", ...booked]);
+      const messages = entries.read({ follow: false });
+      assertEquals(
+        await clock.settle(Array.fromAsync(messages, ({ data }) => data)),
+        booked,
+      );
+      watch[Symbol.dispose]();
+      await clock.pass(3 * IDLE);
+      assertEquals(await clock.settle(ada.state()), state);
+    },
+    [Symbol.asyncDispose]: () => world[Symbol.asyncDispose](),
+  };
+}
+
+for (const method of ["now", "soon"] as const) {
+  const kind = method === "now" ? "a method" : "an async method";
+
+  Deno.test(`each refusal undoes ${kind} without await`, async () => {
+    await using bank = await start();
+    for (const end of REFUSALS) {
+      const call = bank.clock.settle(bank.ada[method](2, end));
+      await assertRejects(() => call, Error, "Cannot", end);
+    }
+    await bank.assertBooked([1]);
+  });
+
+  Deno.test(`a refusal of ${kind} spares the calls beside it`, async () => {
+    await using bank = await start();
+    const ends = REFUSALS.flatMap((end): End[] => ["well", end]);
+    const calls = ends.map((end, at) => bank.ada[method](2 + at, end));
+    await bank.clock.settle(Promise.allSettled(calls));
+    await bank.assertBooked([1, 2, 4, 6, 8, 10, 12, 14, 16]);
+  });
+
+  Deno.test(`the own error of ${kind} undoes nothing`, async () => {
+    await using bank = await start();
+    const calls = [
+      bank.ada[method](2, "own error"),
+      bank.ada[method](3, "own error for a refusal"),
+    ];
+    await bank.clock.settle(
+      Promise.all(calls.map((call) => assertRejects(() => call))),
+    );
+    await bank.assertBooked([1, 2, 3]);
+  });
+}
+
+Deno.test("after an await, only a transaction is undone, by any error", async () => {
+  await using bank = await start();
+  const { ada, clock } = bank;
+  await assertRejects(() => clock.settle(ada.late(2, "row")));
+  assertEquals(await clock.settle(ada.transact(3, "well")), 3);
+  await assertRejects(() => clock.settle(ada.transact(4, "row")));
+  await assertRejects(() => clock.settle(ada.transact(5, "own error")));
+  await bank.assertBooked([1, 2, 3]);
+});
+
+Deno.test("a transaction that fails inside another one undoes only itself", async () => {
+  await using bank = await start();
+  assertEquals(await bank.clock.settle(bank.ada.nest()), 2);
+  await bank.assertBooked([1, 2]);
+});
+
+Deno.test("a call that a method makes to its own object neither sees nor commits its half", async () => {
+  await using bank = await start();
+  await assertRejects(() => bank.clock.settle(bank.ada.callItself()));
+  await bank.assertBooked([1], { rows: { last: 1, "only 1": 1, note: 1 } });
+});
+
+Deno.test("a refused call leaves its idempotency key free", async () => {
+  await using bank = await start();
+  const keyed = bank.accounts.get("ada", { idempotencyKey: "once" });
+  await assertRejects(() => bank.clock.settle(keyed.now(2, "result")));
+  assertEquals(await bank.clock.settle(keyed.now(3, "well")), 3);
+  await bank.assertBooked([1, 3]);
+});
+
+Deno.test("a refusal undoes each attempt of onAlarm, whose alarm stays", async () => {
+  await using bank = await start();
+  const alarm = Math.ceil(bank.now()) + 100;
+  await bank.clock.settle(bank.ada.remind(alarm));
+  await bank.clock.pass(10_000);
+  await bank.assertBooked([1], { alarm });
+});
