@@ -7,6 +7,7 @@ import {
   type OutboxRow,
   type OutboxStep,
   propertiesOf,
+  type RowCount,
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
 import type { Database } from "./database.ts";
@@ -32,6 +33,7 @@ const ROWS = array(
   tuple(integer, string, TEXT, nullable(bytes), anything, number),
 );
 const LOOK = tuple(nullable(integer), array(string));
+const COUNT = tuple(integer, nullable(integer));
 const BACKLOGS = array(
   tuple(
     string,
@@ -160,8 +162,14 @@ export class PostgresOutbox implements Outbox {
     return this.#rows("read_outbox", queue, { ...ALL, id: escape(id) });
   }
 
-  async backlogs(queue?: string): Promise<Backlog[]> {
-    const all = await this.#call("list_backlogs", { queue }, BACKLOGS);
+  async count(queue: string, from: number): Promise<RowCount> {
+    const args = { queue, from };
+    const [waiting, next] = await this.#call("count_waiting", args, COUNT);
+    return { waiting, next };
+  }
+
+  async backlogs(): Promise<Backlog[]> {
+    const all = await this.#call("list_backlogs", {}, BACKLOGS);
     return all.map(([cluster, name, waiting, oldestWait, refused, kind]) => ({
       kind,
       cluster,

@@ -293,8 +293,8 @@ Deno.test({
         await shop.sql(
           "select devts.add_job('shop', 'mails', to_jsonb(n), key => 'k') from generate_series(1, 6000) n",
         );
-        assert((await mails.counts()).waiting >= 6_000);
-        assert((await mails.stats()).ready >= 6_000);
+        assertEquals((await mails.counts()).waiting, 6_000);
+        assertEquals((await mails.stats()).ready, 6_000);
         await mails.add("last", { id: "last", key: "k" });
         const awaited = mails.result("last").catch((error) => error);
         assert((await shop.sql("select from devts.outbox limit 2")).length > 1);

@@ -546,6 +546,7 @@ begin
     when 'held' then return held(a);
     when 'list_backlogs' then return list_backlogs(a);
     when 'find_results' then return find_results(a);
+    when 'count_waiting' then return count_waiting(a);
   end case;
 end $_$;
 
@@ -620,6 +621,15 @@ begin
         and not exists (select from register_floors
           where starts_with(feature, replace(replace(cluster, '%', '%25'), '/', '%2F') || '/'))
       order by oldest limit 100) listed);
+end $$;
+
+CREATE FUNCTION devts.count_waiting(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _cluster text = a->>'cluster'; _queue text = a->>'queue'; _from bigint = a->>'from';
+begin
+  return (select json_build_array(count(*), min(n) filter (where n >= _from))
+    from outbox where cluster = _cluster and queue = _queue and error is null);
 end $$;
 
 CREATE FUNCTION devts.decoded(b bytea) RETURNS jsonb
@@ -1334,6 +1344,7 @@ REVOKE ALL ON FUNCTION devts.change_register(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.check_stamp(op text, s jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_alarms(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_outbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.count_waiting(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.fences_of(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_job(cluster text, queue text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_results(a jsonb) FROM PUBLIC;

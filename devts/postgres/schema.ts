@@ -18,6 +18,7 @@ import { RELAY } from "./migrations/004_relay.ts";
 import { TIERS } from "./migrations/004_tiers.ts";
 import { ADDING, REPLACING_FUNCTION } from "./migrations/005_adding.ts";
 import { BACKLOGS } from "./migrations/005_backlogs.ts";
+import { COUNTS } from "./migrations/005_counts.ts";
 import { EXITS } from "./migrations/005_exits.ts";
 import { RESULTS } from "./migrations/005_results.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
@@ -32,7 +33,7 @@ interface Migration {
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
 const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS, WORKFLOWS];
 const FOURTH: readonly Part[] = [RELAY, TIERS, LEASES];
-const FIFTH: readonly Part[] = [BACKLOGS, EXITS, ADDING, RESULTS];
+const FIFTH: readonly Part[] = [BACKLOGS, EXITS, ADDING, RESULTS, COUNTS];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];

@@ -8,5 +8,6 @@ export const EMPTY_OUTBOX: Outbox = {
   take: () => Promise.resolve([]),
   read: () => Promise.resolve([]),
   find: () => Promise.resolve([]),
+  count: () => Promise.resolve({ waiting: 0, next: null }),
   backlogs: () => Promise.resolve([]),
 };

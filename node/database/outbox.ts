@@ -62,6 +62,13 @@ export interface Backlog {
   readonly refused: number;
 }
 
+/** The waiting rows of a feature at one instant. */
+export interface RowCount {
+  readonly waiting: number;
+  /** The first one from a given number on, or `null`. */
+  readonly next: number | null;
+}
+
 /** The outbox of one cluster. `name` is that of a feature. A page of rows has about 0.5 MB at most. */
 export interface Outbox {
   /**
@@ -96,6 +103,8 @@ export interface Outbox {
   ): Promise<readonly OutboxRow[]>;
   /** Returns the first page of the waiting rows with an id. It reads all rows of the feature. */
   find(name: string, id: string): Promise<readonly OutboxRow[]>;
-  /** Returns the figures of one feature, or of the 100 with the oldest rows. */
-  backlogs(name?: string): Promise<readonly Backlog[]>;
+  /** Counts the waiting rows, and finds the first one from a number on. */
+  count(name: string, from: number): Promise<RowCount>;
+  /** Returns the figures of the 100 features with the oldest rows. */
+  backlogs(): Promise<readonly Backlog[]>;
 }

@@ -34,6 +34,8 @@ import {
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { jobOf } from "../job_of.ts";
 import type { QueueClient } from "./queue_client.ts";
+import type { WithMoved } from "../../work/outbox/count.ts";
+import type { Front } from "../../work/outbox/receipt.ts";
 import type { QueueOutbox } from "./queue_outbox.ts";
 import type { Schedule } from "../rows.ts";
 import { TOO_MANY_SCHEDULES } from "../owner/schedule.ts";
@@ -145,25 +147,29 @@ export class QueueControl<T, R> {
 
   counts(...others: unknown[]): Promise<Readonly<Record<JobState, number>>> {
     const what = `Cannot count the jobs of "${this.name}": `;
-    return this.#run(what, others, () =>
-      this.#withBlocked(async (blocked) => {
-        const counts = await this.#client.queue.counts();
-        return { ...counts, waiting: counts.waiting + blocked };
-      }));
+    return this.#run(what, others, async () => {
+      const [{ moved: _, ...counts }, blocked] = await this.#withBlocked(
+        (front) => this.#client.queue.counts(front),
+      );
+      return { ...counts, waiting: counts.waiting + blocked };
+    });
   }
 
   stats(...others: unknown[]): Promise<QueueStats> {
     const what = `Cannot read the figures of "${this.name}": `;
-    return this.#run(what, others, () =>
-      this.#withBlocked(async (blocked) => {
-        const stats = await this.#client.queue.stats();
-        return { ...stats, ready: stats.ready + blocked };
-      }));
+    return this.#run(what, others, async () => {
+      const [{ moved: _, ...stats }, blocked] = await this.#withBlocked(
+        (front) => this.#client.queue.stats(front),
+      );
+      return { ...stats, ready: stats.ready + blocked };
+    });
   }
 
-  /** Makes a call with the number of committed jobs that the queue has not taken. */
-  #withBlocked<V>(call: (blocked: number) => Promise<V>): Promise<V> {
-    return this.#outbox?.withCount(call) ?? call(0);
+  /** Returns figures of the queue, and the number of committed jobs that it has not taken. */
+  async #withBlocked<F extends WithMoved<object>>(
+    figures: (front?: Front) => Promise<F>,
+  ): Promise<readonly [F, number]> {
+    return await this.#outbox?.withCount<F>(figures) ?? [await figures(), 0];
   }
 
   /** Returns the number of jobs that have finished since the queue was loaded, for the dashboard. */

@@ -2,19 +2,21 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { OutboxRow, OutboxStep } from "@devts/node/internal";
 import { Log } from "../../../node/tests/_support.ts";
+import { countOnce } from "./count.ts";
 import { Mover } from "./mover.ts";
-import { type Batch, receive } from "./receipt.ts";
+import { type Batch, movedSince, receive } from "./receipt.ts";
 
 const FAULTS = [
   "the object takes any batch",
   "a step deletes nothing",
   "a step reads beyond the last committed row",
+  "a count ignores the rows that have moved",
 ] as const;
 type Fault = typeof FAULTS[number];
 
 class Crash extends Error {}
 
-/** Three applications commit rows, and three pumps move them to one object. */
+/** Three applications commit rows, three pumps move them to one object, and a client counts them. */
 async function simulate(seed: number, fault?: Fault): Promise<void> {
   const random = (): number =>
     (seed = seed * 48_271 % 2_147_483_647) / 2_147_483_647;
@@ -116,17 +118,42 @@ async function simulate(seed: number, fault?: Fault): Promise<void> {
       if (blockedAt === null) assertEquals(missing, [], "a pass has left rows");
     }
   };
+  const count = async (): Promise<void> => {
+    while (added.length < 45) {
+      const before = committed.length;
+      const [{ size }, waiting] = await countOnce({
+        receipt: async () => (await accept(null, [])).taken,
+        rows: (from) =>
+          remotely(() => {
+            const next = Math.min(...table.keys().filter((n) => n >= from));
+            return { waiting: table.size, next: next < Infinity ? next : null };
+          }),
+        figures: (front) =>
+          remotely(() => ({
+            size: added.length,
+            moved: fault === FAULTS[3] ? 0 : movedSince(store, front),
+          })),
+      }).catch((error) =>
+        error instanceof Crash
+          ? [{ size: before }, 0] as const
+          : Promise.reject(error)
+      );
+      assert(size + waiting >= before, "a row is not counted");
+      assert(size + waiting <= committed.length, "a row is counted twice");
+    }
+  };
+  const others = fault === undefined || fault === FAULTS[3] ? [count] : [];
   await Promise.all(
-    [write, write, write, pump, pump, pump].map((run) => run()),
+    [write, write, write, pump, pump, pump, ...others].map((run) => run()),
   );
   assertEquals(added.length, 45);
 }
 
 async function search(fault?: Fault): Promise<void> {
-  for (let seed = 1; seed <= 50; seed++) await simulate(seed * 7_919, fault);
+  for (let seed = 1; seed <= 200; seed++) await simulate(seed * 7_919, fault);
 }
 
-Deno.test("each committed row is added once, and after those that were committed before it began", () =>
+Deno.test("each committed row is added and counted once, and after those that were committed before it began", () =>
   search());
 
 for (const [at, fault] of FAULTS.entries()) {
@@ -134,7 +161,7 @@ for (const [at, fault] of FAULTS.entries()) {
     await assertRejects(
       () => search(fault),
       Error,
-      at < 2 ? "twice" : "overtakes",
+      at === 2 ? "overtakes" : "twice",
     );
   });
 }

@@ -17,6 +17,37 @@ export interface Receipt {
   readonly isStale: boolean;
 }
 
+/** Where the rows of an outbox began at one instant. */
+export interface Front {
+  /** The first number of a receipt from before that instant; 0 if there was none. */
+  readonly from: number;
+  /** The first row from that number on that waited, or `null`. */
+  readonly next: number | null;
+}
+
+/** Number of receipts that an object remembers. It takes fewer while the table is counted. */
+const MAX_RECENT = 200;
+/** The last receipts of an object since it was loaded, by its store. */
+const recent = new WeakMap<object, (readonly number[])[]>();
+
+/**
+ * Returns how many rows the object has taken that were not deleted at an instant, or `null` if it cannot tell. Rows are
+ * deleted in the order in which they are taken, so these are the first one that still waited, and all after it.
+ */
+export function movedSince(
+  store: object,
+  { from, next }: Front,
+): number | null {
+  const receipts = recent.get(store) ?? [];
+  const start = receipts.findLastIndex(([first = 0]) => first === from);
+  if (start < 0) return null;
+  // The rows of that receipt were committed before the instant, and are deleted together.
+  const taken = receipts.slice(next === from ? start : start + 1).flat();
+  const at = taken.findIndex((n) => n < from || next !== null && n >= next);
+  if (at < 0) return 0;
+  return taken[at] === next ? taken.length - at : null;
+}
+
 type Watcher = (taken: readonly number[]) => void;
 
 /** The backups that read the outbox of an object, by its store. */
@@ -44,6 +75,8 @@ export function receive<T>(
   accept: (item: T) => boolean,
 ): Receipt {
   const last = store.get<readonly number[]>(RECEIPT) ?? [];
+  const receipts = recent.get(store) ?? [last];
+  recent.set(store, receipts);
   if ((last[0] ?? null) !== before) {
     return { taken: last, isFull: false, isStale: true };
   }
@@ -55,6 +88,7 @@ export function receive<T>(
   const isFull = taken.length < batch.length;
   if (taken.length === 0) return { taken: last, isFull, isStale: false };
   store.set(RECEIPT, taken);
+  if (receipts.push(taken) > MAX_RECENT) receipts.shift();
   for (const watcher of watchers.get(store) ?? []) watcher(taken);
   return { taken, isFull, isStale: false };
 }
