@@ -155,10 +155,14 @@ Deno.test("values arrive as the types say", async () => {
   );
   await assertRejects(() => api.rooms("a").echo(/a/), TypeError, "RegExp");
   await assertRejects(
-    () => api.any.emit([undefined]),
+    () => exact.any.emit([undefined]),
     Error,
     "undefined is not data",
   );
+  // As in 0.4.0.
+  await api.any.emit({ row: ["Ada", undefined] });
+  await until(() => JSON.stringify(app.received.at(-1)).includes("Ada"));
+  assertEquals(app.received.at(-1), { row: ["Ada", null] });
   assertEquals(
     await (await app.send("/objects/rooms/a/now", [])).text(),
     '{"result":"1970-01-01T00:00:00.000Z"}',

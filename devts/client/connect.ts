@@ -4,11 +4,26 @@ import { EXACT_KEY } from "./names.ts";
 import { readTopic } from "./topic_reader.ts";
 import { Transport } from "./transport.ts";
 import type { ClientOptions, ReadOptions, Watcher } from "./types.ts";
-import { UNDEFINED } from "./values.ts";
+import { fieldsOf, UNDEFINED } from "./values.ts";
 import { Watches } from "./watches.ts";
 
 /** Time for which each request for a result waits in the gateway, in seconds. */
 const WAIT = 5;
+
+/** Returns data with `null` for `undefined` in arrays, as JSON has it. An event cannot have the latter. */
+function withNulls(data: unknown): unknown {
+  if (Array.isArray(data)) {
+    return Array.from(data, (item) => withNulls(item) ?? null);
+  }
+  const isPlain = data && Object.getPrototypeOf(data) === Object.prototype;
+  return isPlain
+    ? Object.fromEntries(
+      Object.entries(fieldsOf(data)).map((
+        [name, one],
+      ) => [name, withNulls(one)]),
+    )
+    : data;
+}
 
 /** Returns a client without types. */
 export function connect(url: string | URL, options: ClientOptions): object {
@@ -106,7 +121,7 @@ export function connect(url: string | URL, options: ClientOptions): object {
       async emit(data: unknown): Promise<void> {
         await transport.call({
           path: pathOf("events", name),
-          body: [data],
+          body: [options.exact ? data : withNulls(data)],
           isUnsafe: true,
         });
       },

@@ -49,9 +49,10 @@ export function typedValueOf(parsed: unknown): unknown {
 function textOf(body: Body): string {
   try {
     if (body instanceof Uint8Array) return decoder.decode(body);
-    // The middleware has replaced undecodable bytes with this character, which takes three bytes.
+    // A middleware replaces undecodable bytes with this character, which takes more of them. Only that growth proves
+    // it, as the sender may have meant the character, and escapes and spaces make a parsed body shorter.
     const { text, length } = body;
-    if (!text.includes("\uFFFD") || Buffer.byteLength(text) === length) {
+    if (!(text.includes("\uFFFD") && Buffer.byteLength(text) > length)) {
       return text;
     }
   } catch { /* It is refused below. */ }

@@ -207,7 +207,16 @@ Deno.test("users of each form have an id of their own", () => {
   class Plain {
     constructor(readonly name: string) {}
     greet(): void {}
+    get tags(): string[] {
+      return [this.name];
+    }
   }
+  Object.assign(Plain.prototype, { kind: "user" });
+  const withRoles = { name: "bob", roles: new Set(["staff"]) };
+  assertEquals(
+    callerOf(definition, withRoles).id,
+    '{"name":"bob","roles":["staff"]}',
+  );
   assertEquals(callerOf(definition, new Plain("bob")).id, '{"name":"bob"}');
   assertEquals(callerOf(definition, { id: new URL("a:b") }).id, '"a:b"');
 });
@@ -226,6 +235,16 @@ Deno.test("users that cannot be told apart are refused, with the remedy", async 
       return "ada@example.com";
     }
   }
+  const emails = new WeakMap<object, string>();
+  class Weak {
+    readonly role = "customer";
+    constructor() {
+      emails.set(this, "ada@example.com");
+    }
+    get title(): string {
+      return `${this.role} ${emails.get(this)}`;
+    }
+  }
   const cyclic: Record<string, unknown> = { role: "customer" };
   cyclic.self = cyclic;
   const users = [
@@ -237,6 +256,8 @@ Deno.test("users that cannot be told apart are refused, with the remedy", async 
       profile: new Private(),
     }],
     Object.defineProperty({ role: "customer" }, "email", { value: "a" }),
+    new Weak(),
+    Object.assign(Object.create({ email: "a" }), { role: "customer" }),
   ];
   for (const [at, user] of users.entries()) {
     const errors: unknown[] = [];

@@ -123,6 +123,8 @@ const REQUESTS: readonly (readonly [
     6e23,
   ]],
   [JSON_TYPE, '["\uFFFD"]', ["\uFFFD"]],
+  [JSON_TYPE, '{"title": "caf\\ufffd"}', { title: "caf\uFFFD" }],
+  [JSON_TYPE, '[ "\uFFFD" ]', ["\uFFFD"]],
   ["text/plain", '"123"', "123", true],
   ["text/plain", "123", 123, true],
   [JSON_TYPE, '"123"', "123", true],

@@ -97,7 +97,7 @@ export class UserRequest {
     } catch (error) {
       // A queue that is full now can take the job later.
       if (propertiesOf(error).name === "JobError") throw new BusyError(error);
-      // All of JSON is data, but not all that has a tag: `undefined` in an array, or a bigint of 65 bits.
+      // All of JSON is data, but not all that has a tag: `undefined` in an array of an event, or a bigint of 65 bits.
       if (
         !this.isTyped ||
         !(error instanceof TypeError || error instanceof RangeError)

@@ -1,4 +1,5 @@
 /** Identifies users. Jobs, idempotency keys and limits belong to an id, so two users must never get the same. */
+import { isDeepStrictEqual } from "node:util";
 import { propertiesOf } from "@devts/node/internal";
 import type { Caller } from "./access.ts";
 import type { Definition } from "./definition.ts";
@@ -20,7 +21,7 @@ export function callerOf({ userId }: Definition, user: unknown): Caller {
   if ((identifyingParts(own, MAX_DEPTH) ?? 0) > 0) {
     return {
       user,
-      id: typeof own === "object" ? JSON.stringify(own) : `${own}`,
+      id: typeof own === "object" ? jsonOf(own) : `${own}`,
     };
   }
   throw new SetupError(
@@ -34,7 +35,19 @@ export function callerOf({ userId }: Definition, user: unknown): Caller {
 export function wholeUser({ user }: Caller): string {
   const isPlain = typeof user !== "bigint" &&
     identifyingParts(user, MAX_DEPTH) !== null;
-  return isPlain ? JSON.stringify(user) : crypto.randomUUID();
+  return isPlain ? jsonOf(user) : crypto.randomUUID();
+}
+
+/** Returns JSON that also has the content of maps and sets. */
+function jsonOf(value: unknown): string {
+  return JSON.stringify(
+    value,
+    (_, part: unknown) => isCollection(part) ? [...part] : part,
+  );
+}
+
+function isCollection(value: unknown): value is Iterable<unknown> {
+  return value instanceof Map || value instanceof Set;
 }
 
 /** Counts the strings, numbers and booleans in the JSON of a value. Returns `null` if JSON would hide a part. */
@@ -51,7 +64,12 @@ function identifyingParts(value: unknown, levels: number): number | null {
   if (typeof toJSON === "function") {
     return identifyingParts(toJSON.call(value), levels - 1);
   }
-  if (!Array.isArray(value) && hidesData(value)) return null;
+  // Roles and the like, which identify nobody by themselves.
+  if (isCollection(value)) {
+    return identifyingParts([...value], levels - 1) === null ? null : 0;
+  }
+  const isArray = Array.isArray(value) || value instanceof Uint8Array;
+  if (!isArray && hidesData(value)) return null;
   let count = 0;
   for (const part of Object.values(value)) {
     const parts = identifyingParts(part, levels - 1);
@@ -61,22 +79,49 @@ function identifyingParts(value: unknown, levels: number): number | null {
   return count;
 }
 
-/** Returns true for a map, a promise and the like, and for an instance with getters, or private, hidden or inherited fields. */
+/**
+ * Returns true if two values with the same JSON could differ: for a promise and the like, and for private, hidden or
+ * inherited fields. Methods, constants of a class and getters that derive from the fields are the same for both.
+ */
 function hidesData(value: object): boolean {
   if (Object.prototype.toString.call(value) !== "[object Object]") return true;
-  if (Reflect.ownKeys(value).length > Object.keys(value).length) return true;
-  let prototype: object | null = Object.getPrototypeOf(value);
   for (
-    ;
-    prototype !== null && Object.getPrototypeOf(prototype) !== null;
-    prototype = Object.getPrototypeOf(prototype)
+    let holder: object | null = value;
+    holder === value || holder && Object.getPrototypeOf(holder) !== null;
+    holder = Object.getPrototypeOf(holder)
   ) {
-    const members = Object.values(Object.getOwnPropertyDescriptors(prototype));
-    if (members.some(({ value }) => typeof value !== "function")) return true;
+    const isClass = holder !== value && Object.hasOwn(holder, "constructor");
     // Private fields show nowhere but in the source of their class.
-    if (/\.#[\w$]/.test(String(propertiesOf(prototype).constructor))) {
-      return true;
+    const source = isClass ? String(holder.constructor) : "";
+    if (/\.#[\w$]+(?![\w$(])/.test(source)) return true;
+    for (const name of Reflect.ownKeys(holder)) {
+      const member = Object.getOwnPropertyDescriptor(holder, name) ?? {};
+      const isInJson = holder === value && member.enumerable &&
+        typeof name === "string";
+      if (isInJson) continue;
+      const isHidden = member.get
+        ? !derivesFromFields(value, member.get)
+        : !isClass && !["function", "undefined"].includes(typeof member.value);
+      if (isHidden) return true;
     }
   }
   return false;
+}
+
+/** Returns true if a getter reads the fields of an object, and returns the same for a copy of them. */
+function derivesFromFields(value: object, getter: () => unknown): boolean {
+  let hasRead = false;
+  const copy: object = Object.create(Object.getPrototypeOf(value));
+  for (const [name, field] of Object.entries(value)) {
+    const get = (): unknown => (hasRead = true, field);
+    Object.defineProperty(copy, name, { get, enumerable: true });
+  }
+  const resultOf = (receiver: object): unknown => {
+    try {
+      return [getter.call(receiver)];
+    } catch (error) {
+      return String(error);
+    }
+  };
+  return isDeepStrictEqual(resultOf(copy), resultOf(value)) && hasRead;
 }

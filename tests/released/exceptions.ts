@@ -33,6 +33,13 @@ export const EXCEPTIONS: readonly Exception[] = [
       "On plain HTTP, a page could vouch for its own origin with a header, so behind open CORS any site called as the user. Now only Host and `origins` count.",
   },
   {
+    file: "devts/client/client_test.ts",
+    test: "values arrive as the types say",
+    error: "client_test.ts:157:",
+    corrected:
+      "Without `exact`, an event with undefined in an array was refused, although pages of 0.4.0 sent it as null. It is null again.",
+  },
+  {
     file: "devts/jobs/jobs_test.ts",
     test:
       "jobs() gives the unfinished jobs of a closed node to others, and keeps the results of finished ones",
