@@ -8,10 +8,16 @@
  */
 import type { Codec } from "@devts/protocol";
 import { asBuffer, asBytes, isBuffer, isRestoredBuffer } from "./buffers.ts";
+import type { Properties } from "./properties.ts";
 import { isRecord, mapParts, MAX_DEPTH } from "./parts.ts";
 
 /** The only property of a mark. */
 export const MARK = "devts:mark";
+
+/** The bits of {@linkcode contentOf}. */
+const HAS_BUFFER = 1;
+const HAS_MARK = 2;
+const TOO_DEEP = 4;
 
 /** First bytes in MessagePack. Each is followed by a count of that many bits, or has it in its lower four. */
 const FIX_MAP = 0x80;
@@ -54,7 +60,9 @@ export function restoreExact(
   const hasBuffers =
     (first === BYTES_32 || first === ARRAY_32 || first === MAP_32) &&
     bytes[start + 1] === 0 && bytes[start + 2] === 0 && isMessagePack(codec);
-  return hasBuffers || has(value, isMark) ? restored(value, hasBuffers) : value;
+  return hasBuffers || contentOf(value) & HAS_MARK
+    ? restored(value, hasBuffers)
+    : value;
 }
 
 /**
@@ -63,8 +71,10 @@ export function restoreExact(
  * @throws {TypeError} If the value has a mark of its own.
  */
 export function needsLongHeader(codec: Codec, value: unknown): boolean {
-  if (!has(value, isSpecial)) return false;
-  if (!has(value, isMark)) return isMessagePack(codec);
+  const content = contentOf(value);
+  if (!(content & HAS_MARK)) {
+    return content === HAS_BUFFER && isMessagePack(codec);
+  }
   throw new TypeError(
     `Cannot encode value: an object whose field "${MARK}" is null would arrive as undefined; rename the field`,
   );
@@ -74,7 +84,7 @@ export function needsLongHeader(codec: Codec, value: unknown): boolean {
 export function withoutBuffers(value: unknown): unknown {
   const plain = (part: unknown): unknown =>
     isRestoredBuffer(part) ? asBytes(part) : mapParts(part, plain);
-  return has(value, isRestoredBuffer) ? plain(value) : value;
+  return contentOf(value) & HAS_BUFFER ? plain(value) : value;
 }
 
 function isMessagePack({ name }: Codec): boolean {
@@ -85,34 +95,36 @@ function isMark(value: object): boolean {
   return MARK in value && value[MARK] === null;
 }
 
-function isSpecial(value: object): boolean {
-  return isBuffer(value) || isMark(value);
-}
-
 /**
- * Returns true if a value has an object of a kind, or is deeper than data, which ends the walk through a cycle. It
- * runs for each call and each job, so it copies no array or object.
+ * Returns the bits for what a value has. It runs for each call and each job, so it copies no array or object. It stops
+ * below the depth of data, as a result of the gateway may have a cycle.
  */
-function has(
-  value: unknown,
-  is: (part: object) => boolean,
-  depth = 0,
-): boolean {
-  if (typeof value !== "object" || !value) return false;
-  if (depth > MAX_DEPTH) return true;
+function contentOf(value: unknown, depth = 0): number {
+  if (typeof value !== "object" || value === null) return 0;
+  if (depth > MAX_DEPTH) return TOO_DEEP;
+  let bits = 0;
   if (Array.isArray(value)) {
-    for (let i = 0; i < value.length; i++) {
-      if (has(value[i], is, depth + 1)) return true;
+    for (let i = 0; i < value.length && bits < TOO_DEEP; i++) {
+      if (typeof value[i] === "object") bits |= contentOf(value[i], depth + 1);
     }
-    return false;
+    return bits;
   }
-  if (is(value)) return true;
-  if (isRecord(value)) {
-    for (const name in value) if (has(value[name], is, depth + 1)) return true;
-    return false;
+  if (value.constructor !== Object && !isRecord(value)) {
+    if (value instanceof Map) return contentOf([...value].flat(), depth);
+    if (value instanceof Set) return contentOf([...value], depth);
+    return isBuffer(value) ? HAS_BUFFER : 0;
   }
-  if (value instanceof Map) return has([...value].flat(), is, depth);
-  return value instanceof Set && has([...value], is, depth);
+  // Any object can be read by name.
+  const record = value as Properties;
+  for (const name in record) {
+    const part = record[name];
+    if (typeof part !== "object") continue;
+    bits |= part === null && name === MARK
+      ? HAS_MARK
+      : contentOf(part, depth + 1);
+    if (bits >= TOO_DEEP) break;
+  }
+  return bits;
 }
 
 /** Visits each object once, as the paths through objects that refer to each other are countless. */

@@ -102,10 +102,13 @@ export class Conversion {
     fields: readonly (readonly [string, unknown])[],
     depth: number,
   ): Record<string, unknown> {
-    return Object.fromEntries(
-      fields.filter(([, part]) => !isCode(part))
-        .map(([name, part]) => [name, this.of(part, depth)]),
-    );
+    const data: Record<string, unknown> = {};
+    for (const [name, part] of fields) {
+      // An assignment would change the prototype. The codec explains it.
+      if (name === "__proto__") return this.#refused({ [name]: null });
+      if (!isCode(part)) data[name] = this.of(part, depth);
+    }
+    return data;
   }
 
   #instance(value: object, depth: number): unknown {
@@ -133,7 +136,7 @@ export class Conversion {
   }
 
   /** Returns a part that the codec will refuse. No further getter runs: those of a stream would consume it. */
-  #refused(part: unknown): unknown {
+  #refused<T>(part: T): T {
     this.#readsGetters = false;
     return part;
   }
@@ -214,12 +217,9 @@ function inheritedNames(value: object): string[] {
 /** Returns the names of the properties that a value has, and its data lacks. Any caller may look for `then` or `toJSON`. */
 function lackedNames(value: object, data: unknown): string[] {
   const kept = propertiesOf(data);
-  const own = Object.getOwnPropertyNames(value);
-  return [
-    ...new Set(
-      [...own, ...inheritedNames(value)].filter((name) =>
-        !(name in kept) && name !== "then" && name !== "toJSON"
-      ),
-    ),
-  ];
+  const isLacked = (name: string): boolean =>
+    !(name in kept) && name !== "then" && name !== "toJSON";
+  const own = Object.getOwnPropertyNames(value).filter(isLacked);
+  const inherited = inheritedNames(value).filter(isLacked);
+  return inherited.length > 0 ? [...new Set([...own, ...inherited])] : own;
 }

@@ -159,6 +159,7 @@ Deno.test("a result without data is refused, and no getter runs after that", asy
       [new Opaque(), "an instance of Opaque"],
       [{ user: Promise.resolve() }, "await it first"],
       [streamed, "$.body: an instance of ReadableStream"],
+      [JSON.parse('{"__proto__":{}}'), "may not be __proto__"],
       [broken, "cannot be stored: not loaded"],
     ] as const
   ) await assertRejects(() => passed(() => value), Error, why);
