@@ -1,5 +1,6 @@
 /** The route that publishes to a topic. Readers are watches: see `watch_routes.ts`. */
 import { propertiesOf } from "@devts/node/internal";
+import { PARSED_BY } from "../topics/parsed_by.ts";
 import { checkText } from "../work/attempts/checks.ts";
 import { demand } from "./access.ts";
 import type { ListedTopic } from "./definition.ts";
@@ -27,9 +28,10 @@ export async function publish(
     options,
   );
   const key = typeof options.key === "string" ? options.key : undefined;
+  const fields = { key, id, [PARSED_BY]: route.data };
   try {
     return request.json({
-      position: await route.topic.publish(data, { key, id }),
+      position: await route.topic.publish(data, fields),
     });
   } catch (error) {
     if (propertiesOf(error).reason === "full") throw new BusyError(error);

@@ -120,6 +120,34 @@ async function take<T>(
   return taken;
 }
 
+Deno.test("a schema that a topic and its route share runs once, and another one runs before it", async () => {
+  await using app = await startApp();
+  const schema = z.number().transform((euros) => 100 * euros);
+  const payments = app.node.use("payments", topic({ schema }));
+  const ruled: number[] = [];
+  const publish = (_: unknown, data: number): boolean => ruled.push(data) > 0;
+  const handler = gateway({
+    authorize: () => "ada",
+    topics: {
+      same: { topic: payments, publish, data: schema },
+      other: { topic: payments, publish, data: z.string().transform(Number) },
+      none: { topic: payments, publish },
+    },
+  });
+  for (const [name, data] of [["same", 5], ["other", "5"], ["none", 5]]) {
+    const response = await handler(
+      new Request(`http://app.test/api/topics/${name}`, {
+        method: "POST",
+        body: JSON.stringify({ data }),
+      }),
+    );
+    assertEquals(response.status, 200, await response.text());
+  }
+  const stored = await Array.fromAsync(payments.read({ follow: false }));
+  assertEquals(stored.map(({ data }) => data), [500, 500, 500]);
+  assertEquals(ruled, [500, 5, 5]);
+});
+
 Deno.test("a topic takes only what its rule and its schemas allow, and a retry once", async () => {
   await using app = await startApp();
   const schema = z.object({ user: z.string(), item: z.string().max(5) });

@@ -88,7 +88,7 @@ export interface TopicRoute<T, U> {
   ) => Verdict;
   /** Decides for each message whether a user may see it. Readers skip the others. Without it, nobody may read. */
   readonly read?: (user: U, message: MessageOf<T>) => Verdict;
-  /** A Standard Schema for the data. */
+  /** A Standard Schema for the data. If it is the topic's own, it runs once. The output of another one is the input of that. */
   readonly data?: StandardSchema<unknown, InputOf<T>>;
 }
 

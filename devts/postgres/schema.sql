@@ -1062,6 +1062,29 @@ CREATE FUNCTION devts.replace_jobs() RETURNS void
     LANGUAGE plpgsql
     AS $$ begin end $$;
 
+CREATE FUNCTION devts.retry_refused(cluster text, name text, id text DEFAULT NULL::text) RETURNS integer
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    AS $_$
+declare _count int;
+begin
+
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+
+  update outbox set error = null where outbox.cluster = retry_refused.cluster and queue = retry_refused.name
+    and error is not null and (retry_refused.id is null or outbox.id = retry_refused.id);
+  get diagnostics _count = row_count;
+  return _count;
+end $_$;
+
 CREATE FUNCTION devts.schema_versions() RETURNS json
     LANGUAGE plpgsql
     AS $$ begin
@@ -1375,6 +1398,7 @@ REVOKE ALL ON FUNCTION devts.relay_with_exits(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.remove_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.renew_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.replace_jobs() FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.retry_refused(cluster text, name text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.schema_versions() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal_keeping_results(a jsonb) FROM PUBLIC;

@@ -21,6 +21,7 @@ import { BACKLOGS } from "./migrations/005_backlogs.ts";
 import { COUNTS } from "./migrations/005_counts.ts";
 import { EXITS } from "./migrations/005_exits.ts";
 import { RESULTS } from "./migrations/005_results.ts";
+import { RETRIES, RETRYING_FUNCTION } from "./migrations/005_retries.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -33,7 +34,14 @@ interface Migration {
 const SECOND: readonly Part[] = [INSTANCES, SHARING, OUTBOX, BACKUP];
 const THIRD: readonly Part[] = [SELECT, JOBS, TOPICS, WORKFLOWS];
 const FOURTH: readonly Part[] = [RELAY, TIERS, LEASES];
-const FIFTH: readonly Part[] = [BACKLOGS, EXITS, ADDING, RESULTS, COUNTS];
+const FIFTH: readonly Part[] = [
+  BACKLOGS,
+  EXITS,
+  ADDING,
+  RESULTS,
+  COUNTS,
+  RETRIES,
+];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];
@@ -43,6 +51,7 @@ const PRIVILEGED_FUNCTIONS = [
   "call(text, text)",
   "find_job(text, text, text)",
   REPLACING_FUNCTION,
+  RETRYING_FUNCTION,
 ];
 
 /** Migration N is at index N - 1. A released one never changes. */
@@ -187,7 +196,11 @@ end $devts$`;
 
 /** Returns the statements that let a role run servers and add jobs. */
 export function grantSql(schema: string, role: string): string {
-  const all = qualified(schema, ["call(text, text)", ...WRITING_FUNCTIONS]);
+  const all = qualified(schema, [
+    "call(text, text)",
+    RETRYING_FUNCTION,
+    ...WRITING_FUNCTIONS,
+  ]);
   return `grant usage on schema "${schema}" to ${quoted(role)};
 grant execute on function ${all.join(",\n  ")} to ${quoted(role)}`;
 }

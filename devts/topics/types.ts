@@ -25,7 +25,7 @@ export interface TopicOptions<T = unknown, I = T> extends ObjectsOptions {
    * @default {30_000}
    */
   readonly lease?: number;
-  /** Checks what this node publishes, and rows from SQL. The topic stores its output. */
+  /** Checks what this node publishes. The topic stores its output. To messages from SQL, it applies when this node reads them. */
   readonly schema?: StandardSchema<I, T>;
 }
 

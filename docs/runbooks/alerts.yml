@@ -146,7 +146,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.queue }} has refused {{ $value }} jobs of the outbox"
-          description: The view `devts.jobs` has their errors.
+          description: The view `devts.jobs` has their errors. After a fix, call `devts.retry_refused`.
       - alert: DevtsEventsLost
         expr: increase(devts_dropped_total[10m]) > 0 or increase(devts_missed_total[10m]) > 0 or increase(devts_deliveries_failed_total[10m]) > 0
         labels: { severity: warning }

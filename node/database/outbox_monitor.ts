@@ -190,7 +190,7 @@ export function describeBacklog(
     refused > 0 &&
     `the outbox has ${
       items(refused)
-    } that the ${kind} has refused: their errors are in the SQL view \`jobs\``,
+    } that the ${kind} has refused: their errors are in the SQL view \`jobs\`, and the function \`retry_refused\` offers them again`,
   ].filter((problem) => problem !== false);
   return problems.length > 0 ? printable(problems.join("; ")) : null;
 }

@@ -1,7 +1,6 @@
 /** Inspects and repairs a consumer through the owner of its topic. */
 import type { Scope } from "@devts/node";
 import type { Remote } from "@devts/node/objects";
-import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { TopicError } from "../errors.ts";
 import type { Rejection } from "../messages.ts";
 import { checkPosition, placeOf } from "../options.ts";
@@ -9,13 +8,14 @@ import { MAX_CONSUMERS } from "../owner/consumers.ts";
 import type { Head } from "../owner/head.ts";
 import type { Consumer, DeadLetter, From } from "../types.ts";
 import { checkPage } from "./cursor.ts";
+import type { MessageEncoder } from "./encoder.ts";
 import type { TopicOutbox } from "./topic_outbox.ts";
 
 /** The dependencies of a {@linkcode ConsumerControl}. */
 export interface ControlContext {
   readonly scope: Pick<Scope, "name" | "forProgram">;
   readonly head: Remote<Head>;
-  readonly payloads: Payloads;
+  readonly encoder: MessageEncoder;
   readonly outbox: TopicOutbox | null;
   /** Tells the workers on this node of a seek or a removal. Others learn of it at their next report. */
   readonly onMoved: () => void;
@@ -54,12 +54,13 @@ export class ConsumerControl<T> implements Consumer<T> {
   }
 
   async *failed(): AsyncGenerator<DeadLetter<T>> {
-    const { head, payloads } = this.#context;
+    const { head, encoder } = this.#context;
     for (let from = 0;;) {
       const page = this.#found("read", await head.failed(this.#name, from));
       if (page.length === 0) return;
-      for (const { record: { key, id, data }, ...rest } of page) {
-        yield { ...rest, key, id, data: decode<T>(payloads, data) };
+      for (const { record, ...rest } of page) {
+        const { key, id } = record;
+        yield { ...rest, key, id, data: encoder.decode<T>(record) };
         from = rest.position + 1;
       }
     }

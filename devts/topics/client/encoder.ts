@@ -1,15 +1,23 @@
-/** Checks and encodes the messages that this node publishes. */
+/** Checks and encodes the messages that this node publishes, and decodes those that it reads. */
 import type { StandardSchema } from "@devts/node";
 import { MAX_TRACE, parsed, reasonOf, type Tracer } from "@devts/node/internal";
 import { checkText } from "../../work/attempts/checks.ts";
-import type { Payloads } from "../../work/attempts/payloads.ts";
+import { decode, type Payloads } from "../../work/attempts/payloads.ts";
+import { parseExactly } from "../../work/outbox/exact_json.ts";
 import type { Encoded } from "../batch.ts";
+import { PARSED_BY, type ParsedOptions } from "../parsed_by.ts";
+import {
+  type Content,
+  contentOf,
+  isFromSql,
+  originalOf,
+} from "../sql_messages.ts";
 
 /** Room for the key, the id and the trace of a record, in bytes. */
 const ROOM = 2_000 + 3 * MAX_TRACE;
 
 /** The fields of a message besides its data, unchecked. */
-export interface Fields {
+export interface Fields extends ParsedOptions {
   readonly key?: unknown;
   readonly id?: unknown;
 }
@@ -33,6 +41,11 @@ export class MessageEncoder {
     this.#tracer = tracer;
   }
 
+  /** `true` if this node has given the topic a schema. */
+  get hasSchema(): boolean {
+    return this.#schema !== undefined;
+  }
+
   /**
    * Returns a message as a record, in the current trace. `what` starts the message of an error.
    *
@@ -42,7 +55,9 @@ export class MessageEncoder {
   record(what: string, data: unknown, fields: Fields): Encoded {
     const trace = this.#tracer?.inject() ?? "";
     const { key, id } = this.fields(what, fields);
-    return { key, id, trace, data: this.data(what, data) };
+    const isParsed = fields[PARSED_BY] === this.#schema;
+    const value = isParsed ? data : this.#parse(what, data);
+    return { key, id, trace, data: this.#encode(what, value) };
   }
 
   /** Checks the key and the id of a message. */
@@ -53,14 +68,35 @@ export class MessageEncoder {
     return { key, id };
   }
 
-  /** Checks and encodes the data of a message. */
-  data(what: string, data: unknown): Uint8Array {
-    let value = data;
+  /** Checks and encodes the JSON that SQL has published. It throws as `record` does. */
+  fromSql(json: string): Content {
+    const output = this.#parse("", parseExactly(json));
+    return contentOf(json, output, (one) => this.#encode("", one), this.max);
+  }
+
+  /** Returns the data of a record, as this node reads it. The application names its type. */
+  decode<T>(record: Content): T {
+    const payloads = this.#payloads;
+    if (isFromSql(record)) {
+      try {
+        const original = originalOf(record, (bytes) => payloads.decode(bytes));
+        return this.#parse("", original) as T;
+      } catch {
+        // Another schema has accepted it. So it arrives as if a node with that one had published it.
+      }
+    }
+    return decode<T>(payloads, record.data);
+  }
+
+  #parse(what: string, data: unknown): unknown {
     try {
-      if (this.#schema) value = parsed(this.#schema, data);
+      return this.#schema ? parsed(this.#schema, data) : data;
     } catch (error) {
       throw new TypeError(`${what}its data is invalid: ${reasonOf(error)}`);
     }
+  }
+
+  #encode(what: string, value: unknown): Uint8Array {
     return this.#payloads.encode(value, `${what}its data`, this.max);
   }
 }

@@ -2,7 +2,6 @@
 import type { Scope } from "@devts/node";
 import { type Reader, reasonOf } from "@devts/node/internal";
 import { ObjectError } from "@devts/node/objects";
-import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import {
   type Batch,
   bodyOf,
@@ -13,6 +12,7 @@ import {
 } from "../batch.ts";
 import type { ReadMessage } from "../types.ts";
 import { cannotRead, checkPage, type Cursor, suffixOf } from "./cursor.ts";
+import type { MessageEncoder } from "./encoder.ts";
 import type { Feed, Heard, Read } from "./feed.ts";
 import type { TopicOutbox } from "./topic_outbox.ts";
 
@@ -24,7 +24,7 @@ const DONE = { done: true, value: undefined } as const;
 export interface ReaderContext {
   readonly scope: Pick<Scope, "clock" | "name" | "signal">;
   readonly feed: Feed;
-  readonly payloads: Payloads;
+  readonly encoder: MessageEncoder;
   readonly outbox: TopicOutbox | null;
   /** Reports that readers wait for the topic. */
   warnOfOutage(reason: string): void;
@@ -122,8 +122,9 @@ export class TopicReader<T> implements AsyncIterableIterator<ReadMessage<T>> {
   #take(): ReadMessage<T> {
     if (!this.#batch) throw new TypeError("The reader has no message");
     const { records, time, suffix } = this.#batch;
-    const { key, id, data: bytes } = readRecord(records);
-    const data = decode<T>(this.#context.payloads, bytes);
+    const record = readRecord(records);
+    const { key, id } = record;
+    const data = this.#context.encoder.decode<T>(record);
     const position = this.#position++;
     return { position, time, key, id, data, cursor: this.#position + suffix };
   }

@@ -229,6 +229,96 @@ Deno.test({
       },
     );
 
+    const Mail = z.object({ id: z.number(), email: z.string() });
+    const Billing = z.object({
+      id: z.number(),
+      total: z.number().transform((euros) => 100 * euros),
+    });
+
+    for (const mover of ["mail", "billing", "archive"] as const) {
+      await step(
+        `each service reads a message from SQL by its own schema, if ${mover} has moved it`,
+        async (shop) => {
+          const serve = {
+            mail: () => shop.serve<unknown>({ schema: Mail }),
+            billing: () => shop.serve<unknown>({ schema: Billing }),
+            archive: () => shop.serve(),
+          };
+          const first = await serve[mover]();
+          const orders = ["ada@example.com", "x".repeat(30_000)]
+            .map((email, id) => ({ id, email, total: 5 }));
+          for (const order of orders) {
+            await shop.sql(
+              `select devts.publish('test', 'events', '${
+                JSON.stringify(order)
+              }')`,
+            );
+          }
+          assertEquals((await first.events.stats()).end, 2);
+          const mails = orders.map(({ id, email }) => ({ id, email }));
+          const bills = orders.map(({ id }) => ({ id, total: 500 }));
+          assertEquals(await dataOf((await serve.archive()).events), orders);
+          assertEquals(await dataOf((await serve.mail()).events), mails);
+          const { events } = await serve.billing();
+          const single: unknown[] = [];
+          const batched: unknown[] = [];
+          events.consume("single", (data) => void single.push(data), {
+            concurrency: 1,
+          });
+          events.consumeBatches("batched", (messages) => {
+            batched.push(...messages.map(({ data }) => data));
+          });
+          await eventually(() => single.length + batched.length === 4);
+          assertEquals([single, batched], [bills, bills]);
+        },
+      );
+    }
+
+    await step(
+      "a row from SQL is refused only if no server accepts it, and can be retried",
+      async (shop) => {
+        const billing = await shop.serve<unknown>({ schema: Billing });
+        const publish = (id: number): Promise<unknown> =>
+          shop.sql(
+            `select devts.publish('test', 'events', '{"id": ${id}, "email": "ada"}', id => '${id}')`,
+          );
+        await publish(1);
+        await publish(2);
+        assertEquals(await dataOf(billing.events), []);
+        // It owns nothing, so it moves no row unless it reads.
+        const mail = await shop.serve<unknown>({ schema: Mail }, true);
+        await billing.node.ready({ handles: "events/accept" });
+        await publish(3);
+        assertEquals((await billing.events.stats()).end, 1);
+        const retry = (args: string): Promise<unknown> =>
+          shop.sql(`select devts.retry_refused(${args}) as count`);
+        assertEquals(await retry("'test', 'other'"), [{ count: 0 }]);
+        assertEquals(await retry("'test', 'events', '2'"), [{ count: 1 }]);
+        assertEquals((await billing.events.stats()).end, 2);
+        assertEquals(await retry("'test', 'events'"), [{ count: 1 }]);
+        const all = [3, 2, 1].map((id) => ({ id, email: "ada" }));
+        assertEquals(await dataOf(mail.events), all);
+        assertEquals(await shop.sql("select from devts.outbox"), []);
+      },
+    );
+
+    await step(
+      "a server without a schema moves only the rows that the schema of another accepts",
+      async (shop) => {
+        const archive = await shop.serve();
+        await shop.serve<unknown>({ schema: Mail }, true);
+        await archive.node.ready({ handles: "events/accept" });
+        await shop.sql(
+          `select devts.publish('test', 'events', '{"id": 1}'),
+          devts.publish('test', 'events', '{"id": 2, "email": "ada", "total": 5}')`,
+        );
+        const whole = { id: 2, email: "ada", total: 5 };
+        assertEquals(await dataOf(archive.events), [whole]);
+        const [row] = await shop.sql("select error from devts.outbox");
+        assertStringIncludes(String(row?.error), 'invalid: "email"');
+      },
+    );
+
     await step(
       "a move takes along what waits for room in the outbox, and cursors stay valid",
       async (shop) => {

@@ -3,12 +3,13 @@ import type { Scope } from "@devts/node";
 import { callHandler, internalsOf, type Tracer } from "@devts/node/internal";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
-import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
 import type { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { AttemptEnd } from "../../work/attempts/metrics.ts";
+import type { MessageEncoder } from "../client/encoder.ts";
 import type { Failure, Task } from "../messages.ts";
 import type { WorkerRules } from "../options.ts";
+import { isFromSql } from "../sql_messages.ts";
 import type {
   BatchContext,
   BatchHandler,
@@ -27,7 +28,7 @@ export type Invoke = (
 export interface AttemptContext {
   readonly scope: Pick<Scope, "logger" | "name">;
   readonly consumer: string;
-  readonly payloads: Payloads;
+  readonly encoder: MessageEncoder;
   readonly tracer: Tracer | null;
   readonly failureLog: FailureLog;
 }
@@ -69,26 +70,27 @@ class Context implements MessageContext {
 
 /** Returns the function that calls the handler of single messages. */
 export function invokeOne<T>(
-  { scope, consumer, payloads, tracer }: AttemptContext,
+  { scope, consumer, encoder, tracer }: AttemptContext,
   handler: MessageHandler<T>,
 ): Invoke {
   const span = `${consumer} of ${scope.name}`;
   const details = { consumer: { topic: scope.name, name: consumer } };
   return ([task], call, isRepeated) => {
     if (!task) return;
-    const { position, record: { id, data, trace } } = task;
+    const { position, record } = task;
     const context = new Context(task, call, isRepeated);
-    const value = decode<T>(payloads, data);
+    const value = encoder.decode<T>(record);
     if (!tracer) return callHandler(handler, value, context);
     const run = (): unknown => callHandler(handler, value, context);
-    const messageId = id || String(position);
+    const trace = traceOf(task);
+    const messageId = record.id || String(position);
     return tracer.resume(trace, span, run, messageId, undefined, details);
   };
 }
 
 /** Returns the function that calls the handler of batches. A span has one parent, so a batch continues the trace of its first message, and links to those of all. */
 export function invokeBatch<T>(
-  { scope, consumer, payloads, tracer }: AttemptContext,
+  { scope, consumer, encoder, tracer }: AttemptContext,
   handler: BatchHandler<T>,
 ): Invoke {
   const span = `${consumer} of ${scope.name}`;
@@ -99,7 +101,7 @@ export function invokeBatch<T>(
       key: record.key,
       id: record.id,
       attempt: attempts + 1,
-      data: decode<T>(payloads, record.data),
+      data: encoder.decode<T>(record),
     }));
     const context: BatchContext = {
       isRepeated,
@@ -109,12 +111,16 @@ export function invokeBatch<T>(
     };
     const run = (): unknown => callHandler(handler, messages, context);
     if (!tracer) return run();
-    const links = tasks.map(({ record }) => record.trace);
+    const links = tasks.map(traceOf);
     return tracer.resume(links[0], span, run, undefined, undefined, {
       consumer: { topic: scope.name, name: consumer },
       links,
     });
   };
+}
+
+function traceOf({ record }: Task): string {
+  return isFromSql(record) ? "" : record.trace;
 }
 
 /** Logs the error of an attempt, and returns what the owner learns of it. */

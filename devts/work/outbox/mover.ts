@@ -18,8 +18,8 @@ const MAX_YIELD = 1_000;
 
 /** The feature that takes the rows of an outbox, such as a queue. */
 export interface Receiver<T> {
-  /** Returns what a row stands for. Throws if the feature can never take it. */
-  read(row: OutboxRow): T;
+  /** Returns what a row stands for. Throws or rejects if the feature cannot take it. */
+  read(row: OutboxRow): T | Promise<T>;
   /** Returns the number of leading items that fit into a call: at least one. */
   countFitting(items: readonly T[]): number;
   /** Calls the method of the object that runs `receive`. */
@@ -77,7 +77,7 @@ export class Mover<T> {
       const rows = await this.#outbox.take(name, step);
       if (rows.length === 0) return blockedAt;
       refused = [];
-      const all = this.#read(rows, refused);
+      const all = await this.#read(rows, refused);
       if (all.length === 0) continue;
       const count = receiver.countFitting(all.map(([, item]) => item));
       const batch = all.slice(0, count);
@@ -110,13 +110,16 @@ export class Mover<T> {
     for (let after = 0; after < through;) {
       const rows = await this.#outbox.read(name, { after, through });
       after = rows.at(-1)?.n ?? through;
-      yield this.#read(rows, null);
+      yield await this.#read(rows, null);
     }
   }
 
   /** Returns the waiting rows with an id. */
   async find(id: string): Promise<Batch<T>> {
-    return this.#read(await this.#outbox.find(this.#scope.name, id), null);
+    return await this.#read(
+      await this.#outbox.find(this.#scope.name, id),
+      null,
+    );
   }
 
   /**
@@ -148,16 +151,20 @@ export class Mover<T> {
   }
 
   /** Reads rows. The malformed ones are left out, and added to `refused`. */
-  #read(rows: readonly OutboxRow[], refused: RefusedRow[] | null): Batch<T> {
-    const batch = rows.flatMap((row): Batch<T> => {
+  async #read(
+    rows: readonly OutboxRow[],
+    refused: RefusedRow[] | null,
+  ): Promise<Batch<T>> {
+    const read = async (row: OutboxRow): Promise<Batch<T>> => {
       try {
         if (row.fault) throw new TypeError(row.fault);
-        return [[row.n, this.#receiver.read(row)]];
+        return [[row.n, await this.#receiver.read(row)]];
       } catch (cause) {
         refused?.push({ n: row.n, error: reasonOf(cause) });
         return [];
       }
-    });
+    };
+    const batch = (await Promise.all(rows.map(read))).flat();
     const [first, ...others] = refused ?? [];
     if (first) {
       const id = JSON.stringify(rows.find(({ n }) => n === first.n)?.id);
