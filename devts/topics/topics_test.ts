@@ -238,6 +238,30 @@ Deno.test("retention waits for a consumer, reports it, and at last stops publish
   assert((await events.stats()).bytes <= 2 ** 21);
 });
 
+for (const maxAge of [Infinity, DAY]) {
+  Deno.test(`with a maxAge of ${maxAge}, maxBytes deletes ${maxAge === DAY ? "in silence" : "with a warning before and after"}`, async () => {
+    using clock = testClock();
+    await using one = await started<Numbered>({ maxAge, maxBytes: 2 ** 22 });
+    const { events, log } = one;
+    const fillTo = async (end: number): Promise<number> => {
+      for (let at = (await events.stats()).end; at < end; at += 100) {
+        await fill(events, at, at + 100);
+        await clock.advance(0);
+      }
+      return (await events.stats()).start;
+    };
+    const warnings = (): string[] =>
+      log.of("warn").map((line) =>
+        /deletes|has deleted/.exec(line)?.[0] ?? line
+      );
+    const expected = maxAge === DAY ? [] : ["deletes", "has deleted"];
+    assertEquals([await fillTo(2_000), warnings()], [0, []]);
+    assertEquals([await fillTo(3_800), warnings()], [0, expected.slice(0, 1)]);
+    assert(await fillTo(6_000) > 0);
+    assertEquals(warnings(), expected);
+  });
+}
+
 Deno.test("an object publishes in its own commit", async () => {
   await using one = await started<number>();
   const { events, node } = one;

@@ -294,7 +294,7 @@ export class Head extends KeyedObject<Announcement> {
     this.#tick();
     try {
       await this.#inTurn(() => log.seal(retention.sealAt <= now));
-      while (retention.trimAt <= now) log.dropOldest();
+      retention.trim(now);
       if (log.hasGarbage) await log.collect();
       await retention.report(now);
     } catch (error) {

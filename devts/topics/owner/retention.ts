@@ -14,6 +14,9 @@ const STALLED = 3_600_000;
 /** Time by which the last message must be ahead of the clock for a warning, in ms. */
 const MAX_AHEAD = 60_000;
 
+/** Part of `maxBytes` from which a topic that keeps messages for ever is reported. */
+const NEARLY_FULL = 0.75;
+
 /** The dependencies of {@linkcode Retention}. */
 export interface RetentionContext {
   readonly store: HeadStore;
@@ -36,6 +39,7 @@ export class Retention {
     readonly [position: number, time: number]
   >();
   #clockWarnedAt = -Infinity;
+  readonly #sizeWarnedAt = { before: -Infinity, after: -Infinity };
 
   constructor(context: RetentionContext) {
     this.#context = context;
@@ -67,6 +71,26 @@ export class Retention {
     const { log, consumers } = this.#context;
     const check = consumers.floor < log.end ? now + STALLED : Infinity;
     return Math.min(this.sealAt, this.trimAt, check);
+  }
+
+  /** Drops the segments that are due. If messages were meant to stay for ever, it warns before and after that. */
+  trim(now: number): void {
+    const { log, warn } = this.#context;
+    const { start } = log;
+    while (this.trimAt <= now) log.dropOldest();
+    if (this.maxAge < MAX_DELAY) return;
+    const hasDropped = log.start > start;
+    if (!hasDropped && log.size < NEARLY_FULL * this.maxBytes) return;
+    const stage = hasDropped ? "after" : "before";
+    if (Math.abs(now - this.#sizeWarnedAt[stage]) < STALLED) return;
+    this.#sizeWarnedAt[stage] = this.#sizeWarnedAt.before = now;
+    const share = Math.floor(100 * log.size / this.maxBytes);
+    const state = hasDropped
+      ? `has reached maxBytes, and has deleted the messages before position ${log.start}`
+      : `takes ${share} % of maxBytes, and deletes its oldest messages at 100 %`;
+    warn(
+      `although maxAge is Infinity, the topic ${state}. Raise maxBytes from ${this.maxBytes}, or set a finite maxAge if old messages may go`,
+    );
   }
 
   /** Stores the options of a node that has started. Those that it lacks stay. */
