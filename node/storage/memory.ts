@@ -7,6 +7,7 @@ import {
   type StoredRow,
   type StoredTable,
 } from "./types.ts";
+import { VOLATILE } from "./volatile.ts";
 
 /** The contents of one table, which outlive a {@linkcode MemoryTable}. */
 interface TableContents {
@@ -36,7 +37,7 @@ interface TableContents {
 export function memoryStorage(): Storage {
   const tables = new Map<string, TableContents>();
   let owner: string | null = null;
-  return {
+  const storage: Storage = {
     open({ cluster, name }: StoredIdentity): Promise<StoredTable> {
       owner ??= cluster;
       if (owner !== cluster) {
@@ -55,6 +56,8 @@ export function memoryStorage(): Storage {
       return Promise.resolve(new MemoryTable(contents));
     },
   };
+  VOLATILE.add(storage);
+  return storage;
 }
 
 function refuse(

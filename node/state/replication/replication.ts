@@ -11,6 +11,7 @@
  * answers them.
  */
 import { optionOf } from "../../common/former_names.ts";
+import { VOLATILE } from "../../storage/volatile.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { reasonOf, RequestError, SenderForbiddenError } from "../../errors.ts";
@@ -126,6 +127,8 @@ export class Replication {
   readonly #catchUp: CatchUp;
   readonly #withheld: WithheldValues;
   readonly #persistence: Persistence | null;
+  /** `true` until the first lasting write, if only the node has a storage: its user may expect that to keep the state. */
+  #mustWarnOfLoss: boolean;
   readonly #watchers: Watchers;
   /** Sequence number up to which the storage had the writes of each replica. */
   readonly #restoredSeqs = new WeakMap<Replica, number>();
@@ -189,6 +192,9 @@ export class Replication {
       isGuest: (id) => internalsOf(scope).isGuest(id),
     });
     const hasStorage = storage !== undefined;
+    const ofNode = internalsOf(scope).node.storage;
+    this.#mustWarnOfLoss = !hasStorage && kind !== "presence" &&
+      ofNode !== undefined && !VOLATILE.has(ofNode);
     const support = { name, hasStorage, replicas: quorum.size };
     const gate = this.#gate = new WriteGate({ ...around, support });
     const catchUp = this.#catchUp = new CatchUp(this, scope, gate);
@@ -293,6 +299,13 @@ export class Replication {
     );
   }
 
+  #warnOfLoss(): void {
+    this.#mustWarnOfLoss = false;
+    this.#scope.logger.warn(
+      "replicated state does not use the storage of its node, and is lost when the last node stops. To keep it, use an object, or pass `storage: sqlite(path)` to it. If it may be lost, pass `storage: memoryStorage()`",
+    );
+  }
+
   /** Returns the promise of a write for the program. */
   #forProgram(written: Promise<void>): Promise<void> {
     return this.#neverRejects(written) ? written : this.forProgram(written);
@@ -345,6 +358,7 @@ export class Replication {
       throw explained(error, this.#call(key, isDelete));
     }
     this.#persistence?.touch();
+    if (this.#mustWarnOfLoss && expires === 0 && !isDelete) this.#warnOfLoss();
     if (durability === "memory") {
       this.#deltas.send();
       return this.#deltas.room ?? SETTLED;

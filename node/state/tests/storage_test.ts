@@ -16,6 +16,7 @@ import { counter } from "../counter.ts";
 import { Replicated } from "../replicated.ts";
 import { WriteError } from "../errors.ts";
 import { map, type ReplicatedMap } from "../map.ts";
+import { presence } from "../presence.ts";
 import type { StateOptions } from "../types.ts";
 
 const FSYNC = { durability: "fsync" } as const;
@@ -540,4 +541,37 @@ Deno.test("map() forgets a node that left before this one had read its storage",
   await pass(world.clock, 30_000);
   assert(a.cart instanceof Replicated);
   assert(a.cart.replication.isFirst);
+});
+
+Deno.test("state warns once that the storage of its node does not keep it, unless that cannot matter", async () => {
+  await using world = virtualWorld();
+  const lasting: Storage = { open: (name) => memoryStorage().open(name) };
+  const warningsOf = async (
+    id: string,
+    storage: Storage | undefined,
+  ): Promise<string[]> => {
+    const { node, log } = world.add(id, storage && { storage });
+    const flags = node.use("flags", map());
+    const own = node.use("own", map({ storage: memoryStorage() }));
+    node.use("online", presence("here"));
+    node.use("unwritten", map());
+    await passFor(
+      world.clock,
+      Promise.all([
+        flags.set("a", 1),
+        flags.set("b", 1),
+        own.set("a", 1),
+        node.use("cache", map()).set("a", 1, { ttl: 60_000 }),
+        node.use("visits", counter()).add(1),
+      ]),
+    );
+    return log.of("warn").map((line) =>
+      line.includes("is lost when the last node stops")
+        ? /flags|visits/.exec(line)?.[0] ?? line
+        : line
+    );
+  };
+  assertEquals(await warningsOf("a", lasting), ["flags", "visits"]);
+  assertEquals(await warningsOf("b", memoryStorage()), []);
+  assertEquals(await warningsOf("c", undefined), []);
 });
