@@ -7,7 +7,6 @@ import type {
   Heartbeats,
   Instance,
   Outage,
-  Outbox,
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
 import { type Admission, OTHERS } from "./admission.ts";
@@ -58,7 +57,7 @@ export interface BackendOptions {
 export class PostgresBackend implements DatabaseBackend {
   readonly title: string;
   readonly instance: Instance;
-  readonly outbox: Outbox;
+  readonly outbox: PostgresOutbox;
   readonly relay: PostgresRelay;
   readonly #database: Database;
   readonly #context: BackendContext;
@@ -104,6 +103,11 @@ export class PostgresBackend implements DatabaseBackend {
     if (refusal) {
       throw new StorageError("busy", `Cannot use ${this.title}: ${refusal}`);
     }
+    // If this fails, the first transaction asks again.
+    const identify = (): Promise<void> =>
+      this.outbox.identify().catch(() => {});
+    this.instance.follow(identify, signal);
+    await identify();
   }
 
   reconnect(): void {

@@ -51,17 +51,29 @@ const ALL = { after: 0, through: Number.MAX_SAFE_INTEGER, limit: 500 };
 const ADVICE =
   "Pass the object on which the transaction runs, such as the argument of its callback";
 
+/** Names a database of a running server. It reads no table, so neither rights nor an old snapshot matter. */
+const IDENTITY =
+  "concat((extract(epoch from pg_postmaster_start_time()) * 1e6)::bigint, ' ', current_database())";
+
 /** The outbox of one cluster. */
 export class PostgresOutbox implements Outbox {
   readonly #database: Database;
   readonly #schema: string;
   readonly #context: BackendContext;
   #hasWarned = false;
+  /** The last known {@linkcode IDENTITY} of the database. */
+  #identity = "";
 
   constructor(database: Database, schema: string, context: BackendContext) {
     this.#database = database;
     this.#schema = schema;
     this.#context = context;
+  }
+
+  /** Learns which database this is. During a transaction of the application, no connection may be free for that. */
+  async identify(): Promise<void> {
+    const text = `select to_json(${IDENTITY})::text as result`;
+    this.#identity = await this.#database.read(text, string);
   }
 
   async add(
@@ -81,24 +93,38 @@ export class PostgresOutbox implements Outbox {
       );
     }
     const answer = await transaction.query(
-      `select "${this.#schema}".add_encoded($1::text) as result`,
+      `select "${this.#schema}".add_encoded($1::text) as result, ${IDENTITY} as identity`,
       JSON.stringify({
         cluster,
         queue,
         rows: rows.map(storedRow),
       }),
     );
+    // A wrapper of the application may return no rows. Then the transaction counts as ended.
+    const [result, identity] = Object.values(propertiesOf(answer[0]));
+    if (typeof identity === "string") {
+      await this.#checkIdentity(queue, identity);
+    }
     if (!this.#hasWarned && transaction.isAutocommit()) {
       this.#hasWarned = true;
       logger.warn(
         `what was added to "${queue}" was committed at once, and no rollback removes it: its \`transaction\` is a pool, or a connection without an open transaction. ${ADVICE}`,
       );
     }
-    // A wrapper of the application may return no rows. Then the transaction counts as ended.
-    const [result] = Object.values(propertiesOf(answer[0]));
     return typeof result === "string" && /^\d{1,19}$/.test(result)
       ? result
       : "0";
+  }
+
+  /** @throws {Error} If a transaction runs in another database, whose outbox nobody would read. */
+  async #checkIdentity(queue: string, identity: string): Promise<void> {
+    // The server may have restarted.
+    if (identity !== this.#identity) await this.identify();
+    if (identity === this.#identity) return;
+    const name = identity.slice(identity.indexOf(" ") + 1);
+    throw new Error(
+      `Cannot add to "${queue}": the transaction runs in another database ("${name}") than its storage, ${this.#database.title}, so no server would take it. Roll back, and pass a transaction of that storage, or none`,
+    );
   }
 
   insert(queue: string, rows: readonly NewOutboxRow[]): Promise<string> {

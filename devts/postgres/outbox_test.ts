@@ -15,7 +15,7 @@ import { eventually, Log } from "../../node/tests/_support.ts";
 import { run } from "../cli/_run.ts";
 import { JobError, type Jobs, jobs, type JobsOptions } from "../jobs/mod.ts";
 import { TestDatabase } from "./_database.ts";
-import { POSTGRES_BIN } from "./_server.ts";
+import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
 import { FUNCTIONS } from "./migrations/001_functions.ts";
 import { TABLES } from "./migrations/001_tables.ts";
 import { VIEWS } from "./migrations/001_views.ts";
@@ -633,5 +633,46 @@ Deno.test({
         );
       },
     );
+  },
+});
+
+Deno.test({
+  name:
+    "a transaction of another database is refused, but none after a restart",
+  ignore: !POSTGRES_BIN,
+  async fn() {
+    await using server = await Postgres.start();
+    await using stack = new AsyncDisposableStack();
+    await sql(server.url, "create database second");
+    const second = Object.assign(new URL(server.url), { pathname: "second" });
+    const node = stack.use(createNode({
+      cluster: "shop",
+      storage: postgres(server.url),
+      logLevel: "none",
+    }));
+    const storage = postgres(second.href);
+    node.use("others", jobs());
+    const mails = node.use("mails", jobs<unknown, unknown>({ storage }));
+    await node.start({ listen: "tcp://127.0.0.1:0" });
+    const addIn = async (url: string, data: string): Promise<void> => {
+      const transaction = new pg.Client(url);
+      await transaction.connect();
+      try {
+        await transaction.query("begin");
+        await mails.add(data, { transaction });
+        await transaction.query("commit");
+      } finally {
+        await transaction.end();
+      }
+    };
+    await assertRejects(
+      () => addIn(server.url, "lost"),
+      Error,
+      'another database ("postgres")',
+    );
+    await addIn(second.href, "before");
+    await server.restart();
+    await addIn(second.href, "after");
+    assertEquals(await dataOf(mails), ["before", "after"]);
   },
 });
