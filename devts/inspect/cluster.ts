@@ -1,6 +1,11 @@
 /** Collects the views of all inspected nodes. */
 import type { Behaviour, Node } from "@devts/node";
-import { type BacklogReader, backlogReader } from "@devts/node/internal";
+import {
+  type BacklogReader,
+  backlogReader,
+  type Repeats,
+  repeatsOf,
+} from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
 import {
   alarmBacklogs,
@@ -83,6 +88,7 @@ interface Inspector {
   readonly bench: Bench;
   readonly clock: Clock;
   readonly backlogs: BacklogReader;
+  readonly repeats: ReadonlySet<Repeats>;
 }
 
 // A node has one behaviour, however many handlers serve it.
@@ -174,6 +180,7 @@ function inspectorBehaviour<E extends object>(
       bench: benchOf(scope),
       clock: scope.clock,
       backlogs: backlogReader(scope),
+      repeats: repeatsOf(scope),
     };
   };
 }

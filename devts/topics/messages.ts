@@ -93,6 +93,8 @@ export interface Report {
   readonly held: readonly number[];
   /** Those that it gives back, although a handler has run for them. A worker of 0.5.0 does not say. */
   readonly begun?: readonly number[];
+  /** Those of them whose handlers it has aborted, as its node closes. */
+  readonly stopped?: readonly number[];
   /** The numbers of messages and of keys that it asks for. */
   readonly want: number;
   readonly slots: number;

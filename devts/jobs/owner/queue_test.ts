@@ -69,6 +69,7 @@ async function withQueue(
       now: () => scope.clock.now() + passed,
       heartbeats: new Heartbeats(scope, "own"),
       processes: { hasExited: () => false, onExit() {} },
+      repeats: { add() {} },
       codec: scope.codec,
       warn: () => {},
       node: scope.id,

@@ -2,7 +2,11 @@
  * A consumer in the owner of its topic. There are no partitions to rebalance: a worker leases a run of messages with
  * the same key, and nobody else gets that key meanwhile.
  */
-import type { ReportFailure } from "@devts/node/internal";
+import type {
+  RepeatReason,
+  Repeats,
+  ReportFailure,
+} from "@devts/node/internal";
 import {
   MAX_LOSSES,
   pauseAfterLoss,
@@ -39,6 +43,7 @@ export interface GroupContext {
   readonly log: Log;
   readonly maxLength: number;
   readonly counters: { lostWorkers: number };
+  readonly repeats: Pick<Repeats, "add">;
   /** Returns the monotonic time, in ms. */
   now(): number;
   wallClock(): number;
@@ -165,7 +170,7 @@ export class Group {
     }
     const valid = isCurrent
       ? report
-      : { ...report, done: [], failed: [], begun: [] };
+      : { ...report, done: [], failed: [], begun: [], stopped: [] };
     this.#settle(lease, valid, isLost ? new Set() : held);
     this.#predecessors.hear(report);
     this.#expire(lease);
@@ -270,6 +275,9 @@ export class Group {
     for (const position of report.begun ?? []) {
       const entry = this.#entryOf(lease, position);
       if (entry) this.#rows.setTries(position, entry);
+    }
+    for (const position of report.stopped ?? []) {
+      if (this.#entryOf(lease, position)) this.#repeats(position, "shutdown");
     }
     for (const entry of lease.entries) {
       if (!held.has(entry.position)) this.#release(entry, lease);
@@ -393,10 +401,12 @@ export class Group {
   }
 
   #lose(lease: Lease): void {
-    const { counters, warn } = this.#context;
+    const { counters, warn, hasExited } = this.#context;
+    const reason = hasExited(lease.process) ? "exit" : "lease";
     this.#leases.delete(lease.name);
     if (lease.entries.size > 0) counters.lostWorkers++;
     for (const entry of lease.entries) {
+      this.#repeats(entry.position, reason);
       const error = `it has lost ${++entry.losses} workers`;
       const isOver = entry.losses >= MAX_LOSSES && !this.#isBlocking;
       if (entry.losses > SUSPECT) {
@@ -421,6 +431,11 @@ export class Group {
         this.#release(entry, lease);
       }
     }
+  }
+
+  #repeats(position: number, reason: RepeatReason): void {
+    const title = `message ${position} of the consumer "${this.#name}"`;
+    this.#context.repeats.add(title, reason);
   }
 
   #release(entry: Entry, lease: Lease): void {

@@ -10,7 +10,11 @@ import {
   nextContext,
   SCANNED,
 } from "@devts/node/objects/internal";
-import { internalsOf, type Processes } from "@devts/node/internal";
+import {
+  internalsOf,
+  type Processes,
+  type Repeats,
+} from "@devts/node/internal";
 import {
   type Batch,
   type Receipt,
@@ -66,6 +70,7 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set<keyof Head>([
 export interface HeadContext {
   readonly scope: Pick<Scope, "clock" | "wallClock" | "random" | "logger">;
   readonly processes: Pick<Processes, "hasExited" | "onExit">;
+  readonly repeats: Pick<Repeats, "add">;
   readonly retention: RetentionRules;
   /** Maximum length of the messages in a row, a call or a reply, in bytes. */
   readonly maxLength: number;

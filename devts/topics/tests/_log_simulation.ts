@@ -109,6 +109,7 @@ export class HeadWorld {
     const Class = this.#parts.headClass({
       scope: { clock, wallClock, random, logger: this.log },
       processes: { hasExited: () => false, onExit() {} },
+      repeats: { add() {} },
       retention: { maxBytes: MAX_BYTES },
       maxLength: MAX_LENGTH,
       idle: 60_000,

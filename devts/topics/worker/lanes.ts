@@ -48,6 +48,8 @@ export class Lanes {
   failed: Failure[] = [];
   /** The positions of the messages that it gives back after a handler has run for them. */
   begun: number[] = [];
+  /** The positions of the messages whose handlers it has aborted, as its node closes. */
+  readonly stopped: number[] = [];
   /** Time from which no handler may start, as another worker may have its key, in ms. */
   startsUntil = -Infinity;
   readonly #context: LanesContext;
@@ -150,7 +152,7 @@ export class Lanes {
   /** Gives back the messages whose handlers still run. */
   giveBackRunning(): void {
     for (const { running, state } of this.#lanes) {
-      if (state !== "lost") this.#release(this.#markBegun(running));
+      if (state !== "lost") this.#giveBackStopped(running);
     }
   }
 
@@ -252,7 +254,7 @@ export class Lanes {
       this.held.delete(position);
       this.#repeated.delete(position);
     }
-    if (!isDone && state !== "lost") this.#release(this.#markBegun(running));
+    if (!isDone && state !== "lost") this.#giveBackStopped(running);
   }
 
   #thrown(lane: Lane, error: unknown, duration: number): void {
@@ -260,7 +262,7 @@ export class Lanes {
     const { rules, metrics, consumer, scope } = context;
     const { running, state } = lane;
     if (state !== "active") {
-      if (state === "stopped") this.#release(this.#markBegun(running));
+      if (state === "stopped") this.#giveBackStopped(running);
       return running.forEach(() => metrics.add("aborted", duration));
     }
     this.#markBegun(running);
@@ -299,6 +301,13 @@ export class Lanes {
       this.held.delete(position);
       if (this.#repeated.delete(position)) this.begun.push(position);
     }
+  }
+
+  #giveBackStopped(tasks: readonly Task[]): void {
+    for (const { position } of tasks) {
+      if (this.held.has(position)) this.stopped.push(position);
+    }
+    this.#release(this.#markBegun(tasks));
   }
 
   #markBegun(tasks: readonly Task[]): readonly Task[] {

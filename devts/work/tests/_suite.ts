@@ -170,7 +170,7 @@ const PROMISES = {
     await world.clock.passUntil(() => world.calls.length === 1);
     await world.deploy();
     assertEquals(await world.finish(), []);
-    assertEquals(world.calls.length, 1);
+    assertEquals([world.calls.length, world.repeats], [1, []]);
   },
 
   async "no handler starts during a freeze"(feature) {
@@ -240,6 +240,49 @@ const PROMISES = {
     await world.finish();
     assertEquals(world.calls.length, items.length);
     assertEquals(world.calls.filter(({ isRepeated }) => isRepeated), []);
+  },
+
+  async "a repeat after a shutdown is logged and counted once"(feature) {
+    for (const isIgnored of [false, true]) {
+      const world = await World.start(
+        feature,
+        (world) => (_, context) =>
+          world.sleep(10_000, isIgnored ? undefined : context.signal),
+      );
+      await world.submit("charge");
+      await world.clock.passUntil(() => world.calls.length === 1);
+      await world.deploy();
+      await world.finish();
+      assertEquals(world.repeats, ["shutdown"]);
+      assertMatch(
+        world.loggedRepeats.join("\n"),
+        /^.+ its server shut down.+$/,
+      );
+    }
+  },
+
+  async "so is one after a crash"(feature) {
+    const world = await World.start(
+      feature,
+      (world) => () => world.crashes === 0 ? world.crash() : null,
+    );
+    world.server.handle.submit("charge").catch(() => {});
+    await world.finish();
+    assertEquals(world.repeats, ["exit"]);
+    assertMatch(world.loggedRepeats.join("\n"), /^.+ its process has exited$/);
+  },
+
+  async "of many repeats, all are counted, and few are logged"(feature) {
+    const world = await World.start(
+      feature,
+      (world) => () => world.sleep(10_000),
+    );
+    await world.submit(...HEALTHY);
+    await world.clock.passUntil(() => world.calls.length === HEALTHY.length);
+    await world.deploy();
+    await world.finish();
+    assertEquals(world.repeats.length, world.calls.length - HEALTHY.length);
+    assertEquals([world.repeats.length, world.loggedRepeats.length], [9, 5]);
   },
 
   // -- Errors --

@@ -2,6 +2,7 @@
 import { Node, type WorkFailure } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
 import type { ObjectsOptions } from "@devts/node/objects";
+import { type Repeats, repeatsOf } from "@devts/node/internal";
 import { simulatedParts } from "@devts/node/testing";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import { Disk } from "../../../node/objects/tests/_small.ts";
@@ -63,6 +64,8 @@ export class World {
   readonly failures: WorkFailure[] = [];
   readonly log: Log = new Log();
   crashes = 0;
+  /** Those of all servers so far. */
+  readonly #repeats: Repeats[] = [];
   readonly #network = new VirtualNetwork({ seed: FROM, latency: 2 });
   readonly #machine: VirtualMachine;
   #server: Server | null = null;
@@ -99,6 +102,7 @@ export class World {
           node,
           handle: feature(node, options, rules, recorded),
         };
+        this.#repeats.push(...node.use("repeats", repeatsOf));
       },
     });
   }
@@ -110,6 +114,17 @@ export class World {
   get server(): Server {
     if (this.#server) return this.#server;
     throw new TypeError("The server is down");
+  }
+
+  /** The reason of each repeat that a server has counted. */
+  get repeats(): string[] {
+    return this.#repeats.flatMap(({ counts }) => Object.entries(counts))
+      .flatMap(([reason, count]) => Array<string>(count).fill(reason));
+  }
+
+  /** The warnings about repeats. */
+  get loggedRepeats(): string[] {
+    return this.log.of("warn").filter((line) => line.includes("may run again"));
   }
 
   /** Returns the calls for an item. */

@@ -174,6 +174,7 @@ const WITH_WORKERS: readonly PromiseName[] = [
 ];
 const OF_SHUTDOWN =
   "isRepeated tells of a shutdown, also if the handler ignores its signal";
+const OF_REPEATS = "a repeat after a shutdown is logged and counted once";
 
 testWork("jobs", {
   feature: queueOf(jobs),
@@ -200,12 +201,20 @@ testWork("consumers", {
   faults: plantedIn("topics/", "topic", consumerOf, [
     ...OF_WORKERS,
     [OF_SHUTDOWN, "group.ts", "report.begun ?? []", "[]"],
+    [OF_REPEATS, "group.ts", "report.stopped ?? []", "[]"],
   ]),
 });
 
 testWork("steps", {
   feature: stepOf(workflow),
-  differs: { "the owner of a run executes it": WITH_WORKERS },
+  differs: {
+    "the owner of a run executes it": WITH_WORKERS,
+    "a run does not know who has begun a step": [
+      OF_REPEATS,
+      "so is one after a crash",
+      "of many repeats, all are counted, and few are logged",
+    ],
+  },
   faults: plantedIn("workflows/", "workflow", stepOf, [
     [
       "it fails alone, after ten crashes",
@@ -241,6 +250,12 @@ const ALARM_FAULTS: readonly Fault[] = [
     "this.#drain?.signal.throwIfAborted();",
     "",
   ],
+  [
+    OF_REPEATS,
+    "live_object.ts",
+    "if (this.#isFiring) this.#alarmRepeats();",
+    "",
+  ],
 ];
 
 testWork("alarms", {
@@ -256,6 +271,9 @@ testWork("alarms", {
       "the last attempt is reported as such, however many items fail, and RetryLater is not",
       "runTimeout aborts the signal and fails the attempt, whatever the handler returns",
       "a generator, whose body never runs, is no success",
+    ],
+    "only the first alarm of an owner stores its start": [
+      "so is one after a crash",
     ],
     "it has no context: its object stores its progress, and sets the next alarm":
       [
@@ -284,6 +302,7 @@ Deno.test("alarms: one that crashes servers is logged, and a new alarm ends its 
   await world.clock.passUntil(() => world.crashes === 6, 3_600_000);
   await world.clock.pass(60_000);
   assertEquals(world.calls.length, 6);
+  assertEquals(world.repeats, Array(5).fill("failover"));
   assertMatch(
     world.log.of("warn").join(),
     /onAlarm of Timer "agent" may crash its servers: 5 in a row/,

@@ -5,6 +5,7 @@
 import type { Codec } from "@devts/protocol";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { encodeExact } from "../../common/exact_data.ts";
+import type { RepeatReason, Repeats } from "../../behaviours/repeats.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { describeThrown } from "../../errors.ts";
@@ -71,6 +72,7 @@ export interface LiveObjectContext
   readonly methods: ReadonlySet<string>;
   readonly nameOf: NameOf;
   readonly counters: Pick<ObjectCounts, "alarmErrors">;
+  readonly repeats?: Pick<Repeats, "add"> | undefined;
   readonly codec: Codec;
   readonly encoder: Encoder;
   /** The time of the last tick. To read the clock takes longer than a short method. */
@@ -572,6 +574,7 @@ export class LiveObject
     }
     this.#hasInherited = false;
     const paused = (losses: number, time: number): void => {
+      this.#alarmRepeats("failover");
       if (losses === 1) return;
       counters.alarmErrors++;
       const message =
@@ -625,6 +628,8 @@ export class LiveObject
       return true;
     } catch (error) {
       this.#endAlarm();
+      const isCut = this.#drain?.signal.aborted || this.#context.quorum.isLost;
+      if (isCut && !this.#isGone) this.#alarmRepeats();
       if (this.#drain?.signal.aborted) return false;
       if (!this.#context.quorum.isLost) this.#context.counters.alarmErrors++;
       this.#hookFailed("onAlarm", error);
@@ -662,6 +667,12 @@ export class LiveObject
     this.#endAlarm();
     if (this.#isAlarmSpent) this.setAlarm(null);
     this.flush();
+  }
+
+  #alarmRepeats(
+    reason: RepeatReason = this.#context.isDraining() ? "shutdown" : "failover",
+  ): void {
+    this.#context.repeats?.add(`onAlarm of ${this.title}`, reason);
   }
 
   #endAlarm(): void {
@@ -793,6 +804,7 @@ export class LiveObject
   leave(): void {
     if (this.#isGone) return;
     this.#isGone = true;
+    if (this.#isFiring) this.#alarmRepeats();
     this.#abort.abort(new Error(`${this.title} was evicted`));
     this.drain();
     this.replicas.lose();
