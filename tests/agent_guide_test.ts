@@ -1,0 +1,74 @@
+/** Runs the class of `docs/guides/agents.md`, as it is on that page. */
+import { assert, assertEquals } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { KeyedObject, objects } from "@devts/devts/objects";
+import { memoryStorage, type Storage } from "@devts/devts/storage";
+import { memory } from "@devts/devts/transport/memory";
+import { eventually } from "../node/tests/_support.ts";
+import { ROOT } from "../tools/members.ts";
+
+const ANSWER = "Because light scatters.";
+/** Number of tokens after which the first call of the model stalls. */
+const HALFWAY = 8;
+
+interface Conversation extends KeyedObject<string> {
+  ask(prompt: string): void;
+  onWatch(): string;
+}
+
+type Model = (
+  prompt: string,
+  prefill: string,
+  signal: AbortSignal,
+) => AsyncIterable<string>;
+
+async function classOfPage(model: Model): Promise<new () => Conversation> {
+  const page = await Deno.readTextFile(new URL("docs/guides/agents.md", ROOT));
+  const [, code] = /```ts[^\n]*\n(class Conversation[^]*?)```/.exec(page) ?? [];
+  assert(code, "the page has no class Conversation");
+  const source = `export default (KeyedObject, model) => ${code}`;
+  const module = await import(
+    `data:application/typescript,${encodeURIComponent(source)}`
+  );
+  return module.default(KeyedObject, model);
+}
+
+/** Starts a server, and watches a conversation as a browser does. */
+async function serve(Class: new () => Conversation, storage: Storage) {
+  const transport = memory();
+  const node = createNode({
+    cluster: "chat",
+    storage,
+    transport,
+    logLevel: "none",
+  });
+  const chats = node.use("chats", objects(Class));
+  await node.start();
+  const page = { text: "" };
+  chats.watch("ada", {
+    start: (text) => void (page.text = text),
+    event: (token) => void (page.text += token),
+  });
+  return { node, chats, page, [Symbol.asyncDispose]: () => node.close() };
+}
+
+for (const end of ["throws", "ends without an error"]) {
+  Deno.test(`the agent of the guide finishes its answer after a deploy, if an aborted stream ${end}`, async () => {
+    const prefills: string[] = [];
+    const Class = await classOfPage(async function* (_, prefill, signal) {
+      const isFirst = prefills.push(prefill) === 1;
+      yield* ANSWER.slice(prefill.length, isFirst ? HALFWAY : undefined);
+      if (!isFirst) return;
+      await eventually(() => signal.aborted);
+      if (end === "throws") signal.throwIfAborted();
+    });
+    const storage = memoryStorage();
+    await using old = await serve(Class, storage);
+    await old.chats.get("ada").ask("Why is the sky blue?");
+    await eventually(() => old.page.text.length === HALFWAY);
+    assertEquals(await old.node.drain(), true);
+    await using next = await serve(Class, storage);
+    await eventually(() => next.page.text === ANSWER);
+    assertEquals(prefills, ["", ANSWER.slice(0, HALFWAY)]);
+  });
+}
