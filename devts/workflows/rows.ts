@@ -86,6 +86,21 @@ export interface Losses {
   readonly count: number;
   /** Time before which the next one does not begin. */
   readonly pausedUntil?: number;
+  /**
+   * The owners whose steps may still run. A server of 0.5.0 repeats all steps, and keeps their `epoch`. It replaces
+   * this row first, so that no later owner waits for them.
+   */
+  readonly executors?: readonly Executor[];
+}
+
+/** A process that has begun steps while it owned the run. */
+export interface Executor {
+  readonly epoch: number;
+  readonly process: string;
+  /** Time for which owners have waited for its report, in ms. */
+  readonly silence?: number;
+  /** `true` if it closes, and so aborts its steps when the run moves. */
+  readonly hasClosed?: true | undefined;
 }
 
 /** An encoded result. */
@@ -104,6 +119,8 @@ export interface StepRow {
   readonly due?: number | undefined;
   /** `true` until its first attempt begins. */
   readonly isQueued?: true | undefined;
+  /** Names the {@linkcode Executor} of its running attempt. */
+  readonly epoch?: number | undefined;
   /** Number of its finished attempts that count. */
   readonly attempts?: number | undefined;
   readonly error?: RunError | undefined;
@@ -167,6 +184,12 @@ export function firstHead(origin: Origin, now: number): Head {
 /** Returns the name of a step as the history shows it. */
 export function titleOf(row: string): string {
   return row.slice(STEP.length).replace(/#1$/, "");
+}
+
+/** Names a step in the log. `run` is the id of its run. */
+export function titleOfStep(run: string, row: string): string {
+  const step = JSON.stringify(titleOf(row));
+  return `the step ${step} of the run ${JSON.stringify(run)}`;
 }
 
 /** @throws {Error} If a later version of devts has written something. `what` names it. */

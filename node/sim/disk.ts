@@ -27,6 +27,8 @@ interface PendingCommit {
  * while transactions are being written, the first few of them, a random number, survive.
  */
 export class Disk {
+  /** Further time that each write takes, in ms. */
+  delay = 0;
   readonly #tables = new Map<string, Rows>();
   #pending: PendingCommit[] = [];
   readonly #selects: boolean;
@@ -69,11 +71,11 @@ export class Disk {
         };
         const table: StoredTable = {
           read: () => pages(rows),
-          commit(changes) {
+          commit: (changes) => {
             const one = { rows, changes: changes.map(copied) };
             pending.push(one);
             const { promise, resolve } = Promise.withResolvers<void>();
-            clock.after(MAX_DELAY * random(), () => {
+            clock.after(this.delay + MAX_DELAY * random(), () => {
               // Transactions reach the disk in order.
               while (pending.includes(one) && pending[0]) written(pending[0]);
               resolve();

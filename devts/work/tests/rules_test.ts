@@ -207,14 +207,7 @@ testWork("consumers", {
 
 testWork("steps", {
   feature: stepOf(workflow),
-  differs: {
-    "the owner of a run executes it": WITH_WORKERS,
-    "a run does not know who has begun a step": [
-      OF_REPEATS,
-      "so is one after a crash",
-      "of many repeats, all are counted, and few are logged",
-    ],
-  },
+  differs: { "the owner of a run executes it": WITH_WORKERS },
   faults: plantedIn("workflows/", "workflow", stepOf, [
     [
       "it fails alone, after ten crashes",

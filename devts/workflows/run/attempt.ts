@@ -4,7 +4,12 @@ import { callHandler, internalsOf, reasonOf } from "@devts/node/internal";
 import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
 import { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { AttemptEnd } from "../../work/attempts/metrics.ts";
-import { isUnderWay, type Origin, type StoredValue, titleOf } from "../rows.ts";
+import {
+  isUnderWay,
+  type Origin,
+  type StoredValue,
+  titleOfStep,
+} from "../rows.ts";
 import type { RunError, StepContext } from "../types.ts";
 import { storeError, storeValue } from "../values.ts";
 import type { DoCall } from "./calls.ts";
@@ -67,6 +72,11 @@ export class Attempt {
     if (this.#mustRun) return void (this.#earlyAbort = reason);
     this.#isAborted = true;
     this.#timed.abort(reason);
+  }
+
+  /** `true` once only a result counts. */
+  get isAborted(): boolean {
+    return this.#isAborted;
   }
 
   /** Aborts at once, and ends the time limit, as nobody waits for the step any more. */
@@ -181,8 +191,7 @@ export class Attempt {
   }
 
   get #title(): string {
-    const [step, run] = [titleOf(this.#call.key), this.#run];
-    return `the step ${JSON.stringify(step)} of the run ${JSON.stringify(run)}`;
+    return titleOfStep(this.#run, this.#call.key);
   }
 }
 

@@ -33,7 +33,7 @@ export function blockedPause(time: number, random: () => number): number {
 export async function wakeBlocked(
   scope: Scope,
   lanes: AlarmLanes,
-  wake: (key: string) => Promise<void>,
+  wake: (key: string) => Promise<unknown>,
 ): Promise<void> {
   const { clock, signal, draining, logger } = scope;
   const [from, until] = rangeOf("blocked", 0);

@@ -1,6 +1,6 @@
 /** What all runs of a workflow on one node share. */
 import type { Scope } from "@devts/node";
-import type { Tracer } from "@devts/node/internal";
+import type { Processes, Repeats, Tracer } from "@devts/node/internal";
 import type { ObjectCounters } from "@devts/node/objects";
 import type { AlarmLanes } from "@devts/node/objects/internal";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
@@ -9,7 +9,9 @@ import type { AttemptMetrics } from "../../work/attempts/metrics.ts";
 import type { WorkflowRules } from "../options.ts";
 import type { Origin } from "../rows.ts";
 import type { RunError, Step, WorkflowCounters } from "../types.ts";
+import type { Answer, Report } from "./reports.ts";
 import type { Saturation } from "./saturation.ts";
+import type { Shutdown } from "./shutdown.ts";
 
 /** The function of a workflow. `workflow()` has checked the type of its input. */
 export type AnyFunction = (step: Step, input: never) => unknown;
@@ -54,6 +56,11 @@ export interface WorkflowContext {
   readonly counts: Counts;
   readonly saturation: Saturation;
   readonly attempts: AttemptMetrics;
+  readonly repeats: Repeats;
+  readonly processes: Processes;
+  readonly shutdown: Shutdown;
   /** Tells a run of a mistake, wherever it is now. */
-  report(id: string, mistake: Mistake): Promise<unknown>;
+  fail(id: string, mistake: Mistake): Promise<unknown>;
+  /** Sends a report to the owner of a run. It is `unknown` to a server of 0.5.0. */
+  report(id: string, report: Report): Promise<Answer | "unknown" | "failed">;
 }

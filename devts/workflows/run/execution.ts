@@ -13,6 +13,9 @@
  *     │             └──── retry ───┘             ▲
  *     └────────── the history has its end ───────┘
  * ```
+ *
+ * A step that an earlier owner still executes counts as running. After this node has lost the run in turn, the
+ * execution is **detached**: its steps go on and its function sees their ends, but nothing is stored or begun.
  */
 import {
   callHandler,
@@ -49,7 +52,9 @@ import { Attempt } from "./attempt.ts";
 import { type Call, type DoCall, isDo, type Request, stepOf } from "./calls.ts";
 import type { WorkflowContext } from "./context.ts";
 import type { Inbox } from "./inbox.ts";
+import type { OwnSteps } from "./own_steps.ts";
 import { endTurns, guardTurn } from "./rejections.ts";
+import type { RemoteSteps } from "./remote_steps.ts";
 import { Waits } from "./waits.ts";
 
 /** Maximum number of turns in a row. Then other work of the process gets its chance. */
@@ -87,8 +92,13 @@ export interface ExecutedRun {
   readonly origin: Origin;
   readonly store: KeyStore;
   readonly inbox: Inbox;
+  readonly epoch: number;
+  readonly own: OwnSteps;
+  readonly remote: Pick<RemoteSteps, "size" | "has">;
   /** Resolves once all rows are committed, and to false unless this node still owns the run. */
   confirmed(): Promise<boolean>;
+  /** Is called if it does not. */
+  moved(): void;
   /** Returns true while the run should move to another server, or this one drains. */
   isLeaving(): boolean;
   /** Returns true from `cancel` until `told`. */
@@ -125,6 +135,8 @@ export class Execution {
   #waits: Waits;
   readonly #ready = new Fifo<DoCall>();
   readonly #running = new Set<Attempt>();
+  /** The steps that earlier owners execute, by their rows. */
+  readonly #remote = new Map<string, Call>();
   /** The steps that an earlier execution has begun, until this one repeats them. */
   readonly #interrupted = new Set<DoCall>();
   /** The running attempts that repeat them. Each may have caused the crash. */
@@ -148,6 +160,7 @@ export class Execution {
   #prepared: Promise<void> | null = null;
   #isInTurn = false;
   #isStopped = false;
+  #isDetached = false;
   #outcome: Outcome | null = null;
   /** The errors that `cancel` has caused. */
   readonly #cancellations = new WeakSet<object>();
@@ -167,6 +180,11 @@ export class Execution {
     return this.#outcome?.state === "failed";
   }
 
+  /** The highest `order` so far. */
+  get lastOrder(): number {
+    return this.#lastEnded;
+  }
+
   /** Lets the function ask for its first steps ahead of `advance`. None begins yet. */
   prepare(): void {
     this.#prepared = this.#takeTurns().then(() => void (this.#prepared = null));
@@ -174,18 +192,23 @@ export class Execution {
 
   /**
    * Runs until no step does. Resolves to the outcome, to the time at which there is work again, or to `null`
-   * after `stop`.
+   * after `stop` or `detach`.
    */
   async advance(): Promise<Outcome | number | null> {
     const { scope } = this.#context;
     if (this.#prepared) await this.#prepared;
     for (;;) {
       while (this.#hasTurn) await this.#takeTurns();
-      if (this.#isStopped) return null;
+      if (this.#isStopped || this.#isDetached) return null;
       this.#save();
-      if (this.#unasked.size > 0) return this.#blocked();
+      const isBlocked = this.#unasked.size > 0;
+      if (isBlocked && this.#underWay === 0) return this.#blocked();
       this.#run.working(this.#hasProgressed);
       this.#hasProgressed = false;
+      if (isBlocked) {
+        await this.#pause(Infinity);
+        continue;
+      }
       const isOver = this.#isOver();
       const isCancelling = this.#run.isCancelling();
       const isHeld = isCancelling || isOver;
@@ -193,15 +216,15 @@ export class Execution {
       if (isCancelling && this.#run.isSuspect()) this.#interrupted.clear();
       if (isHeld && this.#interrupted.size > 0) {
         if (!this.#run.isLeaving()) this.#repeatInterrupted();
-        else if (this.#running.size === 0) return scope.wallClock();
+        else if (this.#underWay === 0) return scope.wallClock();
       }
-      if (isOver && this.#running.size === 0) return this.#outcome;
-      if (isCancelling && this.#running.size === 0) this.#rejectOpen();
+      if (isOver && this.#underWay === 0) return this.#outcome;
+      if (isCancelling && this.#underWay === 0) this.#rejectOpen();
       else if (!isHeld) this.#begin();
       if (this.#hasTurn || this.#unsaved.size > 0) continue;
       if (this.#isOver() !== isOver) continue;
       const due = isHeld ? Infinity : this.#waits.next;
-      if (this.#running.size > 0) await this.#pause(due - scope.wallClock());
+      if (this.#underWay > 0) await this.#pause(due - scope.wallClock());
       else if (this.#ready.size > 0) return scope.wallClock();
       else if (this.#open.size > 0) return due;
       else this.#fail(ONLY_STEPS);
@@ -225,17 +248,51 @@ export class Execution {
     this.#continue?.();
   }
 
+  /** Takes a row that was stored for a remote step, or for the step that follows it. */
+  adopt(key: string, row: StepRow): void {
+    const call = this.#remote.get(key);
+    this.#lastEnded = Math.max(this.#lastEnded, row.order ?? 0);
+    this.#continue?.();
+    if (!call) return void this.#unasked.set(key, row);
+    this.#remote.delete(key);
+    this.#close(call);
+    call.row = row;
+    this.#place(call);
+    if (row.order !== undefined) this.#noteProgress();
+  }
+
   /** Aborts the steps that run. The others are rejected once these have ended. */
   cancel(): void {
-    for (const attempt of this.#running) attempt.abort(errorOf(CANCELLED));
+    for (const attempt of this.#running) {
+      if (!attempt.isAborted) attempt.abort(errorOf(CANCELLED));
+    }
     this.#continue?.();
   }
 
   /** Ends the execution. It stores nothing from now on, and its open promises stay pending. */
   stop(reason: Error): void {
     this.#isStopped = true;
-    for (const attempt of this.#running) attempt.abandon(reason);
+    for (const attempt of this.#running) {
+      this.#run.own.forget(attempt);
+      attempt.abandon(reason);
+    }
     this.#continue?.();
+  }
+
+  /** Lets the running steps go on, as the run has another owner. */
+  detach(): void {
+    this.#isDetached = true;
+    this.#continue?.();
+  }
+
+  /** After `detach`: resolves once the function has seen all ends. */
+  async catchUp(): Promise<void> {
+    while (this.#hasTurn) await this.#takeTurns();
+  }
+
+  /** Number of steps that run, here or elsewhere. */
+  get #underWay(): number {
+    return this.#running.size + this.#run.remote.size;
   }
 
   // Turns
@@ -357,14 +414,27 @@ export class Execution {
     if (row?.kind !== request.kind) this.#firstNew ??= call;
     if (row && row.kind !== request.kind) return promise;
     this.#unasked.delete(key);
-    if (row?.order !== undefined) this.#ended.push([call, row]);
-    else {
-      this.#asked.push(call);
-      this.#open.add(call);
-      if (isDo(call)) this.#openWork++;
-      if (isDo(call) && isUnderWay(row)) this.#interrupted.add(call);
-    }
+    if (isFirst && !row) this.#run.own.follow(this.#lastSettled, call);
+    this.#place(call);
     return promise;
+  }
+
+  /** Puts a step into the state of its row. */
+  #place(call: Call): void {
+    const { key, row } = call;
+    if (row?.order !== undefined) return this.#ended.push([call, row]);
+    this.#open.add(call);
+    if (isDo(call)) this.#openWork++;
+    if (isDo(call) && isUnderWay(row)) {
+      if (this.#run.remote.has(key)) return void this.#remote.set(key, call);
+      this.#interrupted.add(call);
+    }
+    this.#asked.push(call);
+  }
+
+  #close(call: Call): void {
+    this.#open.delete(call);
+    if (isDo(call)) this.#openWork--;
   }
 
   /** Fails the run, as a replay would not ask for this step. Rejects it if another step may be waiting for it. */
@@ -404,6 +474,7 @@ export class Execution {
     if (before && (before.state !== "done" || this.#isStopped)) return;
     this.#outcome = { state: "failed", error };
     if (this.#isStopped) return this.#run.strayed(error, this.#lastEnded);
+    if (this.#isDetached) return;
     this.#continue?.();
     this.#run.wake();
   }
@@ -439,11 +510,12 @@ export class Execution {
 
   /** Stores the changed rows in one commit. */
   #save(): void {
-    const { store, inbox } = this.#run;
+    const { store, inbox, own } = this.#run;
     for (const { key, row } of this.#unsaved) store.set(key, row);
     for (const row of this.#taken) inbox.delete(row);
     this.#unsaved.clear();
     this.#taken = [];
+    own.saved();
   }
 
   #change(call: Call, changes: Partial<StepRow>): StepRow {
@@ -454,13 +526,23 @@ export class Execution {
     return call.row = { ...row, kind, n, started, ...changes };
   }
 
-  #end(call: Call, changes: Partial<StepRow>): void {
+  #end(
+    call: Call,
+    changes: Partial<StepRow>,
+    attempt: Attempt | null = null,
+  ): void {
     const ended = this.#context.scope.wallClock();
     const order = ++this.#lastEnded;
     const row = this.#change(call, { ...changes, ended, order });
     this.#ended.push([call, row]);
-    this.#open.delete(call);
-    if (isDo(call)) this.#openWork--;
+    this.#close(call);
+    this.#run.own.end({ key: call.key, row, attempt });
+  }
+
+  /** Ends an attempt, but not its step. */
+  #release(call: Call, changes: Partial<StepRow>, attempt: Attempt): void {
+    const row = this.#change(call, { ...changes, epoch: undefined });
+    this.#run.own.end({ key: call.key, row, attempt });
   }
 
   /** Begins the steps that were asked for, and continues those whose wait is over. */
@@ -474,7 +556,7 @@ export class Execution {
       else {
         const { time } = call.request;
         const due = time instanceof Date ? time.getTime() : now + time;
-        this.#change(call, { due });
+        this.#change(call, { due, isQueued: undefined });
         this.#waits.add(call, due);
       }
     }
@@ -494,7 +576,7 @@ export class Execution {
       );
     }
     const attempts: [DoCall, Attempt][] = [];
-    while (this.#running.size < rules.concurrency && !this.#run.isLeaving()) {
+    while (this.#underWay < rules.concurrency && !this.#run.isLeaving()) {
       const call = this.#ready.shift();
       if (!call) break;
       attempts.push([call, this.#newAttempt(call)]);
@@ -517,12 +599,13 @@ export class Execution {
   }
 
   #newAttempt(call: DoCall): Attempt {
-    const { id, origin, store } = this.#run;
+    const { id, origin, store, epoch, own } = this.#run;
     const isRepeated = isUnderWay(call.row) || call.row?.error !== undefined ||
       store.has(RETRIED + call.key);
     const attempt = new Attempt(this.#context, id, origin, call, isRepeated);
     // A step that a crash interrupts may have had its effect, so the history must have it, too.
-    this.#change(call, { due: undefined, isQueued: undefined });
+    const changes = { due: undefined, isQueued: undefined, epoch };
+    own.begin(attempt, call.key, this.#change(call, changes));
     if (this.#interrupted.delete(call)) this.#repeats.add(attempt);
     this.#running.add(attempt);
     return attempt;
@@ -531,8 +614,18 @@ export class Execution {
   async #attemptAll(attempts: readonly [DoCall, Attempt][]): Promise<void> {
     // No effect may rest on a result that a crash can still lose, or repeat what a successor has completed.
     const isOwner = await this.#run.confirmed();
-    if (!isOwner) return this.stop(new Error("the run has moved"));
-    for (const [call, attempt] of attempts) this.#attempt(call, attempt);
+    if (!isOwner) this.#run.moved();
+    for (const [call, attempt] of attempts) {
+      if (isOwner) this.#attempt(call, attempt);
+      else this.#giveBack(call, attempt);
+    }
+  }
+
+  /** Leaves an attempt that has not started to the next owner, which may have its row. */
+  #giveBack(call: DoCall, attempt: Attempt): void {
+    const due = this.#context.scope.wallClock();
+    this.#running.delete(attempt);
+    this.#release(call, this.#repeats.delete(attempt) ? {} : { due }, attempt);
   }
 
   async #attempt(call: DoCall, attempt: Attempt): Promise<void> {
@@ -540,12 +633,19 @@ export class Execution {
     this.#running.delete(attempt);
     this.#repeats.delete(attempt);
     this.#continue?.();
-    if (end === "aborted") return;
-    this.#hasProgressed ||= delay === undefined && this.#repeats.size === 0;
-    if (delay === undefined) return this.#end(call, result);
-    const due = this.#context.scope.wallClock() + delay;
-    this.#change(call, { ...result, due });
-    this.#waits.add(call, due);
+    if (end !== "aborted" && delay === undefined) {
+      this.#noteProgress();
+      return this.#end(call, { ...result, epoch: undefined }, attempt);
+    }
+    const due = this.#context.scope.wallClock() + (delay ?? 0);
+    // A step that `cancel` has stopped is rejected with the others that wait.
+    this.#release(call, { error: CANCELLED, ...result, due }, attempt);
+    if (end !== "aborted") this.#waits.add(call, due);
+  }
+
+  /** Notes that a step has ended. That is no progress beside one that may have crashed a server. */
+  #noteProgress(): void {
+    this.#hasProgressed ||= this.#repeats.size + this.#run.remote.size === 0;
   }
 
   #rejectOpen(): void {

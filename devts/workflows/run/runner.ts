@@ -32,6 +32,7 @@ import {
   HEAD,
   type Head,
   INPUT,
+  isUnderWay,
   LANES,
   lastOrderOf,
   LOSSES,
@@ -53,6 +54,10 @@ import { blockedPause } from "./blocked.ts";
 import type { Mistake, WorkflowContext } from "./context.ts";
 import { Execution, type Outcome } from "./execution.ts";
 import { Inbox } from "./inbox.ts";
+import { OwnSteps } from "./own_steps.ts";
+import { RemoteSteps } from "./remote_steps.ts";
+import { Reporter } from "./reporter.ts";
+import type { Answer, Report } from "./reports.ts";
 
 /**
  * Number of losses from which a run pauses for a random time, and the longest first pause, in ms. Otherwise the runs of
@@ -60,6 +65,8 @@ import { Inbox } from "./inbox.ts";
  */
 const FREE_LOSSES = 3;
 const LOSS_PAUSE = 2_000;
+/** Interval at which such a run checks whether its remote steps have ended, in ms. */
+const REMOTE_CHECK = 1_000;
 
 /** What those who wait for a run learn of it. `null` means that there is none. */
 export type RunEvent = {
@@ -89,7 +96,10 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   readonly #object: ObjectContext;
   readonly #store: KeyStore;
   readonly #inbox: Inbox;
+  readonly #own: OwnSteps;
+  readonly #remote: RemoteSteps;
   #execution: Execution | null = null;
+  #hasMoved = false;
   /** Number of runs that this object has begun. */
   #begun = 0;
   /** `true` if something has happened since `advance` was called. */
@@ -104,10 +114,21 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     this.#store = this.store;
     this.#inbox = new Inbox(this.store, context.rules);
     if (this.#head) checkVersion(this.#title, this.#head.version);
-    this.signal.addEventListener(
-      "abort",
-      () => this.#stop("the run has moved to another server"),
-    );
+    this.#own = new OwnSteps(() => object.committed());
+    this.#remote = new RemoteSteps(context, {
+      id: this.#id,
+      epoch: this.token,
+      store: this.#store,
+      lastOrder: () =>
+        this.#execution?.lastOrder ??
+          lastOrderOf(this.#store.entries<StepRow>(STEP)),
+      setRow: (key, row) => {
+        this.#store.set(key, row);
+        this.#execution?.adopt(key, row);
+      },
+      changed: (hasLost) => this.#remoteChanged(hasLost),
+    });
+    this.signal.addEventListener("abort", () => this.#move());
   }
 
   get #id(): string {
@@ -120,6 +141,10 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   get #head(): Head | undefined {
     return this.#store.get<Head>(HEAD);
+  }
+
+  get #losses(): Losses {
+    return this.#store.get<Losses>(LOSSES) ?? { count: 0 };
   }
 
   start(input: Uint8Array, origin: Origin): void {
@@ -192,9 +217,15 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     return { note };
   }
 
-  /** Lets a blocked run try the code of this server. */
-  recheck(): void {
-    if (this.#head?.state === "blocked") this.#wake();
+  /**
+   * Lets a blocked run try the code of this server, or takes the report of an executor. That has no method of its own,
+   * as its call would wait for a server of 0.5.0 to be replaced. Such a server answers this one with nothing.
+   */
+  recheck(report?: Report): Answer | undefined {
+    const { state, isCancelling } = this.#head ?? {};
+    if (!report) return state === "blocked" ? void this.#wake() : undefined;
+    if (!this.#remote.receive(report)) return "stop";
+    return isCancelling ? "cancel" : "continue";
   }
 
   /** Fails the run, unless it has gone on. A later execution shows the same mistake, if that still matters. */
@@ -266,16 +297,21 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   }
 
   override async onAlarm(): Promise<void> {
-    const { saturation } = this.#context;
+    const { saturation, shutdown } = this.#context;
     const head = this.#head;
     if (!head || head.ended !== undefined) return await this.#expire();
+    const close = (): void => {
+      if (!this.#hasMoved) this.#setLosses(this.#losses);
+    };
     saturation.enter();
+    shutdown.followers.add(close);
     try {
       await this.#execute(head);
     } catch (error) {
       this.#stop("the run has met an error of devts");
       throw error;
     } finally {
+      shutdown.followers.delete(close);
       saturation.leave();
     }
   }
@@ -308,6 +344,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   async #execute(head: Head): Promise<void> {
     const { scope } = this.#context;
+    this.#remote.check();
     if (!this.#countServer(head)) return;
     this.#plan(head.state, scope.wallClock());
     // A replay after each wait shows whether the function is deterministic.
@@ -317,9 +354,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const isCold = !this.#execution;
     const execution = this.#execution ??= this.#newExecution(head);
     // The count of losses is committed before code runs that has not run here.
-    if (isCold && !await this.#store.committed()) {
-      this.#stop("the run has moved to another server");
-    }
+    if (isCold && !await this.#store.committed()) this.#move();
     let outcome: Outcome | number | null;
     do {
       this.#isWoken = false;
@@ -338,7 +373,13 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   /** Counts this server as lost, until it shows otherwise. Returns false if the run may not execute now. */
   #countServer({ state }: Head): boolean {
     const { wallClock, random } = this.#context.scope;
-    const { count = 0, pausedUntil } = this.#store.get<Losses>(LOSSES) ?? {};
+    const { count, pausedUntil } = this.#losses;
+    // This server takes the place of one that is not lost. A suspect must be able to pause if it is.
+    if (this.#remote.size > 0) {
+      if (count < FREE_LOSSES) this.#setLosses({ count });
+      else this.#plan(state, wallClock() + REMOTE_CHECK);
+      return count < FREE_LOSSES;
+    }
     if (count >= MAX_LOSSES) {
       const message =
         `it has lost ${MAX_LOSSES} servers before its interrupted steps ended. Its code may crash them or block their event loop, or a step takes longer than deploys allow`;
@@ -350,31 +391,69 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       : random() * LOSS_PAUSE * 2 ** (count - FREE_LOSSES);
     const until = pausedUntil ?? Math.floor(wallClock() + pause);
     const isPaused = until > wallClock();
-    this.#store.set(
-      LOSSES,
+    this.#setLosses(
       isPaused ? { count, pausedUntil: until } : { count: count + 1 },
     );
     if (isPaused) this.#plan(state, until);
     return !isPaused;
   }
 
+  #setLosses(losses: Losses): void {
+    const { processes, shutdown } = this.#context;
+    const hasClosed = shutdown.hasBegun || undefined;
+    const own = { epoch: this.token, process: processes.self, hasClosed };
+    const executors = [...this.#remote.executors, own];
+    this.#store.set(LOSSES, { ...losses, executors });
+  }
+
+  #remoteChanged(hasLost: boolean): void {
+    const losses = this.#losses;
+    if (this.#execution || this.#remote.size > 0) {
+      const count = losses.count + Number(hasLost);
+      return this.#setLosses({ ...losses, count });
+    }
+    // The next execution counts a loss if it finds the row.
+    const rows = this.#store.entries<StepRow>(STEP);
+    if (rows.some(([, row]) => isUnderWay(row))) this.#setLosses(losses);
+    else this.#store.delete(LOSSES);
+    this.#wake();
+  }
+
+  /** Ends the work of this object. Its steps go on, unless the node closes. */
+  #move(): void {
+    if (this.#hasMoved) return;
+    this.#hasMoved = true;
+    this.#remote.clear();
+    const [own, execution] = [this.#own, this.#execution];
+    if (this.#context.shutdown.hasBegun || !own.hasAttempts) {
+      return this.#stop("the run has moved to another server");
+    }
+    this.#execution = null;
+    execution?.detach();
+    const run = { id: this.#id, epoch: this.token, own, execution };
+    new Reporter(this.#context, run).run();
+  }
+
   #newExecution(origin: Origin): Execution {
-    const { scope: { wallClock }, report } = this.#context;
+    const { scope: { wallClock }, fail } = this.#context;
     const [id, { nonce }] = [this.#id, origin];
     return new Execution(this.#context, {
       id,
       origin,
       store: this.#store,
       inbox: this.#inbox,
+      epoch: this.token,
+      own: this.#own,
+      remote: this.#remote,
       confirmed: () => this.#object.confirmed(),
+      moved: () => this.#move(),
       isLeaving: () => this.#object.isLeaving,
       isCancelling: () => this.#head?.isCancelling === true,
-      isSuspect: () =>
-        (this.#store.get<Losses>(LOSSES)?.count ?? 0) > FREE_LOSSES,
+      isSuspect: () => this.#losses.count > FREE_LOSSES,
       told: () => this.#update({ isCancelling: undefined }),
       working: (hasProgressed) => {
-        if (hasProgressed && this.#store.get<Losses>(LOSSES)?.count !== 1) {
-          this.#store.set(LOSSES, { count: 1 });
+        if (hasProgressed && this.#losses.count !== 1) {
+          this.#setLosses({ count: 1 });
         }
         const wasBlocked = this.#head?.state === "blocked";
         if (wasBlocked) {
@@ -392,7 +471,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
         }
       },
       wake: () => this.#wake(),
-      strayed: (error, order) => void report(id, { nonce, order, error }),
+      strayed: (error, order) => void fail(id, { nonce, order, error }),
     });
   }
 
@@ -401,6 +480,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const now = scope.wallClock();
     const before = this.#head;
     this.#stop("the run has ended");
+    this.#remote.clear();
     this.#store.delete(LOSSES);
     if (value) this.#store.set(RESULT, value);
     if (state === "blocked") {
@@ -450,6 +530,8 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   #clear(): void {
     this.#stop("the run was removed");
+    this.#own.clear();
+    this.#remote.clear();
     this.#store.clear();
     this.#inbox.cleared();
     this.emit(null);

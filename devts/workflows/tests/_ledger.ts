@@ -14,6 +14,9 @@ export const KINDS = [
 /** The messages that each `mail` run gets. */
 export const MESSAGES = [1, 2, 3];
 
+/** Duration of a step that outlasts a change of owner, in ms. */
+const LONG = 12_000;
+
 /** A process that executes steps. */
 export interface Server {
   readonly clock: Clock;
@@ -33,6 +36,8 @@ interface Effect {
   readonly signal: AbortSignal;
   /** `null` while it runs; then `true` if its server was draining by then. */
   endedInDrain: boolean | null;
+  /** `true` if its result may be lost, so that the step may run again. */
+  isExcused: boolean;
 }
 
 export class Ledger {
@@ -40,6 +45,8 @@ export class Ledger {
   readonly violations: string[] = [];
   /** `true` until the repair: refunds fail, and a result cannot be stored. */
   areRefundsDown = true;
+  /** `true` while replays have code that inserts a step under a used name. */
+  insertsMail = false;
   readonly #random: () => number;
   readonly #effects = new Map<string, Effect[]>();
   /** What steps have seen of the state of their functions. */
@@ -56,6 +63,13 @@ export class Ledger {
   /** Returns the executions of a step. */
   effectsOf(run: string, step: string): readonly Effect[] {
     return this.#effects.get(`${run} ${step}`) ?? [];
+  }
+
+  /** Allows the steps so far of a server to run again: it has crashed, or is silent for longer than its lease. */
+  excuse(server: Server): void {
+    for (const effect of [...this.#effects.values()].flat()) {
+      effect.isExcused ||= effect.server === server;
+    }
   }
 
   check(holds: boolean, violation: string): void {
@@ -98,7 +112,10 @@ export class Ledger {
     run: string,
     name: string,
     { id: key, signal }: StepContext,
-    { sees, time = 600 * this.#random() }: Omit<WorkOptions, "after">,
+    { sees, fails = false, time = 600 * this.#random() }: Omit<
+      WorkOptions,
+      "after"
+    >,
   ): Promise<number> {
     const title = `${run} ${name}`;
     const earlier = this.effectsOf(run, name);
@@ -112,8 +129,18 @@ export class Ledger {
       !this.#completed.has(title),
       `${title} was repeated after it had completed`,
     );
+    this.check(
+      earlier.at(-1)?.isExcused !== false,
+      `${title} was repeated although its server was not lost`,
+    );
     if (sees !== undefined) this.agree(run, `what ${name} sees`, sees);
-    const effect: Effect = { server, key, signal, endedInDrain: null };
+    const effect: Effect = {
+      server,
+      key,
+      signal,
+      endedInDrain: null,
+      isExcused: fails,
+    };
     this.#effects.set(title, [...earlier, effect]);
     await new Promise<void>((resolve) => server.clock.after(time, resolve));
     effect.endedInDrain = server.isDraining;
@@ -128,6 +155,8 @@ interface WorkOptions {
   readonly after?: string;
   /** State of the function, on which all executions of this step must agree. */
   readonly sees?: unknown;
+  /** `true` if the step may fail afterwards. */
+  readonly fails?: boolean;
   /** Its duration, in ms. */
   readonly time?: number;
 }
@@ -207,13 +236,13 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
     const provision = step.do("provision", async (context) => {
       const isRefunded = ledger.effectsOf(id, "refund").length > 0;
       ledger.check(!isRefunded, `${id} was provisioned after its refund`);
-      await work("provision")(context);
+      await work("provision", { fails: true })(context);
       throw new Error("no capacity");
     });
     // The refund follows in the turn of the failure, or in a later one.
     await Promise.allSettled([provision, step.sleep("rest", 4_000)]);
     await step.do("refund", async (context) => {
-      await work("refund")(context);
+      await work("refund", { fails: true })(context);
       if (ledger.areRefundsDown) throw new PermanentError("it is down");
     });
   },
@@ -223,7 +252,9 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
     await step.do(
       "charge",
       (context) =>
-        work("charge")(context).then(() => ledger.areRefundsDown && work),
+        work("charge", { fails: true })(context).then(() =>
+          ledger.areRefundsDown && work
+        ),
     )
       .catch(() => ledger.check(false, `${id} takes its charge for failed`));
   },
@@ -246,6 +277,31 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
       await charge.catch(() => {});
       throw error;
     }
+  },
+
+  /** A step that outlasts a change of owner, and one that rests on it. */
+  async long({ step, work }) {
+    const sees = await step.do("work", work("work", { time: LONG }));
+    await step.do("next", work("next", { after: "work", sees }));
+  },
+
+  /** The same, while a deploy inserts a step with its name before it. */
+  async welcome({ step, work, ledger }) {
+    if (ledger.insertsMail) await step.do("mail", work("verify"));
+    await step.do("mail", work("work", { time: LONG }));
+    await step.do("next", work("next"));
+  },
+
+  /** The same, while it is cancelled. */
+  async stopped({ step, id, work, ledger }) {
+    await step.do("work", async (context) => {
+      await work("work", { time: LONG })(context);
+      ledger.check(context.signal.aborted, `${id} has missed its cancel`);
+      context.signal.throwIfAborted();
+    }).finally(() => {
+      const isOver = ledger.effectsOf(id, "work")[0]?.endedInDrain !== null;
+      ledger.check(isOver, `${id} is cancelled while its step runs`);
+    });
   },
 
   poison: ({ step, server }) => step.do("crash", () => server.crash()),

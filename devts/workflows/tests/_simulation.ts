@@ -1,6 +1,7 @@
 /**
- * Three servers and a client in virtual time. Runs of each kind start while servers crash, pause, lose their links
- * and are deployed, some with code that has renamed a step. Then all is healed, and each run must end as it should.
+ * Three servers and a client in virtual time. Runs of each kind start while servers crash, pause, starve, commit
+ * slowly, lose their links and are deployed, some with code that has renamed a step. Then all is healed, and servers
+ * with long steps leave in each way. At last, each run must end as it should.
  */
 import { Node } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
@@ -15,6 +16,7 @@ import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { Disk } from "../../../node/objects/tests/_small.ts";
 import type { RunState, Workflow } from "../mod.ts";
 import { LIMITS, rulesOf } from "../options.ts";
+import { LEASE } from "../run/reports.ts";
 import type { workflowWith } from "../workflow.ts";
 import { KINDS, Ledger, MESSAGES, type Server } from "./_ledger.ts";
 
@@ -26,9 +28,12 @@ const INTERVAL = 5_000;
 const RUNS = 10;
 /** Time of a message, in ms. Commits are slow, so that faults hit them. */
 const LATENCY = 15;
+/** Time for which a server is silent if it loses its steps, in ms. */
+const SILENCE = LEASE + 15_000;
 
 const ENDS: Readonly<Record<string, RunState>> = {
   cancel: "cancelled",
+  stopped: "cancelled",
   poison: "failed",
   stray: "failed",
 };
@@ -46,6 +51,7 @@ class Simulation {
   readonly #database: MemoryDatabase;
   readonly #ledger: Ledger;
   readonly #processes = new Map<string, Process>();
+  readonly #disks: Disk[] = [];
   readonly #ids: string[] = [];
   /** Number of calls of the client that have not succeeded yet. */
   #calls = 0;
@@ -67,6 +73,7 @@ class Simulation {
     for (const id of [...HOSTS, "client"]) {
       const isHost = HOSTS.includes(id);
       const disk = new Disk();
+      this.#disks.push(disk);
       const rules = rulesOf({}, { ...LIMITS, partitions: 4 });
       const start = async (machine: VirtualMachine): Promise<void> => {
         const options = seed % 2 === 0
@@ -85,7 +92,7 @@ class Simulation {
           isChanged: this.#isChanged,
           isDraining: false,
           crash: () =>
-            void network.clock.after(0, () => this.#restart(machine, 1_000)),
+            void network.clock.after(0, () => this.#restart(id, 1_000)),
         };
         const code = ledger.codeOn(server);
         const flow = node.use(
@@ -129,6 +136,8 @@ class Simulation {
     }
     await this.#until(() => this.#calls === 0);
     await this.#repair();
+    await this.#deployWithLongSteps();
+    await this.#loseLongSteps();
     for (
       const id of ["poison", "stray", "slow 1", "slow 2", "slow 3", "slow 4"]
     ) this.#start(id);
@@ -140,9 +149,21 @@ class Simulation {
     const { machine } = this.#process(id);
     const time = 500 + 3_000 * this.#random();
     const chance = this.#random();
-    if (round === 3 || chance < 0.2) await this.#deploy(id);
-    else if (chance < 0.5) this.#restart(machine, time);
-    else if (chance < 0.7) {
+    if (round === 3 || chance < 0.1) await this.#deploy(id);
+    else if (chance < 0.25) {
+      this.#delayCommits(time - 500);
+      await this.#deploy(id);
+      this.#delayCommits(0);
+    } else if (chance < 0.4) {
+      // It gets a moment of CPU time now and then, so others take it for silent.
+      for (let n = 0; n < 6; n++) {
+        this.#after(n * (time + 100), () => machine.stall(time));
+      }
+      const isDeployed = this.#random() < 0.5;
+      await this.#pass((isDeployed ? 1 : 6) * (time + 100));
+      if (isDeployed) await this.#deploy(id);
+    } else if (chance < 0.6) this.#restart(id, time);
+    else if (chance < 0.85) {
       // The worst moment: a commit is under way, and a step waits for it.
       const end = this.#network.clock.now() + INTERVAL;
       const all = HOSTS.map((host) => this.#process(host));
@@ -150,10 +171,9 @@ class Simulation {
       const linked = (): Process | undefined =>
         all.find(({ server }) => /^link [1-3]$/.test(server.lastEnded ?? ""));
       await this.#until(() => !!linked() || this.#network.clock.now() > end);
-      const victim = linked()?.machine ?? machine;
+      const victim = linked() ?? this.#process(id);
       await this.#pass(LATENCY);
-      victim.stall(8_000 + time);
-      await this.#pass(8_000 + time);
+      await this.#stall(victim, this.#random() < 0.5 ? 8_000 + time : SILENCE);
     } else {
       // It goes on as the owner, while another one takes its place.
       const others = [...HOSTS, "client"].filter((other) => other !== id);
@@ -165,8 +185,84 @@ class Simulation {
     }
   }
 
-  #restart(machine: VirtualMachine, downtime: number): void {
+  #delayCommits(time: number): void {
+    // A replica that takes 2 s counts as down.
+    for (const disk of this.#disks) disk.delay = time / 2;
+    for (const id of HOSTS) this.#database.slowWrites.set(id, time);
+  }
+
+  #stall({ machine, server }: Process, time: number): Promise<void> {
+    if (time > LEASE) this.#ledger.excuse(server);
+    machine.stall(time);
+    return this.#pass(time);
+  }
+
+  /** A server drains with long steps. Meanwhile, new runs start, others are cancelled, and the code changes. */
+  async #deployWithLongSteps(): Promise<void> {
+    const { victim, ids } = await this.#startLong(
+      "deploy",
+      "long",
+      "welcome",
+      "stopped",
+    );
+    this.#ledger.insertsMail = true;
+    this.#after(2_000, () => {
+      const fresh = ids.map((_, n) => `slow new ${n}`);
+      for (const id of fresh) this.#start(id);
+      this.#after(3_000, () => this.#checkBegun(fresh, 1, "for the drain"));
+      for (const id of ids.filter((id) => id.startsWith("stopped"))) {
+        this.#call(async () => void await this.#flow.cancel(id));
+      }
+    });
+    await this.#deploy(victim.machine.id);
+    await this.#pass(INTERVAL);
+    this.#ledger.insertsMail = false;
+    await this.#repair();
+  }
+
+  /** A server with long steps is killed, and another one falls silent. */
+  async #loseLongSteps(): Promise<void> {
+    const killed = await this.#startLong("kill", "long");
+    this.#restart(killed.victim.machine.id, 1_000);
+    await this.#pass(10_000);
+    this.#checkBegun(killed.own, 2, "for a process that has exited");
+    await this.#pass(20_000);
+    const silent = await this.#startLong("silence", "long");
+    await this.#stall(silent.victim, SILENCE);
+    this.#checkBegun(silent.own, 2, "beyond a lease");
+    await this.#pass(20_000);
+  }
+
+  /** Starts runs with long steps. Returns their ids, a server, and those whose steps it executes. */
+  async #startLong(
+    title: string,
+    ...kinds: readonly string[]
+  ): Promise<{ ids: string[]; victim: Process; own: string[] }> {
+    const ids = kinds.flatMap((kind) =>
+      Array.from({ length: 8 }, (_, n) => `${kind} ${title} ${n}`)
+    );
+    const serverOf = (id = ""): Server | undefined =>
+      this.#ledger.effectsOf(id, "work")[0]?.server;
+    for (const id of ids) this.#start(id);
+    await this.#until(() => ids.every((id) => serverOf(id)));
+    const victim = this.#process(
+      HOSTS.find((id) => this.#process(id).server === serverOf(ids[0])) ?? "",
+    );
+    const own = ids.filter((id) => serverOf(id) === victim.server);
+    return { ids, victim, own };
+  }
+
+  #checkBegun(ids: readonly string[], times: number, wait: string): void {
+    for (const id of ids) {
+      const { length } = this.#ledger.effectsOf(id, "work");
+      this.#ledger.check(length === times, `${id} waits ${wait}`);
+    }
+  }
+
+  #restart(id: string, downtime: number): void {
+    const { machine, server } = this.#process(id);
     if (!machine.running) return;
+    this.#ledger.excuse(server);
     machine.crash();
     this.#after(downtime, () => machine.restart());
   }
@@ -174,7 +270,8 @@ class Simulation {
   async #deploy(id: string): Promise<void> {
     const { machine, node, server } = this.#process(id);
     server.isDraining = true;
-    await this.#settle(node.drain({ timeout: 8_000 }));
+    const isDrained = await this.#settle(node.drain({ timeout: 25_000 }));
+    this.#ledger.check(isDrained, `the drain of "${id}" has timed out`);
     machine.crash();
     machine.restart();
     await this.#pass(1_000);

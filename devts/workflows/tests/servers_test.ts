@@ -23,15 +23,15 @@ class Site extends AsyncDisposableStack {
   /** Time by which the time of day is ahead, in ms. */
   skew = 0;
   readonly log = new Log();
-  readonly #database = new MemoryDatabase(this.clock);
+  readonly database = new MemoryDatabase(this.clock);
   readonly storage = databaseStorage(
     "test",
-    (one) => this.#database.connect(one),
+    (one) => this.database.connect(one),
   );
 
   readonly callOnly = databaseStorage(
     "test",
-    (one) => this.#database.connect(one),
+    (one) => this.database.connect(one),
     true,
   );
 
@@ -133,6 +133,123 @@ Deno.test("a new server gets its share of runs that never rest, and no step is r
   await pass(site.clock, 90_000);
   assertEquals(a.flow.counters.doneRuns + b.flow.counters.doneRuns, 40);
   assertEquals([seen.length, new Set(seen).size], [4 + 36 * 40, 4 + 36 * 40]);
+});
+
+/** Starts a server beside another one, which then drains. */
+async function replace(
+  site: Site,
+  old: { node: Node },
+  next: Promise<{ node: Node; flow: Workflow<number, void> }>,
+  timeout: number,
+): Promise<{ node: Node; flow: Workflow<number, void> }> {
+  const server = await next;
+  await passFor(site.clock, server.node.join(`memory://${old.node.id}`));
+  old.node.drain({ timeout });
+  await pass(site.clock, 1_000);
+  return server;
+}
+
+Deno.test("a step outlives many owners, which count no lost server, and its siblings go on", async () => {
+  await using site = new Site();
+  const seen: string[] = [];
+  const codeOn = (server: string) => async (step: Step): Promise<void> => {
+    const note = (name: string) => () => void seen.push(`${name} on ${server}`);
+    await Promise.all([
+      step.do("long", () => site.wait(300_000).then(note("long"))),
+      step.waitFor("go").then(() => step.do("short", note("short"))),
+    ]);
+  };
+  let last = await site.serve("s0", codeOn("s0"));
+  await site.start(last.flow, 1);
+  for (let n = 1; n <= 12; n++) {
+    const next = site.serve(`s${n}`, codeOn(`s${n}`));
+    last = await replace(site, last, next, HOUR);
+  }
+  await passFor(site.clock, last.flow.send("0", "go"));
+  await pass(site.clock, 1_000);
+  assertEquals(seen, ["short on s12"]);
+  await pass(site.clock, 300_000);
+  await passFor(site.clock, last.flow.result("0"));
+  assertEquals(seen, ["short on s12", "long on s0"]);
+});
+
+Deno.test("a remote step keeps its runTimeout, and the new owner retries it", async () => {
+  await using site = new Site();
+  const seen: unknown[] = [];
+  const codeOn = (server: string) => (step: Step): Promise<void> =>
+    step.do("call", { runTimeout: 8_000 }, async ({ attempt, signal }) => {
+      signal.onabort = () => seen.push(signal.reason.name);
+      seen.push(`${attempt} on ${server}`);
+      if (attempt === 1) await site.wait(HOUR);
+    });
+  const old = await site.serve("a", codeOn("a"));
+  await site.start(old.flow, 1);
+  const { flow } = await replace(site, old, site.serve("b", codeOn("b")), HOUR);
+  await passFor(site.clock, flow.result("0"));
+  assertEquals(seen, ["1 on a", "TimeoutError", "2 on b"]);
+});
+
+Deno.test("a remote step is aborted if its run is removed, and its result reaches no later run with that id", async () => {
+  await using site = new Site();
+  const seen: unknown[] = [];
+  const codeOn = (server: string) => async (step: Step): Promise<void> => {
+    const result = await step.do("call", async ({ signal }) => {
+      signal.onabort = () => seen.push(`aborted on ${server}`);
+      await site.wait(10_000);
+      return server;
+    });
+    await step.do("note", () => seen.push(`result of ${result}`));
+  };
+  const old = await site.serve("a", codeOn("a"));
+  await site.start(old.flow, 1);
+  const { flow } = await replace(site, old, site.serve("b", codeOn("b")), HOUR);
+  await passFor(site.clock, flow.remove("0"));
+  await site.start(flow, 1);
+  await passFor(site.clock, flow.result("0"));
+  assertEquals(seen, ["aborted on a", "result of b"]);
+});
+
+Deno.test("a remote step is aborted once no owner has answered for a lease, and then runs again", async () => {
+  await using site = new Site();
+  const seen: unknown[] = [];
+  const codeOn = (server: string) => (step: Step): Promise<void> =>
+    step.do("call", async ({ signal, isRepeated }) => {
+      signal.onabort = () => seen.push(signal.reason.message);
+      seen.push(server);
+      if (!isRepeated) await site.wait(HOUR);
+    });
+  const old = await site.serve("a", codeOn("a"));
+  await site.start(old.flow, 1);
+  const { flow } = await replace(site, old, site.serve("b", codeOn("b")), HOUR);
+  site.database.cutOff.add("a").add("b");
+  await pass(site.clock, 25_000);
+  assertEquals(seen, ["a"]);
+  await pass(site.clock, 25_000);
+  site.database.cutOff.clear();
+  await passFor(site.clock, flow.result("0"));
+  assertEquals(seen, ["a", "the owner of the run does not answer", "b"]);
+});
+
+Deno.test("remote steps that outlast their drains repeat at once, and fail their run after ten", async () => {
+  await using site = new Site();
+  let calls = 0;
+  const run = (step: Step): Promise<void> =>
+    step.do("hang", { runTimeout: DAY }, () => (calls++, site.wait(DAY)));
+  let last = await site.serve("s0", run);
+  await site.start(last.flow, 1);
+  for (let n = 1; n <= 10; n++) {
+    while (calls < n) await pass(site.clock, 1_000);
+    last = await replace(site, last, site.serve(`s${n}`, run), 3_000);
+    assertEquals(calls, n);
+    await pass(site.clock, 3_000);
+    if (n < 3) assertEquals(calls, n + 1);
+  }
+  const failed = await passFor(site.clock, last.flow.get("0"));
+  assertStringIncludes(failed?.error?.message ?? "", "has lost 10 servers");
+  const repeats = site.log.of("warn").filter((line) =>
+    line.endsWith("may run again, as its server shut down before it ended")
+  );
+  assertEquals(repeats.length, 10);
 });
 
 Deno.test("a deploy that inserts a step with a used name blocks a run that the drain has stopped", async () => {

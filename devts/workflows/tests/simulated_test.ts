@@ -50,15 +50,15 @@ const RULES: Readonly<
   ],
   "5: the first execution also gets stored results": [
     "execution.ts",
-    "if (delay === undefined) return this.#end(call, result);",
-    `if (call.name === "value") { const { resolve } = call; call.resolve = () => resolve(call.request.work()); }
-     if (delay === undefined) return this.#end(call, result);`,
+    "await attempt.run();",
+    `await attempt.run();
+     if (call.name === "value") { const { resolve } = call; call.resolve = () => resolve(call.request.work()); }`,
     /its state was/,
   ],
   "6: a run starts nothing while its history has an unasked step": [
     "execution.ts",
-    "if (this.#unasked.size > 0) return this.#blocked();",
-    "",
+    "isBlocked = this.#unasked.size > 0",
+    "isBlocked = false",
     /charge has two keys/,
   ],
   "7: messages are deduplicated": [
@@ -75,9 +75,15 @@ const RULES: Readonly<
   ],
   "8: cancel awaits the steps that run": [
     "execution.ts",
-    "isCancelling && this.#running.size === 0",
+    "isCancelling && this.#underWay === 0",
     "isCancelling",
     /refunds while it charges/,
+  ],
+  "8: also remote ones": [
+    "execution.ts",
+    "isCancelling && this.#underWay === 0",
+    "isCancelling && this.#running.size === 0",
+    /is cancelled while its step runs/,
   ],
   "9: retry reopens only failures that nothing has handled": [
     "runner.ts",
@@ -111,8 +117,8 @@ const RULES: Readonly<
   ],
   "11: the runs of a crashed server resume at different times": [
     "runner.ts",
-    "count < FREE_LOSSES",
-    "true",
+    "pause = count < FREE_LOSSES",
+    "pause = true",
     /(?<!poison) is listed as failed.*lost 10 servers/,
   ],
   "12: the alarm of a run has its state": [
@@ -126,6 +132,54 @@ const RULES: Readonly<
     "if (row.isLost) return this.#lose(row.error);",
     "",
     /takes its charge for failed/,
+  ],
+  "17: an owner waits for remote steps": [
+    "execution.ts",
+    "this.#run.remote.has(key)",
+    "false",
+    /was repeated although/,
+  ],
+  "17: until their process has exited": [
+    "remote_steps.ts",
+    "processes.hasExited(executor.process)",
+    "false",
+    /waits for a process that has exited/,
+  ],
+  "17: or its lease is over": [
+    "remote_steps.ts",
+    "lease.check(clock.now())",
+    "true",
+    /waits beyond a lease/,
+  ],
+  "18: an executor reports the ends that are not committed": [
+    "own_steps.ts",
+    "await this.#committed()",
+    "true",
+    /was repeated although/,
+  ],
+  "18: and the attempts that it has not started": [
+    "execution.ts",
+    "else this.#giveBack(call, attempt);",
+    "",
+    /has not ended|has timed out/,
+  ],
+  "18: before it exits": [
+    "reporter.ts",
+    "scope.hold(this.#reportAll())",
+    "this.#reportAll()",
+    /was repeated although/,
+  ],
+  "19: cancel reaches a remote step": [
+    "runner.ts",
+    'isCancelling ? "cancel" : "continue"',
+    '"continue"',
+    /has missed its cancel/,
+  ],
+  "20: a report names the step that follows": [
+    "remote_steps.ts",
+    "run.setRow(...next);",
+    "",
+    /welcome .* has two keys/,
   ],
 };
 

@@ -14,6 +14,9 @@
  * An owned partition also goes to `releasing` for balance. From `owned`, `leaving` and `kept`, a partition
  * goes straight to `foreign` when a replica or the table shows a later epoch.
  *
+ * The work of long alarms goes on after a handoff, and the class reports it to the successor. So only a handoff to a
+ * host of 0.5.0 waits for them.
+ *
  * A claim is always safe, because the replicas fence earlier owners. So nodes need not agree on who is alive.
  */
 import { pause } from "@devts/routing/clock";
@@ -26,7 +29,7 @@ import type { OldNodes } from "../old_nodes.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
 import type { Hosts } from "../replication/quorum.ts";
-import { PING } from "../wire/object_messages.ts";
+import { AWAITS_ALARMS, PING } from "../wire/object_messages.ts";
 import { FailoverBackoff } from "./failover_backoff.ts";
 import type { HostFollower } from "./host_monitor.ts";
 import type { Placement, PlacementContext } from "./placement.ts";
@@ -52,7 +55,7 @@ const RECLAIM_DELAY = 60_000;
 const MAX_MOVING = 8;
 /**
  * Time for which a partition with long alarms starts none, so that it can move for balance, and the time until it
- * tries that again, in ms. Under load, one of them always runs.
+ * tries that again, in ms. Under load, one of them always runs. Only a successor of 0.5.0 needs that.
  */
 const YIELD = 15_000;
 const YIELD_INTERVAL = 120_000;
@@ -167,7 +170,10 @@ export class Ownership implements HostFollower {
     hosts.follower = this;
     // An empty ping asks whether this host takes partitions.
     exchange.on(PING, (reader, from) => {
-      if (!reader.done) return oldNodes.admit() ? () => {} : null;
+      if (!reader.done) {
+        const isAsked = reader.u8() === AWAITS_ALARMS;
+        return oldNodes.admit() ? (to) => void (isAsked && to.u8(1)) : null;
+      }
       const takes = this.#phase === "serving" && !exchange.old.has(from);
       return takes && oldNodes.admit() ? () => {} : null;
     });
@@ -524,6 +530,8 @@ export class Ownership implements HostFollower {
     };
     enter("leaving");
     while (!isOver()) {
+      await this.#leaveAlarms(n, held, isUrgent);
+      if (isOver()) break;
       await own.returned(isUrgent);
       let successor = await this.#successorOf(n);
       while (successor === "" && !isUrgent()) {
@@ -545,6 +553,47 @@ export class Ownership implements HostFollower {
       own.reopen();
     }
     if (this.#context.owned.get(n) === own && own.quorum.isLost) this.lose(n);
+  }
+
+  /** Hands a partition off while long alarms run, as soon as it has a successor that waits for them. */
+  async #leaveAlarms(
+    n: number,
+    held: Held,
+    isUrgent: () => boolean,
+  ): Promise<void> {
+    const { own } = held;
+    while (this.#host.hasLongAlarms && own.isRunning && !isUrgent()) {
+      const successor = await this.#successorOf(n);
+      if (await this.#awaitsAlarms(successor) && !isUrgent()) {
+        await this.#handOffAlarms(n, held, successor);
+      }
+      await own.until(() => !own.isRunning || isUrgent(), RETRY);
+    }
+  }
+
+  /** Resolves to true if a host waits for the work of the long alarms that run here. One of 0.5.0 repeats it. */
+  async #awaitsAlarms(host: string): Promise<boolean> {
+    if (host === "" || !this.#host.hasLongAlarms) return false;
+    const answer = await this.#context.exchange
+      .ask(nodeOf(host), PING, (to) => to.u8(AWAITS_ALARMS), RETRY);
+    return answer?.done === false;
+  }
+
+  /** Hands a partition to such a host, unless that drains by then. The class reports what is not committed. */
+  async #handOffAlarms(
+    n: number,
+    held: Held,
+    successor: string,
+  ): Promise<void> {
+    const { times, hosts } = this.#context;
+    const { own } = held;
+    const phase = this.#phase;
+    await own.close(0);
+    await own.until(() => !own.isWriting, times.handoff);
+    const mayMove = this.#phase === phase && hosts.stays(successor) &&
+      this.#placement.mayRelease();
+    if (mayMove) await this.#handOff(n, held, successor);
+    else if (this.#phase !== "closing") own.reopen();
   }
 
   /**
@@ -671,8 +720,12 @@ export class Ownership implements HostFollower {
     try {
       const isReady = await hosts.liveness.isReady(nodeOf(successor)) &&
         await table.read() !== null;
+      const isAwaited = isReady && await this.#awaitsAlarms(successor) &&
+        own.isRunning;
+      if (isAwaited) await this.#handOffAlarms(n, held, successor);
       // The successor may have begun to drain meanwhile.
-      const mayMove = isReady && await this.#hasReturned(n, own) &&
+      const mayMove = isReady && !isAwaited &&
+        await this.#hasReturned(n, own) &&
         (!own.isYielding || hosts.stays(successor));
       if (mayMove) {
         const isDone = await own.close(times.handoff);

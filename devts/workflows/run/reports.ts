@@ -1,0 +1,39 @@
+/**
+ * What lets a step outlive a change of its run's owner. The process that has begun it, its **executor**, finishes it
+ * and reports to whoever owns the run by then. That owner repeats it only if the executor is lost.
+ *
+ * ```text
+ *                  owner changes            report of its end
+ *   runs on owner ──────────────► remote ──────────────────────► ended
+ *                                    │  exit, lease, shutdown
+ *                                    └─────────────────────────► interrupted
+ * ```
+ */
+import type { RepeatReason } from "@devts/node/internal";
+import type { StepRow } from "../rows.ts";
+
+/** Time for which an owner waits for a silent executor, and the interval of its reports, in ms. */
+export const LEASE = 30_000;
+export const REPORT_INTERVAL = 2_000;
+
+/** The end of an attempt. */
+export interface AttemptReport {
+  readonly key: string;
+  /** The row as the executor would have stored it. */
+  readonly row: StepRow;
+  /** The first step that the code of the executor has asked for after this one. */
+  readonly next?: readonly [key: string, row: StepRow] | undefined;
+  /** Why the executor has aborted it without an outcome. */
+  readonly abandoned?: RepeatReason | undefined;
+}
+
+/** Renews the lease of an executor. It may arrive twice. */
+export interface Report {
+  readonly process: string;
+  /** The epoch in which it has owned the run. */
+  readonly epoch: number;
+  readonly ends: readonly AttemptReport[];
+}
+
+/** What the executor does with its running steps. After `stop`, the owner waits for none. */
+export type Answer = "continue" | "cancel" | "stop";
