@@ -5,6 +5,8 @@ import type { Postgres } from "./_server.ts";
 
 /** A TCP proxy on loopback. */
 export class DatabaseAddress implements AsyncDisposable {
+  /** Returns the time for which the next bytes of a client are held back, with all that follow them, in ms. */
+  delay: () => number = () => 0;
   #target: Postgres;
   #isOpen = true;
   readonly #sockets = new Set<Socket>();
@@ -67,7 +69,13 @@ export class DatabaseAddress implements AsyncDisposable {
       this.#sockets.add(from);
       from.on("error", () => {}).on("end", end).on("close", end)
         .on("close", () => this.#sockets.delete(from))
-        .on("data", (data) => this.#passing.has(near) && to.write(data));
+        .on("data", (data) => {
+          const pass = (): boolean => this.#passing.has(near) && to.write(data);
+          const delay = from === near ? this.delay() : 0;
+          if (delay === 0) return void pass();
+          from.pause();
+          setTimeout(() => (pass(), from.resume()), delay).unref();
+        });
     }
   }
 }
