@@ -11,11 +11,11 @@ import pg from "pg";
 import postgresJs from "postgres";
 import { DataTypes, Sequelize } from "sequelize";
 import Stripe from "stripe";
+import type { Step } from "@devts/devts/workflows";
 import { propertiesOf } from "@devts/node/internal";
 import { prismaClient } from "../devts/postgres/_prisma.ts";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { passed } from "../devts/work/tests/_passage.ts";
-import type { Step } from "../devts/workflows/mod.ts";
 
 const KEY = "sk_test_secret";
 /** Expects that reading a property throws. */

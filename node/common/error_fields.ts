@@ -1,5 +1,4 @@
 /** What a copy of an error keeps besides its message, so that its catcher can decide as on the original. */
-import { isRecord } from "./parts.ts";
 import { propertiesOf } from "./properties.ts";
 
 /** The strings, numbers and booleans among the fields of an error. */
@@ -31,7 +30,7 @@ export function errorNameOf(error: Error): string {
  * those of HTTP clients hold requests with their credentials.
  */
 export function errorFieldsOf(thrown: unknown): ErrorFields | undefined {
-  if (!(thrown instanceof Error) && !isRecord(thrown)) return undefined;
+  if (typeof thrown !== "object" || thrown === null) return undefined;
   try {
     const own = [...Object.keys(thrown), ...restored.get(thrown) ?? []];
     const all = propertiesOf(thrown);

@@ -87,8 +87,8 @@ const RULES: Readonly<
   ],
   "9: retry reopens only failures that nothing has handled": [
     "runner.ts",
-    "else if (row.isRetriable) {",
-    "else if (true) {",
+    "if (row.isRetriable) {",
+    "if (true) {",
     /was provisioned after its refund/,
   ],
   "9: also if a step rests on them from a later turn": [

@@ -46,7 +46,7 @@ import type { ObjectEvent } from "../owner/live_object.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { Position, PositionHandler } from "./watch_source.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
-import { decodeExact } from "../../common/exact_data.ts";
+import { decodeExact } from "../../wire/exact_data.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import {

@@ -1,7 +1,7 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
 import { isThenable } from "../../common/callbacks.ts";
-import { decodeExact, encodeExact } from "../../common/exact_data.ts";
+import { decodeExact, encodeExact } from "../../wire/exact_data.ts";
 import { SortedKeys } from "../../common/sorted_keys.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { DATA, type Row, type RowChanges } from "../wire/replica.ts";

@@ -4,7 +4,7 @@
  */
 import type { Codec } from "@devts/protocol";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { encodeExact } from "../../common/exact_data.ts";
+import { encodeExact } from "../../wire/exact_data.ts";
 import type { RepeatReason, Repeats } from "../../behaviours/repeats.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";

@@ -13,7 +13,6 @@
  * ```
  */
 import type { CallId } from "../owner/results.ts";
-import { propertiesOf } from "../../common/properties.ts";
 import { MAX_NUMBER, Reader, Writer } from "../../wire/bytes.ts";
 import {
   type Encoded,
@@ -22,6 +21,7 @@ import {
   readEncoded,
   writeEncoded,
 } from "./encoded_values.ts";
+import { isRecord } from "../../wire/parts.ts";
 import { StringCache } from "../../wire/string_cache.ts";
 
 /** Maximum length of all that surrounds the strings and the arguments of a call, in bytes. */
@@ -226,10 +226,11 @@ export function decodeMethodError(
   const message = reader.text();
   const isNumber = reader.u8() === 1;
   const code = reader.text() || undefined;
+  const details: unknown = reader.left > 0 && JSON.parse(reader.text());
   return {
     name,
     message,
     code: isNumber && code ? Number(code) : code,
-    ...reader.left > 0 && { details: propertiesOf(JSON.parse(reader.text())) },
+    ...isRecord(details) && { details },
   };
 }

@@ -7,8 +7,8 @@ import {
   encodeExact,
   needsLongHeader,
   restoreExact,
-} from "../../common/exact_data.ts";
-import { isBuffer } from "../../common/buffers.ts";
+} from "../../wire/exact_data.ts";
+import { isBuffer } from "../../wire/buffers.ts";
 import { type Reader, ValueCodec, Writer } from "../../wire/bytes.ts";
 
 /** Length of a buffer that encoded values share, in bytes. */

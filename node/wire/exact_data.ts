@@ -8,7 +8,7 @@
  */
 import type { Codec } from "@devts/protocol";
 import { asBuffer, asBytes, isBuffer, isRestoredBuffer } from "./buffers.ts";
-import type { Properties } from "./properties.ts";
+import type { Properties } from "../common/properties.ts";
 import { isRecord, mapParts, MAX_DEPTH } from "./parts.ts";
 
 /** The only property of a mark. */

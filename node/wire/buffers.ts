@@ -1,5 +1,12 @@
 /** The class `Buffer`, without an import that browsers lack. */
-import { propertiesOf } from "./properties.ts";
+
+/** The globals of a runtime. */
+interface Runtime {
+  readonly Uint8Array: unknown;
+  readonly Buffer?: {
+    from(memory: ArrayBufferLike, offset: number, length: number): Uint8Array;
+  };
+}
 
 /** The results of {@linkcode asBuffer}. */
 const restored = new WeakSet<object>();
@@ -11,11 +18,10 @@ export function isBuffer(value: unknown): value is Uint8Array {
 
 /** Returns a `Buffer` on the same memory, or the bytes themselves if the runtime has no such class. */
 export function asBuffer(bytes: Uint8Array): Uint8Array {
-  const { Buffer } = propertiesOf(globalThis);
-  const { from } = propertiesOf(Buffer);
-  const buffer: unknown = typeof from === "function" &&
-    from.call(Buffer, bytes.buffer, bytes.byteOffset, bytes.length);
-  if (!(buffer instanceof Uint8Array)) return bytes;
+  const runtime: Runtime = globalThis;
+  const { buffer: memory, byteOffset, length } = bytes;
+  const buffer = runtime.Buffer?.from(memory, byteOffset, length);
+  if (!buffer) return bytes;
   restored.add(buffer);
   return buffer;
 }
