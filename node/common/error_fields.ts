@@ -31,6 +31,8 @@ export function errorNameOf(error: Error): string {
  */
 export function errorFieldsOf(thrown: unknown): ErrorFields | undefined {
   if (typeof thrown !== "object" || thrown === null) return undefined;
+  // The items of an array or of bytes are no fields.
+  if (Array.isArray(thrown) || ArrayBuffer.isView(thrown)) return undefined;
   try {
     const own = [...Object.keys(thrown), ...restored.get(thrown) ?? []];
     const all = propertiesOf(thrown);

@@ -113,7 +113,7 @@ export interface Objects<T extends KeyedObject<never>> extends AsyncDisposable {
   readonly largest: readonly KeySize[];
   /**
    * Returns the object of a key. Its methods reject with the error that the method has thrown, with
-   * the same `name`, `message` and `code`, or with an {@linkcode ObjectError}.
+   * the same `name`, `message`, `code` and plain fields, or with an {@linkcode ObjectError}.
    *
    * @throws {TypeError} If the key is no text of 1 to 1,024 characters.
    */
