@@ -69,7 +69,8 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set<keyof Head>([
 /** What a head needs from its node. */
 export interface HeadContext {
   readonly scope: Pick<Scope, "clock" | "wallClock" | "random" | "logger">;
-  readonly processes: Pick<Processes, "hasExited" | "onExit">;
+  /** Tells which processes have exited. */
+  readonly heartbeats: Pick<Processes, "hasExited" | "onExit">;
   readonly repeats: Pick<Repeats, "add">;
   readonly retention: RetentionRules;
   /** Maximum length of the messages in a row, a call or a reply, in bytes. */
@@ -112,7 +113,7 @@ export class Head extends KeyedObject<Announcement> {
     const own = nextContext();
     super();
     this.#context = context;
-    const { scope: { clock, wallClock, random, logger }, processes } = context;
+    const { scope: { clock, wallClock, random, logger }, heartbeats } = context;
     const { store, signal, segments } = own;
     if (!(store instanceof KeyStore)) throw new TypeError("A head needs rows");
     const common = {
@@ -140,14 +141,14 @@ export class Head extends KeyedObject<Announcement> {
       ...common,
       log,
       now: () => clock.now(),
-      hasExited: processes.hasExited,
+      hasExited: heartbeats.hasExited,
     });
     this.#retention = new Retention({ ...common, log, consumers });
     const isFull = (): boolean => this.#retention.isFull;
     this.#appender = new Appender({ ...common, log, ids, calls, isFull });
     const onSilence = (): void => this.#changed();
     this.#wakes = new Wakes({ consumers, clock, signal, onSilence });
-    processes.onExit(() => this.#tick(), signal);
+    heartbeats.onExit(() => this.#tick(), signal);
     this.#announced = log.end;
     for (const [row, records] of store.entries<Uint8Array>(PENDING)) {
       this.#appender.force(records);

@@ -108,7 +108,7 @@ export class HeadWorld {
     const wallClock = (): number => offset + this.step + clock.now();
     const Class = this.#parts.headClass({
       scope: { clock, wallClock, random, logger: this.log },
-      processes: { hasExited: () => false, onExit() {} },
+      heartbeats: { hasExited: () => false, onExit() {} },
       repeats: { add() {} },
       retention: { maxBytes: MAX_BYTES },
       maxLength: MAX_LENGTH,
