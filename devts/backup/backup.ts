@@ -6,18 +6,27 @@ import { type Contents, contentsOf } from "./contents.ts";
 import { Coordinations } from "./coordinations.ts";
 import { DISK, type Files } from "./files.ts";
 import { exportPartition } from "./export.ts";
-import { BackupEncoder, type Block } from "./format.ts";
+import { BackupEncoder, type Block, type Header } from "./format.ts";
 import { whileFrozen } from "./freeze.ts";
 import { countKeys } from "./outbox_items.ts";
 import { mapAll, type Partition, partitionsOf } from "./parallel.ts";
 import type { Sink } from "./sink.ts";
+import { ClusterSnapshot, SnapshotLostError } from "./snapshot.ts";
 import type { BackupOptions, BackupSummary } from "./types.ts";
-import { withWarnings } from "./warnings.ts";
+import { warningsOf, withWarnings } from "./warnings.ts";
+
+/** Number of attempts to take a snapshot, one each second: at first, and after one was lost, as in a deploy. */
+const ATTEMPTS = 3;
+const ATTEMPTS_AFTER_LOSS = 30;
+/** Maximum number of times that a backup starts again. */
+const MAX_LOSSES = 5;
 
 /**
- * Writes the objects, jobs, sessions, documents and coordinations of a running cluster into a file. Each key is read through its
- * owner, as of one moment. The file has every write that was acknowledged before the call; later ones may be
- * missing, unless you pass `freeze`.
+ * Writes the objects, jobs, sessions, documents and coordinations of a running cluster into a file. It has every write
+ * that was acknowledged before the call.
+ *
+ * On PostgreSQL and on one SQLite file, it is a snapshot: the whole cluster as of one moment. Otherwise it has each key
+ * as of another moment, and the result has a warning, unless you pass `freeze`.
  *
  * Only its owner can read the file, as it holds session ids. It replaces an earlier backup once it is complete.
  *
@@ -59,13 +68,28 @@ export async function backupWith<E extends object>(
       options.skip ?? [],
       file.replaces,
     );
+    const { logger } = client.scope;
+    const copyFrozen = (features: readonly Feature[]): Promise<BackupSummary> =>
+      write(
+        client,
+        { ...contents, features },
+        file,
+        { ...options, freeze: true },
+        () => checkStillFrozen(client, features, options.skip ?? []),
+      );
     const { features } = contents;
-    const copy = (features: readonly Feature[]): Promise<BackupSummary> =>
-      write(client, { ...contents, features }, file, options);
-    const summary = await (options.freeze
-      ? whileFrozen(node, features, copy)
-      : copy(features));
-    return withWarnings(summary, contents.warnings, client.scope.logger);
+    const isFrozen = features.length > 0 && features.every((one) => one.freeze);
+    const result = await (options.freeze || isFrozen
+      ? whileFrozen(node, features, copyFrozen)
+      : writeSnapshot(node, client, contents, file, options));
+    if (typeof result !== "string") {
+      return withWarnings(result, contents.warnings, logger);
+    }
+    return withWarnings(
+      await write(client, { ...contents, noSnapshot: result }, file, options),
+      [...contents.warnings, ...warningsOf(result)],
+      logger,
+    );
   } catch (cause) {
     if (cause === options.signal?.reason) throw cause;
     throw new Error(`Cannot back up to ${quoted(path)}: ${reasonOf(cause)}`, {
@@ -74,11 +98,57 @@ export async function backupWith<E extends object>(
   }
 }
 
+/** Writes a snapshot, and another one if that is lost. Resolves to a clause if the cluster has no snapshots. */
+async function writeSnapshot<E extends object>(
+  node: Node<E>,
+  client: AdminClient,
+  contents: Contents,
+  file: Sink,
+  options: BackupOptions,
+): Promise<BackupSummary | string> {
+  const { signal } = options;
+  for (let losses = 0;; losses++) {
+    const attempts = losses > 0 ? ATTEMPTS_AFTER_LOSS : ATTEMPTS;
+    const taken = await ClusterSnapshot.take(
+      client,
+      contents,
+      attempts,
+      signal,
+    );
+    if (typeof taken === "string") {
+      if (losses === 0) return taken;
+      throw new Error(
+        `its snapshot was lost, and there is no other one, as ${taken}. Repeat the backup`,
+      );
+    }
+    await using snapshot = taken;
+    const reader = await AdminClient.of(node, {
+      signal: AbortSignal.any([snapshot.lost, ...signal ? [signal] : []]),
+    });
+    const held = {
+      ...contents,
+      features: contents.features.map((one) => snapshot.of(one)),
+      coordinations: contents.coordinations.map((one) => snapshot.of(one)),
+    };
+    try {
+      return await write(reader, held, file, options, () => snapshot.confirm());
+    } catch (error) {
+      const isLost = error instanceof SnapshotLostError;
+      if (!isLost || !file.clear || losses >= MAX_LOSSES) throw error;
+      await file.clear();
+    }
+  }
+}
+
+/** Writes and commits the file. `confirm` rejects if what was read does not count. */
 async function write(
   client: AdminClient,
-  { features, coordinations, skipped }: Contents,
+  { features, coordinations, skipped, noSnapshot }:
+    & Contents
+    & Pick<Header, "noSnapshot">,
   file: Sink,
-  { freeze: isFrozen, skip = [], onProgress }: BackupOptions,
+  { freeze: isFrozen, onProgress }: BackupOptions,
+  confirm?: () => Promise<void>,
 ): Promise<BackupSummary> {
   const { cluster, codec, wallClock } = client.scope;
   const created = Math.floor(wallClock());
@@ -93,6 +163,7 @@ async function write(
     features: [...counts.keys()],
     coordinations: coordinations.map(({ name }) => name),
     skipped,
+    noSnapshot,
   });
   await file.append(encoder.start());
   const partitions = partitionsOf(features);
@@ -114,7 +185,7 @@ async function write(
       }
     }
   };
-  // Marks come first, so that the file has the work of each one.
+  // The order matters only without a snapshot. Marks come first, so that the file has the work of each one.
   await appendAll("marks");
   const copy = async ([feature, partition]: Partition): Promise<void> => {
     const { name } = feature;
@@ -138,7 +209,7 @@ async function write(
   }
   // Values come last, so that a counter is not below a number that an object has drawn from it.
   await appendAll("values");
-  if (isFrozen) await checkStillFrozen(client, features, skip);
+  await confirm?.();
   await file.append(encoder.end({ epoch }));
   await file.commit();
   return {

@@ -1,5 +1,5 @@
 /** Reads and replaces the marks of `once` and the values of all coordinations. In a file, each is a key with one row. */
-import { internalsOf, unpack } from "@devts/node/internal";
+import { compareText, internalsOf, unpack } from "@devts/node/internal";
 import {
   type AdminClient,
   areSavedRegisters,
@@ -22,6 +22,8 @@ export interface Coordination {
   readonly servers: readonly string[];
   /** `false` if its registers cannot list their keys, so that it cannot be read. */
   readonly hasKeys: boolean;
+  /** Names the snapshot from which it is read. */
+  readonly snapshot?: string;
 }
 
 /** The coordinations of a cluster. */
@@ -83,8 +85,14 @@ export class Coordinations {
     kind: keyof typeof SAVED,
   ): AsyncGenerator<KeyEntry[]> {
     const { scope } = this.#service;
+    const { name, snapshot } = one;
     for (let after = "";;) {
-      const request = { name: one.name, prefix: SAVED[kind], after };
+      const request = {
+        name,
+        prefix: SAVED[kind],
+        after,
+        ...snapshot !== undefined && { snapshot },
+      };
       const page: unknown = await this.#client.retry(
         one,
         0,
@@ -94,7 +102,10 @@ export class Coordinations {
       if (!areSavedRegisters(page)) throw new Error("a reply is malformed");
       const [last] = page.at(-1) ?? [];
       if (last === undefined) return;
-      if (last <= after) throw new Error("a reply is out of order");
+      // Servers sort by code units, and snapshots by UTF-8.
+      if (last <= after && compareText(last, after) <= 0) {
+        throw new Error("a reply is out of order");
+      }
       after = last;
       yield page.map(([key, value]) => ({
         key,

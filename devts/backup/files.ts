@@ -97,15 +97,27 @@ class AtomicFile implements Sink {
   }
 
   append(parts: readonly Uint8Array[]): Promise<void> {
+    let position = this.size;
     for (const { length } of parts) this.size += length;
     return this.#writing = this.#writing.then(async () => {
       for (const bytes of parts) {
         for (let at = 0; at < bytes.length;) {
-          at += (await this.#handle.write(bytes, at, bytes.length - at))
+          at += (await this.#handle.write(
+            bytes,
+            at,
+            bytes.length - at,
+            position + at,
+          ))
             .bytesWritten;
         }
+        position += bytes.length;
       }
     });
+  }
+
+  clear(): Promise<void> {
+    this.size = 0;
+    return this.#writing = this.#writing.then(() => this.#handle.truncate(0));
   }
 
   async commit(): Promise<void> {

@@ -42,6 +42,8 @@ export interface Header {
   readonly coordinations?: readonly string[] | undefined;
   /** The features that the operator has left out. It is missing if a server of 0.4.0 took part, which reports no coordination. */
   readonly skipped?: readonly string[] | undefined;
+  /** A clause that says why the file is no snapshot. Files of 0.5.0 never have it. */
+  readonly noSnapshot?: string | undefined;
 }
 
 /** What is known at the end of a backup. */
@@ -241,12 +243,14 @@ function isHeader(
     features,
     coordinations = [],
     skipped = [],
+    noSnapshot = "",
   } = value ?? {};
   return typeof id === "string" && /^[\w-]{1,64}$/.test(id) &&
     typeof cluster === "string" && typeof codec === "string" &&
     typeof created === "number" && Math.abs(created) < 2 ** 48 &&
     areNames(features) && new Set(features).size === features.length &&
-    areNames(coordinations) && areNames(skipped);
+    areNames(coordinations) && areNames(skipped) &&
+    typeof noSnapshot === "string";
 }
 
 function areNames(value: unknown): value is string[] {

@@ -22,7 +22,7 @@ import { countKeys } from "./outbox_items.ts";
 import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
 import { Room } from "./room.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
-import { withWarnings } from "./warnings.ts";
+import { warningsOf, withWarnings } from "./warnings.ts";
 
 /** A feature in a file. */
 interface Stored {
@@ -127,7 +127,10 @@ export async function restoreWith<E extends object>(
       bytes: source.size,
       features: Array.from(stored, ([name, { keys }]) => ({ name, keys })),
     };
-    return withWarnings(summary, coordinations.warnings, client.scope.logger);
+    return withWarnings(summary, [
+      ...coordinations.warnings,
+      ...warningsOf(contents.noSnapshot),
+    ], client.scope.logger);
   } catch (cause) {
     if (cause === options.signal?.reason) throw cause;
     throw new Error(

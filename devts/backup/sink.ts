@@ -8,6 +8,8 @@ export interface Sink extends AsyncDisposable {
   readonly replaces: Header | null;
   /** Appends bytes after those of all earlier calls. */
   append(parts: readonly Uint8Array[]): Promise<void>;
+  /** Removes all bytes. A pipe cannot. */
+  clear?(): Promise<void>;
   /** Makes the file durable, and gives it its name. */
   commit(): Promise<void>;
 }

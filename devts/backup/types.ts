@@ -25,7 +25,7 @@ export interface BackupSummary {
     readonly name: string;
     readonly keys: number;
   }[];
-  /** Warnings about data that a backup may lack, or that a restore has left unchanged. Absent if there are none. */
+  /** Warnings about data that a backup may lack or that a restore has left unchanged, and about a file that is no snapshot. Absent if there are none. */
   readonly warnings?: readonly string[];
 }
 

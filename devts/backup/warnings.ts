@@ -2,6 +2,13 @@
 import type { Logger } from "@devts/node";
 import type { BackupSummary } from "./types.ts";
 
+/** Returns the warning for a file that is no snapshot, if there is a clause that says why. */
+export function warningsOf(noSnapshot: string | undefined): string[] {
+  return noSnapshot === undefined ? [] : [
+    `The backup is no snapshot, as ${noSnapshot}. It has each key as of another moment, so its restore can lose or repeat work between features. For a snapshot, back up with --freeze, which stops all calls until \`devts unfreeze\``,
+  ];
+}
+
 /** Logs warnings, and returns a summary with them. */
 export function withWarnings(
   summary: BackupSummary,

@@ -32,6 +32,7 @@ import {
   string,
   tuple,
 } from "./results.ts";
+import { PostgresSnapshot, type SnapshotContext } from "./snapshot.ts";
 
 /** Number of changes of the registers of a feature that can commit at the same time. */
 const LANES = 16;
@@ -62,6 +63,7 @@ export class PostgresBackend implements DatabaseBackend {
   readonly #database: Database;
   readonly #context: BackendContext;
   readonly #admission: Admission | undefined;
+  readonly #forSnapshots: SnapshotContext;
   readonly #heartbeats = {};
   #hasRow = false;
   #ips: readonly string[] | null = null;
@@ -79,6 +81,13 @@ export class PostgresBackend implements DatabaseBackend {
     this.outbox = new PostgresOutbox(this.#database, schema, context);
     this.relay = new PostgresRelay(this.#database, context, relay);
     this.#context = context;
+    this.#forSnapshots = {
+      clock: context.clock,
+      cluster: context.cluster,
+      title: this.title,
+      schema,
+      reserve: async (signal) => await driver.reserve?.(signal) ?? null,
+    };
   }
 
   get outage(): Outage | null {
@@ -159,6 +168,10 @@ export class PostgresBackend implements DatabaseBackend {
     const args = { prefix: this.#featureOf(""), suffix, ranges };
     const shape = array(tuple(escaped, array(tuple(integer, number))));
     return this.#database.once(call("count_alarms", args, shape));
+  }
+
+  snapshot(token: string | null): ReturnType<typeof PostgresSnapshot.open> {
+    return PostgresSnapshot.open(this.#forSnapshots, token);
   }
 
   ips(): readonly string[] {

@@ -1,5 +1,6 @@
 /** One way to send a statement through any driver. Arguments and results are strings, which all treat alike. */
 import { propertiesOf } from "@devts/node/internal";
+import type { Session } from "./session.ts";
 import { isSqlPool, TwinPool } from "./twin_pool.ts";
 import { isPgPool, UserPool } from "./user_pool.ts";
 
@@ -44,6 +45,8 @@ export interface Driver {
   ): Promise<readonly unknown[]>;
   /** Replaces all connections, if the driver can: they may be silent, or lead to an old primary. Running statements go on. */
   reconnect?(): void;
+  /** Resolves to a connection that nothing else uses; `null` if the driver has none to spare. */
+  reserve?(signal: AbortSignal): Promise<Session | null>;
   /** Missing if the driver cannot listen. */
   readonly subscribe?: Subscribe;
   /** Closes the connections that this driver has opened. */

@@ -4,6 +4,7 @@ import {
   type Backlog,
   type NewOutboxRow,
   type Outbox,
+  type OutboxReader,
   type OutboxRow,
   type OutboxStep,
   propertiesOf,
@@ -55,11 +56,32 @@ const ADVICE =
 const IDENTITY =
   "concat((extract(epoch from pg_postmaster_start_time()) * 1e6)::bigint, ' ', current_database())";
 
+/** Returns the reads of an outbox. `call` adds the cluster to their arguments. */
+export function outboxReader(
+  call: <T>(op: string, args: object, shape: Shape<T>) => Promise<T>,
+): OutboxReader {
+  return {
+    async look(queue, transactions) {
+      const [last, open] = await call(
+        "look_outbox",
+        { queue, transactions },
+        LOOK,
+      );
+      return { last, open };
+    },
+    read: async (queue, range) =>
+      rowsOf(await call("read_outbox", { queue, ...ALL, ...range }, ROWS)),
+  };
+}
+
 /** The outbox of one cluster. */
 export class PostgresOutbox implements Outbox {
   readonly #database: Database;
   readonly #schema: string;
   readonly #context: BackendContext;
+  readonly #reader = outboxReader((op, args, shape) =>
+    this.#call(op, args, shape)
+  );
   #hasWarned = false;
   /** The last known {@linkcode IDENTITY} of the database. */
   #identity = "";
@@ -135,15 +157,11 @@ export class PostgresOutbox implements Outbox {
     );
   }
 
-  async look(
+  look(
     queue: string,
     transactions: readonly string[],
   ): ReturnType<Outbox["look"]> {
-    const [last, open] = await this.#call("look_outbox", {
-      queue,
-      transactions,
-    }, LOOK);
-    return { last, open };
+    return this.#reader.look(queue, transactions);
   }
 
   async take(
@@ -180,8 +198,8 @@ export class PostgresOutbox implements Outbox {
   read(
     queue: string,
     range: Pick<OutboxStep, "after" | "through">,
-  ): Promise<OutboxRow[]> {
-    return this.#rows("read_outbox", queue, { ...ALL, ...range });
+  ): Promise<readonly OutboxRow[]> {
+    return this.#reader.read(queue, range);
   }
 
   find(queue: string, id: string): Promise<OutboxRow[]> {
@@ -212,15 +230,7 @@ export class PostgresOutbox implements Outbox {
     args: object,
     check?: () => void,
   ): Promise<OutboxRow[]> {
-    const rows = await this.#call(op, { queue, ...args }, ROWS, check);
-    return rows.map(([n, id, json, bytes, options, age]) => ({
-      n,
-      id: bytes ? escaped(id) : id,
-      data: bytes ? { bytes } : { json: json ?? "null" },
-      options: propertiesOf(options),
-      age,
-      ...!isObject(options) && { fault: "its options are no object" },
-    }));
+    return rowsOf(await this.#call(op, { queue, ...args }, ROWS, check));
   }
 
   /** `check` runs once the instance is known that gets the statement, and throws to prevent it. */
@@ -240,6 +250,17 @@ export class PostgresOutbox implements Outbox {
       shape,
     });
   }
+}
+
+function rowsOf(rows: ReturnType<typeof ROWS>): OutboxRow[] {
+  return rows.map(([n, id, json, bytes, options, age]) => ({
+    n,
+    id: bytes ? escaped(id) : id,
+    data: bytes ? { bytes } : { json: json ?? "null" },
+    options: propertiesOf(options),
+    age,
+    ...!isObject(options) && { fault: "its options are no object" },
+  }));
 }
 
 function isObject(value: unknown): boolean {

@@ -7,6 +7,7 @@ import type { Client } from "pg";
 import { Dialer } from "./dial.ts";
 import type { Driver, Subscribe } from "./driver.ts";
 import { integer } from "./results.ts";
+import type { Session } from "./session.ts";
 import type { Target } from "./url.ts";
 
 /** Time after which an unused connection closes, in ms. A new one costs the database as much as ten writes. */
@@ -74,6 +75,14 @@ export class OwnPool implements Driver {
       clearTimeout(timer);
     }
   };
+
+  async reserve(signal: AbortSignal): Promise<Session> {
+    const client = await this.#dial(signal);
+    return {
+      query: async (text, values) => (await client.query(text, values)).rows,
+      end: () => this.#end(client),
+    };
+  }
 
   reconnect(): void {
     this.#generation++;

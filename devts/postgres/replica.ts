@@ -151,7 +151,8 @@ function mapOk<T, const U>(answer: Answer<T>, map: (value: T) => U): Answer<U> {
   return isOk(answer) ? { ok: map(answer.ok) } : answer;
 }
 
-function headOf(
+/** Returns the head of a key by its columns. */
+export function headOf(
   epoch: number,
   n: number,
   size: number,

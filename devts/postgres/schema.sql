@@ -547,6 +547,9 @@ begin
     when 'list_backlogs' then return list_backlogs(a);
     when 'find_results' then return find_results(a);
     when 'count_waiting' then return count_waiting(a);
+    when 'snapshot_keys' then return snapshot_keys(a);
+    when 'snapshot_head' then return coalesce((select json_build_array(epoch, n, size, due) from keys where id = key_id(a->>'feature', a->>'key')), 'null');
+    when 'snapshot_registers' then return snapshot_registers(a);
   end case;
 end $_$;
 
@@ -1178,6 +1181,38 @@ CREATE FUNCTION devts.slot_of(name text) RETURNS text
   select case when length(name) <= 500 then name
     else left(name, 500) || encode(sha256(convert_to(name, 'UTF8')), 'hex') end $$;
 
+CREATE FUNCTION devts.snapshot_keys(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare
+  _feature text = a->>'feature'; _part int = a->>'part'; _after text collate "C" = a->>'after';
+  _key record; _rows json; _size bigint; _room bigint = 262144; _keys json[] = '{}';
+begin
+  for _key in select * from keys where feature = _feature and part = _part
+    and left(key, 500) >= left(_after, 500) and key > _after order by left(key, 500), key limit 200
+  loop
+    _rows = null; _size = _key.size;
+    if _size <= 262144 then
+      select coalesce(json_agg(json_build_array(coalesce(long_name, slot), encode(value, 'base64'))), '[]'),
+        coalesce(sum(octet_length(value)), 0) into _rows, _size from rows where id = _key.id;
+    end if;
+    _keys = array_append(_keys, json_build_array(_key.key, json_build_array(_key.epoch, _key.n, _key.size, _key.due), _rows));
+    _room = _room - _size;
+    exit when _room <= 0;
+  end loop;
+  return to_json(_keys);
+end $$;
+
+CREATE FUNCTION devts.snapshot_registers(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _prefix text collate "C" = a->>'prefix'; _after text collate "C" = a->>'after';
+begin
+  return (select coalesce(json_agg(json_build_array(key, encode(value, 'base64')) order by key), '[]') from (
+    select key, value from registers where feature = _feature and key >= _prefix and key > _after
+      and starts_with(key, _prefix) and value is not null order by key limit 200) next);
+end $$;
+
 CREATE FUNCTION devts.stage(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$ begin
@@ -1404,6 +1439,8 @@ REVOKE ALL ON FUNCTION devts.seal(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal_keeping_results(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.select_rows(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.slot_of(name text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.snapshot_keys(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.snapshot_registers(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.stage(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.sweep_relay() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.take_jobs(a jsonb) FROM PUBLIC;

@@ -22,6 +22,7 @@ import { COUNTS } from "./migrations/005_counts.ts";
 import { EXITS } from "./migrations/005_exits.ts";
 import { RESULTS } from "./migrations/005_results.ts";
 import { RETRIES, RETRYING_FUNCTION } from "./migrations/005_retries.ts";
+import { SNAPSHOTS } from "./migrations/005_snapshots.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -41,6 +42,7 @@ const FIFTH: readonly Part[] = [
   RESULTS,
   COUNTS,
   RETRIES,
+  SNAPSHOTS,
 ];
 
 /** The functions that applications call in their own transactions. */

@@ -3,6 +3,7 @@
  * closing entirely. So after a statement without an answer, the node opens a twin with the same options.
  */
 import { propertiesOf } from "@devts/node/internal";
+import type { Session } from "./session.ts";
 import { failureOf } from "./failures.ts";
 
 /** It is no dependency, and bundlers must not look for it. */
@@ -73,6 +74,25 @@ export class TwinPool {
     }
   }
 
+  async reserve(): Promise<Session | null> {
+    // Both libraries allow transactions in a pool with one connection. They must not replace that by its age.
+    const options = {
+      max: 1,
+      "max_lifetime": 0,
+      maxLifetime: 0,
+      "idle_timeout": 0,
+      idleTimeout: 0,
+    };
+    const pool = await twinOf(this.#original, options).catch(() => null);
+    return pool && {
+      async query(text, values) {
+        const rows = await pool.unsafe(text, values);
+        return Array.isArray(rows) ? rows : [];
+      },
+      end: () => end({ pool: Promise.resolve(pool) }),
+    };
+  }
+
   async close(): Promise<void> {
     const twin = this.#twin;
     this.#twin = null;
@@ -105,17 +125,20 @@ export class TwinPool {
   }
 }
 
-async function twinOf({ options }: SqlPool): Promise<SqlPool | null> {
+async function twinOf(
+  { options }: SqlPool,
+  own: object = {},
+): Promise<SqlPool | null> {
   // Only postgres.js has this option.
   const create = "shared" in options
     ? propertiesOf(await import(POSTGRES_JS)).default
     : propertiesOf(propertiesOf(globalThis).Bun).SQL;
   if (typeof create !== "function") return null;
-  const pool: object = Reflect.construct(create, [{ ...options }]);
+  const pool: object = Reflect.construct(create, [{ ...options, ...own }]);
   return isSqlPool(pool) ? pool : null;
 }
 
-async function end({ pool }: Twin): Promise<void> {
+async function end({ pool }: Pick<Twin, "pool">): Promise<void> {
   // For Bun, 0 means no limit. The unit is seconds.
   await (await pool)?.end({ timeout: 0.001 }).catch(() => {});
 }

@@ -1,5 +1,6 @@
 /** A pool of `pg` that the application has passed. Its `query` would keep a silent connection indefinitely. */
 import { propertiesOf } from "@devts/node/internal";
+import type { Session } from "./session.ts";
 
 /** The parts of a `PoolClient` that are used here. */
 interface PooledClient {
@@ -60,6 +61,18 @@ export class UserPool {
       signal.removeEventListener("abort", abandon);
       abandon();
     }
+  }
+
+  async reserve(signal: AbortSignal): Promise<Session | null> {
+    if (propertiesOf(propertiesOf(this.#pool).options).max === 1) return null;
+    const client = await this.#pool.connect();
+    if (signal.aborted) client.release(false);
+    signal.throwIfAborted();
+    client.on("error", ignore);
+    return {
+      query: async (text, values) => (await client.query(text, values)).rows,
+      end: () => Promise.resolve(destroy(client)),
+    };
   }
 
   reconnect(): void {

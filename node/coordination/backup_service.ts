@@ -6,10 +6,19 @@ import type { Scope } from "../behaviours/scope.ts";
 import { internalsOf } from "../behaviours/scope_internals.ts";
 import { propertiesOf } from "../common/properties.ts";
 import type { DatabaseConnection } from "../database/connection.ts";
+import { compareText } from "../storage/sorted_rows.ts";
 import { Packer, unpack, type Wire } from "../wire/carried_bytes.ts";
 import { forEachOf } from "./for_each_of.ts";
 import { OBJECT_TABLES, PREFIX } from "./keys.ts";
+import { acceptedIn } from "./paxos/voter.ts";
 import type { Registers } from "./registers.ts";
+import {
+  type Snapshot,
+  type SnapshotEvents,
+  SnapshotService,
+  type Whereabouts,
+} from "./snapshot_service.ts";
+import { decodeState } from "./wire/voter_messages.ts";
 
 /** Name of the behaviour that all coordinations of a node share. No guest has a right to it. */
 const SERVICE = "devts.coordination";
@@ -28,13 +37,13 @@ export type SavedRegister = readonly [key: string, value: Wire | null];
 export type CoordinationReport = readonly [name: string, hasKeys: boolean];
 
 /** The requests. A reply of `null` means that the node has no coordination with this name. */
-export interface BackupEvents {
+export interface BackupEvents extends SnapshotEvents {
   names(): CoordinationReport[];
   /** Replies as {@linkcode storedIn}. */
   stored(): string[];
-  /** Replies with the next registers in the order of their keys. There are no more if it is empty. */
+  /** Replies with the next registers in the order of their keys, as they are now or in a snapshot. There are no more if it is empty. */
   read(
-    request: { name: string; prefix: string; after: string },
+    request: { name: string; prefix: string; after: string; snapshot?: string },
   ): SavedRegister[] | null;
   write(
     request: { name: string; registers: readonly SavedRegister[] },
@@ -83,12 +92,14 @@ function createService(scope: Scope<BackupEvents>): BackupService {
 interface Offer {
   readonly registers: Registers;
   readonly database: DatabaseConnection | undefined;
+  readonly locate: () => Whereabouts;
 }
 
 /** The coordinations of a node, as backups use them. */
 export class BackupService {
   readonly scope: Scope<BackupEvents>;
   readonly packer: Packer;
+  readonly snapshots: SnapshotService;
   /** `true` once this node has had a coordination. Until then, it handles no requests. */
   isServing = false;
   readonly #all = new Map<string, Offer>();
@@ -96,12 +107,14 @@ export class BackupService {
   constructor(scope: Scope<BackupEvents>) {
     this.scope = scope;
     this.packer = new Packer(scope.codec);
+    this.snapshots = new SnapshotService(scope);
   }
 
   /** Offers the registers of a coordination, until its scope ends. */
   add(scope: Pick<Scope, "name" | "defer">, offer: Offer): void {
     this.#all.set(scope.name, offer);
     scope.defer(() => this.#all.delete(scope.name));
+    this.snapshots.add(scope, offer.locate);
     if (this.isServing) return;
     this.isServing = true;
     this.scope.on(
@@ -122,8 +135,19 @@ export class BackupService {
   }
 
   async #read(request: unknown): Promise<SavedRegister[] | null> {
-    const { name, prefix, after } = propertiesOf(request);
+    const { name, prefix, after, snapshot } = propertiesOf(request);
     if (!isSaved(prefix) || typeof after !== "string") throw malformed();
+    if (typeof snapshot === "string" && typeof name === "string") {
+      return await this.snapshots.read(snapshot, name, async (one) => {
+        const page: SavedRegister[] = [];
+        let room = PAGE;
+        for (const [key, value] of await savedIn(one, name, prefix, after)) {
+          page.push([key, this.packer.pack(value)]);
+          if ((room -= key.length + value.length) <= 0) break;
+        }
+        return page;
+      });
+    }
     const registers = this.#all.get(String(name))?.registers;
     if (!registers?.keys) return null;
     const keys = (await registers.keys(prefix))
@@ -160,6 +184,30 @@ export class BackupService {
     });
     return true;
   }
+}
+
+/** Returns the next registers of a backup in a snapshot, in the order of their UTF-8. */
+async function savedIn(
+  snapshot: Snapshot,
+  name: string,
+  prefix: string,
+  after: string,
+): Promise<readonly (readonly [key: string, value: Uint8Array])[]> {
+  if ("registers" in snapshot) {
+    const page = await snapshot.registers(name, prefix, after);
+    const saved = page.filter(([key]) => isSaved(key));
+    const [last] = page.at(-1) ?? [];
+    return saved.length > 0 || last === undefined
+      ? saved
+      : await savedIn(snapshot, name, prefix, last);
+  }
+  const state = await acceptedIn(snapshot.table(name));
+  return Array.from(state ? decodeState(state).table.keys : [])
+    .filter(([key]) =>
+      key.startsWith(prefix) && isSaved(key) && compareText(key, after) > 0
+    )
+    .sort(([a], [b]) => compareText(a, b))
+    .map(([key, { value }]) => [key, value]);
 }
 
 function malformed(): TypeError {

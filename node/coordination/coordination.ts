@@ -31,6 +31,7 @@ import { canDecide } from "./paxos/membership.ts";
 import type { OwnRegisters, Registers } from "./registers.ts";
 import { Room, withRoom } from "./room.ts";
 import { type VoterEvents, voterRegisters } from "./paxos/scope_voters.ts";
+import { VoterRegisters } from "./paxos/voters.ts";
 import type {
   AddOptions,
   Coordination,
@@ -116,6 +117,10 @@ export function coordination(
     backupServiceOf(scope).add(scope, {
       registers: one.registers,
       database: databaseOf(one.own),
+      locate: () =>
+        one.own instanceof VoterRegisters
+          ? one.own.whereabouts
+          : databaseOf(one.own)?.backend ?? "has `registers` of its own",
     });
     return one;
   };

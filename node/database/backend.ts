@@ -5,9 +5,9 @@
 import type { Scope } from "../behaviours/scope.ts";
 import type { Registers } from "../coordination/registers.ts";
 import type { Relay } from "../network/transports.ts";
-import type { Replica } from "../objects/wire/replica.ts";
+import type { Replica, SnapshotKeys } from "../objects/wire/replica.ts";
 import type { Instance } from "./instance.ts";
-import type { Outbox } from "./outbox.ts";
+import type { Outbox, OutboxReader } from "./outbox.ts";
 
 /** The last heartbeat of a node. */
 export interface Heartbeat {
@@ -59,6 +59,25 @@ export interface DatabaseRelay extends Relay {
   readonly counters: object;
 }
 
+/** The storage with exactly the commits up to one moment. After a failure, all further reads fail. */
+export interface DatabaseSnapshot {
+  /** Lets other nodes read the same snapshot, while this one is open. It is not empty. */
+  readonly token: string;
+  readonly outbox: OutboxReader;
+  /** Returns the keys of the feature with a name. */
+  keys(name: string): SnapshotKeys;
+  /** Returns the next registers of a coordination whose keys begin with `prefix`, in the order of their UTF-8. */
+  registers(
+    name: string,
+    prefix: string,
+    after: string,
+  ): Promise<readonly (readonly [key: string, value: Uint8Array])[]>;
+  /** Keeps the storage from ending it, which it does after 90 s without a read. */
+  renew(): Promise<void>;
+  /** Frees the snapshot. Never rejects. */
+  close(): Promise<void>;
+}
+
 /** The connection of one node to the storage. */
 export interface DatabaseBackend {
   /** Names the storage in messages, without its password. */
@@ -90,6 +109,13 @@ export interface DatabaseBackend {
     suffix: string,
     ranges: readonly (readonly [number, number])[],
   ): Promise<[feature: string, counts: [count: number, lowest: number][]][]>;
+  /**
+   * Takes a snapshot, or imports the one with a token. Resolves to `"other"` if that is of another database, and to
+   * `"single"` if the client has no connection to spare.
+   */
+  snapshot?(
+    token: string | null,
+  ): Promise<DatabaseSnapshot | "other" | "single">;
   /** Returns the IP addresses of this machine. */
   ips(): readonly string[];
   /** Returns the registers of the coordination with a name. */

@@ -69,6 +69,9 @@ export interface RowCount {
   readonly next: number | null;
 }
 
+/** The reads with which a backup finds all waiting rows. */
+export type OutboxReader = Pick<Outbox, "look" | "read">;
+
 /** The outbox of one cluster. `name` is that of a feature. A page of rows has about 0.5 MB at most. */
 export interface Outbox {
   /**

@@ -21,6 +21,7 @@ export {
   type Row,
   type Selection,
   type SentChange,
+  type SnapshotKeys,
   type Term,
 } from "./wire/replica.ts";
 export {
@@ -31,6 +32,10 @@ export {
   SAVED,
   type SavedRegister,
 } from "../coordination/backup_service.ts";
+export {
+  isSnapshotReply,
+  type SnapshotService,
+} from "../coordination/snapshot_service.ts";
 export { listKeys, readRows } from "./admin/browse.ts";
 export { whyOverLimit, whyTooLarge } from "./cold/rules.ts";
 export type { KeyLimit, Task, TaskResult } from "./admin/messages.ts";

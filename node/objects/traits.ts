@@ -1,5 +1,6 @@
 /** What backups and the command line must know about the classes of the built-in features. */
 import type { Codec } from "@devts/protocol";
+import type { OutboxReader } from "../database/outbox.ts";
 import type { Rows } from "./admin/entries.ts";
 import type { AlarmLanes } from "./owner/alarm_lanes.ts";
 import type { ColdLayout } from "./cold/rules.ts";
@@ -27,17 +28,19 @@ export interface ColdRules extends ColdLayout {
 export interface PendingData<T = unknown> {
   /** The key that takes all items, if there is one. */
   readonly key?: string;
-  /** Yields the items that wait by now, in pages and by rising numbers. */
-  read(): AsyncIterable<
+  /** Yields the items that wait by now or in a snapshot, in pages and by rising numbers. */
+  read(snapshot?: OutboxReader): AsyncIterable<
     readonly (readonly [n: number, key: string, item: T])[]
   >;
+  /** Name of the row of `key` with the numbers of the items that it has taken, and that may still be read. */
+  readonly receipt?: string;
   /** Reports the items that `key` has taken and that may still be read, at once and from then on. Returns a function that ends this. */
   watch?(
     store: KeyStore,
     taken: (numbers: readonly number[]) => void,
   ): () => void;
-  /** Adds rows that `add` needs to the snapshot of `key`. That has no cold rows. */
-  prepare?(rows: Map<string, Uint8Array>): void;
+  /** Adds what `add` must know of `some` rows of `key` to the `saved` ones, by default of these. Together, its calls get all rows that are in memory. */
+  prepare?(saved: Map<string, Uint8Array>, some?: Rows): void;
   /** Returns the cold row that `add` reads for an item. */
   needs?(item: T): string;
   /** Adds items to the rows of a restored key, and returns its new alarm, if any. Without `key`, it must be idempotent. */

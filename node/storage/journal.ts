@@ -15,6 +15,7 @@ import { CommitQueue } from "./commit_queue.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import { type Page, PendingRows } from "./pending_rows.ts";
 import type { RandomAccessTable } from "./random_reads.ts";
+import type { TableReader } from "./snapshots.ts";
 import type { StoredRow } from "./types.ts";
 
 /** Key of the number of the last record that a checkpoint covers, and the prefix of the keys of all records. */
@@ -42,7 +43,7 @@ interface Checkpoint {
 /** A table with a journal. Its other rows must not begin with `j`. */
 export class JournaledTable implements RandomAccessTable {
   readonly #table: RandomAccessTable;
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, "after">;
   /** The rows, the keys and the length in bytes of the records that no checkpoint covers. */
   #changed = new PendingRows();
   #records: string[] = [];
@@ -61,7 +62,7 @@ export class JournaledTable implements RandomAccessTable {
     (commits) => this.#store(commits.flat()),
   );
 
-  private constructor(table: RandomAccessTable, clock: Clock) {
+  private constructor(table: RandomAccessTable, clock: Pick<Clock, "after">) {
     this.#table = table;
     this.#clock = clock;
     const list = backwardListOf(table);
@@ -76,6 +77,24 @@ export class JournaledTable implements RandomAccessTable {
     clock: Clock,
   ): Promise<JournaledTable> {
     const journal = new JournaledTable(table, clock);
+    await journal.#replay();
+    if (journal.#records.length > 0) await journal.#storeAll([]);
+    return journal;
+  }
+
+  /** Returns the rows of a table that does not change, with its records. It writes nothing. */
+  static async reader(table: TableReader): Promise<TableReader> {
+    const refuse = (): Promise<never> =>
+      Promise.reject(new TypeError("Cannot change a snapshot"));
+    const journal = new JournaledTable(
+      {
+        get: (keys) => table.get(keys),
+        list: (...range) => table.list(...range),
+        commit: refuse,
+        close: refuse,
+      },
+      { after: () => () => {} },
+    );
     await journal.#replay();
     return journal;
   }
@@ -157,7 +176,6 @@ export class JournaledTable implements RandomAccessTable {
       this.#last = numberOf(record);
       this.#changed.add(record.slice(1));
     }
-    if (this.#records.length > 0) await this.#storeAll([]);
   }
 
   /** Returns the value of a row that the table may not have yet; `undefined` if it has. */

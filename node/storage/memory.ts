@@ -1,4 +1,5 @@
 import { withBackwardList } from "./backward_lists.ts";
+import { type SnapshotSource, withSnapshots } from "./snapshots.ts";
 import { SortedRows } from "./sorted_rows.ts";
 import {
   type Storage,
@@ -36,6 +37,7 @@ interface TableContents {
  */
 export function memoryStorage(): Storage {
   const tables = new Map<string, TableContents>();
+  const source = snapshotsOf(tables);
   let owner: string | null = null;
   const storage: Storage = {
     open({ cluster, name }: StoredIdentity): Promise<StoredTable> {
@@ -53,11 +55,30 @@ export function memoryStorage(): Storage {
       }
       contents.isOpen = true;
       tables.set(`t:${name}`, contents);
-      return Promise.resolve(new MemoryTable(contents));
+      return Promise.resolve(withSnapshots(new MemoryTable(contents), source));
     },
   };
   VOLATILE.add(storage);
   return storage;
+}
+
+function snapshotsOf(
+  tables: ReadonlyMap<string, TableContents>,
+): SnapshotSource {
+  return {
+    snapshot() {
+      const copies = new Map(
+        tables.entries().map(([name, { rows }]) => [name, rows.copy()]),
+      );
+      return Promise.resolve({
+        table(name) {
+          const rows = copies.get(`t:${name}`) ?? new SortedRows();
+          return new MemoryTable({ rows, isOpen: true });
+        },
+        close: () => Promise.resolve(copies.clear()),
+      });
+    },
+  };
 }
 
 function refuse(

@@ -32,6 +32,13 @@ export class SortedRows {
     else this.#values.set(key, Reflect.apply(String.fromCharCode, null, value));
   }
 
+  /** Returns a copy, which shares the values. */
+  copy(): SortedRows {
+    const copy = new SortedRows();
+    for (const [key, value] of this.#values) copy.#values.set(key, value);
+    return copy;
+  }
+
   /** Returns a page of the rows whose keys begin with `prefix` and come after `after`. */
   list(prefix: string, after?: string): StoredRow[] {
     return this.#page(prefix, this.#keys.from(beforePage(prefix, after)));

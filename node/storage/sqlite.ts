@@ -10,12 +10,18 @@ import { withBackwardList } from "./backward_lists.ts";
 import { CommitQueue } from "./commit_queue.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import {
+  type SnapshotSource,
+  type StorageSnapshot,
+  withSnapshots,
+} from "./snapshots.ts";
+import {
   type Answer,
   type Batch,
   fileKey,
   hasNamedWorkers,
   type Question,
   SqliteDatabase,
+  type TableName,
   WORKER_NAME,
   workerUrl,
 } from "./sqlite_worker.ts";
@@ -115,7 +121,7 @@ export function sqlite(path: string): SqliteStorage {
 const files = new Map<string, SqliteFile>();
 
 /** An open file. It closes with the last of its tables. */
-class SqliteFile {
+class SqliteFile implements SnapshotSource {
   readonly #path: string;
   readonly #key: string;
   readonly #open = new Set<string>();
@@ -129,6 +135,8 @@ class SqliteFile {
   #logger: StorageLogger | undefined;
   /** The last backup. Backups run one after the other, as two may have the same path. */
   #copying: Promise<unknown> = Promise.resolve();
+  /** Number of the last snapshot. */
+  #snapshots = 0;
 
   constructor(path: string, key: string) {
     this.#path = path;
@@ -160,14 +168,27 @@ class SqliteFile {
     const table: StoredTable = {
       read: () => this.#read(name),
       commit: (rows) => this.#commit(name, rows),
-      get: (keys) => this.#get(name, keys),
-      list: (prefix, after, limit) => this.#list(name, prefix, after, limit),
+      get: (keys) => this.#get({ name }, keys),
+      list: (prefix, after, limit) =>
+        this.#list({ name }, prefix, after, limit),
       close: () => this.#closeTable(name),
     };
-    return withBackwardList(
-      table,
-      (...range) => this.#list(name, ...range, true),
-    );
+    withBackwardList(table, (...range) => this.#list({ name }, ...range, true));
+    // A second connection to this path would get another database.
+    return this.#path === ":memory:" ? table : withSnapshots(table, this);
+  }
+
+  async snapshot(): Promise<StorageSnapshot> {
+    const snapshot = ++this.#snapshots;
+    await this.#ask({ op: "snapshot", snapshot }, "read");
+    return {
+      table: (name) => ({
+        get: (keys) => this.#get({ name, snapshot }, keys),
+        list: (...range) => this.#list({ name, snapshot }, ...range),
+      }),
+      close: async () =>
+        void await this.#thread.ask({ op: "release", snapshot }),
+    };
   }
 
   /** @param calledAt The end of a warning, which is logged if nobody awaits a backup that fails. */
@@ -198,16 +219,16 @@ class SqliteFile {
   }
 
   async #get(
-    name: string,
+    table: TableName,
     keys: readonly string[],
   ): Promise<readonly (Uint8Array | null)[]> {
     const rows = packRows(keys.map((key) => ({ key, value: null })));
-    const bytes = await this.#ask({ op: "get", name, rows }, "read");
+    const bytes = await this.#ask({ op: "get", ...table, rows }, "read");
     return unpackRows(bytes ?? new Uint8Array(0)).map(({ value }) => value);
   }
 
   async #list(
-    name: string,
+    table: TableName,
     prefix: string,
     after?: string,
     limit = Infinity,
@@ -215,7 +236,7 @@ class SqliteFile {
   ): Promise<readonly StoredRow[]> {
     const bytes = await this.#ask({
       op: "list",
-      name,
+      ...table,
       prefix: encoder.encode(prefix),
       after: after === undefined ? null : encoder.encode(after),
       limit,
@@ -265,7 +286,7 @@ class SqliteFile {
 interface Thread {
   /** Sends a request. Its bytes move to the worker. */
   ask(question: Question): Promise<Answer>;
-  /** Ends the thread. No request may be open. */
+  /** Ends the thread. Open and further requests fail. */
   end(): void;
 }
 
@@ -288,12 +309,7 @@ class WorkerThread implements Thread {
     this.#worker = startWorker(([id, answer]) => {
       this.#pending.get(id)?.(answer);
       this.#pending.delete(id);
-    }, (message) => {
-      const ended: Answer = { failure: "io", message };
-      this.#ended = ended;
-      for (const resolve of this.#pending.values()) resolve(ended);
-      this.#pending.clear();
-    });
+    }, (message) => this.#fail(message));
   }
 
   ask(question: Question): Promise<Answer> {
@@ -309,7 +325,14 @@ class WorkerThread implements Thread {
   }
 
   end(): void {
+    this.#fail("it is closed");
     this.#worker.terminate();
+  }
+
+  #fail(message: string): void {
+    const ended = this.#ended ??= { failure: "io", message };
+    for (const resolve of this.#pending.values()) resolve(ended);
+    this.#pending.clear();
   }
 }
 

@@ -69,6 +69,7 @@ export class FileOwner {
   readonly #watched: { readonly file: boolean; readonly log: boolean };
   readonly #lock: ServerLock | null;
   #connection: Connection | null = null;
+  readonly #readers = new Set<DatabaseSync>();
   #seen: Stamps = { file: null, log: null };
   /** What the file has in place of the claim, until that is committed. */
   #former: string | null = null;
@@ -175,8 +176,30 @@ export class FileOwner {
     }
   }
 
+  /** Returns a connection that sees the commits so far, and no later one. `reopen` closes it. */
+  openReader(): DatabaseSync {
+    const reader = new (builtIn().DatabaseSync)(this.#file, {
+      readOnly: true,
+      timeout: OPEN_TIMEOUT,
+    });
+    this.#readers.add(reader);
+    try {
+      reader.exec("BEGIN; SELECT count(*) FROM devts");
+      return reader;
+    } catch (error) {
+      this.closeReader(reader);
+      throw error;
+    }
+  }
+
+  /** Closes a connection of `openReader`, unless it is closed. */
+  closeReader(reader: DatabaseSync): void {
+    if (this.#readers.delete(reader)) reader.close();
+  }
+
   /** Gives the file up. If no tool has it open, its log is copied into it, and deleted. */
   close(): void {
+    for (const reader of this.#readers) this.closeReader(reader);
     try {
       if (!this.isIntact() || !this.confirmCommit()) this.reopen();
       const { database, report } = this.#connected();
@@ -264,6 +287,7 @@ export class FileOwner {
   #disconnect(): void {
     const connection = this.#connection;
     this.#connection = null;
+    for (const reader of this.#readers) this.closeReader(reader);
     connection?.report?.close();
     if (connection) closeWithoutCheckpoint(connection.database, this.#file);
   }
@@ -289,9 +313,9 @@ export class FileOwner {
 
   #renewLock(connection: Connection): boolean {
     const now = performance.now();
-    if (now - connection.lockedAt < RETAKE || connection.isExclusive) {
-      return true;
-    }
+    // Readers would have to be closed for it.
+    const cannot = connection.isExclusive || this.#readers.size > 0;
+    if (now - connection.lockedAt < RETAKE || cannot) return true;
     if (!retakeLock(connection.database, WRITE_TIMEOUT)) return false;
     connection.lockedAt = now;
     return true;

@@ -1,6 +1,6 @@
 /**
  * The worker thread of `sqlite()`, so that the event loop does not wait for the disk. It gets
- * one request after the other: open a table, read a page, commit rows, back up, close.
+ * one request after the other: open a table, read a page, commit rows, take a snapshot, back up, close.
  */
 import { open, rename, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
@@ -39,15 +39,13 @@ export type Question =
     readonly name: string;
     readonly after: Uint8Array | null;
   }
-  | {
+  | TableName & {
     readonly op: "get";
-    readonly name: string;
     /** The keys, as packed rows without values. */
     readonly rows: Uint8Array<ArrayBuffer>;
   }
-  | {
+  | TableName & {
     readonly op: "list";
-    readonly name: string;
     readonly prefix: Uint8Array;
     readonly after: Uint8Array | null;
     readonly limit: number;
@@ -56,7 +54,14 @@ export type Question =
   }
   | { readonly op: "commit"; readonly batches: readonly Batch[] }
   | { readonly op: "backup"; readonly path: string }
+  | { readonly op: "snapshot" | "release"; readonly snapshot: number }
   | { readonly op: "close" };
+
+/** A table as it is, or as it is in the snapshot with a number. */
+export interface TableName {
+  readonly name: string;
+  readonly snapshot?: number;
+}
 
 /** Rows of one table. */
 export interface Batch {
@@ -136,6 +141,7 @@ class Session {
 export class SqliteDatabase {
   #owner: FileOwner | null = null;
   #session: Session | null = null;
+  readonly #snapshots = new Map<number, Session>();
   #timer: ReturnType<typeof setInterval> | undefined;
   /** The running backup, which needs the present connection. */
   #copying: Promise<unknown> | null = null;
@@ -172,9 +178,9 @@ export class SqliteDatabase {
         return read(session.statementsOf(question.name), question.after);
       }
       case "get":
-        return get(this.#opened().statementsOf(question.name), question.rows);
+        return this.#read(question, (table) => get(table, question.rows));
       case "list":
-        return list(this.#opened().statementsOf(question.name), question);
+        return this.#read(question, (table) => list(table, question));
       case "commit":
         return this.#commit((session) => {
           for (const { name, rows } of question.batches) {
@@ -183,6 +189,14 @@ export class SqliteDatabase {
         });
       case "backup":
         return this.#backUp(question.path);
+      case "snapshot":
+        return this.#takeSnapshot(question.snapshot);
+      case "release": {
+        const reader = this.#snapshots.get(question.snapshot)?.database;
+        this.#snapshots.delete(question.snapshot);
+        if (reader) this.#owner?.closeReader(reader);
+        return null;
+      }
       case "close":
         clearInterval(this.#timer);
         this.#owner?.close();
@@ -206,6 +220,26 @@ export class SqliteDatabase {
         } (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`,
       )
     );
+  }
+
+  #read<T>({ name, snapshot }: TableName, read: (table: Statements) => T): T {
+    if (snapshot === undefined) return read(this.#opened().statementsOf(name));
+    const session = this.#snapshots.get(snapshot);
+    if (session?.database.isOpen) {
+      const result = read(session.statementsOf(name));
+      // Without the lock, the checkpoint of a tool ignores readers.
+      if (this.#owned().isIntact()) return result;
+    }
+    throw new Refusal(
+      "io",
+      "its snapshot has ended, as this process has copied or opened the file meanwhile",
+    );
+  }
+
+  async #takeSnapshot(number: number): Promise<null> {
+    await this.#restore();
+    this.#snapshots.set(number, new Session(this.#owned().openReader()));
+    return null;
   }
 
   /** Commits the changes of `write`, which must be idempotent. */

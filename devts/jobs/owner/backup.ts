@@ -1,8 +1,13 @@
 /** How a backup saves the jobs that wait in the outbox, and how a restore adds them to a queue in any storage. */
 import type { Scope } from "@devts/node";
+import type { OutboxReader } from "@devts/node/internal";
 import type { KeyStore, PendingData, Rows } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
-import { type Batch, watchReceipts } from "../../work/outbox/receipt.ts";
+import {
+  type Batch,
+  RECEIPT,
+  watchReceipts,
+} from "../../work/outbox/receipt.ts";
 import { type NewJob, rowOf } from "../messages.ts";
 import { JOB, QUEUE_KEY } from "../rows.ts";
 import { decodeJob } from "./entry.ts";
@@ -20,17 +25,24 @@ type JobRows = Pick<KeyStore, "bytesOf" | "setBytes">;
 export function pendingJobs(
   { codec, wallClock }: Pick<Scope, "codec" | "wallClock">,
   keep: number,
-  pages: () => AsyncIterable<Batch<NewJob>> | undefined,
+  pages: (snapshot?: OutboxReader) => AsyncIterable<Batch<NewJob>> | undefined,
 ): PendingData<Item> {
   return {
     key: QUEUE_KEY,
-    async *read() {
-      for await (const page of pages() ?? []) {
+    async *read(snapshot) {
+      for await (const page of pages(snapshot) ?? []) {
         yield page.map(([n, job]) => [n, QUEUE_KEY, [job, wallClock()]]);
       }
     },
+    receipt: RECEIPT,
     watch: watchReceipts,
-    prepare: (rows) => void rows.set(LAST, codec.encode(lastOf(rows, codec))),
+    prepare(saved, some = saved) {
+      const last = Math.max(
+        storedLast(saved.get(LAST), codec),
+        lastOf(some, codec),
+      );
+      saved.set(LAST, codec.encode(last));
+    },
     needs: ([{ id }]) => JOB + id,
     add(store, items) {
       addJobs(store, items, codec, keep);
@@ -46,8 +58,7 @@ export function addJobs(
   codec: Codec,
   keep: number,
 ): void {
-  const last = store.bytesOf(LAST);
-  let number = last ? Number(codec.decode(last)) : 0;
+  let number = storedLast(store.bytesOf(LAST), codec);
   for (const [job, now] of items) {
     const bytes = store.bytesOf(JOB + job.id);
     const ended = bytes && decodeJob(codec, bytes).ended;
@@ -56,6 +67,13 @@ export function addJobs(
     store.setBytes(JOB + job.id, codec.encode(rowOf(job, ++number, now)));
   }
   store.setBytes(LAST, codec.encode(number));
+}
+
+function storedLast(
+  bytes: Uint8Array | null | undefined,
+  codec: Codec,
+): number {
+  return bytes ? Number(codec.decode(bytes)) : 0;
 }
 
 /** Returns the highest number of a job, by all rows of a short queue or by the totals of a long one. */

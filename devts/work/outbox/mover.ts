@@ -2,6 +2,7 @@
 import type { Scope } from "@devts/node";
 import {
   type Outbox,
+  type OutboxReader,
   type OutboxRow,
   reasonOf,
   type RefusedRow,
@@ -103,12 +104,12 @@ export class Mover<T> {
     }
   }
 
-  /** Yields the rows that wait by now, in pages, and leaves them in the outbox. As a pass, it reads no later ones. */
-  async *pages(): AsyncGenerator<Batch<T>> {
+  /** Yields the rows that wait by now or in a snapshot, in pages, and leaves them there. As a pass, it reads no later ones. */
+  async *pages(outbox: OutboxReader = this.#outbox): AsyncGenerator<Batch<T>> {
     const { name } = this.#scope;
-    const through = (await this.#outbox.look(name, [])).last ?? 0;
+    const through = (await outbox.look(name, [])).last ?? 0;
     for (let after = 0; after < through;) {
-      const rows = await this.#outbox.read(name, { after, through });
+      const rows = await outbox.read(name, { after, through });
       after = rows.at(-1)?.n ?? through;
       yield await this.#read(rows, null);
     }

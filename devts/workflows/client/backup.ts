@@ -1,5 +1,5 @@
 /** How a backup saves the starts that wait in the outbox, and how a restore begins their runs in any storage. */
-import { alarmIn } from "@devts/node/internal";
+import { alarmIn, type OutboxReader } from "@devts/node/internal";
 import type { PendingData } from "@devts/node/objects/internal";
 import type { Batch } from "../../work/outbox/receipt.ts";
 import { firstHead, HEAD, INPUT, LANES, RUN } from "../rows.ts";
@@ -8,11 +8,11 @@ import type { Start } from "../run/context.ts";
 /** Returns the pending data of a workflow. It needs no `watch`, as a run ignores all starts but its first. */
 export function pendingStarts(
   wallClock: () => number,
-  pages: () => AsyncIterable<Batch<Start>> | undefined,
+  pages: (snapshot?: OutboxReader) => AsyncIterable<Batch<Start>> | undefined,
 ): PendingData<Start> {
   return {
-    async *read() {
-      for await (const page of pages() ?? []) {
+    async *read(snapshot) {
+      for await (const page of pages(snapshot) ?? []) {
         yield page.map(([n, start]) => [n, RUN + start.id, start]);
       }
     },

@@ -17,7 +17,9 @@ import { setBounded } from "../../common/bounded.ts";
 import { isMajority } from "../../common/majority.ts";
 import { listed } from "../../common/options.ts";
 import { MemoryTable } from "../../storage/memory.ts";
+import { NO_SNAPSHOTS, snapshotSourceOf } from "../../storage/snapshots.ts";
 import type { StoredTable } from "../../storage/types.ts";
+import type { Whereabouts } from "../snapshot_service.ts";
 import {
   type Command,
   type Configuration,
@@ -148,6 +150,13 @@ export class Membership {
     if (isFree || this.#voter === null || this.#voter.configuration) return [];
     const ids = this.#known?.members.map(({ id }) => id) ?? this.#voter.others;
     return ids.some((id) => voters.includes(id)) ? [] : ids;
+  }
+
+  /** Where the registers are. What the only voter has accepted is committed. */
+  get whereabouts(): Whereabouts {
+    if (this.proposer === null || !this.#table) return null;
+    if (this.configuration?.members.length !== 1) return "has several voters";
+    return snapshotSourceOf(this.#table) ?? NO_SNAPSHOTS;
   }
 
   get #toVerify(): string[] {

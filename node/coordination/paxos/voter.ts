@@ -4,6 +4,7 @@
  */
 import { Sleep } from "../../common/sleep.ts";
 import { reasonOf } from "../../errors.ts";
+import type { TableReader } from "../../storage/snapshots.ts";
 import type { StoredRow, StoredTable } from "../../storage/types.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 import {
@@ -47,6 +48,18 @@ interface Copy {
   readonly configuration: Configuration;
   readonly ballot: number;
   readonly state: Uint8Array | null;
+}
+
+/** Returns the state that the voter of a table has accepted last; `null` if there is none. */
+export async function acceptedIn(
+  table: TableReader,
+): Promise<Uint8Array | null> {
+  const [row] = await table.get([STATE_ROW]);
+  return row ? readAccepted(new Reader(row)).state : null;
+}
+
+function readAccepted(reader: Reader): Accepted {
+  return { ballot: reader.u64(), n: reader.u32(), state: reader.bytesOrNull() };
 }
 
 /** The votes of a node, in a table of its storage. */
@@ -138,9 +151,8 @@ export class Voter {
     voter.#isBlank = voter.#configuration === null;
     const state = readerOf(STATE_ROW);
     if (state) {
-      const ballot = state.u64();
-      voter.#accepted = { ballot, n: state.u32(), state: state.bytesOrNull() };
-      voter.#promised = ballot + PLACES;
+      voter.#accepted = readAccepted(state);
+      voter.#promised = voter.#accepted.ballot + PLACES;
     }
     const copy = readerOf(COPY_ROW);
     if (copy) {

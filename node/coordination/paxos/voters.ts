@@ -18,6 +18,7 @@ import {
   type Register,
   type Registers,
 } from "../registers.ts";
+import type { Whereabouts } from "../snapshot_service.ts";
 import { fullError, newChange } from "../table.ts";
 import type { MessageKind, VotersContext } from "./voters_context.ts";
 import {
@@ -149,6 +150,11 @@ export class VoterRegisters implements Registers {
 
   get others(): readonly string[] {
     return this.#context.voters.length === 0 ? this.#voters : this.#vote.others;
+  }
+
+  /** Where the registers are, for a snapshot. */
+  get whereabouts(): Whereabouts {
+    return this.#vote.whereabouts;
   }
 
   /** Resolves to the voters of the cluster, if this node as the only voter would contradict them; otherwise to none. */

@@ -30,6 +30,8 @@ const RETRY = 100;
 /** A feature, and the servers that have it. */
 export interface Feature extends FeatureReport {
   readonly servers: readonly string[];
+  /** Names the snapshot from which it is exported. Only `servers` hold that. */
+  readonly snapshot?: string;
 }
 
 /** Options of an {@linkcode AdminClient}. */
@@ -258,6 +260,7 @@ export class AdminClient {
         transfer,
         room,
         isForwarded: false,
+        ...feature.snapshot !== undefined && { snapshot: feature.snapshot },
       };
       const reply = await scope.request(server, "chunk", request, {
         timeout: CHUNK_TIMEOUT,
@@ -289,7 +292,7 @@ export class AdminClient {
 
   /** Asks one server after the other, from the one at `first` on, until one answers. */
   async retry<T>(
-    feature: Pick<Feature, "name" | "servers">,
+    feature: Pick<Feature, "name" | "servers" | "snapshot">,
     first: number,
     ask: (server: string) => Promise<T | null>,
   ): Promise<T> {
@@ -302,7 +305,7 @@ export class AdminClient {
         id === this.scope.id || this.scope.members.has(id)
       );
       // A deploy may have replaced all servers.
-      const servers = known.length > 0 ? known : all;
+      const servers = known.length > 0 || feature.snapshot ? known : all;
       const server = servers[attempt % servers.length];
       let why =
         "check that a majority of its replicas and voters run, and that nobody has run `devts unfreeze`";

@@ -14,7 +14,15 @@ import type { LiveObject } from "../owner/live_object.ts";
 import { MovedError } from "../replication/quorum.ts";
 import type { KeyEntry } from "./entries.ts";
 import { PENDING, PendingCut } from "./pending.ts";
-import { groupsOf, type KeyPiece, NO_ROWS, PIECE, weightOf } from "./pieces.ts";
+import {
+  groupsOf,
+  type KeyPiece,
+  type NextPiece,
+  NO_ROWS,
+  PIECE,
+  piecesFor,
+  weightOf,
+} from "./pieces.ts";
 import { savedResults } from "./saved_results.ts";
 import type { TaskContext } from "./task_context.ts";
 import type { RowChanges } from "../wire/replica.ts";
@@ -54,21 +62,6 @@ function addResults(object: LiveObject, rows: Map<string, Uint8Array>): void {
   for (const row of savedResults(object.storedResults(), object.timeOfDay)) {
     rows.set(...row);
   }
-}
-
-/** Returns the next piece of a key. */
-type NextPiece = (parts: Partial<KeyPiece>) => KeyPiece;
-
-function piecesFor(key: string, isPartial: boolean): NextPiece {
-  let number = 0;
-  const same = { key, isLast: false, isPartial, alarm: 0, backlog: 0 };
-  return (parts) => ({
-    ...same,
-    rows: NO_ROWS,
-    changes: NO_ROWS,
-    number: number++,
-    ...parts,
-  });
 }
 
 /** Yields the pieces of a key. Rejects with a `MovedError` if it has to be read again from its start. */

@@ -92,6 +92,8 @@ export interface ChunkRequest {
   readonly isLast: boolean;
   /** Maximum length of the chunk in the reply. */
   readonly room: number;
+  /** Names the snapshot that an export reads on this server. Without it, the task is for the owner. */
+  readonly snapshot?: string;
   /** `true` if another server has passed it on. */
   readonly isForwarded: boolean;
 }
@@ -324,6 +326,7 @@ export const isChunkRequest: (value: unknown) => value is ChunkRequest = shape<
   bytes: orNull(isWire),
   isLast: isBoolean,
   room: isCount,
+  snapshot: (value) => value === undefined || isString(value),
   isForwarded: isBoolean,
 });
 

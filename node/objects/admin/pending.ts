@@ -1,7 +1,7 @@
 /**
  * Items that are committed for a feature, and still wait in the outbox of its database.
  *
- * A backup reads them page by page before it takes the snapshot of their key, and saves them as rows of that. The
+ * Without a snapshot of the storage, a backup reads them page by page before it copies their key, and saves them as rows of that. The
  * owner notes which ones the key takes meanwhile, and the last pieces delete those. A restore withholds these rows,
  * and lets the class add the remaining items after all keys.
  *
@@ -11,6 +11,7 @@
  * ```
  */
 import type { Codec } from "@devts/protocol";
+import type { OutboxReader } from "../../database/outbox.ts";
 import { Writer } from "../../wire/bytes.ts";
 import type { KeyStore } from "../owner/key_store.ts";
 import { MovedError } from "../replication/quorum.ts";
@@ -61,9 +62,9 @@ export class PendingCut implements Disposable {
     this.#unwatch = store && pending.watch?.(store, note) || (() => {});
   }
 
-  /** Yields the waiting items as rows. */
-  async *pages(): AsyncGenerator<Rows> {
-    for await (const page of this.#pending.read()) {
+  /** Yields the waiting items as rows: those in a snapshot of the outbox, or those that it has by now. */
+  async *pages(snapshot?: OutboxReader): AsyncGenerator<Rows> {
+    for await (const page of this.#pending.read(snapshot)) {
       const rows = new Map<string, Uint8Array>();
       for (const [n, key, item] of page) {
         const bytes = this.#codec.encode(item);

@@ -65,6 +65,22 @@ export function* groupsOf<V extends Uint8Array | null>(
   yield { rows: group, isLast: true };
 }
 
+/** Returns the next piece of a key. */
+export type NextPiece = (parts: Partial<KeyPiece>) => KeyPiece;
+
+/** Returns a function that numbers the pieces of a key. */
+export function piecesFor(key: string, isPartial: boolean): NextPiece {
+  let number = 0;
+  const same = { key, isLast: false, isPartial, alarm: 0, backlog: 0 };
+  return (parts) => ({
+    ...same,
+    rows: NO_ROWS,
+    changes: NO_ROWS,
+    number: number++,
+    ...parts,
+  });
+}
+
 /** Divides a whole key into pieces. */
 export function* piecesOf({ key, alarm, rows }: KeyEntry): Generator<KeyPiece> {
   const same = { key, alarm, isPartial: false, backlog: 0, changes: NO_ROWS };

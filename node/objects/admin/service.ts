@@ -4,7 +4,11 @@
  */
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { storedIn } from "../../coordination/backup_service.ts";
+import {
+  backupServiceOf,
+  storedIn,
+} from "../../coordination/backup_service.ts";
+import type { Whereabouts } from "../../coordination/snapshot_service.ts";
 import type { DatabaseConnection } from "../../database/connection.ts";
 import { reasonOf } from "../../errors.ts";
 import { Packer, unpack } from "../../wire/carried_bytes.ts";
@@ -32,8 +36,11 @@ import {
   isCallRequest,
   isChunkRequest,
   isFreezeRequest,
+  type ReceivedTask,
+  type TaskResult,
 } from "./messages.ts";
 import { Exports } from "./exports.ts";
+import { exportSnapshot } from "./snapshot_export.ts";
 import { runTask } from "./tasks.ts";
 import { traitsOf } from "../traits.ts";
 import { Transfers } from "./transfers.ts";
@@ -57,6 +64,7 @@ export interface AdminFeature {
   readonly nameOf: NameOf | null;
   /** Says why a key must fit into the memory of this node; `null` if it need not. */
   whyNotLong(): string | null;
+  whereabouts(): Whereabouts;
   call(key: string, method: string, args: readonly unknown[]): Promise<unknown>;
 }
 
@@ -105,6 +113,7 @@ export class AdminService {
     const { scope } = feature;
     this.#features.set(scope.name, feature);
     scope.defer(() => this.#features.delete(scope.name));
+    backupServiceOf(scope).snapshots.add(scope, feature.whereabouts);
     if (!this.isServing) this.#serve();
     this.isServing = true;
   }
@@ -193,8 +202,20 @@ export class AdminService {
   async #route(request: ChunkRequest): Promise<ChunkReply | null> {
     const feature = this.#features.get(request.feature);
     if (!feature) return null;
-    const own = feature.owned.get(request.partition);
-    if (own) return await this.#chunk(feature, own, request);
+    const { snapshot, partition } = request;
+    if (snapshot !== undefined) {
+      return await this.#chunk(
+        request,
+        (task) => this.#export(feature, snapshot, partition, task),
+      );
+    }
+    const own = feature.owned.get(partition);
+    if (own) {
+      return await this.#chunk(
+        request,
+        (task) => this.#run(feature, own, task),
+      );
+    }
     const owner = feature.table.current?.partitions[request.partition]?.owner;
     if (!owner || request.isForwarded) return null;
     const forwarded = { ...request, isForwarded: true };
@@ -205,9 +226,8 @@ export class AdminService {
   }
 
   async #chunk(
-    { table, Class, nameOf }: AdminFeature,
-    own: OwnedPartition,
     request: ChunkRequest,
+    run: (task: ReceivedTask) => Promise<TaskResult | null>,
   ): Promise<ChunkReply | null> {
     const { transfer, offset, bytes, isLast } = request;
     const transfers = this.#transfers;
@@ -220,6 +240,31 @@ export class AdminService {
     const whole = transfers.take(transfer);
     if (whole === null) return null;
     if (bytes === null) return this.#firstChunk(request, whole);
+    const result = await run(decodeTask(whole));
+    return result && this.#firstChunk(request, encodeResult(result));
+  }
+
+  #export(
+    { scope: { name }, Class }: AdminFeature,
+    id: string,
+    partition: number,
+    task: ReceivedTask,
+  ): Promise<TaskResult | null> {
+    const { codec, wallClock } = this.scope;
+    const traits = traitsOf(Class) ?? {};
+    const context = { name, codec, wallClock, traits, exports: this.#exports };
+    return backupServiceOf(this.scope).snapshots.read(
+      id,
+      name,
+      (snapshot) => exportSnapshot(context, snapshot, partition, task),
+    );
+  }
+
+  async #run(
+    { table, Class, nameOf }: AdminFeature,
+    own: OwnedPartition,
+    task: ReceivedTask,
+  ): Promise<TaskResult | null> {
     const context = {
       own,
       table,
@@ -229,10 +274,7 @@ export class AdminService {
       exports: this.#exports,
     };
     try {
-      return this.#firstChunk(
-        request,
-        encodeResult(await runTask(context, decodeTask(whole))),
-      );
+      return await runTask(context, task);
     } catch (error) {
       if (error instanceof MovedError || error instanceof OutageError) {
         return null;

@@ -2,8 +2,14 @@
 import { pause } from "@devts/routing/clock";
 import { LastingProblem } from "../../behaviours/lasting_problem.ts";
 import { majorityHas } from "../../common/majority.ts";
+import type { Whereabouts } from "../../coordination/snapshot_service.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
-import type { Storage } from "../../storage/types.ts";
+import {
+  NO_SNAPSHOTS,
+  type SnapshotSource,
+  snapshotSourceOf,
+} from "../../storage/snapshots.ts";
+import type { Storage, StoredTable } from "../../storage/types.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
 import type { Hosts } from "../replication/quorum.ts";
@@ -70,6 +76,7 @@ export class DiskPlacement implements Placement {
   readonly readOwn: Placement["readOwn"];
   readonly #context: DiskPlacementContext;
   readonly #disk: DiskReplica;
+  readonly #snapshots: SnapshotSource | undefined;
   readonly #remotes = new Map<string, Replica>();
   readonly #mover: ReplicaMover;
   readonly #absent: AbsentHosts;
@@ -86,10 +93,15 @@ export class DiskPlacement implements Placement {
   /** `true` if the log has said that this host may not take part. */
   #isExcluded = false;
 
-  private constructor(context: DiskPlacementContext, disk: DiskReplica) {
+  private constructor(
+    context: DiskPlacementContext,
+    disk: DiskReplica,
+    table: StoredTable,
+  ) {
     const { scope, exchange, times } = context;
     this.#context = context;
     this.#disk = disk;
+    this.#snapshots = snapshotSourceOf(table);
     this.self = hostOf(scope.id, disk.uid);
     this.readOwn = (partition, after) => disk.read(partition, after);
     this.#opened = this.#dropped = scope.clock.now();
@@ -110,19 +122,18 @@ export class DiskPlacement implements Placement {
   static async open(context: DiskPlacementContext): Promise<DiskPlacement> {
     const { scope, storage, times, onPromise } = context;
     const { cluster, name, logger, clock, random, signal } = scope;
+    const table = await storage.open({ cluster, name }, logger);
     const disk = await DiskReplica.open({
       clock,
       random,
       signal,
       piece: PIECE,
       lease: times.lease,
-      table: await withRandomReads(
-        await storage.open({ cluster, name }, logger),
-      ),
+      table: await withRandomReads(table),
       onPromise,
       onFailure: (error, verb) => scope.fault(error, `cannot ${verb} replicas`),
     });
-    return new DiskPlacement(context, disk);
+    return new DiskPlacement(context, disk, table);
   }
 
   get storageErrors(): number {
@@ -283,6 +294,16 @@ export class DiskPlacement implements Placement {
     return this.#disk.select
       ? null
       : `its storage cannot read a part of it; ${advice}`;
+  }
+
+  whereabouts(): Whereabouts {
+    const hosts = new Set(
+      this.#context.table.current?.partitions.flatMap((
+        { copies, next },
+      ) => [...copies, ...next ?? []]),
+    );
+    if (hosts.size > 1) return `has replicas on ${hosts.size} servers`;
+    return hosts.has(this.self) ? this.#snapshots ?? NO_SNAPSHOTS : null;
   }
 
   async beforeClaim(): Promise<boolean> {

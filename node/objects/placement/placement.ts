@@ -6,6 +6,7 @@
  * fence every owner whose epoch is old.
  */
 import type { Scope } from "../../behaviours/scope.ts";
+import type { Whereabouts } from "../../coordination/snapshot_service.ts";
 import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
@@ -87,6 +88,9 @@ export interface Placement {
 
   /** Says why the keys of a partition must be whole in memory, as a clause that names the way out; otherwise `null`. */
   whyNotPartial(partition: number): string | null;
+
+  /** Says where all keys are, for a snapshot. Without it, they are in the database. */
+  whereabouts?(): Whereabouts;
 
   /** Resolves to false if this host should claim nothing now. */
   beforeClaim(): Promise<boolean>;

@@ -185,6 +185,24 @@ export interface Replica {
   forget(term: Term, key: string, version: Version): Promise<Answer<true>>;
 }
 
+/** A key in a snapshot, with all its rows; `null` if it is long. */
+export interface SnapshotKey {
+  readonly key: string;
+  readonly head: Head;
+  readonly rows: readonly Row[] | null;
+}
+
+/** The keys of a feature in a snapshot of their only replica. They include deleted ones. */
+export interface SnapshotKeys {
+  /** Returns the keys after one, up to about 256 KiB. There are no more if it is empty. */
+  keys(partition: number, after: string): Promise<readonly SnapshotKey[]>;
+  head(partition: number, key: string): Promise<Head>;
+  /** Returns the rows of a key after a name, up to about 256 KiB. There are no more if it is empty. */
+  rows(partition: number, key: string, after: string): Promise<readonly Row[]>;
+  /** Returns the value of a row; `null` if there is none. */
+  row(partition: number, key: string, name: string): Promise<Uint8Array | null>;
+}
+
 /** A replica that anti-entropy can compare with others. */
 export interface ComparableReplica extends Replica {
   /** With `isNew`, returns only keys that were written after the comparison that {@linkcode compared} names. */
