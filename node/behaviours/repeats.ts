@@ -51,13 +51,13 @@ export class Repeats {
     return this.#scope.name;
   }
 
-  /** Notes an attempt. `title` names its item, such as `the job "a"`. */
-  add(title: string, reason: RepeatReason): void {
+  /** Notes an attempt. `title` names its item, such as `the job "a"`. One that has stopped by design is no warning. */
+  add(title: string, reason: RepeatReason, isPlanned = false): void {
     this.counts[reason]++;
     const omitted = this.#limiter.pass();
     if (omitted === null) return;
     const more = omitted === 0 ? "" : ` (and ${omitted} more before it)`;
-    this.#scope.logger.warn(
+    this.#scope.logger[isPlanned ? "info" : "warn"](
       `${title} may run again, as ${REASONS[reason]}${more}`,
     );
   }

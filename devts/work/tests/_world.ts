@@ -122,9 +122,11 @@ export class World {
       .flatMap(([reason, count]) => Array<string>(count).fill(reason));
   }
 
-  /** The warnings about repeats. */
+  /** The lines about repeats. */
   get loggedRepeats(): string[] {
-    return this.log.of("warn").filter((line) => line.includes("may run again"));
+    return this.log.lines.map(({ text }) => text).filter((line) =>
+      line.includes("may run again")
+    );
   }
 
   /** Returns the calls for an item. */

@@ -672,7 +672,9 @@ export class LiveObject
   #alarmRepeats(
     reason: RepeatReason = this.#context.isDraining() ? "shutdown" : "failover",
   ): void {
-    this.#context.repeats?.add(`onAlarm of ${this.title}`, reason);
+    // It has stopped at `drainSignal`, while it could still store its progress.
+    const isPlanned = reason === "shutdown" && !this.#isGone;
+    this.#context.repeats?.add(`onAlarm of ${this.title}`, reason, isPlanned);
   }
 
   #endAlarm(): void {
