@@ -1,4 +1,4 @@
-/** What the next owner of a run would not find in its history: the attempts that run here, and uncommitted ends. */
+/** Keeps the work that the next owner of a run would not find in its history: the attempts that run here, and uncommitted ends. */
 import type { RepeatReason } from "@devts/node/internal";
 import type { StepRow } from "../rows.ts";
 import type { Attempt } from "./attempt.ts";

@@ -1,5 +1,5 @@
 /**
- * What lets a step outlive a change of its run's owner. The process that has begun it, its **executor**, finishes it
+ * The protocol that lets a step outlive a change of its run's owner. The process that has begun it, its **executor**, finishes it
  * and reports to whoever owns the run by then. That owner repeats it only if the executor is lost.
  *
  * ```text
@@ -35,5 +35,5 @@ export interface Report {
   readonly ends: readonly AttemptReport[];
 }
 
-/** What the executor does with its running steps. After `stop`, the owner waits for none. */
+/** The order for the running steps of the executor. After `stop`, the owner waits for none. */
 export type Answer = "continue" | "cancel" | "stop";

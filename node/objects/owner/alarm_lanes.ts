@@ -13,7 +13,8 @@ interface OwnedPartition {
 
 /**
  * The alarms of a class whose `onAlarm` does the work of the application. They fire without delay, many of them
- * run at once, and none starts while the node drains.
+ * run at once, and none starts while the node drains. A handoff does not wait for them: the class finishes their work,
+ * and reports it to the next owner.
  */
 export class AlarmLanes {
   /** Number of lanes. */
