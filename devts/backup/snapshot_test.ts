@@ -175,6 +175,30 @@ Deno.test("a backup starts again if a copy of the SQLite file ends its snapshot"
   assertEquals(await restored.wallets.get("ada").add(1), balance);
 });
 
+Deno.test("a restored run repeats a running step at once, and waits for no process of the backup", async () => {
+  const [source, target] = [new Cluster(["a"]), new Cluster(["b"])];
+  let attempts = 0;
+  const serve = async (cluster: Cluster, id: string) => {
+    cluster.parts = (one) => one === id ? { storage: memoryStorage() } : {};
+    await cluster.start(id);
+    const load = () => ++attempts === 1 ? new Promise<never>(() => {}) : "done";
+    const runs = cluster.server.node.use(
+      "runs",
+      workflow((step, _: null) => step.do("load", load)),
+    );
+    await cluster.settle(runs.ready);
+    return runs;
+  };
+  const file = new MemoryFile();
+  await source.settle((await serve(source, "a")).start(null, { id: "one" }));
+  await source.network.clock.passUntil(() => attempts === 1);
+  await source.backup(file);
+  const runs = await serve(target, "b");
+  await target.restore(file);
+  await target.pass(5_000);
+  assertEquals((await target.settle(runs.get("one")))?.result, "done");
+});
+
 Deno.test("a snapshot lasts while it is renewed, and then ends by itself", async () => {
   const cluster = new Cluster(["solo"]);
   cluster.parts = (id) => id === "solo" ? { storage: memoryStorage() } : {};

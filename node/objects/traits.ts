@@ -60,6 +60,12 @@ export interface Traits {
   readonly cold?: ColdRules;
   readonly lanes?: AlarmLanes;
   readonly restore?: RestoreRules;
+  /** Returns the value that a restore stores for a row, if that differs from the one in the file. */
+  readonly restoreRow?: (
+    name: string,
+    value: Uint8Array,
+    codec: Codec,
+  ) => Uint8Array | undefined;
   readonly pending?: PendingData;
 }
 

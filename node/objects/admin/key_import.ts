@@ -229,7 +229,7 @@ function evictAll({ store }: LiveObject, cold: ColdRows | null): void {
 
 /** Returns the data to store for some rows of a file. If the class has rules for the key, they merge those that are not cold with the present ones. */
 export function mergeRows(
-  { codec, traits: { cold, restore } }: TaskContext,
+  { codec, traits: { cold, restore, restoreRow } }: TaskContext,
   object: LiveObject,
   restored: Rows,
 ): { readonly rows: Rows; readonly isMerged: boolean } {
@@ -244,7 +244,10 @@ export function mergeRows(
     if (isSavedResult(name)) continue;
     // A backup through an owner of 0.4.0 has the derived rows.
     if (cold && isDerived(cold, name)) continue;
-    (isMerged(name) ? merged : rows).set(name, value);
+    (isMerged(name) ? merged : rows).set(
+      name,
+      restoreRow?.(name, value, codec) ?? value,
+    );
   }
   const result = rules?.merge(rowsInMemory(object, isMerged), merged, codec);
   for (const [name, value] of result ?? []) rows.set(name, value);
