@@ -2,13 +2,15 @@
  * Keeps two things that codecs lose, for the data of objects, jobs, topics and workflows. Events do without.
  *
  * - `undefined` in an array, a map or a set becomes the mark `{ "devts:mark": null }`.
- * - A value that has a `Buffer` begins with a longer header than it needs: MessagePack has one of 32 bits for each
- *   array, map and byte string. Its byte strings are then decoded as buffers. 0.5.0 reads such a value like any other.
- *   An outermost array or byte string of 65,536 items needs that header anyway, so it cannot tell of a `Buffer`.
+ * - A value that has a `Buffer` begins with a longer header than it needs, and so does each `Buffer` in it: MessagePack
+ *   has one of 32 bits for each array, map and byte string. 0.5.0 reads such a value like any other. From 65,536 items
+ *   on, that header is needed anyway. If the value itself or a plain `Uint8Array` in it is that long, its buffers
+ *   arrive as plain bytes, and the log says so.
  */
 import type { Codec } from "@devts/protocol";
 import { asBuffer, asBytes, isBuffer, isRestoredBuffer } from "./buffers.ts";
 import type { Properties } from "../common/properties.ts";
+import type { Logger } from "../types.ts";
 import { isRecord, mapParts, MAX_DEPTH } from "./parts.ts";
 
 /** The only property of a mark. */
@@ -31,8 +33,18 @@ const ARRAY_32 = 0xdd;
 const MAP_16 = 0xde;
 const MAP_32 = 0xdf;
 
+/** Number of items from which a header has 32 bits. */
+const LONG = 65_536;
+
+/** The logs that have been told of a lost `Buffer`. */
+const warned = new WeakSet<Logger>();
+
 /** @throws {TypeError} If the value is no data. */
-export function encodeExact(codec: Codec, value: unknown): Uint8Array {
+export function encodeExact(
+  codec: Codec,
+  value: unknown,
+  logger?: Logger,
+): Uint8Array {
   let bytes: Uint8Array;
   try {
     bytes = codec.encode(value);
@@ -40,7 +52,15 @@ export function encodeExact(codec: Codec, value: unknown): Uint8Array {
     // If it has another fault, this explains that.
     bytes = codec.encode(marked(value, 0, new Map()));
   }
-  return needsLongHeader(codec, value) ? withLongHeader(bytes) : bytes;
+  if (!needsLongHeader(codec, value)) return bytes;
+  const exact = withBuffers(codec, value, bytes);
+  if (!exact && logger && !warned.has(logger)) {
+    warned.add(logger);
+    logger.warn(
+      "a Buffer will arrive as a plain Uint8Array, as it has 64 KiB or more and is the whole value, or is beside such a Uint8Array, or in an array of 65,536 items; pass { file } instead of file, and long bytes of one class only",
+    );
+  }
+  return exact ?? bytes;
 }
 
 /** Reverses {@linkcode encodeExact}. */
@@ -56,10 +76,8 @@ export function restoreExact(
   start: number,
 ): unknown {
   if (typeof value !== "object") return value;
-  const first = bytes[start];
-  const hasBuffers =
-    (first === BYTES_32 || first === ARRAY_32 || first === MAP_32) &&
-    bytes[start + 1] === 0 && bytes[start + 2] === 0 && isMessagePack(codec);
+  const hasBuffers = has32Bits(bytes[start]) && bytes[start + 1] === 0 &&
+    bytes[start + 2] === 0 && isMessagePack(codec);
   return hasBuffers || contentOf(value) & HAS_MARK
     ? restored(value, hasBuffers)
     : value;
@@ -150,26 +168,76 @@ function marked(
 
 function restored(value: unknown, hasBuffers: boolean): unknown {
   if (typeof value !== "object" || !value) return value;
-  if (value instanceof Uint8Array) return hasBuffers ? asBuffer(value) : value;
+  if (value instanceof Uint8Array) {
+    return hasBuffers && followsLongHeader(value) ? asBuffer(value) : value;
+  }
   if (isMark(value)) return undefined;
   return mapParts(value, (part) => restored(part, hasBuffers));
 }
 
-function withLongHeader(bytes: Uint8Array): Uint8Array {
-  const [first = 0, second = 0, third = 0] = bytes;
-  const replaced = (size: number, ...header: number[]): Uint8Array => {
-    const longer = new Uint8Array(header.length + bytes.length - size);
-    longer.set(header);
-    longer.set(bytes.subarray(size), header.length);
-    return longer;
-  };
-  if (first >= FIX_MAP && first < FIX_STRING) {
-    const type = first < FIX_ARRAY ? MAP_32 : ARRAY_32;
-    return replaced(1, type, 0, 0, 0, first & 0x0f);
+function has32Bits(first: number | undefined): boolean {
+  return first === BYTES_32 || first === ARRAY_32 || first === MAP_32;
+}
+
+/** Decoded bytes are a view of their source, which has their header in front of them. */
+function followsLongHeader(
+  { buffer, byteOffset, length }: Uint8Array,
+): boolean {
+  if (byteOffset < 5) return false;
+  const header = new DataView(buffer, byteOffset - 5, 5);
+  return header.getUint8(0) === BYTES_32 && header.getUint32(1) === length;
+}
+
+/** Returns the bytes of a value with long headers for it and its buffers, or `null` if those cannot tell of them. */
+function withBuffers(
+  codec: Codec,
+  value: unknown,
+  bytes: Uint8Array,
+): Uint8Array | null {
+  if (has32Bits(bytes[0])) return null;
+  const given = byteStringsOf(value);
+  const views = byteStringsOf(codec.decode(bytes));
+  if (views.length !== given.length) return null;
+  const starts = new Set([0]);
+  for (const [i, { buffer, byteOffset, length }] of views.entries()) {
+    const isPlain = !isBuffer(given[i]);
+    if (buffer !== bytes.buffer || isPlain && length >= LONG) return null;
+    if (isPlain || length >= LONG) continue;
+    starts.add(byteOffset - bytes.byteOffset - (length < 256 ? 2 : 3));
   }
-  if (first === BYTES_8) return replaced(2, BYTES_32, 0, 0, 0, second);
+  const longer = new Uint8Array(bytes.length + 4 * starts.size);
+  let [from, end] = [0, 0];
+  const append = (part: ArrayLike<number>): void => {
+    longer.set(part, end);
+    end += part.length;
+  };
+  for (const start of starts) {
+    const [size, ...header] = longHeaderOf(bytes.subarray(start));
+    append(bytes.subarray(from, start));
+    append(header);
+    from = start + size;
+  }
+  append(bytes.subarray(from));
+  return longer.slice(0, end);
+}
+
+/** Returns the byte strings of a value, in the order in which they are encoded. */
+function byteStringsOf(value: unknown, all: Uint8Array[] = []): Uint8Array[] {
+  if (value instanceof Uint8Array) all.push(value);
+  else mapParts(value, (part) => byteStringsOf(part, all));
+  return all;
+}
+
+/** Returns the size of the first header, and the bytes that replace it. */
+function longHeaderOf(
+  [first = 0, second = 0, third = 0]: Uint8Array,
+): readonly [size: number, ...header: number[]] {
+  if (first >= FIX_MAP && first < FIX_STRING) {
+    return [1, first < FIX_ARRAY ? MAP_32 : ARRAY_32, 0, 0, 0, first & 0x0f];
+  }
+  if (first === BYTES_8) return [2, BYTES_32, 0, 0, 0, second];
   const has16Bits = first === BYTES_16 || first === ARRAY_16 ||
     first === MAP_16;
   // Each header of 32 bits follows that of 16 bits.
-  return has16Bits ? replaced(3, first + 1, 0, 0, second, third) : bytes;
+  return has16Bits ? [3, first + 1, 0, 0, second, third] : [0];
 }

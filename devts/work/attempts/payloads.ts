@@ -10,9 +10,16 @@ export class Payloads {
   /** Maximum length of a payload, and of all in a message, in bytes. */
   readonly max: number;
   readonly #codec: Scope["codec"];
+  readonly #logger: Scope["logger"];
 
-  constructor({ codec, maxMessage }: Pick<Scope, "codec" | "maxMessage">) {
+  constructor(
+    { codec, logger, maxMessage }: Pick<
+      Scope,
+      "codec" | "logger" | "maxMessage"
+    >,
+  ) {
     this.#codec = codec;
+    this.#logger = logger;
     // A codec may make bytes longer, and a message has the arguments of a call as bytes.
     const share = ROOM / codec.encode(new Uint8Array(ROOM)).length;
     this.max = Math.floor(share ** 2 * maxMessage) - ROOM;
@@ -28,7 +35,7 @@ export class Payloads {
     if (value === undefined) return new Uint8Array();
     let bytes: Uint8Array;
     try {
-      bytes = encodeExact(this.#codec, value);
+      bytes = encodeExact(this.#codec, value, this.#logger);
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
       throw new TypeError(`${what} cannot be stored: ${why}`, { cause: error });
@@ -40,7 +47,7 @@ export class Payloads {
   /** Returns true if a value can be encoded, whatever its length. */
   isData(value: unknown): boolean {
     try {
-      this.encode(value, "it", Infinity);
+      if (value !== undefined) encodeExact(this.#codec, value);
       return true;
     } catch {
       return false;

@@ -16,6 +16,7 @@ import { propertiesOf } from "@devts/node/internal";
 import type { Codec } from "@devts/protocol";
 import { msgpack } from "@devts/protocol/msgpack";
 import { msgpackr } from "@devts/protocol/msgpackr";
+import { Log } from "../../../node/tests/_support.ts";
 import { jobs, PermanentError, RetryLater } from "../../jobs/mod.ts";
 import { topic } from "../../topics/mod.ts";
 import { workflow } from "../../workflows/mod.ts";
@@ -31,6 +32,13 @@ const VALUES: readonly unknown[] = [
   Array.from({ length: 20 }, () => Buffer.of(1)),
   { bytes: Uint8Array.of(1), cells: [new Set([undefined]), null] },
   new Uint8Array(LONG),
+  {
+    plain: [Uint8Array.of(0xc6, 0, 0), new Uint8Array(0), new Uint8Array(300)],
+    floats: Float32Array.of(1),
+    buffers: new Set([Buffer.of(), Buffer.alloc(300, 1), LONG]),
+    7: Buffer.of(7),
+    last: Uint8Array.of(1),
+  },
 ];
 
 class Declined extends PermanentError {
@@ -112,6 +120,30 @@ for (const codec of [msgpackr, msgpack]) {
     assertEquals(await shelf.echo(undefined, 2), [undefined, 2]);
   });
 }
+
+Deno.test("each feature warns once if a long Buffer loses its class", async () => {
+  const log = new Log();
+  await using node = createNode({
+    cluster: "test",
+    storage: memoryStorage(),
+    transport: memory(),
+    logger: log,
+  });
+  const shelf = node.use("shelves", objects(Shelf)).get("a");
+  const queue = node.use("queue", jobs<unknown, unknown>());
+  await node.start();
+  const count = (): number =>
+    log.of("warn").filter((line) => line.includes("a Buffer will")).length;
+  queue.work(() => LONG);
+  assertEquals(await queue.result(await queue.add({ file: LONG })), LONG);
+  await shelf.echo(LONG);
+  assertEquals(count(), 0);
+  const plain = new Uint8Array(LONG);
+  assertEquals(await shelf.keep(LONG), plain);
+  assertEquals(await shelf.echo(LONG, plain), [plain, plain]);
+  await queue.add(LONG);
+  assertEquals(count(), 2);
+});
 
 Deno.test("data that would change is refused, with advice that keeps its value", async () => {
   await using node = nodeOf();

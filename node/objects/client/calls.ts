@@ -187,7 +187,7 @@ export class Calls implements CallTarget {
     const { scope, exchange, table, ownerClock, runner } = context;
     this.#context = context;
     this.#clock = scope.clock;
-    this.#encoder = new Encoder(scope.codec);
+    this.#encoder = new Encoder(scope.codec, scope.logger);
     this.#outages = new Outages(scope);
     this.#caller = Math.floor(scope.random() * 2 ** 48).toString(36);
     this.#channel = new CallChannel(this, {

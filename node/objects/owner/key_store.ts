@@ -3,6 +3,7 @@ import type { Codec } from "@devts/protocol";
 import { isThenable } from "../../common/callbacks.ts";
 import { decodeExact, encodeExact } from "../../wire/exact_data.ts";
 import { SortedKeys } from "../../common/sorted_keys.ts";
+import type { Logger } from "../../types.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { DATA, type Row, type RowChanges } from "../wire/replica.ts";
 import { RESERVED } from "../reserved_rows.ts";
@@ -83,6 +84,7 @@ export interface StoredObject {
 /** Options of a {@linkcode KeyStore}. */
 export interface KeyStoreContext {
   readonly codec: Codec;
+  readonly logger?: Logger;
   /** Maximum length of a row, in bytes. */
   readonly maxRow: number;
   readonly numbers: WriteNumbers;
@@ -209,14 +211,14 @@ export class KeyStore implements Store {
 
   /** @throws {TypeError | RangeError} If a row cannot be stored. */
   #encode(name: string, value: unknown): Uint8Array {
-    const { codec, maxRow } = this.#context;
+    const { codec, maxRow, logger } = this.#context;
     checkName(this.#object, name);
     if (value === undefined) {
       throw new TypeError(
         `Cannot store "${name}" of ${this.#object.title}: undefined is no value; use delete, or null`,
       );
     }
-    const bytes = encodeExact(codec, value);
+    const bytes = encodeExact(codec, value, logger);
     if (bytes.length + 3 * name.length > maxRow) {
       throw new RangeError(
         `Cannot store "${name}" of ${this.#object.title}: the row takes ${bytes.length} bytes, and the limit is ${maxRow}; split it into several rows, or raise limits.maxMessage of all nodes`,

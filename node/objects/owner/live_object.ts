@@ -8,6 +8,7 @@ import { encodeExact } from "../../wire/exact_data.ts";
 import type { RepeatReason, Repeats } from "../../behaviours/repeats.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
+import type { Logger } from "../../types.ts";
 import { describeThrown } from "../../errors.ts";
 import { ColdRows } from "../cold/cold_rows.ts";
 import type { ColdContext } from "../cold/load.ts";
@@ -74,6 +75,7 @@ export interface LiveObjectContext
   readonly counters: Pick<ObjectCounts, "alarmErrors">;
   readonly repeats?: Pick<Repeats, "add"> | undefined;
   readonly codec: Codec;
+  readonly logger?: Logger;
   readonly encoder: Encoder;
   /** The time of the last tick. To read the clock takes longer than a short method. */
   readonly ticks: { readonly now: number };
@@ -1012,7 +1014,7 @@ export class LiveObject
   emit(event: unknown): void {
     let data: Uint8Array;
     try {
-      data = encodeExact(this.#context.codec, event);
+      data = encodeExact(this.#context.codec, event, this.#context.logger);
     } catch (error) {
       throw refusal(error);
     }

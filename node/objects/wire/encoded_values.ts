@@ -8,6 +8,7 @@ import {
   needsLongHeader,
   restoreExact,
 } from "../../wire/exact_data.ts";
+import type { Logger } from "../../types.ts";
 import { isBuffer } from "../../wire/buffers.ts";
 import { type Reader, ValueCodec, Writer } from "../../wire/bytes.ts";
 
@@ -40,9 +41,11 @@ const NO_LIST: readonly unknown[] = [];
 export class Encoder {
   readonly #codec: Codec;
   readonly #values: ValueCodec;
+  readonly #logger: Logger | undefined;
   #writer: Writer | null = null;
 
-  constructor(codec: Codec) {
+  constructor(codec: Codec, logger?: Logger) {
+    this.#logger = logger;
     this.#codec = codec;
     this.#values = new ValueCodec(codec);
   }
@@ -54,7 +57,7 @@ export class Encoder {
   }
 
   #encodeExact(value: unknown, front: readonly number[]): Encoded {
-    const exact = encodeExact(this.#codec, value);
+    const exact = encodeExact(this.#codec, value, this.#logger);
     const bytes = new Uint8Array(front.length + exact.length);
     bytes.set(front);
     bytes.set(exact, front.length);
