@@ -257,6 +257,12 @@ Deno.test("users that cannot be told apart are refused, with the remedy", async 
     }],
     Object.defineProperty({ role: "customer" }, "email", { value: "a" }),
     new Weak(),
+    new class {
+      readonly role = "customer";
+      get profile(): Promise<never> {
+        return Promise.reject(new Error("not loaded"));
+      }
+    }(),
     Object.assign(Object.create({ email: "a" }), { role: "customer" }),
   ];
   for (const [at, user] of users.entries()) {

@@ -118,7 +118,10 @@ function derivesFromFields(value: object, getter: () => unknown): boolean {
   }
   const resultOf = (receiver: object): unknown => {
     try {
-      return [getter.call(receiver)];
+      const result = getter.call(receiver);
+      // Nobody awaits it, so its rejection would end the process.
+      if (result instanceof Promise) result.catch(() => {});
+      return [result];
     } catch (error) {
       return String(error);
     }
