@@ -6,10 +6,7 @@
 import type { RowCount } from "@devts/node/internal";
 import type { Front } from "./receipt.ts";
 
-/**
- * Number of tries. One fails only if the owner changes, or takes rows out of order, while the table is read. After the
- * last one, rows may count twice.
- */
+/** Number of tries. One fails only if the owner changes, or takes rows out of order, while the table is read. */
 const MAX_TRIES = 20;
 
 /** The figures of an object. `moved` is the result of `movedSince`; an owner of 0.5.0 does not know it. */
@@ -23,16 +20,23 @@ export interface CountSources<F> {
   figures(front: Front): Promise<WithMoved<F>>;
 }
 
-/** Returns the figures of an object, and the number of committed rows that these do not include. */
+/**
+ * Returns the figures of an object, and the number of committed rows that these do not include.
+ *
+ * @throws {Error} If no try tells which rows are in both.
+ */
 export async function countOnce<F>(
   sources: CountSources<F>,
 ): Promise<readonly [WithMoved<F>, number]> {
-  for (let tries = 1;; tries++) {
+  for (let tries = 0; tries < MAX_TRIES; tries++) {
     const [from = 0] = await sources.receipt();
     const { waiting, next } = await sources.rows(from);
     const figures = await sources.figures({ from, next });
-    if (figures.moved === null && tries < MAX_TRIES) continue;
+    if (figures.moved === null) continue;
     // The object may also have taken rows that were committed since.
     return [figures, Math.max(0, waiting - (figures.moved ?? 0))];
   }
+  throw new Error(
+    `Cannot count the jobs: in each of ${MAX_TRIES} tries, some were moving from the outbox, and might have counted twice; try again`,
+  );
 }

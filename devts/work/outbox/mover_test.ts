@@ -165,3 +165,12 @@ for (const [at, fault] of FAULTS.entries()) {
     );
   });
 }
+
+Deno.test("a count that cannot tell which rows have moved fails, instead of being high", async () => {
+  const count = countOnce({
+    receipt: () => Promise.resolve([]),
+    rows: () => Promise.resolve({ waiting: 5, next: 1 }),
+    figures: () => Promise.resolve({ moved: null }),
+  });
+  await assertRejects(() => count, Error, "try again");
+});
