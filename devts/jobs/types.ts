@@ -275,9 +275,10 @@ export interface QueueStats extends Readonly<Record<JobStatus, number>> {
  * A queue of jobs that all nodes share.
  *
  * @typeParam T Data of a job.
- * @typeParam R Result of a job.
+ * @typeParam R Result of a handler.
+ * @typeParam S That result as it is stored.
  */
-export interface Jobs<T, R> {
+export interface Jobs<T, R, S = R> {
   /** Name of the queue, as passed to `node.use`. */
   readonly name: string;
   /** The counters of the objects behind the queue. */
@@ -323,11 +324,11 @@ export interface Jobs<T, R> {
    * @throws {JobError} If the job has failed, was cancelled, or is unknown.
    * @throws {TypeError} If the queue has `keep: 0`.
    */
-  result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
+  result(id: string, options?: { readonly signal?: AbortSignal }): Promise<S>;
   /** Returns a job, or `null` if there is none with this id. */
-  get(id: string): Promise<Job<T, R> | null>;
+  get(id: string): Promise<Job<T, S> | null>;
   /** Iterates over jobs, page by page, in the order in which they were added or have finished. */
-  list(state: JobFilter, options?: ListOptions): AsyncIterable<Job<T, R>>;
+  list(state: JobFilter, options?: ListOptions): AsyncIterable<Job<T, S>>;
   /** Returns the number of jobs in each state, without the cancelled ones. */
   counts(): Promise<Readonly<Record<JobState, number>>>;
   /** Returns the figures for monitoring. */

@@ -24,10 +24,14 @@ export interface Note {
 
 /** 0.5.0 stored a query result of `pg` without these fields, which its type does not declare. */
 const UNDECLARED_BY_PG = ["RowCtor", "rowAsArray"];
+/** The clients of OpenAI and Anthropic document this property, and hide it from JSON. */
+const REQUEST_ID = "_request_id";
+/** Maximum length of a hidden string. The match of a regular expression has its whole `input`. */
+const MAX_HIDDEN = 1_000;
 /** Stands for an object inside of itself. */
 const CYCLE: Record<string, unknown> = {};
 CYCLE.cycle = CYCLE;
-/** Stands for the value of a getter that has thrown. */
+/** Stands for a value that is not read, or whose getter has thrown. */
 const UNREADABLE = Symbol("unreadable");
 
 /** One conversion. It leaves what it cannot convert as it is, and the codec explains that. */
@@ -76,6 +80,8 @@ export class Conversion {
       this.hasMarks = true;
       return { [MARK]: storeError(value) };
     }
+    // A query without `await` has not run, and its fields are those of its client.
+    if (typeof read(value, "then") === "function") return this.#refused(value);
     const json = jsonOf(value);
     if (json !== value) return this.#withOmitted(value, this.of(json, depth));
     return isRecord(value)
@@ -113,9 +119,10 @@ export class Conversion {
 
   #instance(value: object, depth: number): unknown {
     // A response, a stream, a promise and the like have their content in the runtime.
-    if (Object.prototype.toString.call(value) !== "[object Object]") {
-      return this.#refused(value);
-    }
+    if (
+      Object.prototype.toString.call(value) !== "[object Object]" ||
+      isStream(value)
+    ) return this.#refused(value);
     const isOfPg = "parseRow" in value;
     const data = this.#fields(
       Object.entries(value).filter(([name, part]) =>
@@ -141,13 +148,19 @@ export class Conversion {
     return part;
   }
 
-  /** Notes the properties of an array or a plain object that its data lacks. Hidden objects are internals. */
+  /**
+   * Notes the properties of an array or a plain object that its data lacks. The hidden objects of an array are
+   * internals, and what a plain object hides may be a password, as in the options of a pool of `pg`.
+   */
   #withHidden(value: object, data: unknown): unknown {
     const [hidden, omitted]: [[string, unknown][], string[]] = [[], []];
     for (const name of lackedNames(value, data)) {
-      const part = read(value, name);
+      const part = Array.isArray(value) || name === REQUEST_ID
+        ? read(value, name)
+        : UNREADABLE;
       const isKept = (typeof part !== "object" || part === null ||
         Object.prototype.propertyIsEnumerable.call(value, name)) &&
+        !(typeof part === "string" && part.length > MAX_HIDDEN) &&
         this.#isData(part);
       if (isKept) hidden.push([name, part]);
       else omitted.push(name);
@@ -179,6 +192,11 @@ function jsonOf(value: object): unknown {
 
 function isCode(value: unknown): boolean {
   return typeof value === "function" || typeof value === "symbol";
+}
+
+/** Returns true for a stream of Node.js or of a library. Its fields have only its state. */
+function isStream(value: object): boolean {
+  return Symbol.asyncIterator in value || "pipe" in value && "on" in value;
 }
 
 /** Returns true for a field such as `_client`, in which an instance has its parsers, sockets or credentials. An `_id` is data. */

@@ -7,9 +7,12 @@ import {
   assertThrows,
 } from "@std/assert";
 import { Buffer } from "node:buffer";
+import { Readable, Writable } from "node:stream";
 import { propertiesOf } from "@devts/node/internal";
 import { msgpackr } from "@devts/protocol/msgpackr";
-import type { Step } from "../../workflows/mod.ts";
+import type { Node } from "@devts/devts";
+import { type Jobs, jobs } from "../../jobs/mod.ts";
+import { type Step, type Workflow, workflow } from "../../workflows/mod.ts";
 import { passed } from "./_passage.ts";
 
 class Decimal {
@@ -117,6 +120,29 @@ Deno.test("an array keeps its further properties, except hidden objects", async 
   }
 });
 
+Deno.test("the input of a match is not stored if it is long", async () => {
+  const page = `<b>${"x".repeat(2_000_000)}`;
+  for (const match of await passed(() => page.match(/<(.)>/))) {
+    assert(Array.isArray(match));
+    assertEquals([...match, propertiesOf(match).index], ["<b>", "b", 0]);
+    assertOmitted(match, "input");
+  }
+});
+
+Deno.test("what a plain object hides is neither read nor stored, except the id of a request", async () => {
+  let reads = 0;
+  const options = Object.defineProperties({ user: "ada" }, {
+    password: { value: "secret" },
+    token: { get: () => ++reads },
+    _request_id: { value: "req_1" },
+  });
+  for (const copy of await passed(() => options)) {
+    assertEquals(propertiesOf(copy)._request_id, "req_1");
+    assertOmitted(copy, "password");
+  }
+  assertEquals(reads, 0);
+});
+
 Deno.test("a class that the codec knows is not converted", async () => {
   const { encode, decode } = msgpackr();
   const codec = {
@@ -159,6 +185,9 @@ Deno.test("a result without data is refused, and no getter runs after that", asy
       [new Opaque(), "an instance of Opaque"],
       [{ user: Promise.resolve() }, "await it first"],
       [streamed, "$.body: an instance of ReadableStream"],
+      [{ body: Readable.from(["a"]) }, "$.body: an instance of Readable"],
+      [new Writable(), "an instance of Writable"],
+      [{ user: { then(): void {} } }, "$.user.then: a function"],
       [JSON.parse('{"__proto__":{}}'), "may not be __proto__"],
       [broken, "cannot be stored: not loaded"],
     ] as const
@@ -211,4 +240,26 @@ export async function typesOfSteps<T>(step: Step, work: () => T): Promise<T> {
   const pair: [1 | 2, string] = await step.do("d", ({ id }) => [1, id]);
   await step.do("e", () => [pdf, pair]);
   return await step.do("f", work);
+}
+
+/** Is only compiled. */
+export async function typesOfResults<T>(
+  node: Node,
+  work: () => T,
+): Promise<void> {
+  const quotes = node.use("a", jobs<string, { price: Decimal }>());
+  quotes.work(() => ({ price: new Decimal() }));
+  (await quotes.result("id")).price satisfies string;
+  (await quotes.get("id"))?.result?.price satisfies string | undefined;
+  const runs = node.use(
+    "b",
+    workflow((_, count: number) => [count, new Decimal()]),
+  );
+  (await runs.result("id")) satisfies (number | string)[];
+  const generic = node.use("c", jobs<null, T>({ attempts: 1 }));
+  generic satisfies Jobs<null, T>;
+  const genericRuns = node.use("d", workflow(() => work()));
+  genericRuns satisfies Workflow<void, T>;
+  const inferred: Jobs<string, number> = node.use("e", jobs());
+  await inferred.add("a");
 }
