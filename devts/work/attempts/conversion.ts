@@ -16,6 +16,8 @@ import { storeError } from "./stored_errors.ts";
 /** What a part of the data lacks. */
 export interface Note {
   readonly isBuffer?: true;
+  /** It has the field of a mark by chance. */
+  readonly isNoMark?: true;
   /** Properties that codecs skip, such as the `count` of an array of postgres.js. */
   readonly hidden?: Readonly<Record<string, unknown>>;
   /** Names of the properties that are not stored. */
@@ -40,19 +42,23 @@ export class Conversion {
   readonly notes = new Map<unknown, Note>();
   /** `true` if the data has an error, or `undefined` in an array. */
   hasMarks = false;
-  /** `true` if the data has the value of a getter. */
-  hasGetters = false;
+  /** `true` if a conversion without room would store less. */
+  canShrink = false;
   readonly #isData: (value: unknown) => boolean;
+  readonly #hasRoom: boolean;
   #readsGetters: boolean;
   /** Each object is visited once, as the paths through objects that refer to each other are countless. */
   readonly #seen = new Map<object, unknown>();
   /** Whether the codec encodes the instances of a class. One of the application may know further classes. */
   readonly #isKnown = new Map<unknown, boolean>();
 
-  /** `isData` returns true if the codec encodes a value as it is. */
-  constructor(isData: (value: unknown) => boolean, readsGetters: boolean) {
+  /**
+   * `isData` returns true if the codec encodes a value as it is. Without room, it reads no getters, and keeps buffers
+   * like those of other data, which is shorter than notes, but has exceptions.
+   */
+  constructor(isData: (value: unknown) => boolean, hasRoom: boolean) {
     this.#isData = isData;
-    this.#readsGetters = readsGetters;
+    this.#readsGetters = this.#hasRoom = hasRoom;
   }
 
   /** Returns the data for a value. */
@@ -67,13 +73,19 @@ export class Conversion {
   }
 
   #convert(value: object, depth: number): unknown {
-    if (isBuffer(value)) return this.#note(asBytes(value), { isBuffer: true });
+    if (isBuffer(value) && this.#hasRoom) {
+      this.canShrink = true;
+      return this.#note(asBytes(value), { isBuffer: true });
+    }
     if (ArrayBuffer.isView(value)) return value;
     if (Array.isArray(value)) {
       return this.#withHidden(value, this.#items(value, depth));
     }
     if (value.constructor === Map || value.constructor === Set) {
-      return this.#items(value, depth);
+      const data = this.#items(value, depth);
+      // Two keys with the same JSON would become one.
+      const isWhole = propertiesOf(data).size === propertiesOf(value).size;
+      return isWhole ? data : this.#refused(value);
     }
     if (!isRecord(value) && this.#isOfKnownClass(value)) return value;
     if (value instanceof Error) {
@@ -114,7 +126,7 @@ export class Conversion {
       if (name === "__proto__") return this.#refused({ [name]: null });
       if (!isCode(part)) data[name] = this.of(part, depth);
     }
-    return data;
+    return MARK in data ? this.#note(data, { isNoMark: true }) : data;
   }
 
   #instance(value: object, depth: number): unknown {
@@ -135,7 +147,7 @@ export class Conversion {
       const part = read(value, name);
       if (!this.#isData(part)) continue;
       data[name] = this.of(part, depth);
-      this.hasGetters = true;
+      this.canShrink = true;
     }
     const isOpaque = Object.keys(data).length === 0 &&
       /\.#[\w$]/.test(String(value.constructor));
@@ -176,7 +188,7 @@ export class Conversion {
     return omitted.length > 0 ? this.#note(data, { omitted }) : data;
   }
 
-  #note(data: unknown, note: Note): unknown {
+  #note<T>(data: T, note: Note): T {
     this.notes.set(data, { ...this.notes.get(data), ...note });
     return data;
   }

@@ -34,12 +34,12 @@ export function storeResult(
   payloads: Payloads,
   value: unknown,
   what: string,
-  readsGetters = true,
+  hasRoom = true,
 ): StoredResult {
   if (typeof value !== "object") return { bytes: payloads.encode(value, what) };
   const conversion = new Conversion(
     (part) => payloads.isData(part),
-    readsGetters,
+    hasRoom,
   );
   let data: unknown;
   try {
@@ -56,8 +56,8 @@ export function storeResult(
     payloads.checkLength(bytes.length + notes.length, what);
     return { bytes, notes };
   } catch (error) {
-    // Getters often repeat what the fields have.
-    if (conversion.hasGetters) return storeResult(payloads, value, what, false);
+    // Getters often repeat what the fields have, and the path of a buffer may be longer than its bytes.
+    if (conversion.canShrink) return storeResult(payloads, value, what, false);
     throw error;
   }
 }
@@ -76,10 +76,10 @@ export function readResult(
   const restored = (part: unknown, path: string): unknown => {
     if (typeof part !== "object") return part;
     const mark = propertiesOf(part)[MARK];
-    // A conversion has written it.
-    if (mark) return errorOf(mark as RunError);
-    const copy = mapParts(part, (one, key) => restored(one, below(path, key)));
     const note = byPath.get(path);
+    // A conversion has written it.
+    if (mark && !note?.isNoMark) return errorOf(mark as RunError);
+    const copy = mapParts(part, (one, key) => restored(one, below(path, key)));
     return note ? withNote(copy, note) : copy;
   };
   return restored(data, "");

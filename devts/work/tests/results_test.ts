@@ -38,6 +38,7 @@ Deno.test("data stays exact, with buffers, and undefined in arrays", async () =>
     files: new Map([["a/b", [Buffer.from("a"), undefined]]]),
     floats: Float32Array.of(0.5),
     tags: new Set([Buffer.from("b")]),
+    other: { "devts:mark": "no error" },
   };
   for (const one of [value, Buffer.alloc(70_000, 1), [undefined], null]) {
     assertEquals(await passed(() => one), [one, one, one]);
@@ -106,6 +107,14 @@ Deno.test("getters are left out if the result would be too long with them", asyn
     assertEquals(Object.keys(fieldsOf(long)), ["text"]);
     assertOmitted(long, "same");
   }
+});
+
+Deno.test("many buffers fit if their bytes do", async () => {
+  const rows = Array.from(
+    { length: 900 },
+    () => ({ ["x".repeat(600)]: Buffer.of(1) }),
+  );
+  assertEquals(await passed(() => rows), [rows, rows, rows]);
 });
 
 Deno.test("an array keeps its further properties, except hidden objects", async () => {
@@ -186,6 +195,7 @@ Deno.test("a result without data is refused, and no getter runs after that", asy
       [{ user: Promise.resolve() }, "await it first"],
       [streamed, "$.body: an instance of ReadableStream"],
       [{ body: Readable.from(["a"]) }, "$.body: an instance of Readable"],
+      [new Set([new Decimal(), new Decimal()]), "an instance of Decimal"],
       [new Writable(), "an instance of Writable"],
       [{ user: { then(): void {} } }, "$.user.then: a function"],
       [JSON.parse('{"__proto__":{}}'), "may not be __proto__"],
