@@ -226,3 +226,30 @@ Deno.test("a refusal undoes each attempt of onAlarm, whose alarm stays", async (
   await bank.clock.pass(10_000);
   await bank.assertBooked([1], { alarm });
 });
+
+Deno.test("an onAlarm without await that a shutdown interrupts keeps its progress", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const { node } = world.add("a");
+  const drained = Promise.withResolvers<boolean>();
+  class Report extends KeyedObject {
+    start(): void {
+      this.setAlarm(new Date(node.use("time", (scope) => scope).wallClock()));
+    }
+    pages(): number {
+      return this.store.list().length;
+    }
+    override onAlarm(): void {
+      if (this.pages() > 0) return this.store.set("done", true);
+      drained.resolve(node.drain());
+      this.store.set("stopped", this.drainSignal.aborted);
+    }
+  }
+  const first = node.use("reports", objects(Report, options));
+  await clock.settle(first.get("may").start());
+  assertEquals(await clock.settle(drained.promise), true);
+  const next = world.add("a").node.use("reports", objects(Report, options));
+  await clock.pass(10_000);
+  assertEquals(await clock.settle(next.get("may").pages()), 2);
+});

@@ -661,6 +661,7 @@ export class LiveObject
     if (this.#drainReader === "alarm") this.#drainReader = null;
     const result = this.#undoable(() => object.onAlarm());
     if (isThenable(result)) await this.#returned(result);
+    else this.store.undo.keep();
     // It may have stopped early without an error, as the streams of many libraries do.
     if (this.#isAlarmSpent && this.#drainReader) {
       this.#drain?.signal.throwIfAborted();
