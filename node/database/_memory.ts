@@ -145,8 +145,6 @@ export class MemoryDatabase {
       }),
       replica: (name, holder, signal) =>
         this.#replica(name, holder, async (work, op) => {
-          const delay = op === "write" && this.slowWrites.get(id);
-          if (delay) await pause(clock, delay, signal);
           while (!signal.aborted) {
             try {
               return await once(work, op && `${op} ${name}`);
@@ -155,6 +153,9 @@ export class MemoryDatabase {
             }
           }
           return null;
+        }, () => {
+          const delay = this.slowWrites.get(id);
+          return delay ? pause(clock, delay, signal) : null;
         }),
       outbox: EMPTY_OUTBOX,
       close: (run) =>
@@ -175,6 +176,7 @@ export class MemoryDatabase {
     name: string,
     holder: string,
     retry: <T>(work: Work<T>, op?: string) => Promise<T | null>,
+    holdWrite: () => Promise<unknown> | null,
   ): DatabaseReplica {
     const partitionOf = (contents: Contents, term: Term): Partition =>
       contents.partition(`${name} ${term.partition}`);
@@ -250,6 +252,9 @@ export class MemoryDatabase {
           ok: { keys: partition.keysWithResults(after), end: null },
         })),
       write: (changes) => {
+        // Delays overlap, as writes that wait for PostgreSQL share a statement.
+        const held = holdWrite();
+        if (held) written = Promise.all([written, held]);
         const answers = written.then(() =>
           retry(
             (contents) =>
