@@ -6,6 +6,7 @@ import { pause } from "@devts/routing/clock";
 import type { NodeInternals } from "../behaviours/node_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { JoinError } from "../errors.ts";
+import { DIAL_TIMEOUT } from "../network/dialer.ts";
 import { OVERDUE, type Roster, type RunningNode, TTL } from "./roster.ts";
 
 /** Interval at which a running node that could not be reached is dialled again, in ms. */
@@ -66,7 +67,8 @@ export class Discovery {
       const node = this.#roster.running.get(id);
       if (!node || members.has(id)) return false;
       const { failure = null, dials = 0 } = this.#strangers.get(node.run) ?? {};
-      if (dials === 0 && clock.now() - begun >= TTL) return false;
+      // Dials that nobody answers overlap, so one may always run.
+      if (clock.now() - begun >= (dials > 0 ? DIAL_TIMEOUT : TTL)) return false;
       if (failure === null) return true;
       // Without a secret, the next heartbeat tells a node that has stopped from one on another host.
       if (!this.#node.mayListenOutside) {

@@ -21,7 +21,12 @@ const KEYS = Array.from({ length: 40 }, (_, i) => `key ${i}`);
 
 /** A database, and the servers that use it. */
 class World {
-  readonly network = new VirtualNetwork({ seed: 1, latency: 1 });
+  // As on TCP, it is the node that gives up a dial.
+  readonly network = new VirtualNetwork({
+    seed: 1,
+    latency: 1,
+    dialTimeout: 120_000,
+  });
   readonly clock = this.network.clock;
   readonly database = new MemoryDatabase(this.clock);
   readonly log = new Log();
@@ -145,6 +150,16 @@ Deno.test("a server that starts beside a starved one links to it, and takes none
   assert(node.members.has("a"));
   await world.clock.pass(100);
   assertEquals(old.counts.counters.lost, 0);
+});
+
+Deno.test("start resolves beside a server behind a firewall that drops its dials", async () => {
+  const world = new World();
+  await world.start("a");
+  const begun = world.clock.now();
+  const started = world.start("b");
+  world.network.partition(["a"], ["b"]);
+  await started;
+  assertEquals(Math.round((world.clock.now() - begun) / 1_000), 10);
 });
 
 Deno.test("a server whose commits are slow keeps its keys", async () => {

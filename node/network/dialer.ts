@@ -33,7 +33,7 @@ import { dialFault, isEncrypted, type SecurityPolicy } from "./security.ts";
 import type { Transports } from "./transports.ts";
 
 /** Time that a dial may take until the handshake begins, in ms. */
-const DIAL_TIMEOUT = 10_000;
+export const DIAL_TIMEOUT = 10_000;
 /** Average time after which a busy node is dialled again, in ms. */
 const RETRY_DELAY = 500;
 /** Maximum number of attempts at the addresses of a node. */
