@@ -201,6 +201,7 @@ export class DatabaseConnection implements Discoverer {
   async #open(): Promise<void> {
     const { clock, signal } = this.#scope;
     const relay = this.#usableRelay();
+    this.roster.opening();
     await this.backend.open();
     const { node } = internalsOf(this.#scope);
     if (relay) await node.addRelay(relay);

@@ -77,6 +77,8 @@ export class Roster {
   #since = 0;
   /** Time for which they must go on until all other nodes have sent one too, in ms. */
   #settling = 0;
+  /** When this node first asked the storage, in ms. */
+  #openedAt = Infinity;
   #last = -Infinity;
   /** When the instance of the storage last changed, in ms, and the nodes that have not shown up in the new one. */
   #changedAt = -Infinity;
@@ -133,6 +135,11 @@ export class Roster {
     signal.addEventListener("abort", () => this.#followers.delete(follower));
   }
 
+  /** Notes that this node begins to connect. If that takes long, the storage has had an outage. */
+  opening(): void {
+    this.#openedAt = this.#scope.clock.now();
+  }
+
   /** Sends heartbeats until the behaviour ends. */
   async keepBeating(): Promise<void> {
     const { clock, signal } = this.#scope;
@@ -165,7 +172,8 @@ export class Roster {
     if (asked - this.#last > MAX_GAP) {
       this.#since = asked;
       // After an outage, the others may first have to give up a statement.
-      this.#settling = this.#settling === 0 ? OVERDUE : 2 * TTL;
+      const isStart = this.#settling === 0 && asked - this.#openedAt <= MAX_GAP;
+      this.#settling = isStart ? OVERDUE : 2 * TTL;
     }
     this.#last = asked;
     const before = this.#summary;

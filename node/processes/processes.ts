@@ -21,6 +21,8 @@ const MAX_PROCESSES = 10_000;
 /** Maximum length of a name, and number of names in an event. */
 const MAX_NAME = 64;
 const MAX_NAMES = 100;
+/** Ends the name of a part that uses no database. That a roster lacks its process then proves nothing. */
+const UNLISTED = "-";
 
 /** What a node knows of the processes that use a storage. A name is that of a process, or of a part of it. */
 export interface Processes {
@@ -124,11 +126,12 @@ class Registry {
     }
     return {
       self: this.#self,
-      newName: () => newPartName(scope),
+      newName: () => newPartName(scope) + (connection ? "" : UNLISTED),
       hasExited: (name) => {
         const process = processOf(name);
         if (this.#exited.has(process)) return true;
-        if (process !== this.#self) roster?.ask(process);
+        const isListed = !name.endsWith(UNLISTED);
+        if (isListed && process !== this.#self) roster?.ask(process);
         return false;
       },
       onExit: (listener, signal) => {

@@ -5,7 +5,7 @@ import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import type { Scope } from "../behaviours/scope.ts";
 import { importMutant, type Mutation } from "../coordination/tests/_mutant.ts";
 import { MemoryDatabase } from "../database/_memory.ts";
-import { databaseStorage } from "../database/connection.ts";
+import { connectionOf, databaseStorage } from "../database/connection.ts";
 import { Node } from "../node.ts";
 import { memoryStorage } from "../storage/memory.ts";
 import type { Storage } from "../storage/types.ts";
@@ -28,6 +28,10 @@ interface ServerOptions {
   readonly isSparse?: boolean;
   /** A machine that it cannot reach. */
   readonly apartFrom?: string;
+  /** The addresses that it announces. */
+  readonly advertise?: string[];
+  /** `true` if it judges others as a node on the relay does. */
+  readonly isRelayed?: boolean;
 }
 
 /** Some servers with the code under test. */
@@ -52,9 +56,10 @@ class World {
 
   async start(
     name: string,
-    { id = name, storage = memoryStorage(), join, isSparse, apartFrom }:
-      ServerOptions = {},
+    options: ServerOptions = {},
   ): Promise<Server> {
+    const { id = name, storage = memoryStorage(), advertise = [] } = options;
+    const { join, isSparse, apartFrom, isRelayed } = options;
     const made = Promise.withResolvers<Node>();
     const machine = this.network.machine(name, {
       start: (machine) =>
@@ -63,6 +68,7 @@ class World {
             ...simulatedParts(machine),
             ...isSparse && { router: pathRouter() },
             id,
+            advertise,
             insecure: true,
             storage,
           }),
@@ -80,6 +86,10 @@ class World {
       listen: `virtual://${name}`,
       ...join && { join: `virtual://${join}` },
     }));
+    if (isRelayed) {
+      const connection = node.use("relay", (one) => connectionOf(one, storage));
+      Object.defineProperty(connection, "isRelayed", { value: true });
+    }
     await this.clock.pass(100);
     return { node, machine, processes, exits };
   }
@@ -94,13 +104,14 @@ class World {
   async assertAfter(
     time: number,
     { processes, exits }: Server,
-    { processes: { self } }: Server,
+    { processes: { self, newName } }: Server,
     hasExited: boolean,
   ): Promise<void> {
-    processes.hasExited(self);
+    const name = newName();
+    processes.hasExited(name);
     await this.clock.pass(time);
     assertEquals(exits.includes(self), hasExited);
-    assertEquals(processes.hasExited(`${self}.0001`), hasExited);
+    assertEquals(processes.hasExited(name), hasExited);
   }
 }
 
@@ -227,8 +238,8 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
         await world.assertAfter(3_000, b, a, true);
       },
       "roster_exits.ts",
-      "if (!connected) return isSteady;",
-      "if (!connected) return false;",
+      "return isSteady &&",
+      "return false &&",
     ],
   "so has one that the database has forgotten": [
     async (world) => {
@@ -262,6 +273,17 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
       'answer === "vacant"',
       "true",
     ],
+  "one that replaces its connections after a pause gets time for a heartbeat": [
+    async (world) => {
+      const [a, b] = [await world.shared("a"), await world.shared("b")];
+      a.machine.stall(25_000);
+      world.clock.after(23_800, () => world.database.disconnect("a"));
+      await world.assertAfter(30_000, b, a, false);
+    },
+    "roster_exits.ts",
+    "followed.connectedAt = asked;",
+    "",
+  ],
   "a member that has lost only the database has not exited": [
     async (world) => {
       const [a, b] = [await world.shared("a"), await world.shared("b")];
@@ -286,8 +308,43 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
       await world.assertAfter(6_000, b, a, false);
     },
     "roster_exits.ts",
-    "return isSteady;",
-    "return true;",
+    "return isSteady &&",
+    "return",
+  ],
+  "they also get that time from a server that has started during the outage": [
+    async (world) => {
+      const { clock, database } = world;
+      const a = await world.shared("a");
+      database.cutOff.add("a").add("b");
+      database.contents.members.clear();
+      clock.after(15_000, () => database.cutOff.delete("b"));
+      await world.assertAfter(6_000, await world.shared("b"), a, false);
+    },
+    "roster_exits.ts",
+    "return isSteady &&",
+    "return",
+  ],
+  "a worker that does not use the database needs no row there": [
+    async (world) => {
+      const a = await world.shared("a");
+      const b = await world.start("b", { join: "a" });
+      b.machine.stall(25_000);
+      await world.assertAfter(20_000, a, b, false);
+    },
+    "processes.ts",
+    "!name.endsWith(UNLISTED)",
+    "true",
+  ],
+  "a member that is reached by the relay needs no open port": [
+    async (world) => {
+      const b = await world.shared("b", { isRelayed: true });
+      const a = await world.shared("a", { advertise: ["virtual://b"] });
+      a.machine.stall(4_000);
+      await world.assertAfter(5_000, b, a, false);
+    },
+    "roster_exits.ts",
+    "if (isMember) return false;",
+    "",
   ],
   "a process that seemed to have exited may return": [
     async (world) => {

@@ -28,6 +28,8 @@ interface Followed {
   readonly since: number;
   /** `true` if a feature waits for it. Only then are its addresses dialled: others may have them by now. */
   isAsked: boolean;
+  /** When it was last seen overdue with an open connection, in ms. */
+  connectedAt: number;
   /** What its addresses have shown since its last heartbeat. */
   port: "unknown" | "dialled" | "closed";
 }
@@ -62,7 +64,12 @@ export class RosterExits {
   #follow(process: string, since: number): Followed {
     const known = this.#followed.get(process);
     if (known) return known;
-    const followed: Followed = { since, isAsked: false, port: "unknown" };
+    const followed: Followed = {
+      since,
+      isAsked: false,
+      connectedAt: -Infinity,
+      port: "unknown",
+    };
     setBounded(this.#followed, process, followed, MAX_FOLLOWED);
     return followed;
   }
@@ -96,7 +103,11 @@ export class RosterExits {
     const isMember = this.#verdicts.isMember(process);
     if (isMember && !this.#connection.isRelayed) return false;
     const connected = rows.find(({ isConnected }) => isConnected);
-    if (!connected) return isSteady;
+    // After a pause, a process gives up its statements, and with them its connections.
+    if (!connected) return isSteady && asked - followed.connectedAt >= MAX_GAP;
+    followed.connectedAt = asked;
+    // The relay also links servers whose ports are out of reach.
+    if (isMember) return false;
     // Behind a pooler, the connection outlives the process.
     if (followed.isAsked && followed.port === "unknown") {
       void this.#knock(followed, connected);
