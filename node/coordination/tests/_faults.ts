@@ -154,7 +154,7 @@ export const GROWTH_FAULTS: Readonly<Record<string, PlantedFault>> = {
   "nodes that know one voter learn of the others": {
     from: 1,
     file: "voters.ts",
-    code: "if (this.#voters.length === 1) await this.#vote.learn();",
+    code: "if (this.#voters.length <= 1) await this.#vote.learn();",
     fault: "",
   },
 };
