@@ -586,14 +586,15 @@ function nodeInternals(
     dial: (id, address) => network.dial(id, address),
     knock: (id, address) => network.knock(id, address),
     shared<T>(behaviour: (scope: never) => T, own?: string): T {
-      if (!shared.has(behaviour)) {
+      const key = own ?? behaviour;
+      if (!shared.has(key)) {
         const name = own ?? `devts.storage${storages++ || ""}`;
         shared.set(
-          behaviour,
+          key,
           behaviours.use(name, behaviour as Behaviour<never>),
         );
       }
-      return shared.get(behaviour) as T;
+      return shared.get(key) as T;
     },
   };
 }
