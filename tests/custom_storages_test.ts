@@ -28,8 +28,13 @@ Deno.test("the identity of a table is data: the same text each time, and a worke
   await mails.result(await mails.add("ada"));
   assertEquals(
     opened.sort(),
-    ["carts", "locks", "mails/jobs", "mails/results", "prices"].map((name) =>
-      JSON.stringify({ cluster: "shop", name })
-    ),
+    [
+      "carts",
+      "devts.processes",
+      "locks",
+      "mails/jobs",
+      "mails/results",
+      "prices",
+    ].map((name) => JSON.stringify({ cluster: "shop", name })),
   );
 });
