@@ -111,6 +111,10 @@ async function start() {
     override onAlarm(): void {
       this.now(2, "row");
     }
+    // deno-lint-ignore require-await -- applications write such methods
+    async peek(): Promise<unknown> {
+      return this.store.get("last");
+    }
     state(): unknown {
       const rows = Object.fromEntries(this.store.entries());
       return { rows, alarm: this.alarm };
@@ -188,6 +192,30 @@ for (const method of ["now", "soon"] as const) {
     await bank.assertBooked([1, 2, 3]);
   });
 }
+
+Deno.test("the items of the call before do not commit a refused async method", async () => {
+  await using bank = await start();
+  await bank.clock.pass(1_000);
+  const calls = [bank.ada.book(2), bank.ada.soon(3, "result")];
+  await bank.clock.settle(Promise.allSettled(calls));
+  await bank.assertBooked([1, 2]);
+});
+
+Deno.test("the end of an async read does not commit a refused async method", async () => {
+  await using bank = await start();
+  const calls = [bank.ada.peek(), bank.ada.soon(2, "result")];
+  await bank.clock.settle(Promise.allSettled(calls));
+  await bank.assertBooked([1]);
+});
+
+Deno.test("a watch that waits for the same load does not commit a refused async method", async () => {
+  await using bank = await start();
+  const eve = bank.accounts.get("eve");
+  const refused = assertRejects(() => eve.soon(2, "result"));
+  using _ = bank.accounts.watch("eve", { start() {}, event() {} });
+  await bank.clock.settle(refused);
+  assertEquals(await bank.clock.settle(eve.state()), { rows: {}, alarm: null });
+});
 
 Deno.test("after an await, only a transaction is undone, by any error", async () => {
   await using bank = await start();

@@ -199,6 +199,7 @@ export class ObjectOutbox {
       // The method that has published may publish more.
       await Promise.resolve();
       for (;;) {
+        while (source.store.undo.isParked) await Promise.resolve();
         const offer = this.#offer(name);
         if (!offer) return;
         // Nobody may see what a failover could undo.
@@ -245,7 +246,7 @@ export class ObjectOutbox {
         !signal.aborted &&
         (offer.isConfirmed?.() || this.#context.quorum.hasLease()),
       isSaved: () =>
-        positionOf(rows[0]?.[0] ?? "") <= (store.get<string>(SAVED) ?? ""),
+        positionOf(rows[0]?.[0] ?? "") <= (store.peek<string>(SAVED) ?? ""),
       remove: (count) => {
         const taken = rows.slice(0, count).map(([row]) => row);
         return (offer.deleted = this.#delete(taken, instance)).then(
@@ -266,6 +267,7 @@ export class ObjectOutbox {
     const { instance, quorum } = this.#context;
     // A node notices only the loss of its own commits, so it makes one after that of the target.
     if (instance) await quorum.confirm();
+    while (store.undo.isParked) await Promise.resolve();
     if (signal.aborted || instance?.number !== sentOn) return false;
     this.#bytes -= this.#lengthOf(rows);
     for (const row of rows) store.delete(row);

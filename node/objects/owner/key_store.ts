@@ -193,6 +193,12 @@ export class KeyStore implements Store {
     return row === undefined ? undefined : this.#valueOf(row) as T;
   }
 
+  /** Does the same for a row in memory that no method changes, and leaves the last method undoable. */
+  peek<T>(name: string): T | undefined {
+    const row = this.#rows.get(name);
+    return row && this.#valueOf(row) as T;
+  }
+
   set(name: string, value: unknown): void {
     this.undo.keep();
     let bytes: Uint8Array;

@@ -510,7 +510,10 @@ export class LiveObject
     this.#running.set(name, call);
     this.isRunning = true;
     this.#waiting++;
+    const { undo } = this.store;
     const end = (result: Encoded): void => {
+      // Its write would include the changes of another method.
+      if (undo.isParked) return void Promise.resolve(result).then(end);
       this.#running.delete(name);
       call.hasReturned = true;
       this.isRunning = this.#running.size + this.#hooks.size > 0;
@@ -520,7 +523,6 @@ export class LiveObject
       Promise.resolve(this.#end(id, result, hasEffect))
         .then(resolve, reject);
     };
-    const { undo } = this.store;
     const { serial } = undo;
     value.then(
       (value) => {
@@ -543,6 +545,7 @@ export class LiveObject
 
   /** Calls `onAlarm` if the alarm is still the same. */
   async fire(at: number, attempt: number): Promise<Fired> {
+    while (this.store.undo.isParked) await Promise.resolve();
     this.openOutbox();
     this.#outbox?.fire(this.#alarm);
     // The call that runs schedules the next alarm when it ends.
@@ -747,6 +750,11 @@ export class LiveObject
    */
   watch(register: () => boolean): Promise<Reply> | Reply {
     this.#use();
+    if (this.store.undo.isParked) {
+      return this.store.undo.after<Reply>(() =>
+        this.#isGone ? "moved" : this.watch(register)
+      );
+    }
     let result: Encoded;
     try {
       const value = this.#run("onWatch", []);

@@ -254,7 +254,7 @@ export class OwnedPartition {
   /** Reads or changes the stored data of a key in one step, without a method. Resolves once that is committed. */
   async access<T>(key: string, use: (object: LiveObject) => T): Promise<T> {
     let object = await this.#loadBriefly(key);
-    while (this.#objects.get(key) !== object) {
+    while (this.#objects.get(key) !== object || object.store.undo.isParked) {
       object = await this.#loadBriefly(key);
     }
     // The successor of a handoff waits for no lease.

@@ -10,7 +10,7 @@
  * ```
  *
  * An `async` method shows only in the next microtask that it has ended without an `await`. So it stays parked for that
- * long, and further calls wait. If any other code uses the object meanwhile, the changes are kept.
+ * long, and further calls and the work of devts wait. If other code uses the object meanwhile, the changes are kept.
  */
 import { isThenable } from "../../common/callbacks.ts";
 
@@ -47,6 +47,11 @@ export class UndoLog {
   /** `true` if other work must wait: a commit would include changes that may be undone. */
   get isBusy(): boolean {
     return this.#depth > 0 || this.#isParked || this.#waiting.length > 0;
+  }
+
+  /** `true` for the few microtasks in which any use of the store would keep a method that may yet be refused. */
+  get isParked(): boolean {
+    return this.#isParked;
   }
 
   /** Notes how to undo a change. */
