@@ -142,6 +142,38 @@ Deno.test("the replica in PostgreSQL", async (test) => {
     await backend.close("");
   });
 
+  await test.step("reads all keys for results only once, and then knows which have some", async () => {
+    const schema = database.newSchema();
+    const backend = await database.backend(schema);
+    const one = backend.replica("n", "a", signal);
+    await one.seal(FIRST, true);
+    const keys = Array.from({ length: 300 }, (_, i) => `k${100 + i}`);
+    await one.write(keys.map((key, i) =>
+      changeOf(FIRST, key, [0, 0], i + 1, {
+        da: "",
+        ...i < 3 && { r0: "", r1: "" },
+      })
+    ));
+    // As after the migration.
+    await database.sql(`delete from ${schema}.result_keys`);
+    assertEquals(await one.keysWithResults?.(FIRST, ""), {
+      ok: { keys: ["k100", "k101", "k102"], end: "k299" },
+    });
+    await one.keysWithResults?.(FIRST, "k299");
+    await one.write([
+      changeOf(FIRST, "k100", [1, 1], 301, { r0: null, r1: null }),
+      changeOf(FIRST, "k101", [1, 2], 302, { r0: null }),
+      changeOf(FIRST, "k102", null, 303, { r5: "" }),
+      changeOf(FIRST, "k399", [1, 300], 304, { r0: "" }),
+    ]);
+    const two = backend.replica("n", "b", signal);
+    await two.seal(SECOND, true);
+    assertEquals(await two.keysWithResults?.(SECOND, ""), {
+      ok: { keys: ["k101", "k102", "k399"], end: null },
+    });
+    await backend.close("");
+  });
+
   await test.step("removes the rows of deleted registers, and still refuses older versions", async () => {
     const schema = database.newSchema();
     const backend = await database.backend(schema);

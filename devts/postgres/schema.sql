@@ -115,7 +115,8 @@ CREATE TABLE devts.fences (
     part integer NOT NULL,
     epoch bigint NOT NULL,
     holder text NOT NULL,
-    turn integer NOT NULL
+    turn integer NOT NULL,
+    is_listed boolean DEFAULT false NOT NULL
 );
 
 CREATE TABLE devts.instance (
@@ -194,6 +195,13 @@ CREATE UNLOGGED TABLE devts.relay_packets (
 );
 ALTER TABLE ONLY devts.relay_packets ALTER COLUMN bytes SET STORAGE EXTERNAL;
 
+CREATE TABLE devts.result_keys (
+    id uuid NOT NULL,
+    feature text NOT NULL,
+    part integer NOT NULL,
+    key text NOT NULL COLLATE pg_catalog."C"
+);
+
 CREATE UNLOGGED TABLE devts.runs (
     cluster text NOT NULL,
     run text NOT NULL,
@@ -244,6 +252,9 @@ ALTER TABLE ONLY devts.relay_inboxes
 ALTER TABLE ONLY devts.relay_packets
     ADD CONSTRAINT relay_packets_pkey PRIMARY KEY (inbox, sender, n);
 
+ALTER TABLE ONLY devts.result_keys
+    ADD CONSTRAINT result_keys_pkey PRIMARY KEY (id);
+
 ALTER TABLE ONLY devts.rows
     ADD CONSTRAINT rows_pkey PRIMARY KEY (id, slot);
 
@@ -253,6 +264,12 @@ ALTER TABLE ONLY devts.runs
 CREATE INDEX keys_feature_part_due_idx ON devts.keys USING btree (feature, part, due) WHERE (due IS NOT NULL);
 
 CREATE INDEX keys_feature_part_left_idx ON devts.keys USING btree (feature, part, "left"(key, 500));
+
+CREATE INDEX result_keys_feature_part_left_idx ON devts.result_keys USING btree (feature, part, "left"(key, 500));
+
+CREATE TRIGGER list_result AFTER INSERT ON devts.rows FOR EACH ROW WHEN ((new.slot >= 'r'::text)) EXECUTE FUNCTION devts.list_result();
+
+CREATE TRIGGER unlist_result AFTER DELETE ON devts.rows FOR EACH ROW WHEN ((old.slot >= 'r'::text)) EXECUTE FUNCTION devts.unlist_result();
 
 CREATE FUNCTION devts.add_encoded(args text) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
@@ -684,18 +701,29 @@ end $$;
 CREATE FUNCTION devts.find_results(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$
-declare _feature text = a->>'feature';
+declare _feature text = a->>'feature'; _item record; _keys text[]; _end text; _pages json[];
 begin
-  return json_build_array(fences_of(a), (
-    select json_agg((
-      select json_build_array(
-        coalesce(json_agg(key) filter (where (select true from rows where id = next.id and slot >= 'r' limit 1)), '[]'),
-        case when count(*) = 200 then max(key) end)
-      from (
-        select id, key from keys where feature = _feature and part = item.part
-          and left(key, 500) >= left(after collate "C", 500) and key > after
-        order by left(key, 500), key limit 200) next) order by i)
-    from jsonb_to_recordset(a->'items') item (i int, part int, after text)));
+  -- As in "write", whose triggers change the same rows.
+  perform from fences where feature = _feature and not is_listed
+    and part = any (array(select part from jsonb_to_recordset(a->'items') item (part int)))
+    order by part for no key update;
+  for _item in select * from jsonb_to_recordset(a->'items') item (i int, part int, after text collate "C") order by i loop
+    if (select is_listed from fences where feature = _feature and part = _item.part) then
+      select array_agg(key), case when count(*) = 200 then max(key) end into _keys, _end from (
+        select id, feature, part, key from result_keys where feature = _feature and part = _item.part
+          and left(key, 500) >= left(_item.after, 500) and key > _item.after order by left(key, 500), key limit 200) next;
+    else
+      with next as (
+        select id, feature, part, key from keys where feature = _feature and part = _item.part
+          and left(key, 500) >= left(_item.after, 500) and key > _item.after order by left(key, 500), key limit 200),
+      found as (select * from next where (select true from rows where id = next.id and slot >= 'r' limit 1)),
+      listed as (insert into result_keys select * from found on conflict do nothing)
+      select array(select key from found), case when count(*) = 200 then max(key) end into _keys, _end from next;
+      update fences set is_listed = true where feature = _feature and part = _item.part and _end is null;
+    end if;
+    _pages = array_append(_pages, json_build_array(coalesce(_keys, '{}'), _end));
+  end loop;
+  return json_build_array(fences_of(a), _pages);
 end $$;
 
 CREATE FUNCTION devts.forget(a jsonb) RETURNS json
@@ -820,6 +848,14 @@ begin
   update register_floors set version = greatest(version, (select max(version) from deleted)) where feature = _feature;
   return (select coalesce(json_agg(key), '[]') from registers
     where feature = _feature and key >= _prefix and starts_with(key, _prefix) and value is not null);
+end $$;
+
+CREATE FUNCTION devts.list_result() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'devts', 'pg_temp'
+    AS $$ begin
+  insert into result_keys select id, feature, part, key from keys where id = new.id on conflict do nothing;
+  return null;
 end $$;
 
 CREATE FUNCTION devts.list_servers() RETURNS json
@@ -1276,6 +1312,14 @@ begin
   return read_outbox(a);
 end $$;
 
+CREATE FUNCTION devts.unlist_result() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'devts', 'pg_temp'
+    AS $$ begin
+  delete from result_keys where id = old.id and (select true from rows where id = old.id and slot >= 'r' limit 1) is null;
+  return null;
+end $$;
+
 CREATE FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) RETURNS record
     LANGUAGE plpgsql STABLE
     SET search_path TO 'devts', 'pg_temp'
@@ -1416,6 +1460,7 @@ REVOKE ALL ON FUNCTION devts.list(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_backlogs(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_features(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_registers(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.list_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_servers() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.load(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.look_outbox(a jsonb) FROM PUBLIC;
@@ -1445,6 +1490,7 @@ REVOKE ALL ON FUNCTION devts.stage(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.sweep_relay() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.take_jobs(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.take_outbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.unlist_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.void_before(_number bigint, _features jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.write(a jsonb) FROM PUBLIC;
