@@ -7,7 +7,7 @@ import type { Segments } from "./owner/segments.ts";
 /** What an object gets from the node that owns it. */
 export interface ObjectContext {
   readonly key: string;
-  readonly store: Store;
+  readonly store: Required<Store>;
   readonly token: number;
   readonly signal: AbortSignal;
   readonly drainSignal: AbortSignal;
@@ -89,7 +89,7 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
   }
 
   /** The stored data of this object. */
-  get store(): Store {
+  get store(): Required<Store> {
     return this.#context.store;
   }
 

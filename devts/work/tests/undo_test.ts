@@ -1,7 +1,7 @@
 /** What devts refuses, it does not half commit: rows, the alarm, events and published items are undone together. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { memoryRegisters } from "@devts/node/coordination";
-import { KeyedObject, objects } from "@devts/node/objects";
+import { KeyedObject, objects, type Store } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
 import { virtualWorld } from "../../../node/tests/_world.ts";
 import { topic } from "../../topics/mod.ts";
@@ -237,6 +237,20 @@ Deno.test("a call that a method makes to its own object neither sees nor commits
   await using bank = await start();
   await assertRejects(() => bank.clock.settle(bank.ada.callItself()));
   await bank.assertBooked([1], { rows: { last: 1, "only 1": 1, note: 1 } });
+});
+
+Deno.test("a stand-in for a store needs no transactions", () => {
+  const count = (store: Store): number => store.list().length;
+  const empty: Store = {
+    get: () => undefined,
+    set: () => {},
+    delete: () => false,
+    append: () => "",
+    list: () => [],
+    entries: () => [],
+    clear: () => {},
+  };
+  assertEquals(count(empty), 0);
 });
 
 Deno.test("a refused call leaves its idempotency key free", async () => {

@@ -58,11 +58,12 @@ export interface Store {
   clear(): void;
   /**
    * Runs `work`, and returns its result. If it throws, its rows, its alarm, its events and its published items are
-   * undone. Fields of the object and calls to others are not. Transactions can be nested.
+   * undone. Fields of the object and calls to others are not. Transactions can be nested. `this.store` always has this
+   * method. A stand-in for a store, as in a test, need not.
    *
    * @throws {TypeError} If `work` is `async`, or returns a promise.
    */
-  transaction<T>(work: () => T): T;
+  transaction?<T>(work: () => T): T;
 }
 
 /** Maximum length of all data of a key, in bytes. A replica gets all of it in one change. */
