@@ -70,6 +70,14 @@ let messengerOf: <E extends object>(node: Node<E>) => Messenger;
 /** Returns the logger of a node; `null` for a node of another copy of devts. */
 let ownLoggerOf: (node: object) => Logger | null;
 
+/** Returns the validator of a node; `null` for anything else. */
+let validatorOf: (node: object) => ContractValidator | null;
+
+/** Returns the schema that the contract of a node has for the data of an event. */
+export function dataSchemaOf(node: object, name: string): unknown {
+  return validatorOf(node)?.rule(name)?.event.data;
+}
+
 /** Returns the logger of a node, for functions that get the node. */
 export function loggerOf(node: object): Logger {
   return ownLoggerOf(node) ?? console;
@@ -124,6 +132,7 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
   static {
     messengerOf = (node) => node.#messenger;
     ownLoggerOf = (node) => #messenger in node ? node.#messenger.logger : null;
+    validatorOf = (node) => #validator in node ? node.#validator : null;
   }
 
   readonly #messenger: Messenger;

@@ -1,7 +1,9 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { contract, createNode } from "@devts/devts";
 import { ObjectError } from "@devts/node/objects";
 import { SHARE, type SharedCallOptions } from "@devts/node/objects/internal";
 import fc from "fast-check";
+import { z } from "zod";
 import { JobError } from "../jobs/mod.ts";
 import { readUntil, startApp, until } from "./_app.ts";
 import { definitionOf } from "./definition.ts";
@@ -195,6 +197,45 @@ Deno.test("idempotency keys and the ids of jobs belong to their user", async () 
   app.node.on("ping", (data) => void pings.push(data));
   assertEquals(await outcome(app.send("/events/ping", 7)), "202");
   await until(() => pings[0] === 7);
+});
+
+Deno.test("a schema that an event's route shares with the contract transforms once", async () => {
+  const cents = z.number().transform((euros) => 100 * euros);
+  const name = z.object({ name: z.string() });
+  await using node = createNode({
+    cluster: "test",
+    contract: contract({
+      paid: { data: cents },
+      tipped: { data: cents },
+      named: { data: name },
+    }),
+  });
+  await using plain = createNode({ cluster: "test" });
+  const got: unknown[] = [];
+  node.on("paid", (data) => void got.push(data));
+  node.on("tipped", (data) => void got.push(data));
+  plain.on("named", (data) => void got.push(data));
+  await plain.listen("tcp://127.0.0.1:0");
+  await plain.join(await node.listen("tcp://127.0.0.1:0"));
+  await node.ready({ handles: "named" });
+  const emit = (): boolean => true;
+  const handler = gateway({
+    authorize: () => "ada",
+    events: {
+      paid: { node, emit, data: cents },
+      tipped: { node, emit, data: z.string().transform(Number) },
+      named: { node, emit, data: name },
+    },
+  });
+  const events = { paid: 5, tipped: "5", named: { name: "ada", age: 36 } };
+  for (const [at, [event, data]] of Object.entries(events).entries()) {
+    const body = JSON.stringify(data);
+    const url = `http://app.test/api/events/${event}`;
+    const answer = handler(new Request(url, { method: "POST", body }));
+    assertEquals(await outcome(answer), "202");
+    await until(() => got.length > at);
+  }
+  assertEquals(got, [500, 500, { name: "ada" }]);
 });
 
 Deno.test("users of each form have an id of their own", () => {

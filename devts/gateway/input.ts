@@ -1,4 +1,5 @@
 /** Reads what a client has sent, and refuses it with the cause if it is malformed. */
+import { isDeepStrictEqual } from "node:util";
 import type { StandardSchema } from "@devts/node";
 import { EXACT_KEY } from "../client/names.ts";
 import { Refusal } from "./errors.ts";
@@ -108,6 +109,21 @@ export async function validated(
   ).join("");
   const why = `${what}${where} is invalid: ${message}`;
   throw new Refusal(400, why.slice(0, MAX_ISSUES));
+}
+
+/**
+ * Returns a value from which a schema makes the `output` that {@linkcode validated} has returned for `given`. If
+ * possible, that is the output itself, which lacks the fields that the schema strips.
+ */
+export async function inputFor(
+  schema: StandardSchema,
+  given: unknown,
+  output: unknown,
+): Promise<unknown> {
+  const standard = schema["~standard"];
+  const again = await standard.validate(output);
+  if (!again.issues && isDeepStrictEqual(again.value, output)) return output;
+  return (await standard.validate(given)).issues ? asJson(given) : given;
 }
 
 /** Returns a value as a client of 0.4.0 sends it, except that a bigint becomes a string. */

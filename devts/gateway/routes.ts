@@ -1,8 +1,9 @@
 /** Finds the route of a request whose user is known. */
+import { dataSchemaOf } from "@devts/node/internal";
 import { demand } from "./access.ts";
 import { Refusal } from "./errors.ts";
 import { type Answer, json } from "./http.ts";
-import { type Target, validated } from "./input.ts";
+import { inputFor, type Target, validated } from "./input.ts";
 import { addJob, getJob } from "./job_routes.ts";
 import { call } from "./object_routes.ts";
 import { openApiOf } from "./openapi.ts";
@@ -77,6 +78,10 @@ async function emit(request: UserRequest, name: string): Promise<Answer> {
   const given = await request.body();
   const data = await validated(route.data, given, "The body", request.isTyped);
   await demand("emit this event", route.emit, request.caller.user, data);
-  await request.passOn(() => route.node.emit(name, data, { self: true }));
+  // Receivers apply the schema of the contract.
+  const sent = route.data && route.data === dataSchemaOf(route.node, name)
+    ? await inputFor(route.data, given, data)
+    : data;
+  await request.passOn(() => route.node.emit(name, sent, { self: true }));
   return request.json({}, 202);
 }

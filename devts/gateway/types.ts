@@ -124,7 +124,7 @@ export interface EventRoute<U> {
   readonly node: { emit(name: never, ...rest: never): Promise<unknown> };
   /** Decides who may emit it. */
   readonly emit: (user: U, data: never) => Verdict;
-  /** A Standard Schema for the data. */
+  /** A Standard Schema for the data. If it is that of the node's contract, the data is transformed once. */
   readonly data?: StandardSchema;
 }
 
