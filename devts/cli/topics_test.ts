@@ -89,6 +89,37 @@ Deno.test("`topics tail` prints old messages and new ones, and `publish` checks 
   assertStringIncludes(invalid.errors, "its data is invalid");
 });
 
+Deno.test("`topics publish` and `tail` do not depend on the schema of the server that answers", async () => {
+  const options = { cluster: "shop", logLevel: "none", voters: ["a"] } as const;
+  await using a = createNode({ ...options, id: "a", storage: memoryStorage() });
+  await using b = createNode({ ...options, id: "b" });
+  const total = z.number().transform((euros) => 100 * euros);
+  const bills = a.use("orders", topic({ schema: z.object({ total }) }));
+  const schema = z.object({ to: z.string() });
+  const mails = b.use("orders", topic({ schema }));
+  const address = await a.listen("tcp://127.0.0.1:0");
+  await b.listen("tcp://127.0.0.1:0");
+  await b.join(address);
+  await a.ready({ handles: "orders/accept" });
+  const cli = (...args: string[]): Promise<Result> =>
+    run("topics", ...args, "--join", address, "--cluster", "shop");
+  const given = [{ total: 5, to: "ada" }, { total: 7 }, { to: "bob" }];
+  for (const data of given) {
+    assertEquals(
+      (await cli("publish", "orders", JSON.stringify(data))).code,
+      0,
+    );
+  }
+  const { out } = await cli("tail", "orders", "0", "--count", "3", "--json");
+  const shown = out.trim().split("\n").map((line) => JSON.parse(line).data);
+  assertEquals(shown, given);
+  const [bill, mail] = await Promise.all([
+    Array.fromAsync(bills.read({ follow: false })),
+    Array.fromAsync(mails.read({ follow: false })),
+  ]);
+  assertEquals([bill[0]?.data, mail[0]?.data], [{ total: 500 }, { to: "ada" }]);
+});
+
 Deno.test("`topics` changes nothing for a filter that it lacks, or a place that does not exist", async () => {
   await using shop = await startShop();
   const { cli, orders } = shop;

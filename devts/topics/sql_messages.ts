@@ -1,6 +1,7 @@
 /**
  * A message from SQL has no publisher with a schema, and the schemas of the servers may differ. So the topic keeps
- * what SQL has published, the **original**, and each node that reads it applies its own schema.
+ * what SQL has published, the **original**, and each node that reads it applies its own schema. A message from the
+ * command line counts as one from SQL.
  *
  * Such a record has no trace, and that field marks it. 0.5.0 expects the output of a schema as the data. So if the
  * output differs from the original, it is the data, and the JSON of the original follows the mark.
@@ -10,12 +11,15 @@ import { parseExactly } from "../work/outbox/exact_json.ts";
 import type { Encoded } from "./batch.ts";
 
 /** To a tracer, this begins a header that it does not know. */
-const MARK = "devts-sql=";
+export const MARK = "devts-sql=";
 /** Maximum length of the mark with the JSON, in characters. The field holds 65,535 bytes. */
 export const MAX_SQL_TRACE = 21_000;
 
 /** The fields of a record that hold its data. */
 export type Content = Pick<Encoded, "data" | "trace">;
+
+/** The JSON of an original, or its encoded form if JSON cannot hold it. */
+export type Original = string | Uint8Array;
 
 /** Returns the content for an original and the output of a schema. It takes up to `max` bytes, or `encode` throws. */
 export function contentOf(
@@ -33,8 +37,18 @@ export function contentOf(
   return fits ? { data, trace } : { data: encode(original), trace: MARK };
 }
 
+/** Returns the JSON of a value; `null` if that would change it. */
+export function exactJsonOf(value: unknown): string | null {
+  try {
+    const json = JSON.stringify(value);
+    return isDeepStrictEqual(parseExactly(json), value) ? json : null;
+  } catch {
+    return null;
+  }
+}
+
 /** Returns true if SQL has published a record. */
-export function isFromSql({ trace }: Content): boolean {
+export function isFromSql({ trace }: Pick<Content, "trace">): boolean {
   return trace.startsWith(MARK);
 }
 

@@ -9,7 +9,10 @@ import { PARSED_BY, type ParsedOptions } from "../parsed_by.ts";
 import {
   type Content,
   contentOf,
+  exactJsonOf,
   isFromSql,
+  MARK,
+  type Original,
   originalOf,
 } from "../sql_messages.ts";
 
@@ -68,10 +71,19 @@ export class MessageEncoder {
     return { key, id };
   }
 
-  /** Checks and encodes the JSON that SQL has published. It throws as `record` does. */
-  fromSql(json: string): Content {
-    const output = this.#parse("", parseExactly(json));
-    return contentOf(json, output, (one) => this.#encode("", one), this.max);
+  /** Returns the data of a command as an original. */
+  original(what: string, data: unknown): Original {
+    return exactJsonOf(data) ?? this.#encode(what, data);
+  }
+
+  /** Checks and encodes an original. It throws as `record` does. */
+  fromOriginal(given: Original): Content {
+    if (typeof given !== "string") {
+      this.#parse("", this.#payloads.decode(given));
+      return { data: given, trace: MARK };
+    }
+    const output = this.#parse("", parseExactly(given));
+    return contentOf(given, output, (one) => this.#encode("", one), this.max);
   }
 
   /** Returns the data of a record, as this node reads it. The application names its type. */
