@@ -18,6 +18,8 @@ export interface FailureWords {
   readonly outcome?: string;
   /** The command that shows the errors, such as "devts jobs list". */
   readonly command: string;
+  /** The one for attempts that are retried, if `command` lists only items that have failed. */
+  readonly whileRetried?: string;
 }
 
 /** The log of the handlers of one feature on one node. */
@@ -55,13 +57,17 @@ export class FailureLog {
     this.#counts = { retried: 0, failed: 0 };
     if (failed + retried === 0) return;
     const [line = ""] = this.#lastOmitted.slice(0, MAX_QUOTE).split("\n");
-    const { items, outcome = "have failed", command } = this.#words;
+    const { items, outcome = "have failed", command, whileRetried } =
+      this.#words;
+    const advice = failed === 0 && whileRetried
+      ? `"${whileRetried}" has the last error`
+      : `"${command}" has their errors`;
     const clauses = [
       failed > 0 && `${failed} more ${items} ${outcome}`,
       retried > 0 && `${retried} more attempts threw and are retried`,
     ].filter(Boolean).join(", and ");
     this.#scope.logger.warn(
-      `in the last minute, ${clauses}; "${command}" has their errors. The last one: ${line.toWellFormed()}`,
+      `in the last minute, ${clauses}; ${advice}. The last one: ${line.toWellFormed()}`,
     );
   }
 }
