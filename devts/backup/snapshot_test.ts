@@ -24,6 +24,7 @@ import { Cluster } from "./_clusters.ts";
 import { MemoryFile } from "./_memory_file.ts";
 import { backupWith } from "./backup.ts";
 import { DISK, type Files } from "./files.ts";
+import { unfreeze } from "./freeze.ts";
 import { restoreWith } from "./restore.ts";
 
 const ALARM = Date.UTC(2100, 0, 1);
@@ -198,6 +199,41 @@ Deno.test("a restored run repeats a running step at once, and waits for no proce
   await target.pass(5_000);
   assertEquals((await target.settle(runs.get("one")))?.result, "done");
 });
+
+for (const end of ["unfreeze", "drain"]) {
+  Deno.test(`a freeze aborts the running steps, and ${end} does not wait for them`, async () => {
+    const cluster = new Cluster(["a"]);
+    cluster.parts = (id) => id === "a" ? { storage: memoryStorage() } : {};
+    await cluster.start("a");
+    const { node } = cluster.server;
+    const signals: AbortSignal[] = [];
+    const runs = node.use(
+      "runs",
+      workflow((step, _: null) =>
+        step.do(
+          "load",
+          ({ signal }) =>
+            signals.push(signal) === 1 ? new Promise<never>(() => {}) : "done",
+        )
+      ),
+    );
+    await cluster.settle(runs.ready);
+    await cluster.settle(runs.start(null, { id: "one" }));
+    await cluster.network.clock.passUntil(() => signals.length === 1);
+    await cluster.backup(new MemoryFile(), { freeze: true });
+    assertMatch(String(signals[0]?.reason), /is frozen/);
+    if (end === "drain") {
+      return assertEquals(
+        await cluster.settle(node.drain({ timeout: 5_000 })),
+        true,
+      );
+    }
+    await cluster.pass(60_000);
+    await cluster.operate(unfreeze);
+    await cluster.pass(5_000);
+    assertEquals((await cluster.settle(runs.get("one")))?.result, "done");
+  });
+}
 
 Deno.test("a snapshot lasts while it is renewed, and then ends by itself", async () => {
   const cluster = new Cluster(["solo"]);

@@ -8,6 +8,8 @@ export interface InternalObjects<T extends KeyedObject<never>>
   extends Objects<T> {
   /** `null` unless this node has `callOnly`. */
   readonly servers: ServerMonitor | null;
+  /** `true` while this node knows of a freeze. */
+  readonly isFrozen: boolean;
   /**
    * Runs a write that bypasses the owners, and resolves only if it was committed before any freeze.
    *

@@ -59,6 +59,8 @@ export interface WorkflowContext {
   readonly repeats: Repeats;
   readonly processes: Processes;
   readonly shutdown: Shutdown;
+  /** Returns true while the workflow is frozen for a move or a restore. */
+  isFrozen(): boolean;
   /** Tells a run of a mistake, wherever it is now. */
   fail(id: string, mistake: Mistake): Promise<unknown>;
   /** Sends a report to the owner of a run. It is `unknown` to a server of 0.5.0. */

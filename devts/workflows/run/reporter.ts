@@ -52,11 +52,19 @@ export class Reporter {
   }
 
   async #reportAll(): Promise<void> {
-    const { scope: { clock, signal, draining }, processes, report } =
+    const { scope: { clock, signal, draining }, processes, report, isFrozen } =
       this.#context;
     const { id, epoch, own } = this.#run;
     let answeredAt = clock.now();
     while (own.hasAttempts && !signal.aborted) {
+      if (isFrozen()) {
+        // Another cluster may repeat them. After `unfreeze`, the report spares the owner the lease.
+        own.abandon(aborted("the workflow is frozen"), "failover");
+        if (draining.aborted) return;
+        await this.#sleep.take(clock, REPORT_INTERVAL, signal);
+        answeredAt = clock.now();
+        continue;
+      }
       const ends = await this.#nextEnds();
       const answer = await report(id, {
         process: processes.self,
