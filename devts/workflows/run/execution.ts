@@ -370,8 +370,11 @@ export class Execution {
         ? { state: "cancelled" }
         : { state: "failed", error: storeError(error), thrown: error };
     }
-    if (this.#isInTurn) this.#outcome ??= outcome;
-    else this.#fail(ONLY_STEPS);
+    if (!this.#isInTurn) return this.#fail(ONLY_STEPS);
+    const { value } = this.#outcome ??= outcome;
+    if (value && this.#isOver()) {
+      this.#run.own.conclude(this.#lastSettled, value);
+    }
   }
 
   /** The step has had its effect, so the function must not take it for a failure. */

@@ -1,6 +1,6 @@
 /** Keeps the work that the next owner of a run would not find in its history: the attempts that run here, and uncommitted ends. */
 import type { RepeatReason } from "@devts/node/internal";
-import type { StepRow } from "../rows.ts";
+import type { StepRow, StoredValue } from "../rows.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Call } from "./calls.ts";
 
@@ -13,6 +13,8 @@ export interface End {
   readonly abandoned?: RepeatReason;
   /** The first new step that the function has asked for in the turn of this end. */
   next?: Call;
+  /** What the function has returned in that turn, if that ends the run. */
+  result?: StoredValue;
 }
 
 export class OwnSteps {
@@ -59,6 +61,12 @@ export class OwnSteps {
   follow(order: number, call: Call): void {
     const end = this.#ends.get(order);
     if (end) end.next = call;
+  }
+
+  /** Notes the result of the run after the end with an `order`. */
+  conclude(order: number, result: StoredValue): void {
+    const end = this.#ends.get(order);
+    if (end) end.result = result;
   }
 
   /** Notes that the rows of all ends are in the store, and forgets them once they are committed. */

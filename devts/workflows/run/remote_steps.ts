@@ -10,6 +10,7 @@ import {
   type Losses,
   STEP,
   type StepRow,
+  type StoredValue,
   titleOfStep,
 } from "../rows.ts";
 import type { WorkflowContext } from "./context.ts";
@@ -31,6 +32,8 @@ export interface FollowingRun {
   setRow(key: string, row: StepRow): void;
   /** Stores `executors`. `hasLost`: steps have ended without an outcome. */
   changed(hasLost: boolean): void;
+  /** Is called if the function of an executor has returned after all ends so far. */
+  returned(result: StoredValue): void;
 }
 
 interface Remote {
@@ -150,18 +153,21 @@ export class RemoteSteps {
     const run = this.#run;
     let order = run.lastOrder();
     let hasLost = false;
-    for (const { key, row, next, abandoned } of ends) {
+    let returned: StoredValue | undefined;
+    for (const { key, row, next, result, abandoned } of ends) {
       if (!steps.delete(key)) continue;
       run.setRow(key, row.order ? { ...row, order: ++order } : row);
       // After the same ends, the same code asks for the same step. So other code shows, as it does in a replay.
       if (next && order === row.order && !run.store.has(next[0])) {
         run.setRow(...next);
       }
+      returned = order === row.order ? result : undefined;
       if (!abandoned) continue;
       hasLost = true;
       this.#context.repeats.add(titleOfStep(run.id, key), abandoned);
     }
     if (steps.size === 0) this.#all.delete(executor.epoch);
     run.changed(hasLost);
+    if (returned) run.returned(returned);
   }
 }

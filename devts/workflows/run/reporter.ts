@@ -98,8 +98,12 @@ export class Reporter {
     );
   }
 
-  #reportOf({ key, row, next, abandoned }: End): AttemptReport {
-    if (!next || !this.#isInStep) return { key, row, abandoned };
+  #reportOf(end: End): AttemptReport {
+    const { key, row, next, result, abandoned } = end;
+    if (!this.#isInStep) return { key, row, abandoned };
+    const fits = sizeOf(end) <= this.#context.payloads.max;
+    if (result && fits) return { key, row, result };
+    if (!next) return { key, row, abandoned };
     const { request: { kind }, n } = next;
     const started = this.#context.scope.wallClock();
     return { key, row, next: [next.key, { kind, n, started, isQueued: true }] };
@@ -119,7 +123,8 @@ function aborted(reason: string): Error {
   return new DOMException(reason, "AbortError");
 }
 
-function sizeOf({ row: { value, error } }: End): number {
+function sizeOf({ row: { value, error }, result }: End): number {
   const text = error ? JSON.stringify(error) : "";
-  return (value?.bytes.length ?? 0) + 3 * text.length + OVERHEAD;
+  const bytes = (value?.bytes.length ?? 0) + (result?.bytes.length ?? 0);
+  return bytes + 3 * text.length + OVERHEAD;
 }

@@ -10,7 +10,7 @@
  * ```
  */
 import type { RepeatReason } from "@devts/node/internal";
-import type { StepRow } from "../rows.ts";
+import type { StepRow, StoredValue } from "../rows.ts";
 
 /** Time for which an owner waits for a silent executor, and the interval of its reports, in ms. */
 export const LEASE = 30_000;
@@ -23,6 +23,8 @@ export interface AttemptReport {
   readonly row: StepRow;
   /** The first step that the code of the executor has asked for after this one. */
   readonly next?: readonly [key: string, row: StepRow] | undefined;
+  /** What that code has returned instead, with no work left. */
+  readonly result?: StoredValue | undefined;
   /** Why the executor has aborted it without an outcome. */
   readonly abandoned?: RepeatReason | undefined;
 }

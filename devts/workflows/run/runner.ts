@@ -127,6 +127,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
         this.#execution?.adopt(key, row);
       },
       changed: (hasLost) => this.#remoteChanged(hasLost),
+      returned: (value) => this.#remoteReturned(value),
     });
     this.signal.addEventListener("abort", () => this.#move());
   }
@@ -417,6 +418,13 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     if (rows.some(([, row]) => isUnderWay(row))) this.#setLosses(losses);
     else this.#store.delete(LOSSES);
     this.#wake();
+  }
+
+  /** Ends the run as the code of an executor has, unless this code has begun further work. */
+  #remoteReturned(value: StoredValue): void {
+    const hasWork = this.#store.entries<StepRow>(STEP)
+      .some(([, { kind, order }]) => kind === "do" && order === undefined);
+    if (!hasWork) this.#finish({ state: "done", value });
   }
 
   /** Ends the work of this object. Its steps go on, unless the node closes. */

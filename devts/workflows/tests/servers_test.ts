@@ -275,6 +275,56 @@ Deno.test("a deploy that inserts a step with a used name blocks a run that the d
   assertEquals(seen, ["welcome", "charge"]);
 });
 
+for (const added of ["mail", "check"]) {
+  Deno.test(`a run whose last step is remote ends with the old code, if a deploy inserts "${added}" before it`, async () => {
+    await using site = new Site();
+    const seen: string[] = [];
+    const welcome = (step: Step): Promise<unknown> =>
+      step.do("mail", () => site.wait(5_000).then(() => seen.push("welcome")));
+    const old = await site.serve("a", async (step) => void await welcome(step));
+    await site.start(old.flow, 1);
+    const changed = site.serve("b", async (step) => {
+      await step.do(added, () => seen.push("added"));
+      await welcome(step);
+    });
+    const { flow } = await replace(site, old, changed, HOUR);
+    await pass(site.clock, 60_000);
+    const run = await passFor(site.clock, flow.get("0"));
+    assertEquals([run?.state, seen], ["done", ["welcome"]]);
+  });
+}
+
+Deno.test("a function that returns beside its remote step does not end the steps that it has not awaited", async () => {
+  await using site = new Site();
+  const seen: string[] = [];
+  const run = async (step: Step): Promise<void> => {
+    await step.do("first", () => site.wait(5_000));
+    step.do("second", () => seen.push("second"));
+  };
+  const old = await site.serve("a", run);
+  await site.start(old.flow, 1);
+  const { flow } = await replace(site, old, site.serve("b", run), HOUR);
+  await passFor(site.clock, flow.result("0"));
+  assertEquals(seen, ["second"]);
+});
+
+Deno.test("a remote step is not repeated if the new owner drains too, and no server stays", async () => {
+  await using site = new Site();
+  const seen: string[] = [];
+  const codeOn = (server: string) => async (step: Step): Promise<void> => {
+    await step.do("one", () => site.wait(9_000).then(() => seen.push("one")));
+    await step.do("two", () => seen.push(`two on ${server}`));
+  };
+  const old = await site.serve("a", codeOn("a"));
+  await site.start(old.flow, 1);
+  const next = await replace(site, old, site.serve("b", codeOn("b")), HOUR);
+  const drained = next.node.drain({ timeout: 15_000 });
+  assertEquals(await passFor(site.clock, drained), true);
+  const { flow } = await site.serve("c", codeOn("c"));
+  await passFor(site.clock, flow.result("0"));
+  assertEquals(seen, ["one", "two on c"]);
+});
+
 Deno.test("an await that is no step fails its run also after the eviction, unless the run has gone on", async () => {
   await using site = new Site();
   const { flow } = await site.serve("a", async (step) => {
