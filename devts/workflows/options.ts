@@ -15,6 +15,7 @@ export interface WorkflowRules extends RetryRules {
   readonly concurrency: number;
   readonly keep: number;
   readonly keepFailed: number;
+  readonly lease: number;
   /** Maximum number of steps of a run. Each replay reads them all. */
   readonly maxSteps: number;
   /** Maximum number of unread messages of a run. */
@@ -53,6 +54,7 @@ export const OPTIONS: OptionNames<WorkflowOptions> = {
   concurrency: true,
   keep: true,
   keepFailed: true,
+  lease: true,
   ...OBJECTS_OPTIONS,
 };
 
@@ -75,12 +77,14 @@ export function rulesOf(
 ): WorkflowRules {
   const { attempts = 3, backoff = 1_000, runTimeout = 600_000 } = options;
   const { concurrency = 10, keep = DAY, keepFailed = 7 * DAY } = options;
+  const { lease = 30_000 } = options;
   const what = "Cannot use a workflow: ";
   checkRetryOptions(what, options);
   checkNumber(`${what}concurrency`, concurrency, 1);
   // A result has to be there for those who wait for it.
   checkNumber(`${what}keep`, keep, 1_000, Infinity, " of ms");
   checkNumber(`${what}keepFailed`, keepFailed, 1_000, Infinity, " of ms");
+  checkNumber(`${what}lease`, lease, 1_000, DAY, " of ms");
   const retries = { attempts, backoff, runTimeout };
-  return { ...retries, concurrency, keep, keepFailed, ...limits };
+  return { ...retries, concurrency, keep, keepFailed, lease, ...limits };
 }

@@ -49,6 +49,12 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keepFailed?: number;
   /**
+   * Time after which the running steps of a silent server run again on another one, in ms.
+   *
+   * @default {30_000}
+   */
+  readonly lease?: number;
+  /**
    * Time after which a run that waits is evicted from memory, in ms.
    *
    * @default {5_000}

@@ -14,7 +14,7 @@ import {
   titleOfStep,
 } from "../rows.ts";
 import type { WorkflowContext } from "./context.ts";
-import { type AttemptReport, LEASE, type Report } from "./reports.ts";
+import type { AttemptReport, Report } from "./reports.ts";
 
 /** Interval at which leases are checked, in ms. */
 const CHECK = 1_000;
@@ -121,7 +121,7 @@ export class RemoteSteps {
       executor,
       steps: new Map(),
       lease: new LeaseTimer(
-        LEASE,
+        this.#context.rules.lease,
         now,
         silence,
         () => this.#run.changed(false),

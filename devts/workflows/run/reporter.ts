@@ -5,7 +5,7 @@ import { titleOfStep } from "../rows.ts";
 import type { WorkflowContext } from "./context.ts";
 import type { Execution } from "./execution.ts";
 import type { End, OwnSteps } from "./own_steps.ts";
-import { type AttemptReport, LEASE, REPORT_INTERVAL } from "./reports.ts";
+import { type AttemptReport, REPORT_INTERVAL } from "./reports.ts";
 
 /** Upper bound for what an end takes in a report besides its result and its error, in bytes. */
 const OVERHEAD = 2_000;
@@ -55,13 +55,15 @@ export class Reporter {
     const { scope: { clock, signal, draining }, processes, report, isFrozen } =
       this.#context;
     const { id, epoch, own } = this.#run;
+    const { lease } = this.#context.rules;
+    const interval = Math.min(REPORT_INTERVAL, lease / 3);
     let answeredAt = clock.now();
     while (own.hasAttempts && !signal.aborted) {
       if (isFrozen()) {
         // Another cluster may repeat them. After `unfreeze`, the report spares the owner the lease.
         own.abandon(aborted("the workflow is frozen"), "failover");
         if (draining.aborted) return;
-        await this.#sleep.take(clock, REPORT_INTERVAL, signal);
+        await this.#sleep.take(clock, interval, signal);
         answeredAt = clock.now();
         continue;
       }
@@ -78,13 +80,13 @@ export class Reporter {
         own.delete(ends);
         if (answer === "cancel") this.#run.execution?.cancel();
         if (own.ends.length > 0) continue;
-      } else if (clock.now() - answeredAt >= LEASE) {
+      } else if (clock.now() - answeredAt >= lease) {
         // The owner may be repeating them. A result is still worth reporting, as there may be no owner.
         own.abandon(aborted("the owner of the run does not answer"), "lease");
         const hasResult = own.ends.some(({ abandoned }) => !abandoned);
         if (!hasResult || draining.aborted) return;
       }
-      await this.#sleep.take(clock, REPORT_INTERVAL, signal);
+      await this.#sleep.take(clock, interval, signal);
     }
   }
 

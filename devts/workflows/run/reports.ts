@@ -12,9 +12,9 @@
 import type { RepeatReason } from "@devts/node/internal";
 import type { StepRow, StoredValue } from "../rows.ts";
 
-/** Time for which an owner waits for a silent executor, and the interval of its reports, in ms. */
-export const LEASE = 30_000;
+/** Interval between the reports of an executor, and the time limit of each, in ms. A short `lease` shortens both. */
 export const REPORT_INTERVAL = 2_000;
+export const REPORT_TIMEOUT = 10_000;
 
 /** The end of an attempt. */
 export interface AttemptReport {

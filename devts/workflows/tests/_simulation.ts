@@ -16,7 +16,6 @@ import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { Disk } from "../../../node/objects/tests/_small.ts";
 import type { RunState, Workflow } from "../mod.ts";
 import { LIMITS, rulesOf } from "../options.ts";
-import { LEASE } from "../run/reports.ts";
 import type { workflowWith } from "../workflow.ts";
 import { KINDS, Ledger, MESSAGES, type Server } from "./_ledger.ts";
 
@@ -28,6 +27,7 @@ const INTERVAL = 5_000;
 const RUNS = 10;
 /** Time of a message, in ms. Commits are slow, so that faults hit them. */
 const LATENCY = 15;
+const LEASE = rulesOf({}, LIMITS).lease;
 /** Time for which a server is silent if it loses its steps, in ms. */
 const SILENCE = LEASE + 15_000;
 

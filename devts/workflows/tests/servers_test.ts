@@ -11,7 +11,13 @@ import { KeyedObject, objects, TimeoutError } from "@devts/node/objects";
 import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { Log, pass, passFor } from "../../../node/tests/_support.ts";
 import { virtualWorld } from "../../../node/tests/_world.ts";
-import { RetryLater, type Step, type Workflow, WorkflowError } from "../mod.ts";
+import {
+  RetryLater,
+  type Step,
+  type Workflow,
+  WorkflowError,
+  type WorkflowOptions,
+} from "../mod.ts";
 import { LIMITS, type Limits, rulesOf } from "../options.ts";
 import { workflowWith } from "../workflow.ts";
 import { DAY, HOUR } from "./_lab.ts";
@@ -22,6 +28,7 @@ class Site extends AsyncDisposableStack {
   readonly clock = this.#world.clock;
   /** Time by which the time of day is ahead, in ms. */
   skew = 0;
+  options: WorkflowOptions = {};
   readonly log = new Log();
   readonly database = new MemoryDatabase(this.clock);
   readonly storage = databaseStorage(
@@ -49,7 +56,11 @@ class Site extends AsyncDisposableStack {
     limits: Partial<Limits> = {},
   ): Promise<{ node: Node; flow: Workflow<number, void> }> {
     const node = await this.node(id);
-    const rules = rulesOf({}, { ...LIMITS, partitions: 8, ...limits });
+    const rules = rulesOf(this.options, {
+      ...LIMITS,
+      partitions: 8,
+      ...limits,
+    });
     const flow = node.use(
       "flow",
       workflowWith<number, void>(run, { storage }, rules),
@@ -64,6 +75,11 @@ class Site extends AsyncDisposableStack {
       (_, n) => flow.start(n, { id: `${n}` }),
     );
     await passFor(this.clock, Promise.all(all));
+  }
+
+  /** Isolates a server from the others. */
+  cut(id: string): void {
+    this.#world.cut(id);
   }
 
   wait(time: number): Promise<void> {
@@ -228,6 +244,26 @@ Deno.test("a remote step is aborted once no owner has answered for a lease, and 
   site.database.cutOff.clear();
   await passFor(site.clock, flow.result("0"));
   assertEquals(seen, ["a", "the owner of the run does not answer", "b"]);
+});
+
+Deno.test("a short lease keeps the step of a server that reports, and repeats that of a silent one", async () => {
+  await using site = new Site();
+  site.options = { lease: 1_000 };
+  const seen: string[] = [];
+  const codeOn = (server: string) => (step: Step): Promise<void> =>
+    step.do("call", async ({ signal, isRepeated }) => {
+      signal.onabort = () => seen.push(`aborted on ${server}`);
+      seen.push(server);
+      if (!isRepeated) await site.wait(HOUR);
+    });
+  const old = await site.serve("a", codeOn("a"));
+  await site.start(old.flow, 1);
+  await replace(site, old, site.serve("b", codeOn("b")), HOUR);
+  await pass(site.clock, 60_000);
+  assertEquals(seen, ["a"]);
+  site.cut("a");
+  await pass(site.clock, 5_000);
+  assertEquals(seen, ["a", "aborted on a", "b"]);
 });
 
 Deno.test("remote steps that outlast their drains repeat at once, and fail their run after ten", async () => {

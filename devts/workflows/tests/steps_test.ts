@@ -336,6 +336,7 @@ Deno.test("wrong options are refused or reported", async () => {
     "concurrency",
   );
   assertThrows(() => workflow(run, { keep: 5 }), RangeError, "keep must be");
+  assertThrows(() => workflow(run, { lease: 30 }), RangeError, "lease must be");
   assertThrows(
     () => workflow(run, { runTimeout: 0 }),
     RangeError,
