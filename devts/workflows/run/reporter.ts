@@ -1,7 +1,7 @@
 /** Finishes the steps of a run that this node no longer owns, and reports them to its owner: see `reports.ts`. */
 import { Sleep } from "@devts/node/internal";
 import { countFitting } from "../../work/fitting.ts";
-import { titleOfStep } from "../rows.ts";
+import { type StoredValue, titleOfStep } from "../rows.ts";
 import type { WorkflowContext } from "./context.ts";
 import type { Execution } from "./execution.ts";
 import type { End, OwnSteps } from "./own_steps.ts";
@@ -127,6 +127,9 @@ function aborted(reason: string): Error {
 
 function sizeOf({ row: { value, error }, result }: End): number {
   const text = error ? JSON.stringify(error) : "";
-  const bytes = (value?.bytes.length ?? 0) + (result?.bytes.length ?? 0);
-  return bytes + 3 * text.length + OVERHEAD;
+  return lengthOf(value) + lengthOf(result) + 3 * text.length + OVERHEAD;
+}
+
+function lengthOf(value: StoredValue | undefined): number {
+  return (value?.bytes.length ?? 0) + (value?.notes?.length ?? 0);
 }

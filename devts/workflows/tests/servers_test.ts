@@ -5,6 +5,7 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
+import { Buffer } from "node:buffer";
 import type { Node } from "@devts/node";
 import { databaseStorage } from "@devts/node/internal";
 import { KeyedObject, objects, TimeoutError } from "@devts/node/objects";
@@ -264,6 +265,26 @@ Deno.test("a short lease keeps the step of a server that reports, and repeats th
   site.cut("a");
   await pass(site.clock, 5_000);
   assertEquals(seen, ["a", "aborted on a", "b"]);
+});
+
+Deno.test("remote steps that end together are reported, also if their results have long notes", async () => {
+  await using site = new Site();
+  let calls = 0;
+  // The notes have the path of each buffer.
+  const files = {
+    ["x".repeat(2_000)]: Array.from({ length: 200 }, () => Buffer.from("a")),
+  };
+  const load = (): Promise<
+    unknown
+  > => (calls++, site.wait(5_000).then(() => files));
+  const run = async (step: Step): Promise<void> => {
+    await Promise.all(Array.from({ length: 6 }, () => step.do("load", load)));
+  };
+  const old = await site.serve("a", run);
+  await site.start(old.flow, 1);
+  const { flow } = await replace(site, old, site.serve("b", run), HOUR);
+  await pass(site.clock, 60_000);
+  assertEquals([calls, flow.counters.doneRuns], [6, 1]);
 });
 
 Deno.test("remote steps that outlast their drains repeat at once, and fail their run after ten", async () => {
