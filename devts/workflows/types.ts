@@ -73,7 +73,7 @@ export interface StepContext {
    * shutdowns. devts always sets it. It is optional so that your tests can omit it.
    */
   readonly isRepeated?: boolean;
-  /** Aborts at the `runTimeout`, when the run is cancelled or removed, at a freeze, and when its server closes or loses its lease. The step then runs again whatever it returns. After `cancel`, one that stops early must throw. */
+  /** Aborts at the `runTimeout`, when the run is cancelled or removed, at a freeze, and when its server closes or learns that it counts as crashed. The step then runs again whatever it returns. After `cancel`, one that stops early must throw. */
   readonly signal: AbortSignal;
 }
 
