@@ -12,6 +12,16 @@ const PROGRAM =
 const OLD = await checkoutOf("0.5.0");
 const IN_USE = /^refused: Cannot \w+ \S+: another process has it open/;
 const NOT_OWN = /^refused: Cannot write \S+: another (process|server) has/;
+const PYTHON = new Deno.Command("sh", { args: ["-c", "command -v python3"] })
+  .outputSync().success;
+const VISITOR = `
+import sqlite3, sys
+for line in sys.stdin:
+    tool = sqlite3.connect(sys.argv[1])
+    tool.execute("SELECT * FROM devts").fetchall()
+    tool.close()
+    print("done")
+`;
 
 /** Returns the command that runs the program with a file. */
 type Runtime = (path: string) => readonly string[];
@@ -21,6 +31,10 @@ function deno(root: URL, ...flags: string[]): string[] {
   return [Deno.execPath(), "run", "--no-check", "--no-prompt", ...flags]
     .concat("--config", config, PROGRAM);
 }
+
+// The worker thread loads its module from this checkout.
+const fileAlone: Runtime = (path) =>
+  deno(ROOT, `--allow-read=${path},${ROOT.pathname}`, `--allow-write=${path}`);
 
 const RUNTIMES: Record<string, Runtime> = {
   "deno": () => deno(ROOT, "-A"),
@@ -96,6 +110,7 @@ class Site {
   readonly folder = Deno.realPathSync(Deno.makeTempDirSync());
   readonly path = `${this.folder}/shop.db`;
   readonly #servers: Server[] = [];
+  #visitor: Server | null = null;
 
   constructor(readonly runtime: Runtime) {}
 
@@ -146,8 +161,16 @@ class Site {
     return Number(tool.prepare(sql).get()?.count);
   }
 
+  /** Opens and closes the file in Python. Without a lock on the file, that deletes the log. Deno's SQLite is too new for it. */
+  async visit(): Promise<void> {
+    if (!PYTHON) return void this.look();
+    this.#visitor ??= new Server(["python3", "-uISc", VISITOR, this.path]);
+    assertEquals(await this.#visitor.ask("visit"), "done");
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     for (const server of this.#servers) await server.kill();
+    await this.#visitor?.kill();
     await Deno.remove(this.folder, { recursive: true });
   }
 }
@@ -176,7 +199,7 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
     await using site = new Site(runtime);
     const first = await site.first();
     await first.ask("read ");
-    site.look();
+    await site.visit();
     assertEquals(await first.ask("set b"), "done");
     await Deno.remove(`${site.path}-wal`);
     assertEquals(await first.ask("set c"), "done");
@@ -228,32 +251,47 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
   });
 }
 
+for (const [name, runtime] of Object.entries({ ...RUNTIMES, fileAlone })) {
+  Deno.test(`${name}: no commit is lost between copies and tools under load`, async () => {
+    await using site = new Site(runtime);
+    const first = await site.first();
+    for (let round = 0; round < 40; round++) {
+      await first.ask("read ");
+      // The commit meets the tool while that closes the file.
+      const [, answer] = await Promise.all([
+        site.visit(),
+        first.ask(`set ${round}`),
+      ]);
+      assertEquals(answer, "done");
+    }
+    assertEquals((await site.keysAfterCrash()).length, 41);
+  });
+}
+
 Deno.test({
-  name: "on Linux, no commit is lost between copies and tools under load",
+  name: "on Linux, a commit takes the lock on the index of the log again",
   ignore: Deno.build.os !== "linux",
   async fn() {
     await using site = new Site(() => deno(ROOT, "-A"));
     const first = await site.first();
-    await first.ask("load");
-    for (let round = 0; round < 30; round++) {
-      await first.ask("read ");
-      site.look();
-    }
-    const count = Number(await first.ask("stop"));
-    assertEquals((await site.keysAfterCrash()).length, count + 1);
+    await first.ask("read -shm");
+    assertEquals(await first.ask("set b"), "done");
+    const { ino } = await Deno.stat(`${site.path}-shm`);
+    assertMatch(await Deno.readTextFile("/proc/locks"), RegExp(`:${ino} 128 `));
   },
 });
 
 Deno.test("with permissions for the file alone, tools read it, and a second server is refused", async () => {
-  await using site = new Site((path) =>
-    // The worker thread loads its module from this checkout.
-    deno(ROOT, `--allow-read=${path},${ROOT.pathname}`, `--allow-write=${path}`)
-  );
+  await using site = new Site(fileAlone);
   const first = await site.first();
   assertEquals(site.look(), 1);
   assertMatch((await site.start()).state, IN_USE);
   await first.ask("read ");
-  site.look();
+  await site.visit();
+  // It changes nothing, and a tool deletes an empty log without writing to the file.
+  assertEquals(await first.ask("set a"), "done");
+  await first.ask("read ");
+  await site.visit();
   assertEquals(await first.ask("set b"), "done");
   assertEquals(await site.keysAfterCrash(), ["a", "b"]);
 });

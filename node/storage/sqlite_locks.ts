@@ -74,13 +74,12 @@ export class ServerLock {
   }
 }
 
-/** Asks Linux whether this process still has its lock on a file. */
+/** Asks Linux whether this process still has its locks on a file, and on the index of its log. */
 export class LockReport {
-  readonly #descriptor: number;
-  readonly #bytes = new Uint8Array(512);
+  readonly #descriptors: readonly number[];
 
-  private constructor(descriptor: number) {
-    this.#descriptor = descriptor;
+  private constructor(descriptors: readonly number[]) {
+    this.#descriptors = descriptors;
   }
 
   /** Returns the report on a locked file; `null` on other systems, and in Deno without all permissions. */
@@ -88,31 +87,43 @@ export class LockReport {
     if (process.platform !== "linux" || !isPermitted("read", "/proc")) {
       return null;
     }
-    for (const name of attempt(() => readdirSync("/proc/self/fd")) ?? []) {
-      const report = attempt(() =>
-        readlinkSync(`/proc/self/fd/${name}`) === file
-          ? new LockReport(openSync(`/proc/self/fdinfo/${name}`, "r"))
-          : null
-      );
-      if (report?.isHeld()) return report;
-      report?.close();
-    }
-    return null;
+    const main = infoOfLocked(file);
+    if (main === null) return null;
+    // A tool that finds the index without a lock empties it, which can crash this process.
+    const index = infoOfLocked(`${file}-shm`);
+    return new LockReport(index === null ? [main] : [main, index]);
   }
 
   isHeld(): boolean {
-    const bytes = this.#bytes;
-    const length = attempt(() =>
-      readSync(this.#descriptor, bytes, 0, bytes.length, 0)
-    );
-    return decoder.decode(bytes.subarray(0, length ?? 0)).includes("POSIX");
+    return this.#descriptors.every(showsLock);
   }
 
   close(): void {
-    closeSync(this.#descriptor);
+    for (const descriptor of this.#descriptors) closeSync(descriptor);
   }
 }
 
+/** Opens what Linux reports on the descriptor that has locked a file; `null` if there is none. */
+function infoOfLocked(file: string): number | null {
+  for (const name of attempt(() => readdirSync("/proc/self/fd")) ?? []) {
+    const info = attempt(() =>
+      readlinkSync(`/proc/self/fd/${name}`) === file
+        ? openSync(`/proc/self/fdinfo/${name}`, "r")
+        : null
+    );
+    if (info === null) continue;
+    if (showsLock(info)) return info;
+    closeSync(info);
+  }
+  return null;
+}
+
+function showsLock(info: number): boolean {
+  const length = attempt(() => readSync(info, bytes, 0, bytes.length, 0));
+  return decoder.decode(bytes.subarray(0, length ?? 0)).includes("POSIX");
+}
+
+const bytes = new Uint8Array(512);
 const decoder = new TextDecoder();
 
 /**
@@ -153,7 +164,8 @@ export function closeWithoutCheckpoint(
   last?.close();
 }
 
-function attempt<T>(work: () => T): T | null {
+/** Returns the result of `work`, or `null` if it throws. */
+export function attempt<T>(work: () => T): T | null {
   try {
     return work();
   } catch {

@@ -9,12 +9,15 @@
  *    they open the file, which voids the claim too.
  * 4. A commit counts only if the connection had its lock and its log before and after it. Otherwise the file is
  *    opened again, and if the claim still stands, the commit is repeated.
+ * 5. Where the system does not report on the lock, each commit takes it again before it looks at the log. A tool that
+ *    was about to delete the log has then done so.
  */
 import { statSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { failureOf, IN_USE, Refusal } from "./sqlite_errors.ts";
 import { configure, prepareFile } from "./sqlite_format.ts";
 import {
+  attempt,
   builtIn,
   closeWithoutCheckpoint,
   isPermitted,
@@ -29,6 +32,8 @@ const WRITE_TIMEOUT = 5_000;
 const OPEN_TIMEOUT = 1_000;
 /** Time after which a lock is taken again if the system does not report on it, in ms. */
 const RETAKE = 100;
+/** Minimum interval between two checkpoints of a hidden log, in ms. */
+const CHECKPOINT = 1_000;
 /** Length of a claim without the name of its cluster. */
 const CLAIM_ID = 36;
 
@@ -71,6 +76,9 @@ export class FileOwner {
   #connection: Connection | null = null;
   readonly #readers = new Set<DatabaseSync>();
   #seen: Stamps = { file: null, log: null };
+  #checkpointAt = performance.now();
+  /** `true` if a hidden log has a page that the file lacks, so that no tool can delete it without changing the file. */
+  #isMarked = true;
   /** What the file has in place of the claim, until that is committed. */
   #former: string | null = null;
   /** Why there is no connection. */
@@ -112,7 +120,19 @@ export class FileOwner {
     if (!connection) return false;
     if (this.#file === "") return true;
     if (connection.report) return connection.report.isHeld();
-    return !this.#hasOutsider(connection) && this.#renewLock(connection);
+    if (this.#hasOutsider(connection)) return false;
+    return performance.now() - connection.lockedAt < RETAKE || this.renewLock();
+  }
+
+  /** Takes the lock again, unless the system reports on it. Returns false if a tool has the file open: only `reopen` then can. */
+  renewLock(): boolean {
+    const connection = this.#connected();
+    // Readers would have to be closed for it.
+    const cannot = connection.isExclusive || this.#readers.size > 0;
+    if (connection.report || this.#file === "" || cannot) return true;
+    if (!retakeLock(connection.database, WRITE_TIMEOUT)) return false;
+    connection.lockedAt = performance.now();
+    return true;
   }
 
   /**
@@ -134,17 +154,39 @@ export class FileOwner {
     const [seen, now] = [this.#seen, this.#look()];
     const isKept = now.file?.ino === seen.file?.ino &&
       now.log?.ino === seen.log?.ino &&
+      (!this.#isLogHidden || this.#isMarked && isSame(now.file, seen.file)) &&
       this.#connection?.report?.isHeld() !== false;
     if (isKept) this.#seen = now;
     return isKept;
   }
 
+  /** Copies a hidden log into the file, if that is due. The next commit then needs `reopen`. */
+  checkpoint(): void {
+    const now = performance.now();
+    const isDue = now - this.#checkpointAt >= CHECKPOINT;
+    if (!this.#isLogHidden || !isDue || this.#readers.size > 0) return;
+    this.#checkpointAt = now;
+    attempt(() => this.database.exec("PRAGMA wal_checkpoint(PASSIVE)"));
+    // It starts the log anew. After `reopen`, SQLite would not know that it may.
+    this.#writeMark();
+  }
+
   /**
    * Replaces the connection, which takes its lock and its log again.
    *
+   * @returns `true` if the log is as `confirmCommit` has last found it.
    * @throws {Refusal} If the file is gone, or another process has claimed it.
    */
-  reopen(): void {
+  reopen({ renewsServerLock = true } = {}): boolean {
+    const wasMarked = this.#isMarked;
+    this.#isMarked = false;
+    const isKept = this.#reconnect(renewsServerLock);
+    this.#isMarked = !this.#isLogHidden || isKept && wasMarked ||
+      this.#markLog();
+    return isKept;
+  }
+
+  #reconnect(renewsServerLock: boolean): boolean {
     if (this.#failure instanceof DisplacedError) throw this.#failure;
     const [seen, now] = [this.#seen, this.#look()];
     // The system lets an application write to a deleted file, and drops it at the end.
@@ -160,7 +202,8 @@ export class FileOwner {
     }
     this.#disconnect();
     try {
-      this.#lock?.renew();
+      // For a moment, this lets a second server in, so not each commit should do it.
+      if (renewsServerLock) this.#lock?.renew();
       const { claim } = this.#connect(false);
       const found = claim.get()?.claim;
       if (found !== this.#claim && found !== this.#former) {
@@ -174,6 +217,8 @@ export class FileOwner {
     } finally {
       this.#seen = this.#look();
     }
+    const which = this.#isLogHidden ? "file" : "log";
+    return isSame(this.#seen[which], seen[which]);
   }
 
   /** Returns a connection that sees the commits so far, and no later one. `reopen` closes it. */
@@ -266,6 +311,7 @@ export class FileOwner {
       // SQLite then keeps the index of the log in memory.
       if (isExclusive) database.exec("PRAGMA locking_mode = EXCLUSIVE");
       configure(database);
+      if (this.#isLogHidden) database.exec("PRAGMA wal_autocheckpoint = 0");
       prepare?.(database);
       database.exec(`PRAGMA busy_timeout = ${WRITE_TIMEOUT}`);
       return this.#connection = {
@@ -311,14 +357,25 @@ export class FileOwner {
     return connection.dataVersion === before;
   }
 
-  #renewLock(connection: Connection): boolean {
-    const now = performance.now();
-    // Readers would have to be closed for it.
-    const cannot = connection.isExclusive || this.#readers.size > 0;
-    if (now - connection.lockedAt < RETAKE || cannot) return true;
-    if (!retakeLock(connection.database, WRITE_TIMEOUT)) return false;
-    connection.lockedAt = now;
-    return true;
+  /** `true` if Deno shows only the file. Then any change of that counts as a lost log. */
+  get #isLogHidden(): boolean {
+    return this.#watched.file && !this.#watched.log;
+  }
+
+  /** Puts a page into a hidden log. Returns false if a tool has deleted that meanwhile. */
+  #markLog(): boolean {
+    const mark = this.#writeMark();
+    const sql = "SELECT value FROM devts WHERE key = 'mark'";
+    return this.#reconnect(false) &&
+      this.database.prepare(sql).get()?.value === mark;
+  }
+
+  #writeMark(): string {
+    const mark = crypto.randomUUID();
+    const sql = "REPLACE INTO devts VALUES ('mark', ?)";
+    // On a full disk, the data can still be read.
+    attempt(() => this.database.prepare(sql).run(mark));
+    return mark;
   }
 
   #look(): Stamps {

@@ -258,7 +258,13 @@ export class SqliteDatabase {
       }
       const free = commitStatements.freePages.get()?.freelist_count;
       shrink(database, Number(free ?? 0));
-      if (owner.confirmCommit()) return null;
+      const isLocked = owner.renewLock();
+      const isKept = owner.confirmCommit() &&
+        (isLocked ||
+          !this.#copying && owner.reopen({ renewsServerLock: false }));
+      if (!isKept) continue;
+      if (!this.#copying) owner.checkpoint();
+      return null;
     }
     throw new Refusal(
       "io",
