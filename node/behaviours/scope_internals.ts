@@ -69,7 +69,8 @@ export function callbackFailed(
   );
 }
 
-function hasInternals(
+/** Returns true if a node has made a scope. */
+export function hasInternals(
   scope: object,
 ): scope is { readonly [INTERNALS]: ScopeInternals } {
   return INTERNALS in scope;

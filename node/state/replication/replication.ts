@@ -12,7 +12,7 @@
  */
 import { optionOf } from "../../common/former_names.ts";
 import { VOLATILE } from "../../storage/volatile.ts";
-import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { hasInternals, internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { reasonOf, RequestError, SenderForbiddenError } from "../../errors.ts";
 import { AntiEntropy } from "./anti_entropy.ts";
@@ -192,7 +192,9 @@ export class Replication {
       isGuest: (id) => internalsOf(scope).isGuest(id),
     });
     const hasStorage = storage !== undefined;
-    const ofNode = internalsOf(scope).node.storage;
+    const ofNode = hasInternals(scope)
+      ? internalsOf(scope).node.storage
+      : undefined;
     this.#mustWarnOfLoss = !hasStorage && kind !== "presence" &&
       ofNode !== undefined && !VOLATILE.has(ofNode);
     const support = { name, hasStorage, replicas: quorum.size };
