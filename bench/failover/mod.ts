@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console -- prints its results
 
 /**
- * `deno run -A bench/failover/mod.ts [TURNS]` kills or pauses one of three servers, or restarts all, and measures how
+ * `deno run -A bench/failover/mod.ts [TURNS] [FAULT]` kills or pauses one of three servers, or restarts all, and measures how
  * long their work waits. It prints the longest time of all turns, in seconds.
  *
  * @module
@@ -17,12 +17,15 @@ const FAULTS: readonly (readonly [Fault, readonly Setup[]])[] = [
 const WORK = ["objects", "steps", "job", "message"];
 
 const turns = Number(Deno.args[0] ?? 3);
-if (!(turns >= 1)) {
-  console.error("Usage: bench/failover/mod.ts [TURNS]");
+const faults = FAULTS.filter(([fault]) => fault === (Deno.args[1] ?? fault));
+if (!(turns >= 1) || faults.length === 0) {
+  console.error(
+    "Usage: bench/failover/mod.ts [TURNS] [killed | hangs | restarted]",
+  );
   Deno.exit(2);
 }
 const results: Record<string, Record<string, number>> = {};
-for (const [fault, setups] of FAULTS) {
+for (const [fault, setups] of faults) {
   const waits = fault === "restarted" ? WORK : [...WORK, "lock", "member"];
   for (const setup of setups) {
     const longest: Record<string, number> = results[`${fault}, ${setup}`] = {};
@@ -32,7 +35,7 @@ for (const [fault, setups] of FAULTS) {
         setup,
         fault,
         victim: turn,
-        settle: 10_000,
+        settle: fault === "restarted" ? 2_000 : 10_000,
         waits,
         lease: 30_000,
       });
