@@ -36,7 +36,7 @@ export interface Scenario {
   readonly settle: number;
   /** The kinds of things to wait for. */
   readonly waits: readonly string[];
-  /** The lease of jobs and messages, in ms. */
+  /** The lease of jobs, messages and steps, in ms. */
   readonly lease: number;
 }
 

@@ -56,7 +56,7 @@ const messages = node.use("messages", topic<string>({ lease }));
 const locks = node.use("locks", coordination());
 const runs = node.use(
   "runs",
-  workflow((step) => step.do("step", () => handle("step"))),
+  workflow((step) => step.do("step", () => handle("step")), { lease }),
 );
 const address = relay ? "" : await node.listen("tcp://127.0.0.1:0");
 const started = node.start({ join });
