@@ -1,7 +1,6 @@
 /** Requests and answers in a form that does not depend on the web server, and the one for `Request` handlers. */
 import { Buffer } from "node:buffer";
-import { withoutBuffers } from "@devts/node/internal";
-import { propertiesOf } from "@devts/node/internal";
+import { propertiesOf, withoutBuffers } from "@devts/node/internal";
 import { tagged, TYPED } from "../client/values.ts";
 import type { Body } from "./body.ts";
 import { Refusal, SetupError } from "./errors.ts";

@@ -53,7 +53,7 @@ const ADVICE =
   "Pass the object on which the transaction runs, such as the argument of its callback";
 
 /** Names a database of a running server. It reads no table, so neither rights nor an old snapshot matter. */
-const IDENTITY =
+export const IDENTITY =
   "concat((extract(epoch from pg_postmaster_start_time()) * 1e6)::bigint, ' ', current_database())";
 
 /** Returns the reads of an outbox. `call` adds the cluster to their arguments. */

@@ -13,7 +13,7 @@ import { StorageError } from "@devts/node/storage";
 import type { Session } from "./session.ts";
 import { failureOf } from "./failures.ts";
 import { featureOf } from "./feature_names.ts";
-import { outboxReader } from "./outbox.ts";
+import { IDENTITY, outboxReader } from "./outbox.ts";
 import { headOf } from "./replica.ts";
 import {
   anything,
@@ -40,8 +40,7 @@ const ROWS = { from: "", to: "~", limit: 4_000, maxBytes: 262_144 };
 /** A driver may replace a broken connection in silence. Its statements then find no row. */
 const IN_SNAPSHOT = "current_setting('devts.snapshot', true) = 'on'";
 /** Tells this database from all others. The name of a snapshot is only unique within one server. */
-const DATABASE =
-  "md5(extract(epoch from pg_postmaster_start_time())::text || current_database())";
+const DATABASE = `md5(${IDENTITY})`;
 const TOKEN = /^([0-9a-f]{32}) ([0-9A-F-]+)$/;
 
 const HEAD = tuple(integer, integer, integer, nullable(number));

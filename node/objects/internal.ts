@@ -57,7 +57,6 @@ export {
   readPiece,
   writePiece,
 } from "./admin/pieces.ts";
-export { savedResults } from "./admin/saved_results.ts";
 export { isItem, numberOfItem, PENDING, readItem } from "./admin/pending.ts";
 export {
   builtIn,
