@@ -174,6 +174,27 @@ Deno.test("the replica in PostgreSQL", async (test) => {
     await backend.close("");
   });
 
+  await test.step("looks for the remaining results of a key once, however many are deleted", async () => {
+    const schema = database.newSchema();
+    const backend = await database.backend(schema);
+    const one = backend.replica("n", "a", signal);
+    await one.seal(FIRST, true);
+    const results = Array.from({ length: 300 }, (_, i) => [`r${i}`, ""]);
+    await write(
+      one,
+      changeOf(FIRST, "k", [0, 0], 1, Object.fromEntries(results)),
+    );
+    await backend.close("");
+    // Each search passes all deleted rows, so one for each row would take quadratic time.
+    const scans = `pg_stat_get_xact_numscans('${schema}.rows_pkey'::regclass)`;
+    await database.sql(`do $$ declare _before bigint = ${scans}; begin
+      set local enable_seqscan = off;
+      delete from ${schema}.rows;
+      assert ${scans} - _before between 1 and 2, ${scans} - _before || ' searches';
+    end $$`);
+    assertEquals(await database.sql(`table ${schema}.result_keys`), []);
+  });
+
   await test.step("removes the rows of deleted registers, and still refuses older versions", async () => {
     const schema = database.newSchema();
     const backend = await database.backend(schema);

@@ -269,7 +269,7 @@ CREATE INDEX result_keys_feature_part_left_idx ON devts.result_keys USING btree 
 
 CREATE TRIGGER list_result AFTER INSERT ON devts.rows FOR EACH ROW WHEN ((new.slot >= 'r'::text)) EXECUTE FUNCTION devts.list_result();
 
-CREATE TRIGGER unlist_result AFTER DELETE ON devts.rows FOR EACH ROW WHEN ((old.slot >= 'r'::text)) EXECUTE FUNCTION devts.unlist_result();
+CREATE TRIGGER unlist_result AFTER DELETE ON devts.rows REFERENCING OLD TABLE AS deleted_rows FOR EACH STATEMENT EXECUTE FUNCTION devts.unlist_result();
 
 CREATE FUNCTION devts.add_encoded(args text) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1315,8 +1315,13 @@ end $$;
 CREATE FUNCTION devts.unlist_result() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'devts', 'pg_temp'
-    AS $$ begin
-  delete from result_keys where id = old.id and (select true from rows where id = old.id and slot >= 'r' limit 1) is null;
+    AS $$
+declare _id uuid;
+begin
+  -- Once for each key, not for each row: the search passes all rows that the statement has deleted.
+  for _id in select distinct id from deleted_rows where slot >= 'r' loop
+    delete from result_keys where id = _id and (select true from rows where id = _id and slot >= 'r' limit 1) is null;
+  end loop;
   return null;
 end $$;
 

@@ -41,12 +41,17 @@ create function list_result() returns trigger language plpgsql set search_path f
   insert into result_keys select id, feature, part, key from keys where id = new.id on conflict do nothing;
   return null;
 end $$;
-create function unlist_result() returns trigger language plpgsql set search_path from current as $$ begin
-  delete from result_keys where id = old.id and (select true from rows where id = old.id and slot >= 'r' limit 1) is null;
+create function unlist_result() returns trigger language plpgsql set search_path from current as $$
+declare _id uuid;
+begin
+  -- Once for each key, not for each row: the search passes all rows that the statement has deleted.
+  for _id in select distinct id from deleted_rows where slot >= 'r' loop
+    delete from result_keys where id = _id and (select true from rows where id = _id and slot >= 'r' limit 1) is null;
+  end loop;
   return null;
 end $$;
 create trigger list_result after insert on rows for each row when (new.slot >= 'r') execute function list_result();
-create trigger unlist_result after delete on rows for each row when (old.slot >= 'r') execute function unlist_result();
+create trigger unlist_result after delete on rows referencing old table as deleted_rows for each statement execute function unlist_result();
 
 -- Returns the next keys with results of each partition, and the key after which more may follow.
 -- The first pass through a partition reads all its keys, and completes "result_keys".
