@@ -418,6 +418,10 @@ export class Execution {
     if (row && row.kind !== request.kind) return promise;
     this.#unasked.delete(key);
     if (isFirst && !row) this.#run.own.follow(this.#lastSettled, call);
+    // Another branch may ask for work after the return, in the same turn.
+    if (this.#outcome && isDo(call)) {
+      this.#run.own.conclude(this.#lastSettled, undefined);
+    }
     this.#place(call);
     return promise;
   }

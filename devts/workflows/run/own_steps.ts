@@ -14,7 +14,7 @@ export interface End {
   /** The first new step that the function has asked for in the turn of this end. */
   next?: Call;
   /** What the function has returned in that turn, if that ends the run. */
-  result?: StoredValue;
+  result?: StoredValue | undefined;
 }
 
 export class OwnSteps {
@@ -63,8 +63,8 @@ export class OwnSteps {
     if (end) end.next = call;
   }
 
-  /** Notes the result of the run after the end with an `order`. */
-  conclude(order: number, result: StoredValue): void {
+  /** Notes the result of the run after the end with an `order`, or with `undefined`, that the run goes on. */
+  conclude(order: number, result: StoredValue | undefined): void {
     const end = this.#ends.get(order);
     if (end) end.result = result;
   }

@@ -365,6 +365,30 @@ Deno.test("a function that returns beside its remote step does not end the steps
   assertEquals(seen, ["second"]);
 });
 
+for (const isRemote of [false, true]) {
+  const where = isRemote ? "remote" : "local";
+  Deno.test(`a branch begins its step after a ${where} one, also if the function has just returned`, async () => {
+    await using site = new Site();
+    const seen: string[] = [];
+    const run = async (step: Step): Promise<void> => {
+      const first = step.do("first", () => site.wait(5_000));
+      const branch = async (): Promise<void> => {
+        // Each helper takes a microtask, so the function returns first.
+        for (let helpers = 0; helpers < 5; helpers++) await first;
+        await step.do("second", () => seen.push("second"));
+      };
+      await Promise.race([first, branch()]);
+    };
+    const old = await site.serve("a", run);
+    await site.start(old.flow, 1);
+    const { flow } = isRemote
+      ? await replace(site, old, site.serve("b", run), HOUR)
+      : old;
+    await passFor(site.clock, flow.result("0"));
+    assertEquals(seen, ["second"]);
+  });
+}
+
 Deno.test("a remote step is not repeated if the new owner drains too, and no server stays", async () => {
   await using site = new Site();
   const seen: string[] = [];
