@@ -58,6 +58,8 @@ export function storeResult(
   } catch (error) {
     // Getters often repeat what the fields have, and the path of a buffer may be longer than its bytes.
     if (conversion.canShrink) return storeResult(payloads, value, what, false);
+    // 0.5.0 has stored such data without its hidden properties, so their notes must not fail it.
+    if (payloads.isData(value)) return { bytes: payloads.encode(value, what) };
     throw error;
   }
 }

@@ -138,6 +138,20 @@ Deno.test("the input of a match is not stored if it is long", async () => {
   }
 });
 
+Deno.test("plain data fits without its hidden properties, if it is too long with them", async () => {
+  // Each match has the whole input.
+  const matches = [..."x".repeat(1_000).matchAll(/./g)];
+  const rows = Array.from(
+    { length: 900 },
+    (_, id) => Object.defineProperty({ id }, "x".repeat(1_200), { value: [] }),
+  );
+  for (const value of [matches, rows]) {
+    for (const copy of await passed(() => value)) {
+      assertEquals(JSON.stringify(copy), JSON.stringify(value));
+    }
+  }
+});
+
 Deno.test("what a plain object hides is neither read nor stored, except the id of a request", async () => {
   let reads = 0;
   const options = Object.defineProperties({ user: "ada" }, {
