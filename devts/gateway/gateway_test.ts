@@ -202,18 +202,25 @@ Deno.test("idempotency keys and the ids of jobs belong to their user", async () 
 Deno.test("a schema that an event's route shares with the contract transforms once", async () => {
   const cents = z.number().transform((euros) => 100 * euros);
   const name = z.object({ name: z.string() });
+  // It throws for its own output.
+  const tags = z.preprocess(
+    (text: string) => text.split(","),
+    z.array(z.string()),
+  );
   await using node = createNode({
     cluster: "test",
     contract: contract({
       paid: { data: cents },
       tipped: { data: cents },
       named: { data: name },
+      tagged: { data: tags },
     }),
   });
   await using plain = createNode({ cluster: "test" });
   const got: unknown[] = [];
   node.on("paid", (data) => void got.push(data));
   node.on("tipped", (data) => void got.push(data));
+  node.on("tagged", (data) => void got.push(data));
   plain.on("named", (data) => void got.push(data));
   await plain.listen("tcp://127.0.0.1:0");
   await plain.join(await node.listen("tcp://127.0.0.1:0"));
@@ -225,9 +232,15 @@ Deno.test("a schema that an event's route shares with the contract transforms on
       paid: { node, emit, data: cents },
       tipped: { node, emit, data: z.string().transform(Number) },
       named: { node, emit, data: name },
+      tagged: { node, emit, data: tags },
     },
   });
-  const events = { paid: 5, tipped: "5", named: { name: "ada", age: 36 } };
+  const events = {
+    paid: 5,
+    tipped: "5",
+    named: { name: "ada", age: 36 },
+    tagged: "a,b",
+  };
   for (const [at, [event, data]] of Object.entries(events).entries()) {
     const body = JSON.stringify(data);
     const url = `http://app.test/api/events/${event}`;
@@ -235,7 +248,7 @@ Deno.test("a schema that an event's route shares with the contract transforms on
     assertEquals(await outcome(answer), "202");
     await until(() => got.length > at);
   }
-  assertEquals(got, [500, 500, { name: "ada" }]);
+  assertEquals(got, [500, 500, { name: "ada" }, ["a", "b"]]);
 });
 
 Deno.test("users of each form have an id of their own", () => {

@@ -121,8 +121,12 @@ export async function inputFor(
   output: unknown,
 ): Promise<unknown> {
   const standard = schema["~standard"];
-  const again = await standard.validate(output);
-  if (!again.issues && isDeepStrictEqual(again.value, output)) return output;
+  try {
+    const again = await standard.validate(output);
+    if (!again.issues && isDeepStrictEqual(again.value, output)) return output;
+  } catch {
+    // Its code expects an input, and got an output.
+  }
   return (await standard.validate(given)).issues ? asJson(given) : given;
 }
 
