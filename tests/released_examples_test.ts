@@ -15,12 +15,15 @@ const PATHS = ["README.md", "docs", "examples"];
 const CONFIG = "examples/deno.json";
 /** Tests of the command line, and of a demonstration that gives up after 10 s, also on a busy machine. */
 const SKIPPED = /^(?:_.*|demo)_test\.ts$/;
+/** Time limit of each test of a release, in ms. Early releases set none, so a hang would not name its test. */
+const LIMIT = 300_000;
 
 for (const version of VERSIONS) {
   const root = await checkoutOf(version, ...PATHS);
   Deno.test({
     name: `examples and pages of version ${version} work with this one`,
     ignore: root === null,
+    timeout: 3 * LIMIT,
     fn: () => run(new URL(root ?? ""), REWORDED.get(version) ?? []),
   });
 }
@@ -40,10 +43,11 @@ async function run(
     await replaceIn(new URL(RACING, root), [["process.lines.length", "0"]]);
   }
   const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
+  const limits = "--preload=./tools/_time_limits.ts";
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["test", ...flags, "README.md", "docs/", ...tests],
+    args: ["test", ...flags, limits, "README.md", "docs/", ...tests],
     cwd: root,
-    env: { NO_COLOR: "1" },
+    env: { NO_COLOR: "1", TEST_TIMEOUT: `${LIMIT}` },
     stderr: "null",
   }).output();
   const output = new TextDecoder().decode(stdout);
