@@ -8,8 +8,22 @@ const REWORDED: ReadonlyMap<Release, readonly [string, string][]> = new Map([
   ["0.1.0", [['a way to node "cyd"$', 'a route to node "cyd"']]],
   ["0.2.0", [['a route to node "cyd"$', 'a route to node "cyd"']]],
 ]);
-/** A test that skips the lines which it has got so far, although its program may have printed all at once. */
-const RACING = "examples/router_alone_test.ts";
+/** Corrections of races in the tests of released versions. Their programs stay unchanged. */
+const RACES: ReadonlyMap<string, readonly [string, string][]> = new Map([
+  // It skips the lines which it has got so far, although its program may have printed all at once.
+  ["examples/router_alone_test.ts", [["process.lines.length", "0"]]],
+  // It kills the writer of the first night, for which the others may have started too late.
+  ["examples/nightly_report_test.ts", [
+    [
+      "const [killed,",
+      "await Promise.any(all.map((one) => one.line(/wrote/)));\nconst [killed,",
+    ],
+    [
+      "/begins the report of (\\S+)/",
+      "/begins the report of (\\S+)/, { since: process.lines.length }",
+    ],
+  ]],
+]);
 const PATHS = ["README.md", "docs", "examples"];
 /** The configuration that links the packages, and has the libraries of the examples. */
 const CONFIG = "examples/deno.json";
@@ -38,9 +52,8 @@ async function run(
     await Deno.copyFile(new URL(file, ROOT), new URL(file, root));
   }
   const tests = await changedTests(root);
-  for (const test of tests) await replaceIn(new URL(test, root), texts);
-  if (tests.includes(RACING)) {
-    await replaceIn(new URL(RACING, root), [["process.lines.length", "0"]]);
+  for (const test of tests) {
+    await replaceIn(new URL(test, root), [...texts, ...RACES.get(test) ?? []]);
   }
   const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
   const limits = "--preload=./tools/_time_limits.ts";

@@ -13,8 +13,12 @@ Deno.test("nightly_report.ts writes each report once, also if its process is kil
   const [, port = ""] = await first.line(/cluster port (\d+)/);
   const all = [first, ...["b", "c", "d", "e"].map((id) => run(id, port))];
 
+  // A process that is ready earlier than the others can be alone in the first night.
+  await Promise.any(all.map((process) => process.line(/wrote/)));
   const [killed, night] = await Promise.any(all.map(async (process) => {
-    const [, night] = await process.line(/begins the report of (\S+)/);
+    const [, night] = await process.line(/begins the report of (\S+)/, {
+      since: process.lines.length,
+    });
     return [process, night] as const;
   }));
   killed.kill("SIGKILL");
