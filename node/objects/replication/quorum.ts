@@ -30,6 +30,8 @@ const SLACK = 0.1;
 
 /** Pause before a host that has not answered is asked again, in ms. */
 const RETRY = 50;
+/** Interval at which the owner looks for hosts that it can ask again, in ms. */
+const POLL = 100;
 /** Time after which the owner gives up if no majority has answered, in ms. */
 const OUTAGE_TIMEOUT = 5_000;
 /** Time for which the owner usually waits for the last hosts, in ms. */
@@ -349,6 +351,7 @@ export class Quorum {
     /** When hosts are asked again that have not answered. */
     const again = new Map<string, number>();
     const { clock } = this.#context;
+    const isUnasked = (host: string): boolean => again.get(host) !== Infinity;
     await this.#until(() => {
       const now = clock.now();
       for (const host of this.members) {
@@ -361,7 +364,7 @@ export class Quorum {
         });
       }
       return isDone();
-    });
+    }, () => this.members.some(isUnasked));
   }
 
   async #seal(host: string): Promise<void> {
@@ -394,28 +397,36 @@ export class Quorum {
     );
   }
 
-  /** Resolves once a condition holds. It is checked after each change. */
-  #until(condition: () => boolean): Promise<void> {
+  /**
+   * Resolves once a condition holds. It is checked after each change, and at intervals only while `needsPolls`
+   * returns true: thousands of partitions may wait for a slow database.
+   */
+  #until(condition: () => boolean, needsPolls?: () => boolean): Promise<void> {
     const { clock } = this.#context;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const end = clock.now() + OUTAGE_TIMEOUT;
     let cancel = (): void => {};
+    let dueAt = Infinity;
     const check = (isLate = false): void => {
       const isDone = !this.isLost && condition();
-      if (!isDone && !this.isLost && !isLate) return;
+      if (!isDone && !this.isLost && !isLate) return plan();
       this.#watchers.delete(check);
       cancel();
       if (isDone) resolve();
       else reject(this.isLost ? new MovedError() : new OutageError());
     };
-    const repeat = (): void => {
-      cancel = clock.after(100, () => {
-        repeat();
-        check(clock.now() >= end);
+    const plan = (): void => {
+      const now = clock.now();
+      const at = needsPolls?.() ? Math.min(now + POLL, end) : end;
+      if (at >= dueAt) return;
+      dueAt = at;
+      cancel();
+      cancel = clock.after(Math.max(0, at - now), () => {
+        dueAt = Infinity;
+        check(at === end || clock.now() >= end);
       });
     };
     this.#watchers.add(check);
-    repeat();
     check();
     return promise;
   }

@@ -1,12 +1,12 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Clock } from "@devts/routing";
 import { VirtualClock } from "@devts/routing/testing";
-import { pass } from "../../tests/_support.ts";
+import { pass, passFor } from "../../tests/_support.ts";
 import { ChangeQueue } from "./change_queue.ts";
 import type { Answer, Replica, Term } from "../wire/replica.ts";
 import { LeaseClock } from "../../common/lease_clock.ts";
 import { renewLeases } from "./lease_renewal.ts";
-import { Quorum } from "./quorum.ts";
+import { OutageError, Quorum } from "./quorum.ts";
 
 const START = Date.UTC(2026, 0, 1);
 const HOSTS = { copies: ["a#1", "b#1", "c#1"], next: null };
@@ -123,4 +123,39 @@ Deno.test("the leases of an owner end while its machine sleeps, and if its time 
   ahead -= 60_000;
   await pass(clock, 900);
   assertEquals(quorum?.hasLease(), false);
+});
+
+Deno.test("an owner that waits for slow hosts wakes only to give up", async () => {
+  const clock = new VirtualClock();
+  let fired = 0;
+  const { quorums: [quorum] } = await start(clock, {
+    now: () => clock.now(),
+    soon: (callback) => clock.soon(callback),
+    after: (delay, callback) =>
+      clock.after(delay, () => {
+        fired++;
+        callback();
+      }),
+  });
+  assert(quorum);
+  const begun = clock.now();
+  const answers = quorum.gather(() => new Promise(() => {}));
+  const failedAt = assertRejects(() => answers, OutageError)
+    .then(() => clock.now());
+  assertEquals([await passFor(clock, failedAt) - begun, fired], [5_000, 1]);
+});
+
+Deno.test("an owner asks hosts again that have given no answer", async () => {
+  const clock = new VirtualClock();
+  const { quorums: [quorum] } = await start(clock);
+  assert(quorum);
+  const back = clock.now() + 1_000;
+  const answers = quorum.gather(() =>
+    Promise.resolve(clock.now() < back ? null : { ok: clock.now() })
+  );
+  assertEquals([...(await passFor(clock, answers)).values()], [
+    back,
+    back,
+    back,
+  ]);
 });
