@@ -56,6 +56,15 @@ export interface Traits {
    * result stored if the object changes meanwhile.
    */
   readonly idempotent?: ReadonlySet<string>;
+  /**
+   * Returns true if the caller of a synchronous method can do without its result. `null` is stored instead, so that is
+   * what a retry gets. The method still runs only once.
+   */
+  readonly isDispensable?: (
+    method: string,
+    args: readonly unknown[],
+    result: unknown,
+  ) => boolean;
   /** Lets its keys be partly loaded. */
   readonly cold?: ColdRules;
   readonly lanes?: AlarmLanes;

@@ -125,6 +125,14 @@ export class DatabaseCluster {
     };
   }
 
+  /** Length of the committed results of calls, in bytes. */
+  get resultBytes(): number {
+    const { keys } = this.database.contents.partition(PARTITION);
+    return [...keys.get("queue")?.rows ?? []]
+      .filter(([name]) => name[0] !== "d")
+      .reduce((sum, [, { length }]) => sum + length, 0);
+  }
+
   get isLong(): boolean {
     return isLong(this.database);
   }

@@ -21,7 +21,7 @@ import {
 import type { Version } from "../wire/object_versions.ts";
 import { DATA, type Head, RESULT, type Row } from "../wire/replica.ts";
 import { ObjectOutbox, type OutboxContext } from "../outbox/object_outbox.ts";
-import { traitsOf } from "../traits.ts";
+import { type Traits, traitsOf } from "../traits.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
 import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
@@ -144,6 +144,7 @@ export class LiveObject
   #idledAfter = NaN;
   readonly #context: LiveObjectContext;
   readonly #idempotent: ReadonlySet<string> | undefined;
+  readonly #isDispensable: Traits["isDispensable"];
   /** `false` for a built-in class, whose fields mirror its rows. */
   readonly #isUndoable: boolean;
   readonly #results: Results;
@@ -200,6 +201,7 @@ export class LiveObject
   ) {
     this.#context = context;
     this.#idempotent = traitsOf(context.Class)?.idempotent;
+    this.#isDispensable = traitsOf(context.Class)?.isDispensable;
     this.#isUndoable = traitsOf(context.Class) === undefined;
     this.key = key;
     this.#alarm = head.alarm;
@@ -441,7 +443,11 @@ export class LiveObject
       this.store.undo.end(this.store.undo.serial, isError(result));
       if (this.#emitted > emitted) return this.#end(id, result, true);
       const isRead = !this.#hasChanges && this.replicas.isCommitted;
-      return isRead ? result : this.#end(id, result);
+      if (isRead) return result;
+      const stored = this.#isDispensable?.(method, args, value)
+        ? this.#encode(method, null)
+        : result;
+      return this.#end(id, result, false, stored);
     }
     return this.#await(id, method, value, emitted);
   }
@@ -829,10 +835,11 @@ export class LiveObject
     id: CallId,
     result: Encoded,
     hasStored = false,
+    stored = result,
   ): Reply | Promise<Reply> {
     if (!hasStored && !this.#hasChanges) return this.#whenCurrent(result);
     const now = this.#context.clock.now();
-    this.#addResult(id, result, now);
+    this.#addResult(id, stored, now);
     this.#write(now);
     return this.#whenCommitted(result);
   }

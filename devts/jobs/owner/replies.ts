@@ -1,0 +1,17 @@
+/**
+ * The objects store each reply, for a retry after it was lost. That of `exchange` would store the data of each job a
+ * second time. So `null` is stored instead, and a worker that gets it gives those jobs back, and asks again.
+ */
+import { propertiesOf } from "@devts/node/internal";
+import type { QueueRules } from "../options.ts";
+
+/** Returns the function that tells which replies of a queue are not stored. */
+export function dispensableReplies(
+  { rate, ratePerKey }: QueueRules,
+): (method: string, args: readonly unknown[], reply: unknown) => boolean {
+  // A rate has counted the starts, so jobs that are given back might wait for a whole window.
+  if (rate || ratePerKey) return () => false;
+  return (method, [, , , demand], reply) =>
+    method === "exchange" && propertiesOf(demand).acceptsNull === true &&
+    Array.isArray(reply) && reply.length > 0;
+}
