@@ -8,6 +8,8 @@ import type { Incoming } from "./http.ts";
 const WINDOW = 10_000;
 /** Maximum number of users that are counted in a window. With more, the next one starts early. */
 const MAX_USERS = 100_000;
+/** Maximum number of keys of a topic's reader. The gateway indexes each. */
+const MAX_KEYS = 1_000;
 
 /** The sender of a request. */
 export interface Caller {
@@ -67,6 +69,27 @@ export async function demand(
 ): Promise<void> {
   if (await rule?.(...args) === true) return;
   throw new Refusal(403, `You may not ${what}`);
+}
+
+/**
+ * Returns the keys whose messages a user may see in a topic, or `null` without such a rule.
+ *
+ * @throws {TypeError} If the rule returns anything else: the characters of a string would be the keys of others.
+ */
+export async function readableKeys(
+  topic: string,
+  rule: Rule | undefined,
+  { user }: Caller,
+): Promise<ReadonlySet<string> | null> {
+  if (!rule) return null;
+  const keys = await rule(user);
+  if (
+    Array.isArray(keys) && keys.length <= MAX_KEYS &&
+    keys.every((key) => typeof key === "string")
+  ) return new Set(keys);
+  throw new TypeError(
+    `Cannot read the topic "${topic}": its readKeys must return an array of up to ${MAX_KEYS} strings, such as [String(user.id)]. For more keys, use read`,
+  );
 }
 
 /** Returns 22 characters that stand for some data, and differ from user to user. */

@@ -40,7 +40,9 @@ export interface ListedJobs {
 export interface ListedTopic {
   readonly topic: Topic<unknown>;
   readonly publish: Rule | undefined;
+  /** Set if anybody may read, also if only `readKeys` decides. */
   readonly read: Rule | undefined;
+  readonly readKeys: Rule | undefined;
   readonly data: StandardSchema | undefined;
 }
 
@@ -225,13 +227,15 @@ function listedTopic(path: string, route: unknown): ListedTopic {
     topic: "object",
     publish: "function?",
     read: "function?",
+    readKeys: "function?",
     data: "schema?",
   });
   if (typeof propertiesOf(topic).cursorAt !== "function") {
     refuse(`${path}.topic must be the result of node.use(name, topic())`);
   }
+  const read = rules.read ?? (rules.readKeys && (() => true));
   // The types of the options describe the rest of it.
-  return { ...rules, topic: topic as ListedTopic["topic"] };
+  return { ...rules, read, topic: topic as ListedTopic["topic"] };
 }
 
 function listedWorkflow(path: string, route: unknown): ListedWorkflow {

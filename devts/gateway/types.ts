@@ -86,7 +86,17 @@ export interface TopicRoute<T, U> {
     data: InputOf<T>,
     options: MessageOptions,
   ) => Verdict;
-  /** Decides for each message whether a user may see it. Readers skip the others. Without it, nobody may read. */
+  /**
+   * Returns the keys of the messages that a user may see, up to 1,000. It runs for each request of a reader, and a
+   * message then costs only the readers of its key. Messages without a key have the key `""`.
+   */
+  readonly readKeys?: (
+    user: U,
+  ) => readonly string[] | Promise<readonly string[]>;
+  /**
+   * Decides whether a user may see a message. It runs for each reader and message, or with `readKeys` for those with
+   * the user's keys. Without either, nobody may read.
+   */
   readonly read?: (user: U, message: MessageOf<T>) => Verdict;
   /** A Standard Schema for the data. If it is the topic's own, it runs once. The output of another one is the input of that. */
   readonly data?: StandardSchema<unknown, InputOf<T>>;

@@ -6,13 +6,13 @@ import { propertiesOf } from "@devts/node/internal";
 import { AFTER } from "../../client/names.ts";
 import type { From, Message, ReadMessage } from "../../topics/types.ts";
 import { Refusal } from "../errors.ts";
+import type { IdleReader } from "./idle_readers.ts";
 import type { Texts } from "./texts.ts";
+import { pause } from "./time_slice.ts";
 import { messageTexts, type Tail, type TopicReaders } from "./topic_tail.ts";
 
 /** Number of older messages after which a reader lets another one read the topic. */
 const SLICE = 2_000;
-/** Time after which the readers of a process let its other work run, in ms. */
-const BUSY = 20;
 
 /** Where a reader begins. */
 export type Start = From | { readonly after: string };
@@ -47,7 +47,8 @@ export function startOf(text: string): Start {
 }
 
 /** Follows a topic for a user. It never calls its receiver from the constructor. */
-export class TopicFollower {
+export class TopicFollower implements IdleReader {
+  readonly keys: ReadonlySet<string> | null;
   readonly #readers: TopicReaders;
   readonly #maySee: (message: Message<unknown>) => unknown;
   readonly #receiver: TopicReceiver;
@@ -57,13 +58,21 @@ export class TopicFollower {
   #reported = "";
   /** Ends the wait for the rule, which may hang. */
   #interrupt: ((answer: false) => void) | undefined;
+  /** Set while it waits at the end of a tail. With keys, its place is then that end, and `#cursor` lags. */
+  #asleep: {
+    readonly tail: Tail;
+    readonly resolve: (delivery?: Promise<void>) => void;
+  } | null = null;
 
+  /** Unless `keys` is `null`, a message must have one of them. It must also pass `maySee`. */
   constructor(
     readers: TopicReaders,
     start: Start,
     maySee: (message: Message<unknown>) => unknown,
     receiver: TopicReceiver,
+    keys: ReadonlySet<string> | null = null,
   ) {
+    this.keys = keys;
     this.#readers = readers;
     this.#maySee = maySee;
     this.#receiver = receiver;
@@ -76,6 +85,8 @@ export class TopicFollower {
 
   /** Lets the client's next request begin after the messages that its user may not see. */
   reportProgress(): void {
+    const last = this.keys && this.#asleep?.tail.last;
+    if (last) this.#cursor = last.cursor;
     if (this.#reported === this.#cursor) return;
     this.#receiver.skipped(this.#reported = this.#cursor);
   }
@@ -83,6 +94,22 @@ export class TopicFollower {
   stop(): void {
     this.#abort.abort();
     this.#interrupt?.(false);
+    this.#resume();
+  }
+
+  offer(after: string, message: ReadMessage<unknown>, texts: Texts): void {
+    // It has caught up with this message by itself, while the tail paused.
+    if (this.#cursor !== after) return;
+    const delivery = this.#pass(message, texts);
+    if (!delivery) return;
+    if (this.#asleep) this.#resume(delivery);
+    // The rule has ended the answer.
+    else delivery.catch(() => {});
+  }
+
+  wake(cursor: string): void {
+    this.#cursor = cursor;
+    this.#resume();
   }
 
   async #run(start: Start): Promise<void> {
@@ -95,8 +122,8 @@ export class TopicFollower {
     while (!signal.aborted) {
       const link = tail.find(this.#cursor);
       if (!link) await this.#replay(tail);
-      else if (!link.next) await tail.passed(link, signal);
-      else await this.#pass(link.next.message, link.next.texts);
+      else if (!link.next) await this.#sleep(tail);
+      else await this.#passInTurn(link.next.message, link.next.texts);
     }
   }
 
@@ -129,7 +156,7 @@ export class TopicFollower {
       const options = { after: this.#cursor, follow: false };
       let count = 0;
       for await (const message of this.#readers.topic.read(options)) {
-        await this.#pass(message, null);
+        await this.#passInTurn(message, null);
         if (++count >= SLICE || room() || tail.find(this.#cursor)) return;
       }
       isAtEnd = true;
@@ -138,19 +165,60 @@ export class TopicFollower {
     if (isAtEnd) await tail.passed(last, signal);
   }
 
-  /** `texts` are those of the tail. They cost nothing until they are sent, so they can wait for room. */
-  async #pass(
+  /** Waits at the end of the tail, until a message may be for its user. */
+  async #sleep(tail: Tail): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#asleep = { tail, resolve };
+      tail.idle.add(this);
+    });
+    tail.throwIfEnded();
+  }
+
+  /** Ends the sleep. The reader continues once `delivery` has ended. */
+  #resume(delivery?: Promise<void>): void {
+    this.#asleep?.tail.idle.delete(this);
+    this.#asleep?.resolve(delivery);
+    this.#asleep = null;
+  }
+
+  async #passInTurn(
     message: ReadMessage<unknown>,
     texts: Texts | null,
   ): Promise<void> {
-    const { cursor } = message;
-    const { signal } = this.#abort;
     const busy = pause();
     if (busy) await busy;
-    signal.throwIfAborted();
+    this.#abort.signal.throwIfAborted();
+    const delivery = this.#pass(message, texts);
+    if (delivery) await delivery;
+  }
+
+  /** Returns `null` if it has skipped the message at once. `texts` are those of the tail. */
+  #pass(
+    message: ReadMessage<unknown>,
+    texts: Texts | null,
+  ): Promise<void> | null {
+    let verdict: unknown;
+    try {
+      verdict = this.keys?.has(message.key) !== false && this.#maySee(message);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    if (verdict) return this.#deliver(message, texts, verdict);
+    this.#cursor = message.cursor;
+    return null;
+  }
+
+  /** Sends a message if the verdict becomes `true`. The texts of the tail cost nothing, so they can wait for room. */
+  async #deliver(
+    message: ReadMessage<unknown>,
+    texts: Texts | null,
+    verdict: unknown,
+  ): Promise<void> {
+    const { cursor } = message;
+    const { signal } = this.#abort;
     const isVisible = await new Promise((resolve, reject) => {
       this.#interrupt = resolve;
-      Promise.resolve(this.#maySee(message)).then(resolve, reject);
+      Promise.resolve(verdict).then(resolve, reject);
     }) === true;
     // No other reader may run between the last check and the message.
     while (isVisible && texts && !signal.aborted) {
@@ -166,25 +234,6 @@ export class TopicFollower {
     this.#cursor = cursor;
     if (isVisible) this.#reported = cursor;
   }
-}
-
-/** The present iteration of the event loop, if readers have run in it. */
-let iteration: { readonly since: number; readonly next: Promise<void> } | null =
-  null;
-
-/** Returns a promise for the next iteration if readers have had their time in this one, and otherwise `null`. */
-function pause(): Promise<void> | null {
-  const now = performance.now();
-  iteration ??= {
-    since: now,
-    next: new Promise((resolve) =>
-      setImmediate(() => {
-        iteration = null;
-        resolve();
-      })
-    ),
-  };
-  return now - iteration.since > BUSY ? iteration.next : null;
 }
 
 /** Returns the refusal for a place that the topic does not have, and other errors unchanged. */

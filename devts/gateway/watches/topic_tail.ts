@@ -4,6 +4,7 @@ import type { Message, ReadMessage, Topic } from "../../topics/types.ts";
 import { BusyError } from "../errors.ts";
 import { shuttingDown } from "../http.ts";
 import { asJson } from "../input.ts";
+import { IdleReaders } from "./idle_readers.ts";
 import { type Texts, textsOf } from "./texts.ts";
 
 /** Time for which a tail outlasts its last reader, whose next request is due soon, in ms. */
@@ -72,6 +73,8 @@ export class Tail {
   /** The place after the newest message; `null` until the topic has answered. */
   last: Link | null = null;
   hasEnded = false;
+  /** The readers at `last`. */
+  readonly idle: IdleReaders = new IdleReaders();
   /** The places by their cursors, the oldest first. */
   readonly #links = new Map<string, Link>();
   readonly #abort = new AbortController();
@@ -79,7 +82,7 @@ export class Tail {
   #readers = 0;
   #linger: ReturnType<typeof setTimeout> | undefined;
   #error: unknown;
-  /** The readers that wait for a change. */
+  /** The readers that wait for `last` to change, as it is not their place yet. */
   #waiting = new Set<() => void>();
 
   constructor(topic: ReadableTopic, maxLength: number, closed: () => void) {
@@ -93,6 +96,7 @@ export class Tail {
         this.hasEnded = true;
         clearTimeout(this.#linger);
         this.#links.clear();
+        if (this.last) this.idle.wakeAll(this.last.cursor);
         this.#wake();
       },
     );
@@ -133,6 +137,11 @@ export class Tail {
         signal.addEventListener("abort", wake);
       });
     }
+    this.throwIfEnded();
+  }
+
+  /** @throws If the read has failed, or the node has closed. */
+  throwIfEnded(): void {
     if (this.hasEnded) throw this.#error;
   }
 
@@ -146,6 +155,7 @@ export class Tail {
       const texts = messageTexts(message);
       last.next = { message, texts, link };
       this.#length += texts.typed.length;
+      const { cursor } = last;
       last = this.#add(link);
       for (const oldest of this.#links.values()) {
         if (this.#length <= maxLength || oldest.next?.link === link) break;
@@ -153,6 +163,7 @@ export class Tail {
         this.#links.delete(oldest.cursor);
         oldest.next = null;
       }
+      await this.idle.offer(cursor, message, texts);
     }
   }
 

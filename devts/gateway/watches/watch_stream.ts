@@ -2,7 +2,7 @@
  * The answer to one request for watches. A request proves its user's rights only for a **lease**, after which the
  * answer ends. [README.md](README.md) has the protocol.
  */
-import { type Caller, demand } from "../access.ts";
+import { type Caller, demand, readableKeys } from "../access.ts";
 import type { Cursor } from "./cursors.ts";
 import type { Rule } from "../definition.ts";
 import { Refusal } from "../errors.ts";
@@ -222,12 +222,12 @@ export class WatchStream implements OpenStream {
 
   async #read(watch: Watch, { name, key }: Wanted): Promise<void> {
     const { backlog, definition, quotas } = this.#shared;
-    const rule = definition.topics.get(name)?.read;
+    const { read: rule, readKeys } = definition.topics.get(name) ?? {};
     const readers = this.#shared.readers.get(name);
     if (!rule || !readers) throw new Refusal(404, "There is no such topic");
     const start = startOf(key);
-    // The other watches of the request are added first.
-    await Promise.resolve();
+    // The other watches of the request are added meanwhile.
+    const keys = await readableKeys(name, readKeys, this.#caller);
     if (!this.#watches.has(watch)) return;
     if (this.#mode === "check") return this.#finish(watch);
     quotas.takeWatch(this.#caller);
@@ -251,6 +251,7 @@ export class WatchStream implements OpenStream {
             : backlog.room(feed, length),
         failed: (error) => this.#end(watch, error),
       },
+      keys,
     );
   }
 
