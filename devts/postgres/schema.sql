@@ -265,6 +265,8 @@ CREATE INDEX keys_feature_part_due_idx ON devts.keys USING btree (feature, part,
 
 CREATE INDEX keys_feature_part_left_idx ON devts.keys USING btree (feature, part, "left"(key, 500));
 
+CREATE INDEX outbox_waiting ON devts.outbox USING btree (cluster, queue, n) WHERE (error IS NULL);
+
 CREATE INDEX result_keys_feature_part_left_idx ON devts.result_keys USING btree (feature, part, "left"(key, 500));
 
 CREATE TRIGGER list_result AFTER INSERT ON devts.rows FOR EACH ROW WHEN ((new.slot >= 'r'::text)) EXECUTE FUNCTION devts.list_result();

@@ -23,6 +23,7 @@ import { EXITS } from "./migrations/005_exits.ts";
 import { RESULTS } from "./migrations/005_results.ts";
 import { RETRIES, RETRYING_FUNCTION } from "./migrations/005_retries.ts";
 import { SNAPSHOTS } from "./migrations/005_snapshots.ts";
+import { WAITING } from "./migrations/005_waiting.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -43,6 +44,8 @@ const FIFTH: readonly Part[] = [
   COUNTS,
   RETRIES,
   SNAPSHOTS,
+  // Last, as it blocks writes to the outbox until the commit.
+  WAITING,
 ];
 
 /** The functions that applications call in their own transactions. */
