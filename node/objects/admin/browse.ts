@@ -1,5 +1,6 @@
 /** Shows the keys and rows of objects, for the command line and the dashboard. Secrets stay on their owners. */
 import { quoted } from "../../common/options.ts";
+import { startedAhead } from "../../common/started_ahead.ts";
 import { isKey, MAX_NAME } from "../owner/key_store.ts";
 import { partitionOf } from "../placement/table.ts";
 import type { AdminClient, Feature } from "./client.ts";
@@ -32,14 +33,18 @@ export async function* listKeys(
     );
   }
   if (prefix !== "") checkKey(prefix);
-  for (let partition = 0; partition < feature.partitions; partition++) {
-    for await (
-      const { entries } of client.pages(feature, partition, {
-        kind: "keys",
-        name: prefix,
-      })
-    ) {
-      for (const { key } of entries) yield key;
+  const task = { kind: "keys", name: prefix } as const;
+  const partitions = startedAhead(feature.partitions, (partition) => {
+    const pages = client.pages(feature, partition, task);
+    // Only the second page ends a partition with few keys.
+    const ahead = [pages.next(), pages.next()];
+    // The loop may end before their turn.
+    for (const page of ahead) page.catch(() => {});
+    return () => ahead.shift() ?? pages.next();
+  });
+  for (const [, next] of partitions) {
+    for (let page = await next(); !page.done; page = await next()) {
+      for (const { key } of page.value.entries) yield key;
     }
   }
 }

@@ -1,6 +1,7 @@
-/** Lists the keys of all objects: page by page, from the owner of one partition after the other. */
+/** Lists the keys of all objects: page by page, from the owners of the partitions. */
 import { pause } from "@devts/routing/clock";
 import { listed } from "../../common/options.ts";
+import { startedAhead } from "../../common/started_ahead.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import {
   readKeys,
@@ -23,6 +24,9 @@ import { nodeOf } from "../placement/table.ts";
 const TIMEOUT = 5_000;
 /** Pause before an owner is asked again, in ms. */
 const RETRY = 100;
+
+/** Resolves to a page of keys, or to `null` if the owner does not answer. */
+type Asked = Promise<readonly string[] | null>;
 
 /** What {@linkcode KeyLists} needs. */
 export interface KeyListsContext {
@@ -63,9 +67,13 @@ export class KeyLists {
       await pause(clock, RETRY, signal);
     }
     const { length } = table.current.partitions;
-    for (let partition = 0; partition < length; partition++) {
+    const partitions = startedAhead(
+      length,
+      (partition) => this.#askAhead(partition, start),
+    );
+    for (const [partition, asked] of partitions) {
       for (let after = "";;) {
-        const keys = await this.#next(partition, start, after);
+        const keys = await this.#next(partition, start, after, asked.shift());
         const last = keys.at(-1);
         if (last === undefined) break;
         yield* keys;
@@ -74,21 +82,34 @@ export class KeyLists {
     }
   }
 
-  /** Asks for the next keys until the owner answers. */
+  /** Asks for two pages, as only an empty one ends a partition. It does not retry: the loop may never get there. */
+  #askAhead(partition: number, start: string): Asked[] {
+    const ask = (after: string): Asked =>
+      this.#ask(partition, start, after).catch(() => null);
+    const first = ask("");
+    const second = first.then((keys) => {
+      const last = keys?.at(-1);
+      return last === undefined ? null : ask(last);
+    });
+    return [first, second];
+  }
+
+  /** Asks for the next keys until the owner answers. `ahead` is the first attempt, if that has begun. */
   async #next(
     partition: number,
     start: string,
     after: string,
+    ahead: Asked | undefined,
   ): Promise<readonly string[]> {
     const { scope, table, timeout } = this.#context;
     const { clock, signal } = scope;
     const end = clock.now() + timeout;
-    for (;;) {
+    for (let asked = ahead;; asked = undefined) {
       signal.throwIfAborted();
-      const keys = await this.#ask(partition, start, after);
+      const keys = await (asked ?? this.#ask(partition, start, after));
       if (keys !== null) return keys;
       if (clock.now() >= end) break;
-      await pause(clock, RETRY, signal);
+      if (!asked) await pause(clock, RETRY, signal);
     }
     const { copies = [] } = table.current?.partitions[partition] ?? {};
     const nodes = copies.map(nodeOf);
@@ -109,12 +130,7 @@ export class KeyLists {
     );
   }
 
-  /** Resolves to `null` if the owner does not answer. */
-  async #ask(
-    partition: number,
-    start: string,
-    after: string,
-  ): Promise<readonly string[] | null> {
+  async #ask(partition: number, start: string, after: string): Asked {
     const { owned, table, owners, scope } = this.#context;
     const node = nodeOf(table.current?.partitions[partition]?.owner ?? "");
     if (node === scope.id) {
