@@ -1,16 +1,18 @@
 /** PostgreSQL as the storage that all nodes share. */
 import { networkInterfaces } from "node:os";
-import type {
-  BackendContext,
-  DatabaseBackend,
-  DatabaseReplica,
-  Heartbeats,
-  Instance,
-  Outage,
+import {
+  type BackendContext,
+  type DatabaseBackend,
+  type DatabaseReplica,
+  type Heartbeats,
+  type Instance,
+  type Outage,
+  PREFIX,
+  type SharedLease,
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
 import { type Admission, OTHERS } from "./admission.ts";
-import { call, Database } from "./database.ts";
+import { type Call, call, Database } from "./database.ts";
 import type { Driver } from "./driver.ts";
 import { featureOf } from "./feature_names.ts";
 import { PostgresOutbox } from "./outbox.ts";
@@ -58,6 +60,7 @@ export interface BackendOptions {
 export class PostgresBackend implements DatabaseBackend {
   readonly title: string;
   readonly instance: Instance;
+  readonly lease: SharedLease;
   readonly outbox: PostgresOutbox;
   readonly relay: PostgresRelay;
   readonly #database: Database;
@@ -78,6 +81,7 @@ export class PostgresBackend implements DatabaseBackend {
     this.title = driver.title;
     this.#database = new Database(driver, schema, context);
     this.instance = this.#database.instance;
+    this.lease = this.#database.lease;
     this.outbox = new PostgresOutbox(this.#database, schema, context);
     this.relay = new PostgresRelay(this.#database, context, relay);
     this.#context = context;
@@ -186,14 +190,20 @@ export class PostgresBackend implements DatabaseBackend {
       op: string,
       args: object,
       shape: Shape<T>,
-      lane?: string,
+      more?: Pick<Call<T>, "lane" | "order">,
     ): Promise<T> =>
-      this.#database.once({ ...call(op, { feature, ...args }, shape), lane });
+      this.#database.once({
+        ...call(op, { feature, ...args }, shape),
+        ...more,
+      });
     return {
       async read(key) {
-        const [value, version] = await ask("read_register", {
-          key: escape(key),
-        }, REGISTER);
+        const [value, version] = await ask(
+          "read_register",
+          { key: escape(key) },
+          REGISTER,
+          { order: isSession(key) ? undefined : "" },
+        );
         return { value, version };
       },
       async change(key, since, next) {
@@ -201,7 +211,10 @@ export class PostgresBackend implements DatabaseBackend {
           "change_register",
           { key: escape(key), version: since, value: next && base64(next) },
           tuple(boolean, REGISTER),
-          `${changes++ % LANES} ${feature}`,
+          {
+            lane: `${changes++ % LANES} ${feature}`,
+            order: isSession(key) ? undefined : `${feature}\0${key}`,
+          },
         );
         return { isMade, value, version };
       },
@@ -248,4 +261,9 @@ export class PostgresBackend implements DatabaseBackend {
       return ["127.0.0.1"];
     }
   }
+}
+
+/** A session keeps the locks of a node. Its renewal must not wait for the commits of objects. */
+function isSession(key: string): boolean {
+  return key.startsWith(PREFIX.session);
 }

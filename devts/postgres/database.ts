@@ -5,7 +5,10 @@ import {
   type AttachRequest,
   type BackendContext,
   Instance,
+  type Marked,
   type Outage,
+  propertiesOf,
+  SharedLease,
   unlessAborted,
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
@@ -25,6 +28,7 @@ import {
   type Shape,
   tuple,
 } from "./results.ts";
+import { SharedStatements } from "./shared_statements.ts";
 
 /** Time after which a statement is abandoned, in ms. It may still take effect. */
 const TIMEOUT = 5_000;
@@ -40,6 +44,11 @@ const PERMANENT_PAUSE = 2_000;
 const REPORT_AFTER = 500;
 /** The SQLSTATE of an unknown operation: the schema has gone back to an earlier version. */
 const UNKNOWN_OPERATION = "20000";
+
+/** The operation that waits behind no other: a server whose heartbeats are late loses its keys. */
+const HEARTBEAT = "beat_with_inbox";
+/** The operations whose commits renew the shared lease. */
+const MARKED: readonly string[] = ["write", "held", "many", HEARTBEAT];
 
 const ATTACHED = tuple(
   integer,
@@ -65,8 +74,20 @@ export interface Call<T> {
   readonly size?: number;
   /** Makes it commit a receipt. Calls of one lane wait for each other. */
   readonly lane?: string | undefined;
+  /**
+   * Lets its first attempt share a statement with other calls. It names what the call locks, and is empty if that is
+   * nothing. The arguments must be short.
+   */
+  readonly order?: string | undefined;
   /** `true` if any instance of the database may answer. */
   readonly isUnstamped?: boolean;
+}
+
+/** A statement that has no answer yet. */
+interface Running {
+  readonly abandon: AbortController;
+  /** When its time limit begins, in ms. */
+  since: number;
 }
 
 /** Returns a call whose arguments are the same in each attempt. */
@@ -83,6 +104,7 @@ function callSql(schema: string): string {
 export class Database {
   readonly title: string;
   readonly instance: Instance;
+  readonly lease: SharedLease;
   /** The features with registers. A loss voids their versions, even if it has left no row of them. */
   readonly features = new Set<string>();
   readonly subscribe: Subscribe | undefined;
@@ -90,7 +112,9 @@ export class Database {
   readonly #schema: string;
   readonly #context: Context;
   readonly #closed = new AbortController();
-  readonly #running = new Set<AbortController>();
+  readonly #shared: SharedStatements;
+  /** The oldest is first. */
+  readonly #running = new Set<Running>();
   /** The last failure of each call that is being retried. Reads may succeed while writes fail. */
   readonly #failing = new Map<object, Failure>();
   #since = 0;
@@ -109,6 +133,12 @@ export class Database {
       attach: (request) => this.#attach(request),
       isRefusal: (error) =>
         [OTHER_INSTANCE, UNKNOWN_OPERATION].includes(codeOf(error)),
+    });
+    this.lease = new SharedLease(context);
+    this.#shared = new SharedStatements({
+      instance: this.instance,
+      soon: (callback) => context.clock.soon(callback),
+      send: (call) => this.#callAlone(call, 0, 1),
     });
   }
 
@@ -236,8 +266,8 @@ export class Database {
     this.#isClosing = true;
     if (this.#holds > 0) return;
     this.#closed.abort();
-    for (const running of this.#running) {
-      running.abort(new Error("the node is closed"));
+    for (const { abandon } of this.#running) {
+      abandon.abort(new Error("the node is closed"));
     }
     await this.#driver.close();
   }
@@ -268,11 +298,22 @@ export class Database {
   }
 
   #call<T>(call: Call<T>, attempt: number, patience = 1): Promise<T> {
+    // A call that fails again and again must not take others with it.
+    return call.order !== undefined && attempt === 0
+      ? this.#shared.send(call, call.order)
+      : this.#callAlone(call, attempt, patience);
+  }
+
+  #callAlone<T>(call: Call<T>, attempt: number, patience: number): Promise<T> {
     if (call.isUnstamped) return this.#send(call, call.args(attempt), patience);
-    return this.instance.send(
-      call.lane,
-      (stamp) => this.#send(call, { ...call.args(attempt), stamp }, patience),
-    );
+    const send = <U>(shape: Shape<U>, marked?: true): Promise<U> =>
+      this.instance.send(call.lane, (stamp) => {
+        const args = { ...call.args(attempt), stamp, marked };
+        return this.#send({ ...call, shape }, args, patience);
+      });
+    return call.lane !== undefined && MARKED.includes(call.op)
+      ? this.lease.renew(() => send(withMark(call.shape), true))
+      : send(call.shape);
   }
 
   async #send<T>(
@@ -282,7 +323,8 @@ export class Database {
   ): Promise<T> {
     const text = JSON.stringify(args);
     const time = patience * (TIMEOUT + (text.length + size) / BYTES_PER_MS);
-    const rows = await this.#query(callSql(this.#schema), [op, text], time);
+    const sql = callSql(this.#schema);
+    const rows = await this.#query(sql, [op, text], time, op === HEARTBEAT);
     return shape(resultOf(rows));
   }
 
@@ -290,26 +332,46 @@ export class Database {
     text: string,
     values: string[],
     time: number,
+    isUrgent = false,
   ): Promise<readonly unknown[]> {
     if (this.#closed.signal.aborted) throw new Error("the node is closed");
     const abandon = new AbortController();
     const { signal } = abandon;
-    const cancel = this.#context.clock.after(time, () => {
+    const { clock } = this.#context;
+    const running = { abandon, since: -Infinity };
+    const expire = (): void => {
+      const left = running.since + time - clock.now();
+      if (left > 0) return void (cancel = clock.after(left, expire));
       // If one connection is silent, most likely all are.
       this.reconnect();
       abandon.abort(new AbandonedError(`no answer in ${Math.round(time)} ms`));
-    });
-    this.#running.add(abandon);
+    };
+    let cancel = clock.after(time, expire);
+    this.#running.add(running);
     try {
       const rows = despiteConflicts(
-        () => this.#driver.query(text, values, signal),
+        () => this.#driver.query(text, values, signal, isUrgent),
         this.#context,
         signal,
       );
-      return await unlessAborted(rows, signal);
+      const answer = await unlessAborted(rows, signal);
+      this.#answered(running);
+      return answer;
     } finally {
       cancel();
-      this.#running.delete(abandon);
+      this.#running.delete(running);
+    }
+  }
+
+  /**
+   * Later statements may have waited for the connection of this one, so their time limits begin now. To replace the
+   * connections of a slow database would only make that queue longer.
+   */
+  #answered(statement: Running): void {
+    let isLater = false;
+    for (const other of this.#running) {
+      if (isLater) other.since = this.#context.clock.now();
+      isLater ||= other === statement;
     }
   }
 
@@ -350,6 +412,14 @@ export class Database {
     }
     this.#isReported = false;
   }
+}
+
+/** After the restore of an older schema, the answer is the result alone. */
+function withMark<T>(shape: Shape<T>): Shape<Marked<T>> {
+  return (value) => {
+    const { mark, result = value } = propertiesOf(value);
+    return [typeof mark === "string" ? mark : null, shape(result)];
+  };
 }
 
 /** A statement has got no answer in time. */

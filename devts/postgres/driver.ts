@@ -37,11 +37,12 @@ export type Subscribe = (
 export interface Driver {
   /** Names the database in messages. */
   readonly title: string;
-  /** Resolves to the rows. If `signal` aborts, the caller has given the statement up. */
+  /** Resolves to the rows. If `signal` aborts, the caller has given the statement up. An urgent one gets the next connection. */
   query(
     text: string,
     values: string[],
     signal: AbortSignal,
+    isUrgent?: boolean,
   ): Promise<readonly unknown[]>;
   /** Replaces all connections, if the driver can: they may be silent, or lead to an old primary. Running statements go on. */
   reconnect?(): void;

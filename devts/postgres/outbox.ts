@@ -243,6 +243,7 @@ export class PostgresOutbox implements Outbox {
     const { cluster } = this.#context;
     return this.#database.once({
       op,
+      order: op === "look_outbox" ? "" : undefined,
       args() {
         check?.();
         return { cluster, ...args };

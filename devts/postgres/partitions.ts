@@ -9,6 +9,9 @@ const MAX_ITEMS = 256;
 /** The statements that leave a receipt. So a database that cannot commit renews no lease. */
 const COMMITS: readonly string[] = ["write", "seal", "confirm", "held"];
 
+/** The statements that lock fences. */
+const LOCKING: readonly string[] = ["write", "seal", "forget", "find_results"];
+
 const FENCES = array(tuple(integer, integer, boolean));
 const HELD = tuple(array(integer), array(integer));
 
@@ -25,6 +28,8 @@ export interface Statement<T> {
   /** The shape of each result. */
   readonly shape: Shape<T>;
   readonly size?: number;
+  /** `true` if it may be long, so that other features should not wait for it. */
+  readonly isLarge?: boolean;
 }
 
 /** A question of an owner. */
@@ -69,8 +74,9 @@ export class Partitions {
 
   /** Repeats a statement until it is answered. */
   async send<T>(
-    { op, items, more, shape, size = 0 }: Statement<T>,
+    { op, items, more, shape, size = 0, isLarge }: Statement<T>,
   ): Promise<Outcome<T>> {
+    const { feature } = this.#names;
     const answer = await this.#database.retry(
       {
         op,
@@ -78,6 +84,7 @@ export class Partitions {
         shape: tuple(FENCES, array(shape)),
         size,
         lane: this.#laneOf(op),
+        order: isLarge ? undefined : LOCKING.includes(op) ? feature : "",
       },
       this.#signal,
       () => this.errors++,
@@ -110,7 +117,11 @@ export class Partitions {
 
   async #readHeld(): Promise<Held> {
     const answer = await this.#database.retry(
-      { ...call("held", this.#names, HELD), lane: this.#laneOf("held") },
+      {
+        ...call("held", this.#names, HELD),
+        lane: this.#laneOf("held"),
+        order: "",
+      },
       this.#signal,
       () => this.errors++,
     );

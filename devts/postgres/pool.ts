@@ -24,6 +24,7 @@ export class OwnPool implements Driver {
   readonly #idle = new Map<Client, ReturnType<typeof setTimeout>>();
   /** Statements that wait for a connection. Each ends at its time limit. */
   readonly #waiting = new Set<() => void>();
+  readonly #urgent = new Set<() => void>();
   #busy = 0;
   /** Rises when all connections are replaced. */
   #generation = 0;
@@ -39,13 +40,14 @@ export class OwnPool implements Driver {
     text: string,
     values: string[],
     signal: AbortSignal,
+    isUrgent = false,
   ): Promise<readonly unknown[]> {
-    await this.#reserve(signal);
+    await this.#reserve(isUrgent ? this.#urgent : this.#waiting, signal);
     try {
       const client = this.#takeIdle() ?? await this.#dial(signal);
       return await this.#run(client, text, values, signal);
     } finally {
-      const [next] = this.#waiting;
+      const [next] = this.#urgent.size > 0 ? this.#urgent : this.#waiting;
       if (next) next();
       else this.#busy--;
     }
@@ -95,7 +97,7 @@ export class OwnPool implements Driver {
   }
 
   /** Resolves once the statement may use a connection. */
-  #reserve(signal: AbortSignal): Promise<void> {
+  #reserve(waiting: Set<() => void>, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     if (this.#busy < this.#size) {
       this.#busy++;
@@ -103,12 +105,12 @@ export class OwnPool implements Driver {
     }
     return new Promise((resolve, reject) => {
       const wake = (): void => {
-        this.#waiting.delete(wake);
+        waiting.delete(wake);
         resolve();
       };
-      this.#waiting.add(wake);
+      waiting.add(wake);
       signal.addEventListener("abort", () => {
-        if (this.#waiting.delete(wake)) reject(signal.reason);
+        if (waiting.delete(wake)) reject(signal.reason);
       });
     });
   }

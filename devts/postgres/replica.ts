@@ -85,6 +85,7 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
         items: [item],
         more: () => ({ key: escape(key), epoch, n, after: escape(after) }),
         shape: ROWS,
+        isLarge: true,
       });
       const refusal = refusalOf(item);
       return refusal !== undefined ? refusal : rows ? { ok: rows } : "behind";
@@ -96,6 +97,7 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
         items: [item],
         more: () => ({ key: escape(key), ...withEscapedNames(selection) }),
         shape: SELECTED,
+        isLarge: true,
       });
       const refusal = refusalOf(item);
       if (refusal !== undefined) return refusal;

@@ -132,6 +132,13 @@ CREATE TABLE devts.instance (
     CONSTRAINT instance_one_check CHECK (one)
 );
 
+CREATE TABLE devts.mark (
+    one boolean NOT NULL,
+    mark uuid NOT NULL,
+    CONSTRAINT mark_one_check CHECK (one)
+)
+WITH (fillfactor='20');
+
 CREATE TABLE devts.members (
     cluster text NOT NULL,
     run text NOT NULL,
@@ -224,6 +231,9 @@ ALTER TABLE ONLY devts.instance
 
 ALTER TABLE ONLY devts.keys
     ADD CONSTRAINT keys_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY devts.mark
+    ADD CONSTRAINT mark_pkey PRIMARY KEY (one);
 
 ALTER TABLE ONLY devts.members
     ADD CONSTRAINT members_pkey PRIMARY KEY (cluster, run);
@@ -527,11 +537,11 @@ begin
   if op = 'leave' then delete from runs where cluster = a->>'cluster' and run = a->>'run'; end if;
 
   case op
-    when 'write' then return write(a);
+    when 'write' then return case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', write_one(a)) else write_one(a) end;
     when 'confirm' then return json_build_array(fences_of(a), '[]'::json);
     when 'load' then return load(a);
     when 'heartbeat' then return heartbeat(a);
-    when 'seal' then return seal_keeping_results(a);
+    when 'seal' then return change_mark(seal_keeping_results(a));
     when 'stage' then return stage(a);
     when 'page' then return bounded_page(a);
     when 'list' then return list(a);
@@ -555,22 +565,30 @@ begin
     when 'select' then return select_rows(a);
     when 'count_alarms' then return count_alarms(a);
     when 'relay' then return case when a ? 'exits' then relay_with_exits(a) else relay(a) end;
-    when 'beat_with_inbox' then return case when a ? 'runs' then beat_with_runs(a) else beat_with_inbox(a) end;
+    when 'beat_with_inbox' then return case when a ? 'runs' then case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', beat_with_runs(a)) else beat_with_runs(a) end else beat_with_inbox(a) end;
     when 'find_inbox' then return json_build_array((select name from relay_inboxes
       where cluster = a->>'cluster' and id = a->>'id' order by seen desc limit 1));
     when 'sweep_relay' then return sweep_relay();
     when 'remove_inbox' then return remove_inbox(a);
     when 'list_servers' then return list_servers();
     when 'insert_outbox' then return to_json(add_encoded(a::text));
-    when 'held' then return held(a);
+    when 'held' then return case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', held(a)) else held(a) end;
     when 'list_backlogs' then return list_backlogs(a);
     when 'find_results' then return find_results(a);
     when 'count_waiting' then return count_waiting(a);
     when 'snapshot_keys' then return snapshot_keys(a);
     when 'snapshot_head' then return coalesce((select json_build_array(epoch, n, size, due) from keys where id = key_id(a->>'feature', a->>'key')), 'null');
     when 'snapshot_registers' then return snapshot_registers(a);
+    when 'many' then return case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', many(a)) else many(a) end;
   end case;
 end $_$;
+
+CREATE FUNCTION devts.change_mark(result json) RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  insert into mark values (true, gen_random_uuid()) on conflict (one) do update set mark = excluded.mark;
+  return result;
+end $$;
 
 CREATE FUNCTION devts.change_register(a jsonb) RETURNS json
     LANGUAGE plpgsql
@@ -895,6 +913,26 @@ CREATE FUNCTION devts.look_outbox(a jsonb) RETURNS json
       where not pg_visible_in_snapshot(xact::xid8, pg_current_snapshot())));
 end $$;
 
+CREATE FUNCTION devts.many(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _calls jsonb = a->'calls'; _op text; _result text; _results text[]; _size bigint = 0; _seals boolean;
+begin
+  for i in 0..jsonb_array_length(_calls) - 1 loop
+    exit when _size > 4194304;
+    _op = _calls->i->>0;
+    case _op
+      when 'write' then _result = write_one(_calls->i->1);
+      when 'seal' then _result = seal_keeping_results(_calls->i->1); _seals = true;
+      else _result = call(_op, _calls->i->>1);
+    end case;
+    _results = array_append(_results, _result);
+    _size = _size + octet_length(_result);
+  end loop;
+  if _seals then perform change_mark(null); end if;
+  return '[' || array_to_string(_results, ',', 'null') || ']';
+end $$;
+
 CREATE FUNCTION devts.outbox_kind(_cluster text, _name text) RETURNS text
     LANGUAGE plpgsql
     SET enable_sort TO 'off'
@@ -990,6 +1028,12 @@ CREATE FUNCTION devts.put_rows(_ids uuid[], _rows jsonb[]) RETURNS void
       select (select ctid from rows where id = changed.id and slot = changed.slot) from changed where value is null)))
   insert into rows select id, slot, nullif(name, slot), value from changed where value is not null
     on conflict (id, slot) do update set value = excluded.value;
+end $$;
+
+CREATE FUNCTION devts.read_mark() RETURNS uuid
+    LANGUAGE plpgsql
+    AS $$ begin
+  return (select mark from mark where one);
 end $$;
 
 CREATE FUNCTION devts.read_outbox(a jsonb) RETURNS json
@@ -1438,6 +1482,40 @@ begin
   return json_build_array(_fences, coalesce(_behind, '{}'));
 end $$;
 
+CREATE FUNCTION devts.write_one(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare
+  _change jsonb = a->'changes'->0; _rows jsonb = _change->'rows'; _feature text = a->>'feature'; _key text = _change->>'key';
+  _holder text = a->>'holder'; _turn int = a->'turn'; _part int = _change->'part'; _term bigint = a->'items'->0->'epoch';
+  _epoch bigint = _change->'epoch'; _n bigint = _change->'n'; _size bigint = _change->'size'; _due float8 = _change->>'due';
+  _from_epoch bigint = _change->>'from_epoch'; _from_n bigint = _change->>'from_n';
+  _id uuid; _name text; _slot text; _value bytea;
+begin
+  if jsonb_array_length(a->'changes') <> 1 or _from_epoch is null or a ? 'transfer' then return write(a); end if;
+  perform from fences where feature = _feature and part = _part and epoch = _term and holder = _holder and turn = _turn
+    for no key update;
+  if not found then return write(a); end if;
+  _id = key_id(_feature, _key);
+  if _from_epoch = 0 and _from_n = 0 then
+    insert into keys values (_id, _feature, _part, _key, _epoch, _n, _size, _due) on conflict do nothing;
+  else
+    update keys set epoch = _epoch, n = _n, size = _size, due = _due where id = _id and epoch = _from_epoch and n = _from_n;
+  end if;
+  if not found then return write(a); end if;
+  if jsonb_array_length(_rows) > 12 then perform put_rows(array[_id], array[_rows]);
+  else
+    for i in 0..jsonb_array_length(_rows) - 1 loop
+      _name = _rows->i->>0; _slot = slot_of(_name); _value = decode(_rows->i->>1, 'base64');
+      if _value is null then delete from rows where id = _id and slot = _slot;
+      else insert into rows values (_id, _slot, nullif(_name, _slot), _value)
+        on conflict (id, slot) do update set value = excluded.value;
+      end if;
+    end loop;
+  end if;
+  return format('[[[%s,%s,true]],[]]', _part, _term);
+end $$;
+
 REVOKE ALL ON FUNCTION devts.add_encoded(args text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.add_job(cluster text, queue text, data jsonb, id text, delay double precision, priority double precision, key text, attempts integer) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.add_job(cluster character varying, queue text, data json, id text, delay double precision, priority double precision, key text, attempts integer) FROM PUBLIC;
@@ -1449,6 +1527,7 @@ REVOKE ALL ON FUNCTION devts.beat_with_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.beat_with_runs(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.bounded_page(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.call(op text, args text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.change_mark(result json) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.change_register(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.check_stamp(op text, s jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_alarms(a jsonb) FROM PUBLIC;
@@ -1471,12 +1550,14 @@ REVOKE ALL ON FUNCTION devts.list_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_servers() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.load(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.look_outbox(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.many(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.outbox_kind(_cluster text, _name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.page(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster text, topic text, data jsonb, key text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster character varying, topic text, data json, key text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.put_job(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.put_rows(_ids uuid[], _rows jsonb[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.read_mark() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.read_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.read_register(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.record_admission(a jsonb) FROM PUBLIC;
@@ -1501,3 +1582,4 @@ REVOKE ALL ON FUNCTION devts.unlist_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.void_before(_number bigint, _features jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.write(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.write_one(a jsonb) FROM PUBLIC;

@@ -18,6 +18,7 @@ import { RELAY } from "./migrations/004_relay.ts";
 import { TIERS } from "./migrations/004_tiers.ts";
 import { ADDING, REPLACING_FUNCTION } from "./migrations/005_adding.ts";
 import { BACKLOGS } from "./migrations/005_backlogs.ts";
+import { SHARED_COMMITS } from "./migrations/005_commits.ts";
 import { COUNTS } from "./migrations/005_counts.ts";
 import { EXITS } from "./migrations/005_exits.ts";
 import { RESULTS } from "./migrations/005_results.ts";
@@ -46,6 +47,7 @@ const FIFTH: readonly Part[] = [
   SNAPSHOTS,
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
+  SHARED_COMMITS,
 ];
 
 /** The functions that applications call in their own transactions. */

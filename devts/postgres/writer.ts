@@ -14,6 +14,8 @@ import { anything, base64, escape, integer } from "./results.ts";
 const OK = { ok: true } as const;
 /** Length of the changes from which on a statement takes no more, in bytes. */
 const FULL = 4_194_304;
+/** Length of the changes from which on a commit shares no statement with other features, in bytes. */
+const LARGE = 65_536;
 
 type Done = (answer: Answer<true>) => void;
 
@@ -51,7 +53,7 @@ export class Writer {
   async #writeAll(): Promise<void> {
     this.#isWriting = true;
     for (let [next] = this.#queue; next; [next] = this.#queue) {
-      if (isWhole(next[0])) await this.#commit(this.#take());
+      if (isWhole(next[0])) await this.#commit(...this.#take());
       else {
         this.#queue.shift();
         await this.#sendPiece(...next);
@@ -60,8 +62,8 @@ export class Writer {
     this.#isWriting = false;
   }
 
-  /** Takes the first changes that fit into one statement. */
-  #take(): Merged[] {
+  /** Takes the first changes that fit into one statement. Also returns their length, in bytes. */
+  #take(): [Merged[], number] {
     const keys = new Map<string, Merged>();
     const epochs = new Map<number, number>();
     let size = 0;
@@ -89,7 +91,7 @@ export class Writer {
       count++;
     }
     this.#queue = this.#queue.slice(count);
-    return [...keys.values()];
+    return [[...keys.values()], size];
   }
 
   /** Stages a piece of a long change. The last one commits them all. */
@@ -103,7 +105,10 @@ export class Writer {
     if (change.isLast) {
       this.#transfers.delete(key);
       const merged = { ...change, rows: new Map(rows), waiting: [done] };
-      return await this.#commit([merged], { transfer, pieces: piece });
+      return await this.#commit([merged], Infinity, {
+        transfer,
+        pieces: piece,
+      });
     }
     const item = itemOf(term);
     const { refusalOf } = await this.#partitions.send({
@@ -116,6 +121,7 @@ export class Writer {
         rows: rows.map(encodeRow),
       }),
       shape: anything,
+      isLarge: true,
     });
     const refusal = refusalOf(item);
     if (refusal !== undefined) this.#transfers.delete(key);
@@ -124,6 +130,7 @@ export class Writer {
 
   async #commit(
     keys: readonly Merged[],
+    length: number,
     staged?: { readonly transfer: string; readonly pieces: number },
   ): Promise<void> {
     const items = new Map(
@@ -152,6 +159,7 @@ export class Writer {
         ...staged,
       }),
       shape: integer,
+      isLarge: length > LARGE,
       size: staged ? keys[0]?.head.size ?? 0 : 0,
     });
     const isBehind = new Set(behind);

@@ -30,6 +30,7 @@ export type SchemaFault =
   | "checks no stamps"
   | "checks no receipts"
   | "raises no versions"
+  | "keeps its mark when a fence changes"
   | "renews leases without a commit";
 
 /** The error of a refused stamp. */
@@ -108,6 +109,8 @@ export class Partition {
 /** The tables of one instance. */
 export class Contents {
   readonly members = new Map<string, Omit<Heartbeat, "age"> & { at: number }>();
+  /** Changes with any fence. */
+  mark = "first";
   readonly #faults: ReadonlySet<SchemaFault>;
   readonly #partitions = new Map<string, Partition>();
   #registers = new Map<string, Register>();
@@ -129,6 +132,7 @@ export class Contents {
     }
     copy.#registers = new Map(this.#registers);
     copy.#receipts = new Map(this.#receipts);
+    copy.mark = this.mark;
     copy.#version = this.#version;
     copy.#instance = this.#instance;
     return copy;

@@ -13,6 +13,7 @@ import {
   type SchemaFault,
 } from "./_contents.ts";
 import { Instance } from "./instance.ts";
+import { SharedLease } from "./shared_lease.ts";
 import { compareText } from "../storage/sorted_rows.ts";
 import type {
   BackendContext,
@@ -54,6 +55,7 @@ export class MemoryDatabase {
   /** The nodes that have replaced their connections. */
   readonly reconnected: string[] = [];
   readonly #clock: Pick<Clock, "now">;
+  #marks = 0;
 
   constructor(clock: Pick<Clock, "now">, latency = 1) {
     this.#clock = clock;
@@ -74,8 +76,12 @@ export class MemoryDatabase {
     }
   }
 
-  /** Returns the backend of a node. `Class` may have a planted fault. */
-  connect(context: BackendContext, Class = Instance): DatabaseBackend {
+  /** Returns the backend of a node. The classes may have a planted fault. */
+  connect(
+    context: BackendContext,
+    Class = Instance,
+    Lease = SharedLease,
+  ): DatabaseBackend {
     const { id, clock } = context;
     const title = "the test database";
     const travel = (): Promise<void> =>
@@ -104,7 +110,14 @@ export class MemoryDatabase {
         send(true, (contents) => contents.attach(request, this.#now())),
       isRefusal: (error) => error instanceof RefusalError,
     });
+    const lease = new Lease(context);
     const once = <T>(work: Work<T>, lane?: string): Promise<T> =>
+      lane !== undefined || this.faults.has("renews leases without a commit")
+        ? lease.renew(() =>
+          stamped((contents) => [contents.mark, work(contents)], lane)
+        )
+        : stamped(work);
+    const stamped = <T>(work: Work<T>, lane?: string): Promise<T> =>
       instance.send(lane, (stamp) =>
         send(lane !== undefined, (contents) => {
           contents.check(stamp);
@@ -113,6 +126,7 @@ export class MemoryDatabase {
     return {
       title,
       instance,
+      lease,
       get outage() {
         return outage;
       },
@@ -210,6 +224,9 @@ export class MemoryDatabase {
           const partition = partitionOf(contents, term);
           if (partition.epoch < term.epoch) {
             Object.assign(partition, { epoch: term.epoch, holder });
+          }
+          if (!this.faults.has("keeps its mark when a fence changes")) {
+            contents.mark = `${++this.#marks}`;
           }
           return fenced(contents, term, () => OK);
         }, "seal"),

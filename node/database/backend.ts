@@ -8,6 +8,7 @@ import type { Relay } from "../network/transports.ts";
 import type { Replica, SnapshotKeys } from "../objects/wire/replica.ts";
 import type { Instance } from "./instance.ts";
 import type { Outbox, OutboxReader } from "./outbox.ts";
+import type { SharedLease } from "./shared_lease.ts";
 
 /** The last heartbeat of a node. */
 export interface Heartbeat {
@@ -85,6 +86,8 @@ export interface DatabaseBackend {
   readonly outage: Outage | null;
   /** The instance of the storage to which all statements go. */
   readonly instance: Instance;
+  /** Commits renew it. */
+  readonly lease: SharedLease;
   readonly outbox: Outbox;
   /** Does no I/O until the node listens on it. */
   readonly relay?: DatabaseRelay;

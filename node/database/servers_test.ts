@@ -15,6 +15,10 @@ class Count extends KeyedObject {
     this.store.set("sum", sum);
     return sum;
   }
+
+  sum(): number {
+    return this.store.get<number>("sum") ?? 0;
+  }
 }
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key ${i}`);
@@ -128,6 +132,45 @@ Deno.test("a rolling deploy stalls no call for long, and no partition waits for 
     assert(counts.counters.ownedPartitions > 60);
   }
   assertEquals([...world.log.of("warn"), ...world.log.of("error")], []);
+});
+
+Deno.test("the commits of one class let another answer reads from memory, until its fence changes", async () => {
+  const world = new World();
+  const { clock, database } = world;
+  const { node, counts } = await world.start("a");
+  const busy = node.use("busy", objects(Count)).get("a");
+  const quiet = counts.get("a", { timeout: 3_000 });
+  const keepBusy = async (): Promise<void> => {
+    for (let n = 0; n < 10; n++) {
+      await clock.pass(300);
+      await clock.settle(busy.add());
+    }
+  };
+  await clock.settle(quiet.add());
+  await keepBusy();
+  await clock.settle(quiet.sum());
+  await keepBusy();
+  const before = database.statements;
+  assertEquals(await clock.settle(quiet.sum()), 1);
+  assertEquals(database.statements, before);
+
+  const { signal } = new AbortController();
+  const other = database.connect({
+    id: "b",
+    cluster: "",
+    clock,
+    wallClock: () => clock.now(),
+    random: () => 0.5,
+    logger: new Log(),
+    signal,
+  }).replica("counts", "b#1", signal);
+  await clock.settle(Promise.all(Array.from(
+    { length: counts.counters.partitions },
+    (_, partition) => other.seal({ partition, epoch: 2 ** 45, table: 0 }, true),
+  )));
+  await keepBusy();
+  await clock.settle(quiet.sum().catch(() => {}));
+  assert(counts.counters.lost > 0, "the old owner has answered");
 });
 
 Deno.test("start waits for a slow link to a running server, whenever that sent its last heartbeat", async () => {

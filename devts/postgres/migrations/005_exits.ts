@@ -1,4 +1,5 @@
 /** The part of schema version 5 that tells a process that has exited from one that is silent. */
+import { marked } from "./005_commits.ts";
 import type { Part } from "./part.ts";
 
 /** Runs with the schema as `search_path`. */
@@ -47,8 +48,9 @@ end $$;
   if op = 'leave' then delete from runs where cluster = a->>'cluster' and run = a->>'run'; end if;
 `,
   operations: {
-    "beat_with_inbox":
-      "case when a ? 'runs' then beat_with_runs(a) else beat_with_inbox(a) end",
+    "beat_with_inbox": `case when a ? 'runs' then ${
+      marked("beat_with_runs(a)")
+    } else beat_with_inbox(a) end`,
     relay: "case when a ? 'exits' then relay_with_exits(a) else relay(a) end",
   },
 };

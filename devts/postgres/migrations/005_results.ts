@@ -79,8 +79,5 @@ begin
   return json_build_array(fences_of(a), _pages);
 end $$;
 `,
-  operations: {
-    seal: "seal_keeping_results(a)",
-    "find_results": "find_results(a)",
-  },
+  operations: { "find_results": "find_results(a)" },
 };

@@ -84,7 +84,7 @@ export class DatabasePlacement implements Placement {
       signal,
     );
     this.#replica = {
-      ...withKeyFilters(stored),
+      ...withKeyFilters(connection.backend.lease.extend(stored)),
       async seal(term, isFree) {
         // The epoch is from a table that was lost.
         const lost = instance.lost && epochOf(instance.lost);

@@ -236,6 +236,7 @@ export class Quorum {
 
   /** Returns true if this owner holds a valid lease, so that no other node can own the partition. */
   hasLease(now: number = this.#context.clock.now()): boolean {
+    if (now >= this.#leaseEnd) this.#shareLease();
     return now < this.#leaseEnd && !this.isLost;
   }
 
@@ -244,7 +245,7 @@ export class Quorum {
     const left = this.#leaseEnd - now;
     if (left <= 0) return;
     const isDue = left < RENEW * this.#context.lease && now >= this.#renewsAt;
-    if (isDue) this.#context.renewAll(now);
+    if (isDue && !this.#shareLease()) this.#context.renewAll(now);
   }
 
   /** Returns the hosts to ask for a new lease: none unless the present one ends soon. */
@@ -313,6 +314,17 @@ export class Quorum {
     if (until - (this.#leases.get(host) ?? 0) <= SLACK * lease) return;
     this.#leases.set(host, until);
     this.#measure();
+  }
+
+  /** Takes the lease that came with the last commit of any feature. Returns true if it needs no renewal yet. */
+  #shareLease(): boolean {
+    const [host] = this.members;
+    if (!host || !this.isOpen) return false;
+    const { clock, lease } = this.#context;
+    const now = clock.now();
+    const age = this.#context.replicaOf(host).ageOfLease?.(this.term);
+    if (age !== undefined) this.#grant(host, now - age);
+    return this.#leaseEnd - now >= RENEW * lease;
   }
 
   #refused(host: string, answer: Refusal | null): void {

@@ -140,6 +140,8 @@ export interface Replica {
    * replica on the owner's own disk needs none.
    */
   confirmAll?(terms: readonly Term[]): Promise<readonly Answer<true>[] | null>;
+  /** Returns how long ago a question was asked whose answer also confirms this term, in ms, or `Infinity`. */
+  ageOfLease?(term: Term): number;
   /** Returns the head of a key. */
   head(term: Term, key: string): Promise<Answer<Head>>;
   /** Returns some rows of a version of a key: those after a name. There are no more if it is empty. */

@@ -1,0 +1,131 @@
+/**
+ * Lets the features of a node share statements, so that their number does not grow with that of the features. Few
+ * are under way. The calls that wait meanwhile leave together, as one transaction.
+ */
+import type { Call } from "./database.ts";
+import { codeOf, failureOf } from "./failures.ts";
+import { anything, array } from "./results.ts";
+
+/** Maximum number of statements under way. The other connections are left to heartbeats, locks and large calls. */
+const MAX_RUNNING = 2;
+/** Maximum number of calls in a statement. */
+const MAX_CALLS = 64;
+/** The SQLSTATEs of `lock_timeout` and `statement_timeout`. */
+const TIMEOUTS: readonly string[] = ["55P03", "57014"];
+
+/** The dependencies of {@linkcode SharedStatements}. */
+export interface SharingContext {
+  readonly instance: { readonly number: number; readonly losses: number };
+  /** Calls back after this turn of the event loop. */
+  soon(callback: () => void): void;
+  /** Makes the first attempt of a call, in a statement of its own. */
+  send<T>(call: Call<T>): Promise<T>;
+}
+
+interface Waiting {
+  readonly call: Call<unknown>;
+  readonly order: string;
+  /** The losses of the database before the call; `null` before the first statement. */
+  readonly losses: number | null;
+  resolve(result: unknown): void;
+  reject(error: unknown): void;
+}
+
+/** The calls that wait for a statement. Each feature bounds its own. */
+export class SharedStatements {
+  readonly #context: SharingContext;
+  readonly #free = Array.from({ length: MAX_RUNNING }, (_, n) => `many ${n}`);
+  #waiting: Waiting[] = [];
+  #isPlanned = false;
+
+  constructor(context: SharingContext) {
+    this.#context = context;
+  }
+
+  /** Makes the first attempt of a call that has an `order`. */
+  async send<T>(call: Call<T>, order: string): Promise<T> {
+    const { instance } = this.#context;
+    const losses = instance.number > 0 ? instance.losses : null;
+    const result = await new Promise((resolve, reject) => {
+      const unchecked = { ...call, shape: anything };
+      this.#waiting.push({ call: unchecked, order, losses, resolve, reject });
+      this.#plan();
+    });
+    return call.shape(result);
+  }
+
+  #plan(): void {
+    const isDue = this.#waiting.length > 0 && this.#free.length > 0;
+    if (!isDue || this.#isPlanned) return;
+    this.#isPlanned = true;
+    this.#context.soon(() => {
+      this.#isPlanned = false;
+      const lane = this.#free.pop();
+      if (lane) this.#run(this.#take(), lane);
+      this.#plan();
+    });
+  }
+
+  /** All statements take their locks in the same order, so two cannot deadlock. Long answers come last. */
+  #take(): Waiting[] {
+    const locking = new Map<string, Waiting>();
+    const others: Waiting[] = [];
+    for (const one of this.#waiting.splice(0)) {
+      const isFull = locking.size + others.length >= MAX_CALLS;
+      if (isFull || locking.has(one.order)) this.#waiting.push(one);
+      else if (!this.#isCurrent(one)) continue;
+      else if (one.order === "") others.push(one);
+      else locking.set(one.order, one);
+    }
+    return [...locking.values()].sort((a, b) => a.order < b.order ? -1 : 1)
+      .concat(others);
+  }
+
+  async #run(some: readonly Waiting[], lane: string): Promise<void> {
+    const [first, second] = some;
+    if (second) await this.#sendTogether(some, lane);
+    else if (first) await this.#sendAlone(first);
+    this.#free.push(lane);
+    this.#plan();
+  }
+
+  async #sendAlone(one: Waiting): Promise<void> {
+    if (!this.#isCurrent(one)) return;
+    await this.#context.send(one.call).then(one.resolve, one.reject);
+  }
+
+  async #sendTogether(some: readonly Waiting[], lane: string): Promise<void> {
+    try {
+      const results = await this.#context.send({
+        op: "many",
+        args: () => ({
+          calls: some.map(({ call }) => [call.op, call.args(0)]),
+        }),
+        shape: array(anything),
+        lane: some.some(({ call }) => call.lane) ? lane : undefined,
+      });
+      results.forEach((result, i) => some[i]?.resolve(result));
+      if (results.length === 0) throw new SyntaxError("the answer is empty");
+      // The database leaves out the last calls if the answer is long.
+      this.#waiting.unshift(...some.slice(results.length));
+    } catch (error) {
+      // One call may be the cause, and none has had an effect.
+      const isOwn = failureOf(error).kind === "statement" ||
+        TIMEOUTS.includes(codeOf(error));
+      for (const one of some) {
+        if (isOwn) this.#sendAlone(one);
+        else one.reject(error);
+      }
+    }
+  }
+
+  /** Rejects a call that was made before a loss. */
+  #isCurrent({ losses, reject }: Waiting): boolean {
+    const isCurrent = losses === null ||
+      losses === this.#context.instance.losses;
+    if (!isCurrent) {
+      reject(new Error("it has lost commits since the statement was made"));
+    }
+    return isCurrent;
+  }
+}
