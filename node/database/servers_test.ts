@@ -139,7 +139,7 @@ Deno.test("the commits of one class let another answer reads from memory, until 
   const { clock, database } = world;
   const { node, counts } = await world.start("a");
   const busy = node.use("busy", objects(Count)).get("a");
-  const quiet = counts.get("a", { timeout: 3_000 });
+  const quiet = counts.get("a");
   const keepBusy = async (): Promise<void> => {
     for (let n = 0; n < 10; n++) {
       await clock.pass(300);
@@ -169,7 +169,7 @@ Deno.test("the commits of one class let another answer reads from memory, until 
     (_, partition) => other.seal({ partition, epoch: 2 ** 45, table: 0 }, true),
   )));
   await keepBusy();
-  await clock.settle(quiet.sum().catch(() => {}));
+  await clock.settle(counts.get("a", { timeout: 50 }).sum().catch(() => {}));
   assert(counts.counters.lost > 0, "the old owner has answered");
 });
 
