@@ -268,9 +268,12 @@ export class Alarms {
 
   async #read(own: OwnedPartition): Promise<void> {
     this.#hasAll &&= isUnderTestClock();
-    for (let lane = 0; lane < (this.#lanes?.count ?? 1); lane++) {
-      await this.#readFrom(own, lane * LANE);
-    }
+    // Reads of the same moment share a statement.
+    const length = this.#lanes?.count ?? 1;
+    const reads = await Promise.allSettled(
+      Array.from({ length }, (_, lane) => this.#readFrom(own, lane * LANE)),
+    );
+    for (const read of reads) if (read.status === "rejected") throw read.reason;
   }
 
   /** Reads the next alarms of the lane that begins at `start`. */

@@ -44,6 +44,7 @@ export class DatabasePlacement implements Placement {
   readonly self: string;
   /** Hosts may rank each other differently for a moment, and a second claim costs little. */
   readonly claimDelay = 200;
+  readonly isShared = true;
   readonly piece = 4_194_304;
   readonly readOwn: Placement["readOwn"] = () =>
     Promise.resolve({ keys: [], end: null });

@@ -33,6 +33,8 @@ export class Liveness {
   readonly #follower: LivenessFollower;
   readonly #asked = new Set<string>();
   readonly #silent = new Set<string>();
+  /** The open questions of `isReady`. A host that drains asks for all its partitions at once. */
+  readonly #pings = new Map<string, Promise<boolean>>();
   #timeout = TIMEOUT;
   /** When a node last answered just after its time. */
   #lateAt = -Infinity;
@@ -62,8 +64,14 @@ export class Liveness {
   }
 
   /** Resolves to true if a node can own objects. */
-  async isReady(node: string): Promise<boolean> {
-    return await this.#exchange.ask(node, PING, () => {}, TIMEOUT) !== null;
+  isReady(node: string): Promise<boolean> {
+    const isReady = this.#pings.get(node) ??
+      this.#exchange.ask(node, PING, () => {}, TIMEOUT).then((answer) => {
+        this.#pings.delete(node);
+        return answer !== null;
+      });
+    this.#pings.set(node, isReady);
+    return isReady;
   }
 
   /** Resolves to true if a node runs, also while it drains. */

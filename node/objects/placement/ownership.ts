@@ -51,7 +51,7 @@ const CALM_TICK = 1_000;
 const FULL_CHECK = 10_000;
 /** Time for which a host leaves a partition to a member that has taken it, even if that seems to hang, in ms. */
 const RECLAIM_DELAY = 60_000;
-/** Number of busy partitions from which on none is moved for balance, as repairs are more urgent. */
+/** Number of busy partitions from which on none is moved for balance, unless its move costs nothing. */
 const MAX_MOVING = 8;
 /**
  * Time for which a partition with long alarms starts none, so that it can move for balance, and the time until it
@@ -687,41 +687,60 @@ export class Ownership implements HostFollower {
     if (this.#phase !== "serving" || !this.#isCalm) return;
     let left = MAX_MOVING;
     for (const { isBusy } of owned.values()) if (isBusy) left--;
-    for (const n of owned.keys()) {
-      if (left <= 0) return;
+    // The offers to a host share their questions, and so their change of the table.
+    const asked = new Map<string, Promise<boolean>>();
+    for (const [n, own] of owned) {
+      // No call waits for it, and nothing is copied or loaded again.
+      const isFree = this.#placement.isShared && own.size === 0;
       const { state } = this.#slot(n);
-      if (state.name !== "owned") continue;
-      const successor = this.#betterOwner(n, state.own);
-      if (successor === "") continue;
-      this.#guarded(this.#offer(n, state, successor));
-      left--;
+      if (state.name !== "owned" || left <= 0 && !isFree) continue;
+      const successor = this.#betterOwner(n);
+      if (successor === "" || !this.#canMove(n, own, successor)) continue;
+      const canTake = asked.get(successor) ?? this.#canTake(successor);
+      asked.set(successor, canTake);
+      this.#guarded(this.#offer(n, state, successor, canTake));
+      if (!isFree) left--;
     }
   }
 
-  /** Returns the host that should own a partition if that is another one and it can now, or an empty string. */
-  #betterOwner(n: number, own: OwnedPartition): string {
+  /** Returns the host that should own a partition if that is another one and answers, or an empty string. */
+  #betterOwner(n: number): string {
     const placement = this.#placement;
     const entry = this.#context.table.current?.partitions[n];
     const [first = ""] = entry ? placement.candidates(n, entry) : [];
-    if (first === placement.self || !placement.isAlive(first)) return "";
+    return first !== placement.self && placement.isAlive(first) ? first : "";
+  }
+
+  /** Returns true if nothing keeps a partition from moving to a host now. */
+  #canMove(n: number, own: OwnedPartition, host: string): boolean {
     const mayYield = this.#host.hasLongAlarms &&
       this.#context.scope.clock.now() >= this.#slot(n).yieldsAt;
     const isBusy = own.isBusy || own.isRunning && !mayYield ||
-      placement.needsWork(own);
-    const canMove = own.quorum.hasMajority && !own.quorum.failing.has(first);
-    return canMove && !isBusy ? first : "";
+      this.#placement.needsWork(own);
+    return own.quorum.hasMajority && !own.quorum.failing.has(host) && !isBusy;
   }
 
-  /** Hands a partition off for balance, if the successor is ready and the table can be changed now. */
-  async #offer(n: number, held: Held, successor: string): Promise<void> {
-    const { scope, table, times, hosts } = this.#context;
+  /** Resolves to true if a host is ready, and the table can be changed now. */
+  async #canTake(host: string): Promise<boolean> {
+    const { hosts, table } = this.#context;
+    return await hosts.liveness.isReady(nodeOf(host)) &&
+      await table.read() !== null;
+  }
+
+  /** Hands a partition off for balance, if the successor can take it. */
+  async #offer(
+    n: number,
+    held: Held,
+    successor: string,
+    canTake: Promise<boolean>,
+  ): Promise<void> {
+    const { scope, times, hosts } = this.#context;
     const { own } = held;
     own.isBusy = true;
     try {
-      const isReady = await hosts.liveness.isReady(nodeOf(successor)) &&
-        await table.read() !== null;
-      const isAwaited = isReady && await this.#awaitsAlarms(successor) &&
-        own.isRunning;
+      const isReady = await canTake;
+      const isAwaited = isReady && own.isRunning &&
+        await this.#awaitsAlarms(successor) && own.isRunning;
       if (isAwaited) await this.#handOffAlarms(n, held, successor);
       // The successor may have begun to drain meanwhile.
       const mayMove = isReady && !isAwaited &&

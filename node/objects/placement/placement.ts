@@ -54,6 +54,8 @@ export interface Placement {
   readonly claimDelay: number;
   /** Maximum length of the rows that travel to a replica at once, in bytes. */
   readonly piece: number;
+  /** `true` if all hosts share the only replica. Then nothing needs repairs, and a move copies nothing. */
+  readonly isShared?: boolean;
   /** Number of times that the storage has failed. */
   readonly storageErrors: number;
   /** `true` while a key is too large to get the replicas that it should have. */
