@@ -6,7 +6,11 @@ export class Sleep {
   wake: () => void = () => {};
 
   /** Resolves after a time in ms, after `wake`, or as soon as the signal aborts. */
-  async take(clock: Clock, time: number, signal: AbortSignal): Promise<void> {
+  async take(
+    clock: Pick<Clock, "after">,
+    time: number,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const wake = this.wake = (): void => resolve();
     const cancel = clock.after(time, wake);

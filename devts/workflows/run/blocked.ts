@@ -7,6 +7,7 @@ import {
   followInTests,
   inParallel,
   reasonOf,
+  sharedTimers,
   startAfter,
 } from "@devts/node/internal";
 import { ObjectError } from "@devts/node/objects";
@@ -77,7 +78,7 @@ export async function wakeBlocked(
   const catchUp = (): Promise<void> => visiting = visiting.then(visitNew);
   followInTests(scope, { catchUp });
   while (!signal.aborted) {
-    await pause(clock, CHECK, signal);
+    await pause(sharedTimers(clock), CHECK, signal);
     await catchUp();
   }
 }

@@ -7,6 +7,7 @@ import { pause } from "@devts/routing/clock";
 import { backoff } from "@devts/routing/internal";
 import { outsideRequest } from "../../common/async_context.ts";
 import { IdMap } from "../../common/id_map.ts";
+import { sharedTimers } from "../../common/shared_timers.ts";
 import type { Tracer } from "../../common/tracer.ts";
 import type { OpenCall as Settling } from "../../common/watched_promise.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
@@ -589,7 +590,7 @@ export class Calls implements CallTarget {
   /** Ends calls whose time is over, and asks owners that do not answer whether they run. */
   #sweepLater(): void {
     const { counters, table, owners } = this.#context;
-    this.#cancelSweep = this.#clock.after(SWEEP, () => {
+    this.#cancelSweep = sharedTimers(this.#clock).after(SWEEP, () => {
       this.#cancelSweep = null;
       const now = this.#clock.now();
       const slow = new Set<string>();

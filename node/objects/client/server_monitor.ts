@@ -4,6 +4,7 @@
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
+import { sharedTimers } from "../../common/shared_timers.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { unlessAborted } from "../../common/unless_aborted.ts";
 import type { DatabaseConnection } from "../../database/connection.ts";
@@ -115,7 +116,7 @@ export class ServerMonitor implements TableFollower {
     const { clock, signal, logger } = this.#scope;
     let reported: Lack | null = null;
     for (;;) {
-      await pause(clock, CHECK, signal);
+      await pause(sharedTimers(clock), CHECK, signal);
       if (signal.aborted) return;
       this.follow();
       const { lack } = this;

@@ -10,9 +10,13 @@ import type { Codec } from "@devts/protocol";
 import { pause } from "@devts/routing/clock";
 import { outsideRequest } from "../../common/async_context.ts";
 import { callBack } from "../../common/callbacks.ts";
-import { callbackFailed } from "../../behaviours/scope_internals.ts";
+import {
+  callbackFailed,
+  internalsOf,
+} from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { reasonOf } from "../../errors.ts";
+import { sharedTimers } from "../../common/shared_timers.ts";
 import { quoted } from "../../common/options.ts";
 import {
   bytesOf,
@@ -29,20 +33,21 @@ import {
   writeName,
 } from "../wire/object_messages.ts";
 import {
+  readCounted,
   readEvent,
-  readSent,
   readWatch,
   readWatched,
   type SentEvents,
   type WatchAnswer,
+  writeCounted,
   writeEvent,
-  writeSent,
   writeWatch,
   writeWatched,
 } from "../wire/watch_messages.ts";
 import type { NameOf } from "../counters.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import type { ObjectEvent } from "../owner/live_object.ts";
+import { type EventStamp, eventStampOf } from "./event_stamp.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { Position, PositionHandler } from "./watch_source.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
@@ -93,6 +98,8 @@ interface ReceivedEvents {
   readonly from: number;
   /** The last number. */
   count: number;
+  /** The stamp of the last answer with this count. */
+  stamp?: number | null;
 }
 
 /** What a node has sent to one that is no member. */
@@ -141,6 +148,7 @@ export class Watches {
   /** The events to each member that has asked for some. */
   readonly #sent = new Map<string, SentEvents>();
   #lastSession: number;
+  readonly #stamp: EventStamp;
   readonly #watches = new Map<string, Watch>();
   /** The events of the owners of these keys. */
   readonly #received = new Map<string, ReceivedEvents>();
@@ -154,8 +162,12 @@ export class Watches {
     this.#encoder = new Encoder(scope.codec);
     // Another run of this node begins elsewhere.
     this.#lastSession = Math.floor(scope.random() * 2 ** 47);
+    this.#stamp = eventStampOf(scope, this.#lastSession);
+    // This node may have closed the same feature before.
+    this.#stamp.change();
     scope.onSystem("leave", ({ member: { id } }) => {
       this.#sent.delete(id);
+      this.#stamp.change();
       for (const key of this.#audiences.keys()) this.#leave(key, id);
     });
     exchange.on(WATCH, async (reader, from) => {
@@ -174,10 +186,11 @@ export class Watches {
       this.#event(event.key, event.epoch, event.n, event.data, from);
       return null;
     });
-    exchange.on(
-      COUNT,
-      (_reader, from) => (to) => writeSent(to, this.#sentTo(from)),
-    );
+    exchange.on(COUNT, (_reader, from) => {
+      // A guest must not learn how busy other features are.
+      const stamp = internalsOf(scope).isGuest(from) ? null : this.#stamp.value;
+      return (to) => writeCounted(to, { ...this.#sentTo(from), stamp });
+    });
   }
 
   /** Number of keys of this node that are watched. */
@@ -254,6 +267,7 @@ export class Watches {
         const { session, count } = this.#sentTo(node);
         const sent = { session, count: count + 1 };
         this.#sent.set(node, sent);
+        this.#stamp.change();
         const event = { ...sent, key, epoch, n, data };
         exchange.tell(node, EVENT, (to) => writeEvent(to, event));
       }
@@ -262,10 +276,10 @@ export class Watches {
 
   /** Looks for lost events while keys are watched. */
   async #checkOwners(): Promise<void> {
-    const { scope: { clock, signal, id }, exchange } = this.#context;
+    const { clock, signal, id } = this.#context.scope;
     this.#isChecking = true;
     while (this.#watches.size > 0 && !signal.aborted) {
-      await pause(clock, CHECK, signal);
+      await pause(sharedTimers(clock), CHECK, signal);
       const owners = new Set<string>();
       for (const key of this.#watches.keys()) {
         owners.add(nodeOf(this.#entryOf(key)?.owner ?? ""));
@@ -273,14 +287,28 @@ export class Watches {
       for (const node of this.#received.keys()) {
         if (!owners.has(node)) this.#received.delete(node);
       }
-      for (const node of owners) {
-        if (node === id) continue;
-        exchange.ask(node, COUNT, () => {}, TIMEOUT).then((answer) => {
-          if (answer) this.#check(node, readSent(answer), 0);
-        });
-      }
+      for (const node of owners) if (node !== id) this.#checkOwner(node);
     }
     this.#isChecking = false;
+  }
+
+  /** Asks a node how many events it has sent, unless its stamp shows that the last answer still holds. */
+  async #checkOwner(node: string): Promise<void> {
+    const { scope: { clock }, exchange } = this.#context;
+    const last = (): number | null => this.#received.get(node)?.stamp ?? null;
+    const shared = last() !== null && this.#stamp.of(node, clock.now());
+    if (shared && (await shared ?? NaN) === last()) return;
+    const stamp = exchange.ask(node, COUNT, () => {}, TIMEOUT)
+      .then((answer) => {
+        if (!answer) return null;
+        const counted = readCounted(answer);
+        return this.#check(node, counted, 0).stamp = counted.stamp;
+      })
+      .catch((error) => {
+        exchange.failed(error);
+        return null;
+      });
+    this.#stamp.share(node, stamp, clock.now());
   }
 
   /** Returns the events to a node. The first ones since it became a member begin another session. */

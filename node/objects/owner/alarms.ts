@@ -10,6 +10,7 @@ import { pause } from "@devts/routing/clock";
 import TinyQueue from "tinyqueue";
 import { backoff } from "@devts/routing/internal";
 import type { Scope } from "../../behaviours/scope.ts";
+import { sharedTimers } from "../../common/shared_timers.ts";
 import { followInTests, isUnderTestClock } from "../../common/timed_work.ts";
 import { OutageError } from "../replication/quorum.ts";
 import type { ExchangeEvents } from "../exchange.ts";
@@ -108,7 +109,7 @@ export class Alarms {
     // Alarms that were set at this time of day or later are in memory if they are due within `AHEAD` of it.
     let earliest = wallClock();
     while (!signal.aborted) {
-      await pause(clock, MAX_DELAY, signal);
+      await pause(sharedTimers(clock), MAX_DELAY, signal);
       earliest = Math.min(earliest, wallClock());
       if (wallClock() - earliest < AHEAD / 2) continue;
       earliest = wallClock();
@@ -319,7 +320,8 @@ export class Alarms {
     if (next === Infinity || !this.#mayFire) return;
     const delay = Math.min(Math.max(0, next - wallClock()), MAX_DELAY);
     if (delay > 0 || !this.#lanes) {
-      this.#cancelWait = clock.after(delay, () => this.#fireDue());
+      const timers = delay === MAX_DELAY ? sharedTimers(clock) : clock;
+      this.#cancelWait = timers.after(delay, () => this.#fireDue());
     } else if (!this.#isSoon) {
       this.#isSoon = true;
       clock.soon(() => {

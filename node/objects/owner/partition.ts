@@ -77,6 +77,8 @@ export interface PartitionContext extends
   readonly hosts: QuorumContext;
   readonly counters: { loaded: number; alarmErrors: number; repaired: number };
   readonly readOwn: AntiEntropyContext["readOwn"];
+  /** Is called after a partition has loaded an object. */
+  onLoaded?(own: OwnedPartition): void;
 }
 
 /** An evicted key whose results callers may still ask for. */
@@ -586,6 +588,7 @@ export class OwnedPartition {
     this.#objects.set(key, object);
     this.#evicted.delete(key);
     this.sweep.loaded(key);
+    this.#context.onLoaded?.(this);
     const { Class } = this.#context;
     // The segments that an object loads must not evict it, nor wait for it.
     const isMain = traitsOf(Class)?.restore?.key === key;

@@ -8,6 +8,7 @@
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
 import { inParallel } from "../../common/in_parallel.ts";
+import { sharedTimers } from "../../common/shared_timers.ts";
 import { MovedError, OutageError } from "../replication/quorum.ts";
 import type { KeysWithResults } from "../wire/replica.ts";
 
@@ -118,7 +119,7 @@ export async function sweepResults(
 ): Promise<void> {
   const { clock, signal, wallClock } = scope;
   for (;;) {
-    await pause(clock, CHECK, signal);
+    await pause(sharedTimers(clock), CHECK, signal);
     if (signal.aborted) return;
     const now = wallClock();
     const due = owned.values().filter(({ sweep }) => sweep.isDue(now));

@@ -103,7 +103,7 @@ export class DatabasePlacement implements Placement {
     this.#absent = new AbsentHosts(
       context,
       Math.min(AWAY, times.away),
-      (host) => this.isAlive(host) || this.runsApart(host),
+      (host) => this.#isPresent(host),
     );
     connection.roster.follow(
       { changed: () => hosts.follower?.livenessChanged() },
@@ -126,6 +126,15 @@ export class DatabasePlacement implements Placement {
 
   get storageErrors(): number {
     return this.#stored.storageErrors;
+  }
+
+  get isSettled(): boolean {
+    const hosts = this.#context.table.current?.hosts ?? [];
+    return this.#hasJoined && hosts.every((host) => this.#isPresent(host));
+  }
+
+  #isPresent(host: string): boolean {
+    return this.isAlive(host) || this.runsApart(host);
   }
 
   async join(): Promise<void> {

@@ -22,6 +22,7 @@
 import { pause } from "@devts/routing/clock";
 import { Condition } from "../../common/condition.ts";
 import { isMajority } from "../../common/majority.ts";
+import { sharedTimers } from "../../common/shared_timers.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { settledWithin } from "../../drainer.ts";
 import type { ObjectCounts } from "../counters.ts";
@@ -47,7 +48,7 @@ const RETRY = 1_000;
 /** Interval at which partitions are checked, in ms, and the one while nothing happens. */
 const TICK = 100;
 const CALM_TICK = 1_000;
-/** Interval at which a host without objects in memory checks the whole table, in ms. */
+/** Interval at which an idle host checks the whole table, in ms. With disks, only one without objects in memory waits so long. */
 const FULL_CHECK = 10_000;
 /** Time for which a host leaves a partition to a member that has taken it, even if that seems to hang, in ms. */
 const RECLAIM_DELAY = 60_000;
@@ -157,6 +158,8 @@ export class Ownership implements HostFollower {
   #restlessAt: number;
   /** Time of the next check of the whole table, unless there is work before. */
   #checkAt = 0;
+  /** The partitions that may have something to evict. */
+  readonly #used = new Set<OwnedPartition>();
   #maintenance: Promise<void> | null = null;
 
   constructor(host: PartitionHost, context: OwnershipContext) {
@@ -188,10 +191,14 @@ export class Ownership implements HostFollower {
       const now = this.ticks.now = clock.now();
       // The lease clock has to be read at short intervals.
       ownerClock.now();
-      const isIdle = this.#isIdle;
+      const { isShared, isSettled } = this.#placement;
+      if (isSettled === false) this.#checkAt = 0;
+      // With a shared storage, whatever brings work also resets the time of the check.
+      const isIdle = isShared && now < this.#checkAt || this.#isIdle;
       if (!isIdle || now >= this.#checkAt) {
         // The first idle tick may be the first one that is calm enough to rebalance.
-        this.#checkAt = isIdle && this.#isUnused ? now + FULL_CHECK : 0;
+        const mayRest = isShared ? !this.#maintenance : this.#isUnused;
+        this.#checkAt = isIdle && mayRest ? now + FULL_CHECK : 0;
         this.#check();
         this.#maintenance ??= this.#guarded(this.#maintain())
           .finally(() => this.#maintenance = null);
@@ -202,8 +209,14 @@ export class Ownership implements HostFollower {
         this.#evict(before + TICK - idle);
       }
       this.#changed.notify();
-      await this.#sleep.take(clock, isIdle ? CALM_TICK : TICK, signal);
+      const time = isIdle ? CALM_TICK : this.#nextTick(now);
+      await this.#sleep.take(sharedTimers(clock), time, signal);
     }
+  }
+
+  /** Notes that a partition has loaded an object. */
+  loaded(own: OwnedPartition): void {
+    this.#used.add(own);
   }
 
   /** Applies a new table. */
@@ -229,11 +242,13 @@ export class Ownership implements HostFollower {
   }
 
   useChanged(): void {
+    this.#checkAt = 0;
     this.#changed.notify();
   }
 
   /** Checks the partitions soon, as the ownership of one has ended. */
   recheck(): void {
+    this.#checkAt = 0;
     this.#sleep.wake();
   }
 
@@ -316,6 +331,7 @@ export class Ownership implements HostFollower {
     if (isHeld(state)) this.#context.owned.set(n, state.own);
     else if (isHeld(before)) {
       this.#context.owned.delete(n);
+      this.#used.delete(before.own);
       before.own.lose();
       this.#host.ended(n);
     }
@@ -666,14 +682,26 @@ export class Ownership implements HostFollower {
     );
   }
 
+  /** Returns the time until the next tick of a host that is not idle, in ms. */
+  #nextTick(now: number): number {
+    const { counters, times, owned } = this.#context;
+    const untilCalm = this.#restlessAt + times.calm - now;
+    // With a shared storage, only claims and moves wait for a time.
+    const canWait = this.#placement.isShared && this.#phase === "serving" &&
+      counters.partitionsWithoutOwner === 0 && untilCalm > TICK &&
+      owned.values().every(({ quorum }) => !quorum.isLost);
+    return canWait ? Math.min(untilCalm, CALM_TICK) : TICK;
+  }
+
   get #isUnused(): boolean {
-    return this.#context.owned.values().every(({ size }) => size === 0);
+    return this.#used.values().every(({ size }) => size === 0);
   }
 
   /** Evicts the objects that were not used since a time. */
   #evict(before: number): void {
-    for (const own of this.#context.owned.values()) {
+    for (const own of this.#used) {
       if (own.needsCleaning(before)) this.#guarded(own.clean(before));
+      else if (own.size === 0) this.#used.delete(own);
     }
   }
 
@@ -695,7 +723,9 @@ export class Ownership implements HostFollower {
       const { state } = this.#slot(n);
       if (state.name !== "owned" || left <= 0 && !isFree) continue;
       const successor = this.#betterOwner(n);
-      if (successor === "" || !this.#canMove(n, own, successor)) continue;
+      if (successor === "") continue;
+      this.#checkAt = 0;
+      if (!this.#canMove(n, own, successor)) continue;
       const canTake = asked.get(successor) ?? this.#canTake(successor);
       asked.set(successor, canTake);
       this.#guarded(this.#offer(n, state, successor, canTake));

@@ -56,6 +56,8 @@ export interface Placement {
   readonly piece: number;
   /** `true` if all hosts share the only replica. Then nothing needs repairs, and a move copies nothing. */
   readonly isShared?: boolean;
+  /** With a shared storage, `false` while {@linkcode maintain} has to change the table. */
+  readonly isSettled?: boolean;
   /** Number of times that the storage has failed. */
   readonly storageErrors: number;
   /** `true` while a key is too large to get the replicas that it should have. */

@@ -5,6 +5,7 @@
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
 import { majorityHas } from "../../common/majority.ts";
+import { sharedTimers } from "../../common/shared_timers.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { votersOf } from "../../coordination/coordination.ts";
 import { CoordinationError } from "../../coordination/errors.ts";
@@ -133,11 +134,11 @@ export class SharedTable {
     const { scope, exchange } = this.#context;
     const { clock, signal, random, id } = scope;
     scope.onSystem("join", () => this.#noteChange());
+    const timers = sharedTimers(clock);
+    const isCalm = (): boolean => clock.now() - this.#changedAt > UNREST;
     while (!signal.aborted) {
-      if (clock.now() - this.#changedAt > UNREST) {
-        await this.#sleep.take(clock, CALM_COMPARE - COMPARE, signal);
-      }
-      await pause(clock, COMPARE * (0.5 + random()), signal);
+      if (isCalm()) await this.#sleep.take(timers, CALM_COMPARE, signal);
+      if (!isCalm()) await pause(timers, COMPARE, signal);
       const others = (this.current?.hosts ?? []).map(nodeOf)
         .filter((node) => node !== id);
       const node = others[Math.floor(random() * others.length)];
