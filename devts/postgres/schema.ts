@@ -45,9 +45,9 @@ const FIFTH: readonly Part[] = [
   COUNTS,
   RETRIES,
   SNAPSHOTS,
+  SHARED_COMMITS,
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
-  SHARED_COMMITS,
 ];
 
 /** The functions that applications call in their own transactions. */
