@@ -20,12 +20,16 @@ export interface SpawnOptions {
   readonly runtime?: readonly string[];
   /** The processor to which the program is pinned, counted from 0. */
   readonly processor?: number;
+  /** A signal at which the program exits by itself. Disposing sends it, in place of a kill. */
+  readonly exitSignal?: Deno.Signal;
 }
 
 const DENO = [Deno.execPath(), "run", "--no-check", "--no-prompt"];
 
 /** A measured program in a child process. It runs one command at a time. */
 export class Child extends CommandProcess {
+  readonly #exitSignal: Deno.Signal;
+
   /** Starts a program. */
   constructor(program: URL, options: SpawnOptions = {}) {
     const { flags = ["-A"], args = [], runtime = DENO, processor } = options;
@@ -33,6 +37,14 @@ export class Child extends CommandProcess {
       ? []
       : ["taskset", "--cpu-list", String(processor)];
     super([...pin, ...runtime, ...flags, program.pathname, ...args]);
+    this.#exitSignal = options.exitSignal ?? "SIGKILL";
+  }
+
+  /** Ends the process and closes its pipes. */
+  override async [Symbol.asyncDispose](): Promise<void> {
+    this.signal(this.#exitSignal);
+    await this.exited;
+    await super[Symbol.asyncDispose]();
   }
 
   /**

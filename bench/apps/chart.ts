@@ -1,7 +1,7 @@
 /** Draws where devts is ahead of the best alternative, where it is behind, and by which factor. */
 import { OTHERS, OWN } from "../chart.ts";
 import { GREY, picture, text } from "../svg.ts";
-import { ratioOf, type Table } from "./report.ts";
+import { ratioOf, type Table, valueOf } from "./report.ts";
 import { GROUPS } from "./setups.ts";
 
 /** Right end of the names, position of the factor 1, and length of the longest bar, in px. */
@@ -19,9 +19,12 @@ interface Row {
   readonly lead: number;
 }
 
-/** Returns the comparison with the best alternative, if there is one. */
+/** Returns the comparison with the best alternative, if there is one. For the application, it returns all. */
 function rowsOf(table: Table): Row[] {
-  return table.results.filter(({ setup }) => setup !== "devts").map((other) => {
+  const isLead = table.group === "application";
+  return table.results.filter(({ setup }) =>
+    isLead ? setup !== "devts" : !setup.startsWith("devts")
+  ).map((other) => {
     const ratio = ratioOf(table, other);
     return {
       table,
@@ -30,7 +33,7 @@ function rowsOf(table: Table): Row[] {
     };
   }).filter(({ lead }) => !Number.isNaN(lead)).toSorted((a, b) =>
     a.lead - b.lead
-  ).slice(0, 1);
+  ).slice(0, isLead ? Infinity : 1);
 }
 
 /** Draws a bar from the axis, and its label on the other side. */
@@ -58,7 +61,22 @@ function drawn({ table, peer, lead }: Row, y: number, scale: number): string[] {
   ];
 }
 
-/** Draws all rows that have an alternative, on a logarithmic scale. */
+/** Writes the figure of a workload without an alternative. */
+function written({ title, figure, results }: Table, y: number): string[] {
+  const baseline = y + ROW - 6;
+  const unit = figure === "latency" ? " ms" : "";
+  return [
+    text({ x: NAMES, y: baseline, end: true }, `${title}: ${figure}`),
+    ...results.map((result) =>
+      text(
+        { x: AXIS + 6, y: baseline },
+        valueOf(figure, result).toFixed(0) + unit,
+      )
+    ),
+  ];
+}
+
+/** Draws all rows that have an alternative, on a logarithmic scale, and the other figures of the application. */
 export function chart(tables: readonly Table[]): string {
   const rows = tables.flatMap(rowsOf).toSorted((a, b) => b.lead - a.lead);
   const sizes = rows.map(({ lead }) => Math.abs(Math.log(lead)));
@@ -75,6 +93,11 @@ export function chart(tables: readonly Table[]): string {
     );
     for (const row of own) {
       lines.push(...drawn(row, y, scale));
+      y += ROW;
+    }
+    for (const table of group === "application" ? tables : []) {
+      if (table.group !== group || table.results.length > 1) continue;
+      lines.push(...written(table, y));
       y += ROW;
     }
   }

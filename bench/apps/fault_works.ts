@@ -13,8 +13,7 @@ const FAULT = {
   figure: "latency",
   groups: ["faults"],
   warmUp: 0,
-  pace: 1,
-  maxCount: 1,
+  size: 1,
 } as const;
 /** Number of calls before and after each disturbance: enough to reach every key. */
 const CALLS = 400;

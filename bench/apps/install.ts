@@ -1,5 +1,6 @@
 /** Installs the systems of `bench:apps`. */
 import { POSTGRES_BIN } from "../../tests/harness/_postgres.ts";
+import { checkoutOf, type Release } from "../../tests/harness/released.ts";
 import { ROOT } from "../../tools/members.ts";
 import {
   firstLine,
@@ -15,12 +16,25 @@ const PEERS = new URL("../peers/", import.meta.url);
 /** Installs the packages of all systems, and builds the one of this project. */
 export async function install(): Promise<void> {
   await installPackages();
+  await build(ROOT, "devts");
+}
+
+/** Builds the package of a release from the git history, unless an earlier run has. */
+export async function installRelease(version: Release): Promise<void> {
+  const last = new URL(`node_modules/@devts/${version}/package.json`, PEERS);
+  if (await Deno.stat(last).catch(() => null)) return;
+  const root = await checkoutOf(version);
+  if (!root) throw new Error(`This checkout lacks the commit of ${version}`);
+  await build(root, version);
+}
+
+async function build(root: URL, folder: string): Promise<void> {
   const path = `${new URL(".", `file://${NODE[0]}`).pathname}:${
     Deno.env.get("PATH")
   }`;
   const { success } = await new Deno.Command("npm", {
     args: ["run", "prepare"],
-    cwd: ROOT,
+    cwd: root,
     env: { PATH: path },
     stdout: "null",
     stderr: "inherit",
@@ -29,16 +43,16 @@ export async function install(): Promise<void> {
     throw new Error('Cannot build the package: "npm run prepare" failed');
   }
   // Beside the packages that it needs.
-  const target = new URL("node_modules/@devts/devts/", PEERS);
+  const target = new URL(`node_modules/@devts/${folder}/`, PEERS);
   await Deno.mkdir(target, { recursive: true });
   const args = [
     "-rT",
-    new URL("dist", ROOT).pathname,
+    new URL("dist", root).pathname,
     `${target.pathname}dist`,
   ];
   await new Deno.Command("cp", { args }).output();
   await Deno.copyFile(
-    new URL("package.json", ROOT),
+    new URL("package.json", root),
     new URL("package.json", target),
   );
 }
@@ -62,6 +76,7 @@ export async function versions(): Promise<Versions> {
     ...await own(),
     ...Object.fromEntries(await Promise.all(all)),
     Redis: await numberOf(await installServer("redis-server")),
+    NATS: await numberOf(await installServer("nats-server")),
     ...POSTGRES_BIN &&
       { PostgreSQL: await numberOf(`${POSTGRES_BIN}/postgres`) },
   };

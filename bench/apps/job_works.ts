@@ -9,35 +9,16 @@ import {
   type Servers,
   timed,
 } from "./servers.ts";
-import { DURABLE, type Work } from "./work.ts";
+import { DURABLE, type Run, type Work } from "./work.ts";
 
 /** Number of jobs that each server processes at a time. */
-const CONCURRENCY = 24;
+export const CONCURRENCY = 24;
 /** Time for all jobs of a turn, in ms. */
 const PATIENCE = 120_000;
-/** Size of a backlog with which a queue of devts stays short for a warm-up and four turns. */
-const SHORT = 18_000;
-/** Size of a backlog beyond all that a short queue holds. */
+/** Size of a backlog. A queue of devts is long from this size on. */
+const BACKLOG = 20_000;
+/** Size of a backlog beyond all that 0.4.0 holds. */
 const LONG = 110_000;
-
-/** Servers with 1,000 counters and a worker, and nothing to do. An operation is a second. */
-export const IDLE: Work = {
-  name: "idle",
-  title: "idle second",
-  figure: "CPU",
-  groups: ["postgres"],
-  warmUp: 4,
-  pace: 4,
-  settles: true,
-  isQuiet: true,
-  async prepare({ servers }, stack) {
-    await choose(servers, "jobs");
-    await work(servers, stack);
-    await call(servers, "counters", servers.length);
-    await servers[0]?.ask("fill");
-    return (count) => pause(1_000 * count).then(() => ({}));
-  },
-};
 
 /** Single jobs, and backlogs. */
 export const JOB_WORKS: readonly Work[] = [
@@ -47,15 +28,7 @@ export const JOB_WORKS: readonly Work[] = [
     figure: "CPU",
     groups: DURABLE,
     warmUp: 12_000,
-    async prepare({ servers }, stack) {
-      await choose(servers, "jobs");
-      await work(servers, stack);
-      return (count) =>
-        timed(async () => {
-          await call(servers, "jobs", count);
-          await processed(servers, count);
-        });
-    },
+    prepare: ({ servers }, stack) => singleJobs(servers, stack, "jobs"),
   },
   {
     name: "start",
@@ -75,26 +48,44 @@ export const JOB_WORKS: readonly Work[] = [
     },
   },
   {
-    ...backlog("backlog", "backlog of empty jobs", SHORT),
+    ...backlog("backlog", "backlog of 20,000 empty jobs"),
     groups: ["postgres", "distant"],
   },
-  backlog("backlog-keep0", "backlog of empty jobs, keep 0", SHORT),
+  backlog("backlog-keep0", "backlog of 20,000 empty jobs, keep 0"),
   {
-    ...backlog("backlog-10ms", "backlog of 10 ms jobs", 9_000, 10),
+    ...backlog("backlog-10ms", "backlog of 20,000 jobs of 10 ms", 10),
+    warmUp: BACKLOG,
+    maxTurns: 1,
     groups: ["postgres", "distant"],
   },
   {
-    ...backlog("long-queue", "backlog of 110,000 empty jobs", LONG),
+    ...backlog("long-queue", "backlog of 110,000 empty jobs"),
+    size: LONG,
     warmUp: 0,
     maxTurns: 1,
   },
 ];
 
-/** Returns a workload that drains `size` jobs of `duration` ms each, in a queue of its own. */
+/** Starts the workers of a queue. Resolves to a turn that adds jobs singly, and waits until they have run. */
+export async function singleJobs(
+  servers: Servers,
+  stack: AsyncDisposableStack,
+  queue: string,
+  callers?: number,
+): Promise<Run> {
+  await choose(servers, queue);
+  await work(servers, stack);
+  return (count) =>
+    timed(async () => {
+      await call(servers, "jobs", count, callers);
+      await processed(servers, count);
+    });
+}
+
+/** Returns a workload that drains jobs of `duration` ms each, in a queue of its own. */
 function backlog(
   name: string,
   title: string,
-  size: number,
   duration = 0,
 ): Work {
   return {
@@ -102,9 +93,8 @@ function backlog(
     title,
     figure: "rate",
     groups: ["postgres"],
-    warmUp: size,
-    pace: size,
-    maxCount: size,
+    warmUp: 2 * BACKLOG,
+    size: BACKLOG,
     async prepare({ servers, postgres }) {
       await choose(servers, name);
       return async (count) => {

@@ -81,7 +81,7 @@ export async function measure(
       latency: median(done.map(({ latency = NaN }) => latency)),
       cpu: servers + databases,
       databaseCpu: databases,
-      note: done.at(-1)?.note ?? running.postgres?.note ?? "",
+      note: done.at(-1)?.note ?? running.note ?? running.postgres?.note ?? "",
     };
   });
 }
@@ -90,17 +90,16 @@ export async function measure(
 async function warmUp(work: Work, run: Run, seconds: number): Promise<number> {
   // Short turns are for trying things out.
   const scale = Math.min(1, seconds);
-  const parts = work.figure === "rate" ? 2 : Math.min(PARTS, work.warmUp);
-  const count = Math.ceil(work.warmUp * scale / parts);
+  const parts = work.size
+    ? work.warmUp * scale / work.size
+    : Math.min(PARTS, work.warmUp);
+  const count = work.size ?? Math.ceil(work.warmUp * scale / parts);
   const end = performance.now() + WARM_UP * scale;
   let rate = NaN;
   for (let part = 0; part < parts && performance.now() < end; part++) {
     rate = 1_000 * count / ((await run(count)).time ?? NaN);
   }
-  return Math.min(
-    work.maxCount ?? Infinity,
-    fitting(work.pace ?? rate, 1_000 * seconds),
-  );
+  return work.size ?? fitting(work.pace ?? rate, 1_000 * seconds);
 }
 
 /** Returns the CPU times of the servers and of the databases, in ms. */

@@ -32,7 +32,8 @@ const USAGE = `Usage: deno task bench:apps [OPTION]...
 --seconds N   duration of a turn (1)
 --built       uses the last build of devts
 
---work and --setup take several names with commas.`;
+--work and --setup take several names with commas. The variable NODE_FLAGS has flags for the servers,
+such as --cpu-prof.`;
 
 /** A workload, and the setups of one group that run it. */
 interface Step {

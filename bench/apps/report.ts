@@ -13,7 +13,22 @@ export interface Table {
   readonly results: readonly Result[];
 }
 
-function valueOf(
+/** What a reader must know to compare the rows of a group. */
+const REMARKS: Readonly<Partial<Record<Group, string>>> = {
+  application:
+    `20 queues, 10 topics, 10 workflows and 5 classes. Each server has a worker for each queue and topic.
+"4 features" are one of each kind. graphile-worker has twenty tasks, and nothing else.`,
+  topics:
+    `A client process sends messages of 130 bytes to one server. "in the database" counts all but that client; "devts" is a
+server and its PostgreSQL. devts and Redis sync each message to disk before they acknowledge it. JetStream does so from
+version 2.10 on: see its note. Each consumer acknowledges its messages, and gets them at least once. Only devts keeps
+the order of each key across workers and retries.`,
+  ceilings:
+    `Each has one owner, so more servers do not raise its rate: use more keys, queues or topics. All of them share
+the limit of their database, which the rows with 64 callers above show. Here, callers, servers and database also share the cores.`,
+};
+
+export function valueOf(
   figure: Figure,
   { cpu, latency, rates, statements }: Result,
 ): number {
@@ -69,6 +84,7 @@ export function page(tables: readonly Table[], conditions: string): string {
   ) =>
     [
       `## ${GROUPS[group]}\n`,
+      ...REMARKS[group] ? [`${REMARKS[group]}\n`] : [],
       "| workload | setup | per second (range) | latency, ms | CPU, µs | in the database | devts ÷ this | note |",
       "| --- | --- | ---: | ---: | ---: | ---: | ---: | --- |",
       ...tables.flatMap(rows),

@@ -60,3 +60,23 @@ Deno.test("the chart leaves out rows without an alternative", () => {
   const table = tableOf("latency", { setup: "devts", latency: 1 });
   assertEquals(chart([table]).includes("write"), false);
 });
+
+Deno.test("the chart leads with all figures of the application", () => {
+  const results = [
+    { setup: "devts", cpu: 300, statements: 260 },
+    { setup: "devts with 4 features", cpu: 100 },
+    { setup: "other", cpu: 600 },
+  ];
+  const group = "application";
+  const labels = chart([
+    tableOf("CPU", ...results),
+    { ...tableOf("CPU", ...results), group },
+    { ...tableOf("statements", ...results.slice(0, 1)), group },
+  ]).match(/(?<=>)\d[^<]*/g);
+  assertEquals(labels, [
+    "2.00× ahead of other",
+    "3.00× behind devts with 4 features",
+    "260",
+    "2.00× ahead of other",
+  ]);
+});

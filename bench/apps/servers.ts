@@ -32,21 +32,33 @@ export function shareOf(total: number, i: number, { length }: Servers): number {
   return Math.floor((total + i) / length);
 }
 
+/** Shares `count` operations and their callers between the servers, which run a command at the same time. */
+export function spread(
+  servers: Servers,
+  verb: string,
+  count: number,
+  args: Named = {},
+  callers = CALLERS,
+): Promise<unknown> {
+  return Promise.all(
+    servers.map((server, i) =>
+      server.ask(verb, {
+        ...args,
+        count: shareOf(count, i, servers),
+        callers: shareOf(callers, i, servers),
+      })
+    ),
+  );
+}
+
 /** Makes calls on all servers at the same time. */
 export function call(
   servers: Servers,
   feature: string,
   count: number,
+  callers?: number,
 ): Promise<unknown> {
-  return Promise.all(
-    servers.map((server, i) =>
-      server.ask("call", {
-        feature,
-        count: shareOf(count, i, servers),
-        callers: shareOf(CALLERS, i, servers),
-      })
-    ),
-  );
+  return spread(servers, "call", count, { feature }, callers);
 }
 
 /** Makes timed calls, on one server after the other. */

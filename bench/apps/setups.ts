@@ -1,19 +1,30 @@
 /** The setups of `bench:apps`: servers of an application, with their database if they have one. */
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { sql } from "../../tests/harness/_postgres.ts";
+import type { Release } from "../../tests/harness/released.ts";
 import type { Child } from "../child.ts";
 import { newFolder } from "../folder.ts";
 import { startRedisServer } from "../peers/broker.ts";
 import { installServer } from "../peers/install.ts";
 import { startPeer } from "../peers/program.ts";
+import {
+  OTHERS,
+  type Place,
+  type Running as Log,
+  startDevts,
+} from "../topics/setups.ts";
 import type { Named } from "../values.ts";
 import { type Database, startDatabase } from "./database.ts";
+import { installRelease } from "./install.ts";
 import { freePort } from "../../tools/_ports.ts";
 
 /** The groups of setups with equal durability, and their titles. */
 export const GROUPS = {
+  application: "An application of 45 features, three servers on PostgreSQL",
   postgres: "Three servers on PostgreSQL",
   distant: "Three servers, with PostgreSQL 1 ms away",
+  topics: "A topic on one server, beside JetStream and Redis Streams",
+  ceilings: "One object, queue or topic, three servers on PostgreSQL",
   three: "Three SQLite servers, beside Redis with two replicas",
   one: "One SQLite server, beside one Redis",
   memory: "Three servers in memory, beside Redis without a log",
@@ -28,6 +39,8 @@ export interface Running {
   /** Process ids of Redis or PostgreSQL. */
   readonly databases: readonly number[];
   readonly postgres?: Database;
+  /** Remark beside its figures. */
+  readonly note?: string;
 }
 
 /** Starts a setup. It ends with the stack. */
@@ -52,19 +65,48 @@ const COUNTERS = [
 ];
 const SESSIONS = ["sessions", "visits"];
 const QUEUES = ["jobs", "start", "backlog"];
-const BUSY_QUEUES = ["idle", "backlog-keep0", "backlog-10ms", "long-queue"];
-const TOPICS = ["topic", "topic-latency"];
+const BUSY_QUEUES = ["backlog-keep0", "backlog-10ms", "long-queue"];
+const TOPICS = [
+  "topic",
+  "topic-keyless",
+  "topic-latency",
+  "topic-keyless-latency",
+];
 const WORKFLOWS = ["workflows", "workflow-latency"];
 
 /** All setups. The first one that runs a workload is devts. */
 export const SETUPS: readonly Setup[] = [
+  {
+    group: "application",
+    name: "devts",
+    start: devtsOnPostgres({ args: { features: "many" } }),
+    only: ["idle", "app-jobs", "app-statements"],
+  },
+  {
+    group: "application",
+    name: "devts with 4 features",
+    start: devtsOnPostgres({ args: { features: "few" } }),
+    only: ["idle"],
+  },
+  {
+    group: "application",
+    name: "graphile-worker",
+    start: onPostgres("graphile-worker"),
+    only: ["idle", "app-jobs", "app-statements"],
+  },
+  {
+    group: "application",
+    name: "devts",
+    start: nothing,
+    only: ["app-start", "app-deploy"],
+  },
   ...(["postgres", "distant"] as const).flatMap((group): Setup[] => {
     const isDistant = group === "distant";
     return [
       {
         group,
         name: "devts",
-        start: devtsOnPostgres(isDistant),
+        start: devtsOnPostgres({ isDistant }),
         only: [...COUNTERS, ...SESSIONS, ...QUEUES, ...BUSY_QUEUES],
       },
       { group, name: "SQL", start: onPostgres("", isDistant), only: COUNTERS },
@@ -76,6 +118,12 @@ export const SETUPS: readonly Setup[] = [
       },
     ];
   }),
+  {
+    group: "postgres",
+    name: "devts 0.4.0",
+    start: devtsOnPostgres({ release: "0.4.0" }),
+    only: ["backlog"],
+  },
   {
     group: "postgres",
     name: "connect-pg-simple",
@@ -112,6 +160,26 @@ export const SETUPS: readonly Setup[] = [
     start: workflows("dbos"),
     only: WORKFLOWS,
   },
+  { group: "topics", name: "devts", start: devtsLog("PostgreSQL") },
+  { group: "topics", name: "devts on SQLite", start: devtsLog("one SQLite") },
+  { group: "topics", name: "JetStream", start: log(OTHERS.JetStream) },
+  {
+    group: "topics",
+    name: "Redis Streams",
+    start: log(OTHERS["Redis Streams"]),
+  },
+  {
+    group: "ceilings",
+    name: "devts",
+    start: devtsOnPostgres({}),
+    only: ["one-object", "one-queue"],
+  },
+  {
+    group: "ceilings",
+    name: "devts",
+    start: topics("topics_devts.ts"),
+    only: ["one-topic", "one-topic-consumed"],
+  },
   { group: "three", name: "devts", start: devts(3, "disk") },
   { group: "three", name: "Redis", start: redis(3, "disk", "batch") },
   {
@@ -124,18 +192,18 @@ export const SETUPS: readonly Setup[] = [
   { group: "one", name: "Redis", start: redis(1, "disk") },
   { group: "memory", name: "devts", start: devts(3, "memory") },
   { group: "memory", name: "Redis", start: redis(3, "memory") },
-  // These workloads start and kill their own processes.
-  {
-    group: "faults",
-    name: "devts",
-    start: () => Promise.resolve({ servers: [], databases: [] }),
-  },
+  { group: "faults", name: "devts", start: nothing },
 ];
 
 const IDS = ["a", "b", "c"];
 const TABLES = `create table counters (key text primary key, count bigint);
   create table session (sid varchar primary key, sess json not null, expire timestamp(6) not null);
   create index on session (expire)`;
+
+/** For workloads that start and kill their own processes. */
+function nothing(): Promise<Running> {
+  return Promise.resolve({ servers: [], databases: [] });
+}
 
 /** Each server is a replica of everything. */
 function devts(count: 1 | 3, medium: "disk" | "memory"): Start {
@@ -158,14 +226,22 @@ export function argsOfStorage(storage: string): Named {
   return { storage, voters: "", listen: "tcp://127.0.0.1:0", join: "" };
 }
 
-function devtsOnPostgres(isDistant: boolean): Start {
+function devtsOnPostgres(
+  { isDistant, args, release }: {
+    isDistant?: boolean;
+    args?: Named;
+    release?: Release;
+  },
+): Start {
   return async (stack) => {
+    if (release) await installRelease(release);
     const postgres = await startDatabase(stack, isDistant);
     const servers = await open(
       stack,
       "apps_devts.ts",
       3,
-      () => argsOfStorage(postgres.url),
+      () => ({ ...argsOfStorage(postgres.url), ...args }),
+      ...release ? [`--release=${release}`] : [],
     );
     return { servers, databases: [postgres.pid], postgres };
   };
@@ -223,6 +299,18 @@ function topics(program: string): Start {
   };
 }
 
+/** The client is the only server of the setup. All else counts as its database. */
+function log(start: (stack: AsyncDisposableStack) => Promise<Log>): Start {
+  return async (stack) => {
+    const { client, pids, note = "" } = await start(stack);
+    return { servers: [client], databases: pids, note };
+  };
+}
+
+function devtsLog(place: Place): Start {
+  return log((stack) => startDevts(stack, place));
+}
+
 function workflows(system: "devts" | "dbos"): Start {
   return async (stack) => {
     const { url, pid } = await startDatabase(stack);
@@ -242,9 +330,10 @@ function open(
   program: string,
   length: number,
   argsOf: (i: number) => Named,
+  ...flags: readonly string[]
 ): Promise<Child[]> {
   return Promise.all(Array.from({ length }, async (_, i) => {
-    const server = stack.use(startPeer(program));
+    const server = stack.use(startPeer(program, ...flags));
     await server.ask("open", argsOf(i));
     return server;
   }));

@@ -25,8 +25,8 @@ export interface Work {
   readonly groups: readonly Group[];
   /** Operations for each second of a turn. Default: the rate that a setup reaches in its warm-up. */
   readonly pace?: number;
-  /** Maximum number of operations in a turn. */
-  readonly maxCount?: number;
+  /** Number of operations in each turn and each part of the warm-up, however long they take. */
+  readonly size?: number;
   readonly maxTurns?: number;
   /** Number of operations until the code is optimized. */
   readonly warmUp: number;

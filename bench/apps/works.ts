@@ -1,7 +1,9 @@
 /** The list of the workloads of `bench:apps`. */
+import { APPLICATION_WORKS } from "./application_works.ts";
+import { CEILING_WORKS } from "./ceiling_works.ts";
 import { COUNTER_WORKS, QUIET } from "./counter_works.ts";
 import { FAULT_WORKS } from "./fault_works.ts";
-import { IDLE, JOB_WORKS } from "./job_works.ts";
+import { JOB_WORKS } from "./job_works.ts";
 import { TOPIC_WORKS } from "./topic_works.ts";
 import { WEB_WORKS } from "./web_works.ts";
 import type { Work } from "./work.ts";
@@ -9,12 +11,13 @@ import { WORKFLOW_WORKS } from "./workflow_works.ts";
 
 /** All workloads, in the order in which the servers of a setup run them. */
 export const WORKS: readonly Work[] = [
+  ...APPLICATION_WORKS,
   QUIET,
-  IDLE,
   ...COUNTER_WORKS,
   ...WEB_WORKS,
   ...JOB_WORKS,
   ...TOPIC_WORKS,
   ...WORKFLOW_WORKS,
+  ...CEILING_WORKS,
   ...FAULT_WORKS,
 ];

@@ -17,11 +17,11 @@ import { now, pause } from "../serve.ts";
 import type { Named } from "../values.ts";
 import {
   type Cluster,
+  OTHERS,
   type Place,
   PLACES,
   type Running,
   startDevts,
-  startOthers,
 } from "./setups.ts";
 
 const BULK = 60_000;
@@ -68,8 +68,9 @@ async function compare(turns: number): Promise<void> {
   for (const place of PLACES) {
     systems.set(place, await startDevts(stack, place, { hasObjects: true }));
   }
-  for (const [name, other] of await startOthers(stack)) {
-    systems.set(name, other);
+  for (const [name, start] of Object.entries(OTHERS)) {
+    const other = await start(stack);
+    systems.set(other.note ? `${name} ${other.note}` : name, other);
   }
   const costs = new Map<string, number[]>();
   // The first two turns warm up.

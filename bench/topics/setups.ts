@@ -13,6 +13,8 @@ export interface Running {
   readonly client: Child;
   /** The ids of its other processes. */
   readonly pids: readonly number[];
+  /** What its version guarantees, if that varies. */
+  readonly note?: string;
 }
 
 /** A cluster of devts. */
@@ -70,10 +72,31 @@ export async function startDevts(
   };
 }
 
-/** Starts the other systems, by name. JetStream syncs before it acknowledges only from version 2.10 on. */
-export async function startOthers(
+/** The functions that start the other systems, by name. */
+export const OTHERS = {
+  JetStream: startJetStream,
+  async "Redis Streams"(stack: AsyncDisposableStack): Promise<Running> {
+    const command = await installServer("redis-server");
+    const { port, pid } = await startRedisServer(stack, command, true);
+    return await clientOf(stack, `redis://127.0.0.1:${port}`, pid);
+  },
+  async "plain table"(stack: AsyncDisposableStack): Promise<Running> {
+    const { url, pid } = stack.use(await Postgres.start({ fsync: "on" }));
+    return await clientOf(stack, url, pid);
+  },
+} as const;
+
+async function clientOf(
   stack: AsyncDisposableStack,
-): Promise<ReadonlyMap<string, Running>> {
+  storage: string,
+  pid: number,
+): Promise<Running> {
+  const client = await open(stack, "topics_others.ts", { storage });
+  return { client, pids: [pid] };
+}
+
+/** JetStream syncs before it acknowledges only from version 2.10 on. */
+async function startJetStream(stack: AsyncDisposableStack): Promise<Running> {
   const command = await installServer("nats-server");
   const [version = ""] = /2\.\d+/.exec(await firstLine(command, "-v")) ?? [];
   const syncs = Number(version.slice(2)) >= 10;
@@ -91,25 +114,8 @@ export async function startOthers(
     log: "stderr",
     ready: /Server is ready/,
   });
-  const redis = await startRedisServer(
-    stack,
-    await installServer("redis-server"),
-    true,
-  );
-  const database = stack.use(await Postgres.start({ fsync: "on" }));
-  const all = [
-    [
-      `JetStream ${version}${syncs ? "" : ", no sync"}`,
-      `nats://127.0.0.1:${port}`,
-      nats,
-    ],
-    ["Redis Streams", `redis://127.0.0.1:${redis.port}`, redis],
-    ["plain table", database.url, database],
-  ] as const;
-  return new Map(
-    await Array.fromAsync(all, async ([name, storage, { pid }]) => {
-      const client = await open(stack, "topics_others.ts", { storage });
-      return [name, { client, pids: [pid] }] as const;
-    }),
-  );
+  return {
+    ...await clientOf(stack, `nats://127.0.0.1:${port}`, nats.pid),
+    note: `${version}, ${syncs ? "syncs" : "does not sync"}`,
+  };
 }

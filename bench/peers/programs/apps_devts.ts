@@ -8,10 +8,13 @@ import { createServer } from "node:http";
 import { WebSocketServer } from "ws";
 import type { Node } from "@devts/devts";
 import type { ClientSocket } from "@devts/devts/documents";
+import type { Jobs } from "@devts/devts/jobs";
 import { quiet } from "../../serve.ts";
+import { Application } from "./apps_features.ts";
 import { HISTORY } from "./apps_chat.ts";
 import { type Backend, portOf, serveApps } from "./apps_server.ts";
 import { load } from "./built.ts";
+import { fail } from "./role.ts";
 
 type Main = typeof import("@devts/devts");
 type Objects = typeof import("@devts/devts/objects");
@@ -26,6 +29,7 @@ const { sqlite } = await load<Sqlite>("storage/sqlite");
 const { postgres } = await load<Postgres>("storage/postgres");
 
 let node: Node;
+let application: Application;
 
 async function ready<T extends { readonly ready: Promise<void> }>(
   behaviour: T,
@@ -51,7 +55,14 @@ const backend: Backend = {
       storage,
       ...voters.length > 0 && { id: args.text("id"), voters },
     });
+    if (args.has("features")) {
+      application = await Application.add(
+        node,
+        args.text("features") === "many",
+      );
+    }
     await node.start({ listen: args.text("listen"), join: words("join") });
+    await application?.start();
   },
   async counters() {
     class Counter extends KeyedObject {
@@ -89,17 +100,24 @@ const backend: Backend = {
   async jobs(name) {
     const { jobs } = await load<typeof import("@devts/devts/jobs")>("jobs");
     const options = name === "backlog-keep0" ? { keep: 0 } : {};
-    const queue = await ready(node.use(name, jobs<number, void>(options)));
+    const queues = name === "application"
+      ? application.queues
+      : [await ready(node.use(name, jobs<number, void>(options)))];
+    let calls = 0;
+    const next = (): Jobs<number, void> =>
+      queues[calls++ % queues.length] ?? fail("There is no queue");
     return {
-      add: (n) => queue.add(n),
-      addMany: (all) => queue.addMany(all.map((data) => ({ data }))),
+      add: (n) => next().add(n),
+      addMany: (all) => next().addMany(all.map((data) => ({ data }))),
       work(handler, concurrency) {
-        const worker = queue.work(handler, { concurrency });
-        return Promise.resolve(async () => await worker[Symbol.asyncDispose]());
+        const workers = queues.map((one) => one.work(handler, { concurrency }));
+        return Promise.resolve(() =>
+          Promise.all(workers.map((one) => one[Symbol.asyncDispose]()))
+        );
       },
       async isEmpty() {
-        const { waiting, running } = await queue.counts();
-        return waiting + running === 0;
+        const all = await Promise.all(queues.map((one) => one.counts()));
+        return all.every(({ waiting, running }) => waiting + running === 0);
       },
     };
   },
@@ -138,4 +156,9 @@ const backend: Backend = {
   },
 };
 
-await serveApps(backend);
+await serveApps(backend, {
+  touch: () => application.touch().then(() => ({})),
+  load: () => (application.load(), {}),
+  unload: () => application.unload(),
+  check: (args) => application.check(args.text("ids")).then(() => ({})),
+});

@@ -12,7 +12,7 @@ import { Logger, makeWorkerUtils, run } from "graphile-worker";
 import pg from "pg";
 // @ts-ignore -- installed when it is first needed
 import { PgBoss } from "pg-boss";
-import { type Queue, serveApps } from "./apps_server.ts";
+import { type Queue, QUEUES, serveApps } from "./apps_server.ts";
 import { fail } from "./role.ts";
 
 const BATCH = 500;
@@ -36,23 +36,28 @@ async function countOf(
   return Number(rows[0]?.count ?? 0);
 }
 
-async function graphileWorker(): Promise<Queue> {
+/** Its jobs go to one task after the other. */
+async function graphileWorker(length: number): Promise<Queue> {
+  const tasks = Array.from({ length }, (_, i) => `job${i}`);
+  let added = 0;
+  const task = (): string => tasks[added++ % length] ?? "";
   const options = { pgPool: pool, logger: new Logger(() => () => {}) };
   const utils = await makeWorkerUtils(options);
   await utils.migrate();
   return {
-    add: (n) => utils.addJob("job", { n }),
+    add: (n) => utils.addJob(task(), { n }),
     addMany: (all) =>
-      utils.addJobs(all.map((n) => ({ identifier: "job", payload: { n } }))),
+      utils.addJobs(all.map((n) => ({ identifier: task(), payload: { n } }))),
     async work(handler, concurrency) {
       const runner = await run({
         ...options,
         concurrency,
         noHandleSignals: true,
-        taskList: {
+        taskList: Object.fromEntries(tasks.map((name) => [
+          name,
           // The benchmark has added the job itself.
-          job: (data: unknown) => handler((data as { n: number }).n),
-        },
+          (data: unknown) => handler((data as { n: number }).n),
+        ])),
         preset: {
           worker: {
             localQueue: { size: BATCH },
@@ -119,7 +124,10 @@ await serveApps({
       read: (key) =>
         countOf("read", "select count from counters where key = $1", key),
     }),
-  jobs: () => opened ??= queue === "pg-boss" ? pgBoss() : graphileWorker(),
+  jobs: (name) =>
+    opened ??= queue === "pg-boss"
+      ? pgBoss()
+      : graphileWorker(name === "application" ? QUEUES : 1),
   sessions(Store) {
     const PgStore = connectPgSimple({ Store });
     return Promise.resolve(new PgStore({ pool }));

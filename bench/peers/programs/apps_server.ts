@@ -12,7 +12,7 @@ import express from "express";
 // @ts-ignore -- installed when it is first needed
 import session from "express-session";
 import type { StoreClass } from "@devts/devts/adapters/express-session";
-import { pause } from "../../serve.ts";
+import { type Command, pause } from "../../serve.ts";
 import type { Values } from "../../values.ts";
 import { chatServer, type Rooms } from "./apps_chat.ts";
 import { serve } from "./role.ts";
@@ -55,6 +55,8 @@ export interface Backend {
   documents?(): Promise<number>;
 }
 
+/** Number of queues, or tasks, behind the queue named `application`. */
+export const QUEUES = 20;
 /** The rule of the limits. No user reaches it. */
 const RULE = { limit: 1_000_000, window: 60_000 };
 const KEYS = 1_000;
@@ -62,7 +64,10 @@ const KEYS = 1_000;
 const BATCH = 1_000;
 
 /** Answers the commands of the benchmark. */
-export async function serveApps(backend: Backend): Promise<never> {
+export async function serveApps(
+  backend: Backend,
+  more: Readonly<Record<string, Command>> = {},
+): Promise<never> {
   const counters = once(() => backend.counters());
   const limits = once(() => backend.limits?.(RULE) ?? lacks("rate limits"));
   const queues = new Map<string, Promise<Queue>>();
@@ -96,6 +101,11 @@ export async function serveApps(backend: Backend): Promise<never> {
       counters: () =>
         counters().then(({ increment }) => async () => {
           await increment(anyKey());
+          written++;
+        }),
+      "one key": () =>
+        counters().then(({ increment }) => async () => {
+          await increment("key 0");
           written++;
         }),
       reads: () =>
@@ -219,6 +229,7 @@ export async function serveApps(backend: Backend): Promise<never> {
       while (!await (await queue()).isEmpty()) await pause(5);
       return {};
     },
+    ...more,
   });
 }
 

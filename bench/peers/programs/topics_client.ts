@@ -21,10 +21,10 @@ export interface Log {
   publish(order: Order, hasKey: boolean): Promise<unknown>;
   publishMany(orders: readonly Order[]): Promise<unknown>;
   /** Returns the number of stored messages. */
-  size?(): Promise<number>;
-  /** Moves the consumer to the end, and remembers that place for `replay`. */
+  size(): Promise<number>;
+  /** Remembers the end, where each `consume` and `replay` begins. */
   mark(): Promise<void>;
-  /** Passes `count` messages to a handler, and acknowledges them. */
+  /** Passes `count` messages from the mark on to a handler, and acknowledges them. */
   consume(count: number, handle: (order: Order) => void): Promise<void>;
   /** Reads `count` messages from the mark on. */
   replay(count: number, handle: (order: Order) => void): Promise<void>;
@@ -74,18 +74,18 @@ export function serveLog(
     },
     keyless: (args) => repeat(args, () => log.publish(nextOrder(), false)),
     publish: (args) => repeat(args, () => log.publish(nextOrder(), true)),
-    /** Publishes like `publish`, and returns the median time of a call in ms. */
+    /** Publishes with a key if `keys` is 1, and returns the median time of a call in ms. */
     async time(args) {
       const times: number[] = [];
       await repeat(args, async () => {
         const start = now();
-        await log.publish(nextOrder(), true);
+        await log.publish(nextOrder(), args.number("keys") === 1);
         times.push(now() - start);
       });
       return { median: median(times) };
     },
     written: () => ({ count: published }),
-    stored: async () => ({ count: await log.size?.() ?? 0 }),
+    stored: async () => ({ count: await log.size() }),
     batches(args) {
       const length = args.number("size");
       const publish = (): Promise<unknown> =>

@@ -35,6 +35,8 @@ let orders: Topic<Order>;
 let write: () => Promise<void>;
 let save: (path: string) => Promise<unknown>;
 let from = 0;
+/** Number of messages that the consumer of `follow` has handled. */
+let handled = 0;
 
 await serveLog(async (args) => {
   const place = args.text("storage");
@@ -63,9 +65,9 @@ await serveLog(async (args) => {
     size: async () => (await orders.stats()).end,
     async mark() {
       from = (await orders.stats()).end;
-      await orders.consumer("billing").seek(from);
     },
     async consume(count, handle) {
+      await orders.consumer("billing").seek(from);
       const { promise, resolve } = Promise.withResolvers<void>();
       const worker = orders.consume("billing", (order) => {
         handle(order);
@@ -82,6 +84,14 @@ await serveLog(async (args) => {
   };
 }, {
   write: (args) => repeat(args, write),
+  /** Starts a consumer at the end of the topic. */
+  async follow(args) {
+    const name = args.text("name");
+    await orders.consumer(name).seek("end");
+    orders.consume(name, () => void handled++);
+    return {};
+  },
+  handled: () => ({ count: handled }),
   backup: (args) => save(args.text("path")).then(() => ({})),
   owns: () => ({ partitions: orders.counters.ownedPartitions }),
   memory() {

@@ -32,6 +32,14 @@ async function jetStream(place: string): Promise<Log> {
   let start = {};
   const receive =
     (isConsumer: boolean): Log["consume"] => async (count, handle) => {
+      if (isConsumer) {
+        await manager.consumers.add("orders", {
+          ...start,
+          "durable_name": "billing",
+          "ack_policy": "explicit",
+          "max_ack_pending": 10 * FETCH,
+        });
+      }
       const consumer = await client.consumers.get(
         "orders",
         isConsumer ? "billing" : start,
@@ -49,18 +57,13 @@ async function jetStream(place: string): Promise<Log> {
   return {
     publish,
     publishMany: (orders) => Promise.all(orders.map(publish)),
+    size: async () => (await manager.streams.info("orders")).state.messages,
     async mark() {
       const { state } = await manager.streams.info("orders");
       start = {
         "deliver_policy": "by_start_sequence",
         "opt_start_seq": state.last_seq + 1,
       };
-      await manager.consumers.add("orders", {
-        ...start,
-        "durable_name": "billing",
-        "ack_policy": "explicit",
-        "max_ack_pending": 10 * FETCH,
-      });
     },
     consume: receive(true),
     replay: receive(false),
@@ -78,11 +81,18 @@ async function redisStreams(place: string): Promise<Log> {
   return {
     publish,
     publishMany: (orders) => Promise.all(orders.map(publish)),
+    size: () => redis.xlen("orders"),
     async mark() {
-      [[mark]] = await redis.xrevrange("orders", "+", "-", "COUNT", 1);
-      await redis.xgroup("SETID", "orders", "billing", "$");
+      [[mark] = ["0-0"]] = await redis.xrevrange(
+        "orders",
+        "+",
+        "-",
+        "COUNT",
+        1,
+      );
     },
     async consume(count, handle) {
+      await redis.xgroup("SETID", "orders", "billing", mark);
       const group = ["GROUP", "billing", "a", "COUNT", FETCH];
       while (count > 0) {
         const [[, entries]]: [[unknown, Entry[]]] = await redis
