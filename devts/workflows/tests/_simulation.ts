@@ -144,6 +144,18 @@ class Simulation {
     await this.#check();
   }
 
+  /** Pauses the server of one run after another. Among the random faults, few hit that moment. */
+  async runPauses(): Promise<void> {
+    await this.#until(() => this.#processes.has("client"));
+    await this.#settle(this.#flow.ready);
+    for (let round = 0; round < FAULTS; round++) {
+      await this.#pass(INTERVAL);
+      this.#start(`chain ${round}.0`);
+      await this.#pauseInCommit("a", 1_000);
+    }
+    await this.#check();
+  }
+
   async #fault(round: number): Promise<void> {
     const id = HOSTS[Math.floor(this.#random() * HOSTS.length)] ?? "";
     const { machine } = this.#process(id);
@@ -163,18 +175,8 @@ class Simulation {
       await this.#pass((isDeployed ? 1 : 6) * (time + 100));
       if (isDeployed) await this.#deploy(id);
     } else if (chance < 0.6) this.#restart(id, time);
-    else if (chance < 0.85) {
-      // The worst moment: a commit is under way, and a step waits for it.
-      const end = this.#network.clock.now() + INTERVAL;
-      const all = HOSTS.map((host) => this.#process(host));
-      for (const { server } of all) server.lastEnded = "";
-      const linked = (): Process | undefined =>
-        all.find(({ server }) => /^link [1-3]$/.test(server.lastEnded ?? ""));
-      await this.#until(() => !!linked() || this.#network.clock.now() > end);
-      const victim = linked() ?? this.#process(id);
-      await this.#pass(LATENCY);
-      await this.#stall(victim, this.#random() < 0.5 ? 8_000 + time : SILENCE);
-    } else {
+    else if (chance < 0.85) await this.#pauseInCommit(id, time);
+    else {
       // It goes on as the owner, while another one takes its place.
       const others = [...HOSTS, "client"].filter((other) => other !== id);
       this.#network.partition([id], others);
@@ -183,6 +185,19 @@ class Simulation {
       this.#network.healAll();
       this.#database.cutOff.clear();
     }
+  }
+
+  /** Pauses a server at the worst moment: a commit is under way, and a step waits for it. */
+  async #pauseInCommit(id: string, time: number): Promise<void> {
+    const end = this.#network.clock.now() + INTERVAL;
+    const all = HOSTS.map((host) => this.#process(host));
+    for (const { server } of all) server.lastEnded = "";
+    const linked = (): Process | undefined =>
+      all.find(({ server }) => /^link [1-3]$/.test(server.lastEnded ?? ""));
+    await this.#until(() => !!linked() || this.#network.clock.now() > end);
+    const victim = linked() ?? this.#process(id);
+    await this.#pass(LATENCY);
+    await this.#stall(victim, this.#random() < 0.5 ? 8_000 + time : SILENCE);
   }
 
   #delayCommits(time: number): void {
@@ -380,13 +395,17 @@ class Simulation {
   }
 }
 
+/** All kinds of faults, or only pauses during a commit. */
+export type Script = "run" | "runPauses";
+
 /** Runs the simulation of a seed. Rejects with the first rule that is broken. */
 export async function simulate(
   create: typeof workflowWith,
   seed: number,
+  script: Script = "run",
 ): Promise<void> {
   try {
-    await new Simulation(create, seed).run();
+    await new Simulation(create, seed)[script]();
   } catch (cause) {
     throw new Error(`${cause}; repeat it with SEEDS=1 FROM=${seed}`, { cause });
   }

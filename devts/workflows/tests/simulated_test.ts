@@ -3,7 +3,7 @@ import { assertMatch } from "@std/assert";
 import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
 import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { workflowWith } from "../workflow.ts";
-import { simulate } from "./_simulation.ts";
+import { type Script, simulate } from "./_simulation.ts";
 
 /** Number of seeds in which a planted fault must show. */
 const SEARCH = 20;
@@ -11,12 +11,13 @@ const SEARCH = 20;
 Deno.test("runs end as they should, and repeat no completed step, whatever fails", async () => {
   for (let seed = FROM; seed < FROM + rounds(2); seed++) {
     await simulate(workflowWith, seed);
+    await simulate(workflowWith, seed, "runPauses");
   }
 });
 
 /** For each rule of the README: a file, the code that keeps the rule, a fault in its place, and what that causes. */
 const RULES: Readonly<
-  Record<string, readonly [string, string, string, RegExp]>
+  Record<string, readonly [string, string, string, RegExp, Script?]>
 > = {
   "1: a step starts after all earlier results are committed": [
     "execution.ts",
@@ -29,6 +30,7 @@ const RULES: Readonly<
     "this.#object.confirmed()",
     "this.#object.committed()",
     /was repeated after it had completed|after its refund/,
+    "runPauses",
   ],
   "2: a step is identified by its name and a count": [
     "execution.ts",
@@ -183,7 +185,9 @@ const RULES: Readonly<
   ],
 };
 
-for (const [rule, [file, code, fault, expected]] of Object.entries(RULES)) {
+for (
+  const [rule, [file, code, fault, expected, script]] of Object.entries(RULES)
+) {
   Deno.test(`the simulation finds a fault in rule ${rule}`, async () => {
     const folder = "../../../devts/workflows/";
     const mutant = await importMutant(
@@ -196,7 +200,7 @@ for (const [rule, [file, code, fault, expected]] of Object.entries(RULES)) {
     // A fault can also have other symptoms.
     while (found.length < SEARCH && !expected.test(found.at(-1) ?? "")) {
       found.push(
-        await simulate(create, found.length + 1).then(() => "", String),
+        await simulate(create, found.length + 1, script).then(() => "", String),
       );
     }
     assertMatch(found.join("\n"), expected);
