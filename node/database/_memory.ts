@@ -81,7 +81,7 @@ export class MemoryDatabase {
     context: BackendContext,
     Class = Instance,
     Lease = SharedLease,
-  ): DatabaseBackend {
+  ): DatabaseBackend & { readonly lease: SharedLease } {
     const { id, clock } = context;
     const title = "the test database";
     const travel = (): Promise<void> =>

@@ -86,8 +86,8 @@ export interface DatabaseBackend {
   readonly outage: Outage | null;
   /** The instance of the storage to which all statements go. */
   readonly instance: Instance;
-  /** Commits renew it. */
-  readonly lease: SharedLease;
+  /** Commits renew it. Without it, each feature renews its own leases. */
+  readonly lease?: SharedLease;
   readonly outbox: Outbox;
   /** Does no I/O until the node listens on it. */
   readonly relay?: DatabaseRelay;

@@ -85,7 +85,7 @@ export class DatabasePlacement implements Placement {
       signal,
     );
     this.#replica = {
-      ...withKeyFilters(connection.backend.lease.extend(stored)),
+      ...withKeyFilters(connection.backend.lease?.extend(stored) ?? stored),
       async seal(term, isFree) {
         // The epoch is from a table that was lost.
         const lost = instance.lost && epochOf(instance.lost);
