@@ -539,7 +539,7 @@ begin
   case op
     when 'write' then return case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', write_one(a)) else write_one(a) end;
     when 'confirm' then return json_build_array(fences_of(a), '[]'::json);
-    when 'load' then return load(a);
+    when 'load' then return load_text(a);
     when 'heartbeat' then return heartbeat(a);
     when 'seal' then return change_mark(seal_keeping_results(a));
     when 'stage' then return stage(a);
@@ -900,6 +900,22 @@ begin
         from rows where id = keys.id) end)
       from keys where id = key_id(_feature, item.key)) order by i)
     from jsonb_to_recordset(a->'items') item (i int, key text)));
+end $$;
+
+CREATE FUNCTION devts.load_text(a jsonb) RETURNS text
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _max int = case when jsonb_array_length(a->'items') <= 4 then 327680 else 65536 end;
+begin
+  return '[' || fences_of(a) || ',[' || array_to_string(array(
+    select (
+      select concat('[', epoch, ',', n, ',', size, ',', coalesce(to_json(due), 'null'), ',', case when size <= _max then
+        '[' || array_to_string(array(
+          select '[' || to_json(coalesce(long_name, slot)) || ',"' || replace(encode(value, 'base64'), chr(10), '') || '"]'
+          from rows where id = keys.id order by slot), ',') || ']'
+        else 'null' end, ']')
+      from keys where id = key_id(_feature, item.key))
+    from jsonb_to_recordset(a->'items') item (i int, key text) order by i), ',', 'null') || ']]';
 end $$;
 
 CREATE FUNCTION devts.look_outbox(a jsonb) RETURNS json
@@ -1549,6 +1565,7 @@ REVOKE ALL ON FUNCTION devts.list_registers(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_servers() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.load(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.load_text(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.look_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.many(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.outbox_kind(_cluster text, _name text) FROM PUBLIC;

@@ -21,6 +21,7 @@ import { BACKLOGS } from "./migrations/005_backlogs.ts";
 import { SHARED_COMMITS } from "./migrations/005_commits.ts";
 import { COUNTS } from "./migrations/005_counts.ts";
 import { EXITS } from "./migrations/005_exits.ts";
+import { LOADS } from "./migrations/005_loads.ts";
 import { RESULTS } from "./migrations/005_results.ts";
 import { RETRIES, RETRYING_FUNCTION } from "./migrations/005_retries.ts";
 import { SNAPSHOTS } from "./migrations/005_snapshots.ts";
@@ -46,6 +47,7 @@ const FIFTH: readonly Part[] = [
   RETRIES,
   SNAPSHOTS,
   SHARED_COMMITS,
+  LOADS,
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
 ];

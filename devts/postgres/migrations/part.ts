@@ -6,7 +6,7 @@ export interface Part {
   readonly sql: string;
   /** Statements of PL/pgSQL that run before every operation. They can read its name `op` and its arguments `a`. */
   readonly before?: string;
-  /** The expression of each operation, which replaces an earlier one of that name. Its type is `json`. */
+  /** The expression of each operation, which replaces an earlier one of that name. Its type is `json`, or `text` with JSON. */
   readonly operations?: Readonly<Record<string, string>>;
 }
 
