@@ -67,6 +67,8 @@ export class Order<T extends { readonly number: number }> {
   length = 0;
   readonly #sorting: Sorting<T>;
   #heap: TinyQueue<T>;
+  /** Number of items that may leave before {@linkcode hasLead} weighs the others again. */
+  #untilWeighing = 0;
 
   constructor(sorting: Sorting<T>) {
     this.#sorting = sorting;
@@ -95,6 +97,26 @@ export class Order<T extends { readonly number: number }> {
     return this.horizon.cold > 0 && this.first === undefined;
   }
 
+  /**
+   * Returns true if the items before the horizon reach a weight. As each step of a queue asks, that answer holds until
+   * a sixteenth of them have left.
+   */
+  hasLead(weight: number, weightOf: (item: T) => number): boolean {
+    if (this.#untilWeighing > 0) return true;
+    const { has, rankOf } = this.#sorting;
+    let count = 0;
+    for (const item of this.#heap.data) {
+      if (!has(item) || !this.horizon.covers(rankOf(item), item.number)) {
+        continue;
+      }
+      count++;
+      if ((weight -= weightOf(item)) > 0) continue;
+      this.#untilWeighing = count >> 4;
+      return true;
+    }
+    return false;
+  }
+
   /** Adds a new item. */
   add(item: T): void {
     if (this.#heap.length > 2 * this.length + SPARE) {
@@ -114,6 +136,7 @@ export class Order<T extends { readonly number: number }> {
   /** Stops counting an item for which {@linkcode Sorting.has} has turned false. */
   forget(): void {
     this.length--;
+    this.#untilWeighing--;
   }
 
   /** Stops counting an item that becomes cold, and moves the horizon before it. */
@@ -126,5 +149,6 @@ export class Order<T extends { readonly number: number }> {
   shift(): void {
     this.#heap.pop();
     this.length--;
+    this.#untilWeighing--;
   }
 }

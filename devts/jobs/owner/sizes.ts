@@ -12,6 +12,8 @@ export interface Sizes {
   readonly page: number;
   /** Weight of the front of each order that stays in memory. A read takes up to half of that in bytes. */
   readonly window: number;
+  /** Weight of the ready jobs that are read before workers ask for them, half at a time. The default is 0. */
+  readonly ahead?: number;
   /** Weight that may come into memory between two evictions. */
   readonly spare: number;
   /** Number of jobs of a key in memory above which further ones are blocked from the start. */
@@ -34,6 +36,8 @@ export const SIZES: Sizes = {
   shortWeight: 6 * MIB,
   page: 1_000,
   window: 2 * MIB,
+  // About 5,000 small jobs: more than three workers with a `concurrency` of 24 take during a read.
+  ahead: 6 * MIB,
   spare: 4 * MIB,
   crowd: 64,
 };

@@ -125,6 +125,18 @@ export class DatabaseCluster {
     };
   }
 
+  /** Returns an array that gets the name of each row that is selected by its name from now on. */
+  recordReads(): readonly string[] {
+    const partition = this.database.contents.partition(PARTITION);
+    const select = partition.select.bind(partition);
+    const names: string[] = [];
+    partition.select = (key, selection) => {
+      if ("names" in selection) names.push(...selection.names);
+      return select(key, selection);
+    };
+    return names;
+  }
+
   /** Length of the committed results of calls, in bytes. */
   get resultBytes(): number {
     const { keys } = this.database.contents.partition(PARTITION);

@@ -13,6 +13,15 @@ import type { AddOptions, Jobs, JobsOptions } from "../types.ts";
 import { DatabaseCluster, TINY } from "./_database_cluster.ts";
 
 const HOUR = 3_600_000;
+const BACKLOG = 2_000;
+/** The sizes for applications, scaled down to workers with a `concurrency` of 1 instead of 24. */
+const SCALED: Sizes = {
+  ...TINY,
+  page: 42,
+  window: 87_000,
+  ahead: 262_000,
+  spare: 175_000,
+};
 
 /** A method of a queue, for a caller that checks nothing. */
 class Careless extends KeyedObject {
@@ -142,6 +151,34 @@ async function longestStall(start: Start, data: string): Promise<number> {
     longest = Math.max(longest, time);
   } while ((await wait(queue.counts())).waiting > 0);
   return longest;
+}
+
+/** Checks that workers wait for no read, and that no job is read twice. A commit takes `delay` ms longer than a read. */
+function keepsPace(
+  workers: number,
+  delay: number,
+): (start: Start) => Promise<void> {
+  return async (start) => {
+    const { cluster, add } = await start({}, SCALED);
+    const { clock, database } = cluster;
+    const queues = await Array.fromAsync(
+      { length: workers },
+      () => cluster.startClient(),
+    );
+    await add("a", BACKLOG);
+    database.latency = 5;
+    database.slowWrites.set(cluster.servers[0]?.node.id ?? "", delay);
+    const read = cluster.recordReads();
+    let done = 0;
+    for (const queue of queues) {
+      queue.work(() => `${++done}`, { concurrency: 1 });
+    }
+    const time = await clock.passUntil(() => done === BACKLOG, 5_000);
+    // A worker takes 25 jobs at a time. As in a short queue, it waits for the running commit, and then for its own.
+    const limit = BACKLOG / workers / 25 * 2 * (12 + delay);
+    assert(time < limit, `${time} ms instead of ${limit}`);
+    assertEquals(read.length, new Set(read).size);
+  };
 }
 
 const RULES: Readonly<
@@ -404,6 +441,18 @@ const RULES: Readonly<
       code: "entry.isSuspect && forSuspects > 0",
       fault: "false",
     },
+  ],
+  "20: workers do not wait for reads": [
+    keepsPace(3, 0),
+    { file: "cache.ts", code: "this.#lacksLead() &&", fault: "false &&" },
+  ],
+  "20: reads do not wait for the commits of workers": [
+    keepsPace(8, 20),
+    { file: "cache.ts", code: "hasChanged && !await", fault: "!await" },
+  ],
+  "20: jobs that were read ahead are not evicted": [
+    keepsPace(3, 0),
+    { file: "eviction.ts", code: "room += 1.5 * ahead", fault: "room += 0" },
   ],
   "a large offset is skipped in steps, between which other calls run": [
     async (start) => {

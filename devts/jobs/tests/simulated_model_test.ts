@@ -30,6 +30,13 @@ Deno.test("a long queue with a tiny cache does the same, and becomes short again
   assert(misses <= rounds(12) / 20, `${misses} queues were never long`);
 });
 
+Deno.test("so does one that reads ahead", async () => {
+  const sizes = { ...TINY, ahead: 3_000 };
+  for (let seed = FROM; seed < FROM + rounds(4); seed++) {
+    await runQueue({ jobsWith, sizes }, seed);
+  }
+});
+
 /** The faults, each with a seed that is known to find it. */
 const FAULTS: Readonly<Record<string, readonly [number, Mutation]>> = {
   "a job that starts beyond the horizon": [1, {

@@ -70,6 +70,7 @@ export class JobCache {
       () => wakes.needsRead && wake(read(WAKE, wakes)),
       () => !!jobs.indexes?.totals.unreviewed && wake(() => this.#reviewKeys()),
       () => unread.size > 0 && (() => this.#readLanes()),
+      () => this.#lacksLead() && (() => this.#readAhead()),
       () => turns.needsRead && read(TURN, turns),
       () =>
         ready.passedInVain > 0 &&
@@ -188,6 +189,21 @@ export class JobCache {
     }
   }
 
+  /** Returns true if jobs run, and their workers might soon have to wait for a read. */
+  #lacksLead(): boolean {
+    const { counts, ready: { turns } } = this.#queue.jobs;
+    const { ahead = 0 } = this.#context.sizes;
+    return ahead > 0 && counts.running > 0 && turns.horizon.cold > 0 &&
+      !turns.hasLead(ahead, ({ size }) => JOB_WEIGHT + size);
+  }
+
+  #readAhead(): Promise<void> {
+    const { ready: { turns: { horizon } }, bytes, open } = this.#queue.jobs;
+    const { ahead = 0 } = this.#context.sizes;
+    const least = Math.ceil(ahead / 2 / (JOB_WEIGHT + bytes.open / open));
+    return this.#reader.extend([{ index: TURN, horizon, least }]);
+  }
+
   #shouldBeLong(): boolean {
     const { jobs, cold } = this.#queue;
     const { longOpen, longWeight } = this.#context.sizes;
@@ -211,15 +227,18 @@ export class JobCache {
     this.#isWorking = true;
     try {
       if (!this.isLong) await buildIndexes(queue, this.#context);
+      let hasChanged = false;
       for (const task of this.#tasks) {
         if (!task()) continue;
         await this.#inTurn(async () => {
           await (task() || undefined)?.();
           queue.settle();
+          hasChanged ||= queue.store.changes.size > 0;
         });
       }
       this.#retryAt = null;
-      if (!await queue.store.committed()) return;
+      // A mere read must not wait for the commits of workers.
+      if (hasChanged && !await queue.store.committed()) return;
       // A storage in this process answers without I/O.
       await nextTurn();
     } catch (error) {
@@ -251,11 +270,11 @@ export class JobCache {
 
   #evictIfFull(): void {
     const { store, cold, jobs } = this.#queue;
-    const { window, spare } = this.#context.sizes;
+    const { window, spare, ahead = 0 } = this.#context.sizes;
     const isFull = this.isLong &&
       (jobs.weight > this.#evictAbove || this.#loaded > 2 * spare);
     if (!isFull) return;
-    evict(store, cold, jobs, window);
+    evict(store, cold, jobs, window, ahead);
     this.#loaded = 0;
     this.#evictAbove = jobs.weight + spare;
   }

@@ -33,7 +33,9 @@ export async function buildIndexes(
     }
   }
   try {
-    await inPages([...jobs.entries.values()], (entry) => indexes.change(entry));
+    // From the back, as workers take the first jobs meanwhile, and their index rows would be deleted again.
+    const entries = [...jobs.entries.values()].reverse();
+    await inPages(entries, (entry) => indexes.change(entry));
     await inPages([...jobs.keys.all.keys()], (name) => {
       const key = jobs.keys.all.get(name);
       if (key) jobs.keys.touch(key);

@@ -1,6 +1,7 @@
 import { assert } from "@std/assert";
 import { jobsWith } from "../../jobs.ts";
 import { DatabaseCluster, TINY } from "../../tests/_database_cluster.ts";
+import { positionOf, TURN } from "./index_rows.ts";
 
 Deno.test("a queue becomes long before a stream of adds has doubled it", async () => {
   const sizes = { ...TINY, longOpen: 600, longWeight: Infinity };
@@ -13,4 +14,19 @@ Deno.test("a queue becomes long before a stream of adds has doubled it", async (
   };
   await cluster.clock.settle(stream());
   assert(added < 1_200, `it has ${added} jobs in memory`);
+});
+
+Deno.test("a queue indexes the jobs last that workers take first", async () => {
+  const sizes = { ...TINY, longOpen: 600, longWeight: Infinity };
+  const cluster = new DatabaseCluster({ jobsWith, sizes }, {});
+  const { queue } = await cluster.startServer();
+  const turns = (): string[] =>
+    cluster.stored().rows.keys().filter((name) => name.startsWith(TURN))
+      .toArray();
+  const added = queue.addMany(
+    Array.from({ length: 600 }, () => ({ data: "" })),
+  );
+  await cluster.clock.passUntil(() => turns().length > 0);
+  assert(turns().every((name) => positionOf(name)[1] > 300));
+  await cluster.clock.settle(added);
 });

@@ -13,15 +13,16 @@ const BY_NUMBER: Omit<Sorting<Entry>, "has"> = {
   compare: (a, b) => a.number - b.number,
 };
 
-/** Evicts all but a `window` of weight of each order. The lanes of all keys share one. */
+/** Evicts all but a `window` of weight of each order. The lanes of all keys share one. Ready jobs that were read `ahead` stay. */
 export function evict(
   store: KeyStore,
   cold: ColdRows,
   jobs: JobTable,
   window: number,
+  ahead: number,
 ): void {
   jobs.flush();
-  evictJobs(cold, jobs, window);
+  evictJobs(cold, jobs, window, ahead);
   jobs.flush();
   evictKeys(jobs, window);
   for (const id of jobs.loaded.keys()) {
@@ -34,7 +35,12 @@ export function evict(
   }
 }
 
-function evictJobs(cold: ColdRows, jobs: JobTable, window: number): void {
+function evictJobs(
+  cold: ColdRows,
+  jobs: JobTable,
+  window: number,
+  ahead: number,
+): void {
   const orders = Map.groupBy(
     jobs.entries.values().filter(({ status }) => status !== "running"),
     (entry) => jobs.horizonOf(entry),
@@ -55,6 +61,8 @@ function evictJobs(cold: ColdRows, jobs: JobTable, window: number): void {
     const key = isLane ? jobs.keys.get(first.key) : null;
     const isIdle = key?.running === 0 && !jobs.keys.unread.has(key);
     let room = (isLane ? window / lanes : window) - (isIdle ? JOB_WEIGHT : 0);
+    // The lead, and the read that has completed it.
+    if (first.place === "ready") room += 1.5 * ahead;
     let forSuspects = first.place === "ready" ? SUSPECT_WINDOWS * window : 0;
     for (const entry of entries.sort(compare)) {
       const isKept = room > 0 && horizon.covers(rankOf(entry), entry.number);

@@ -25,6 +25,8 @@ export interface Unread {
   /** The prefix of its index. */
   readonly index: string;
   readonly horizon: Horizon;
+  /** Minimum number of items to read, also beyond a page. */
+  readonly least?: number;
 }
 
 /** Reads for a long queue. Nothing may be evicted while one of its methods runs. */
@@ -104,9 +106,12 @@ export class Reader {
     const reads: Promise<readonly [Unread, IndexPage]>[] = [];
     let left = this.#context.sizes.page;
     for (const order of orders) {
-      const { index, horizon } = order;
+      const { index, horizon, least = 0 } = order;
       const { through, lastRead } = horizon;
-      const limit = Math.min(left, Math.max(FIRST_READ, 2 * lastRead));
+      const limit = Math.max(
+        least,
+        Math.min(left, Math.max(FIRST_READ, 2 * lastRead)),
+      );
       horizon.lastRead = limit;
       // From the cursor on, as deleted rows may remain in the storage for a while, and slow a scan down.
       const after = through && nameAt(index, ...through);
