@@ -23,7 +23,7 @@ export const APPLICATION_WORKS: readonly Work[] = [{
   figure: "CPU",
   groups: ["application"],
   warmUp: 1,
-  pace: 4,
+  pace: 6,
   settles: true,
   isQuiet: true,
   async prepare({ servers }, stack, setup) {

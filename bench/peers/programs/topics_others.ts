@@ -44,13 +44,18 @@ async function jetStream(place: string): Promise<Log> {
         "orders",
         isConsumer ? "billing" : start,
       );
-      for await (
-        const message of await consumer.consume({ "max_messages": FETCH })
-      ) {
-        handle(packr.unpack(message.data));
-        if (isConsumer) message.ack();
-        if (--count === 0) break;
-      }
+      // A callback takes less CPU time than the iterator.
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const messages = await consumer.consume({
+        "max_messages": FETCH,
+        callback(message: { readonly data: Uint8Array; ack(): void }) {
+          handle(packr.unpack(message.data));
+          if (isConsumer) message.ack();
+          if (--count === 0) resolve();
+        },
+      });
+      await promise;
+      await messages.close();
       await connection.flush();
       await consumer.delete();
     };
