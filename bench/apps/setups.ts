@@ -12,7 +12,7 @@ import {
   type Place,
   type Running as Log,
   startDevts,
-} from "../topics/setups.ts";
+} from "../peers/topics.ts";
 import type { Named } from "../values.ts";
 import { type Database, startDatabase } from "./database.ts";
 import { installRelease } from "./install.ts";

@@ -22,7 +22,7 @@ import {
   PLACES,
   type Running,
   startDevts,
-} from "./setups.ts";
+} from "../peers/topics.ts";
 
 const BULK = 60_000;
 /** Number of failovers in a measurement. Each publishes a message. */

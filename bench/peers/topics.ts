@@ -1,4 +1,4 @@
-/** The systems of `bench/topics`. Each has a client in a process of its own, which stores nothing. */
+/** The systems whose topics `bench/topics` and `bench:apps` measure. Each has a client in a process of its own, which stores nothing. */
 import { Postgres } from "../../tests/harness/_postgres.ts";
 import { Child } from "../child.ts";
 import { newFolder } from "../folder.ts";
@@ -33,7 +33,7 @@ async function open(
   name: string,
   args: Named,
 ): Promise<Child> {
-  const program = new URL(`../peers/programs/${name}`, import.meta.url);
+  const program = new URL(`./programs/${name}`, import.meta.url);
   const flags = [...UNDER_NODE.flags ?? [], "--expose-gc"];
   const child = stack.use(new Child(program, { ...UNDER_NODE, flags }));
   await child.ask("open", args);
