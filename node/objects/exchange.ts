@@ -11,7 +11,6 @@ import {
 } from "../behaviours/scope_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { wasPaused } from "../common/pause_detector.ts";
-import { sharedTimers } from "../common/shared_timers.ts";
 import { Reader, Writer } from "../wire/bytes.ts";
 import { Packer, unpack, type Wire } from "../wire/carried_bytes.ts";
 import {
@@ -239,7 +238,7 @@ export class Exchange {
   #sweepLater(): void {
     const { clock } = this.#scope;
     this.#swept = clock.now();
-    this.#cancelSweep = sharedTimers(clock).after(SWEEP, () => {
+    this.#cancelSweep = clock.after(SWEEP, () => {
       this.#cancelSweep = null;
       const now = clock.now();
       if (!wasPaused(now - this.#swept, SWEEP)) {
