@@ -34,7 +34,7 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
     fault: "return this.#leaseEnd > 0 &&",
   },
   "an owner whose leases last while its machine sleeps": {
-    seed: 82,
+    seed: 157,
     file: "objects.ts",
     code: "Clock(scope);",
     fault: "Clock({ clock: scope.clock, wallClock: () => scope.clock.now() });",
