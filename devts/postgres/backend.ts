@@ -12,7 +12,8 @@ import {
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
 import { type Admission, OTHERS } from "./admission.ts";
-import { type Call, call, Database } from "./database.ts";
+import type { Call } from "./call.ts";
+import { call, Database } from "./database.ts";
 import type { Driver } from "./driver.ts";
 import { featureOf } from "./feature_names.ts";
 import { PostgresOutbox } from "./outbox.ts";

@@ -14,6 +14,7 @@ import {
 import { StorageError } from "@devts/node/storage";
 import { pause } from "@devts/routing/clock";
 import { backoff } from "@devts/routing/internal";
+import type { Call } from "./call.ts";
 import { despiteConflicts } from "./conflicts.ts";
 import type { Driver, Subscribe } from "./driver.ts";
 import { codeOf, type Failure, failureOf } from "./failures.ts";
@@ -62,26 +63,6 @@ type Context = Pick<
   BackendContext,
   "clock" | "logger" | "random" | "wallClock"
 >;
-
-/** A call of one function of the schema. */
-export interface Call<T> {
-  readonly op: string;
-  /** Returns the arguments of an attempt, from 0. */
-  args(attempt: number): object;
-  /** Checks the result. */
-  readonly shape: Shape<T>;
-  /** Length of the data that it handles beside its arguments, in bytes. */
-  readonly size?: number;
-  /** Makes it commit a receipt. Calls of one lane wait for each other. */
-  readonly lane?: string | undefined;
-  /**
-   * Lets its first attempt share a statement with other calls. It names what the call locks, and is empty if that is
-   * nothing. The arguments must be short.
-   */
-  readonly order?: string | undefined;
-  /** `true` if any instance of the database may answer. */
-  readonly isUnstamped?: boolean;
-}
 
 /** A statement that has no answer yet. */
 interface Running {

@@ -2,7 +2,7 @@
  * Lets the features of a node share statements, so that their number does not grow with that of the features. Few
  * are under way. The calls that wait meanwhile leave together, as one transaction.
  */
-import type { Call } from "./database.ts";
+import type { Call } from "./call.ts";
 import { codeOf, failureOf } from "./failures.ts";
 import { anything, array } from "./results.ts";
 
