@@ -36,7 +36,9 @@ export const APPLICATION_WORKS: readonly Work[] = [{
   title: TITLE,
   figure: "CPU",
   groups: ["application"],
-  warmUp: 12_000,
+  // Each of the three processes optimizes its code, on the cores that they share.
+  warmUp: 36_000,
+  warmUpTime: 30_000,
   prepare: ({ servers }, stack) => singleJobs(servers, stack, QUEUE),
 }, {
   name: "app-statements",

@@ -94,7 +94,7 @@ async function warmUp(work: Work, run: Run, seconds: number): Promise<number> {
     ? work.warmUp * scale / work.size
     : Math.min(PARTS, work.warmUp);
   const count = work.size ?? Math.ceil(work.warmUp * scale / parts);
-  const end = performance.now() + WARM_UP * scale;
+  const end = performance.now() + (work.warmUpTime ?? WARM_UP) * scale;
   let rate = NaN;
   for (let part = 0; part < parts && performance.now() < end; part++) {
     rate = 1_000 * count / ((await run(count)).time ?? NaN);
