@@ -118,7 +118,7 @@ export class Database {
     this.lease = new SharedLease(context);
     this.#shared = new SharedStatements({
       instance: this.instance,
-      soon: (callback) => context.clock.soon(callback),
+      clock: context.clock,
       send: (call) => this.#callAlone(call, 0, 1),
     });
   }

@@ -1,13 +1,16 @@
 /**
- * Lets the features of a node share statements, so that their number does not grow with that of the features. Few
- * are under way. The calls that wait meanwhile leave together, as one transaction.
+ * Lets the features of a node share statements, so that their number does not grow with that of the features. The
+ * calls that come while one is under way leave together, as one transaction.
  */
+import type { Clock } from "@devts/routing";
 import type { Call } from "./call.ts";
 import { codeOf, failureOf } from "./failures.ts";
 import { anything, array } from "./results.ts";
 
 /** Maximum number of statements under way. The other connections are left to heartbeats, locks and large calls. */
 const MAX_RUNNING = 2;
+/** Time for which calls wait for a statement that is under way, in ms. It may wait for a lock. */
+const MAX_WAIT = 50;
 /** Maximum number of calls in a statement. */
 const MAX_CALLS = 64;
 /** The SQLSTATEs of `lock_timeout` and `statement_timeout`. */
@@ -16,8 +19,7 @@ const TIMEOUTS: readonly string[] = ["55P03", "57014"];
 /** The dependencies of {@linkcode SharedStatements}. */
 export interface SharingContext {
   readonly instance: { readonly number: number; readonly losses: number };
-  /** Calls back after this turn of the event loop. */
-  soon(callback: () => void): void;
+  readonly clock: Clock;
   /** Makes the first attempt of a call, in a statement of its own. */
   send<T>(call: Call<T>): Promise<T>;
 }
@@ -36,7 +38,8 @@ export class SharedStatements {
   readonly #context: SharingContext;
   readonly #free = Array.from({ length: MAX_RUNNING }, (_, n) => `many ${n}`);
   #waiting: Waiting[] = [];
-  #isPlanned = false;
+  /** Set while the next statement is planned. It cancels a wait. */
+  #cancel: (() => void) | null = null;
 
   constructor(context: SharingContext) {
     this.#context = context;
@@ -55,15 +58,21 @@ export class SharedStatements {
   }
 
   #plan(): void {
-    const isDue = this.#waiting.length > 0 && this.#free.length > 0;
-    if (!isDue || this.#isPlanned) return;
-    this.#isPlanned = true;
-    this.#context.soon(() => {
-      this.#isPlanned = false;
+    const { clock } = this.#context;
+    const { length } = this.#free;
+    if (this.#waiting.length === 0 || length === 0 || this.#cancel) return;
+    const start = (): void => {
+      this.#cancel = null;
       const lane = this.#free.pop();
       if (lane) this.#run(this.#take(), lane);
       this.#plan();
-    });
+    };
+    if (length < MAX_RUNNING) this.#cancel = clock.after(MAX_WAIT, start);
+    else {
+      // The calls of this turn of the event loop leave together.
+      this.#cancel = () => {};
+      clock.soon(start);
+    }
   }
 
   /** All statements take their locks in the same order, so two cannot deadlock. Long answers come last. */
@@ -86,6 +95,8 @@ export class SharedStatements {
     if (second) await this.#sendTogether(some, lane);
     else if (first) await this.#sendAlone(first);
     this.#free.push(lane);
+    this.#cancel?.();
+    this.#cancel = null;
     this.#plan();
   }
 
