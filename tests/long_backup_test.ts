@@ -1,6 +1,7 @@
 /** Backups of a long queue and of a large key, with real servers and the command line, also those of released versions. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
+import { eventually } from "../node/tests/_support.ts";
 import { BacklogServer } from "./harness/backlog_server.ts";
 import { checkoutOf } from "./harness/released.ts";
 
@@ -33,6 +34,8 @@ Deno.test({
     const source = stack.use(new BacklogServer(url));
     await source.ask("fill", JOBS);
     await source.ask("archive", MEGABYTES);
+    const long = "select from devts.rows where slot = 'dcold'";
+    await eventually(async () => (await sql(url, long)).length > 0);
     await source.ask("startChurn");
     await Promise.all([
       source.devts(["backup", file]),

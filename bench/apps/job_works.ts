@@ -15,7 +15,7 @@ import { DURABLE, type Run, type Work } from "./work.ts";
 export const CONCURRENCY = 24;
 /** Time for all jobs of a turn, in ms. */
 const PATIENCE = 120_000;
-/** Size of a backlog. A queue of devts is long from this size on. */
+/** Size of a backlog. A queue of devts that keeps it for 10 s turns long, as it does at once with the next size. */
 const BACKLOG = 20_000;
 /** Size of a backlog beyond all that 0.4.0 holds. */
 const LONG = 110_000;

@@ -388,6 +388,7 @@ Deno.test("Bull Board shows each page of a long queue, and retries, promotes and
   const sizes = {
     ...SIZES,
     longOpen: 100,
+    burst: 0,
     shortWeight: 0,
     page: 50,
     window: 50_000,

@@ -4,6 +4,8 @@
 export interface Sizes {
   /** Number of open jobs from which a queue is long. */
   readonly longOpen: number;
+  /** Time for which it must have that many, in ms. Indexes would only slow a burst down. The default is 0. */
+  readonly burst?: number;
   /** Weight of all jobs and keys from which a queue is long. */
   readonly longWeight: number;
   /** Weight below which it is short again. */
@@ -31,6 +33,7 @@ const MIB = 2 ** 20;
 /** The sizes for applications. */
 export const SIZES: Sizes = {
   longOpen: 20_000,
+  burst: 10_000,
   // About 100,000 small jobs. A busy queue with few open ones pays for no index until it must keep more than that.
   longWeight: 128 * MIB,
   shortWeight: 6 * MIB,

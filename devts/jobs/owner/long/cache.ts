@@ -48,6 +48,8 @@ export class JobCache {
   /** Weight of the rows that were read since the last eviction. Some of them may be in no order. */
   #loaded = 0;
   #evictAbove: number;
+  /** Monotonic time since which a short queue has had `longOpen` open jobs, in ms; `null` if it has fewer. */
+  #burstAt: number | null = null;
 
   constructor(queue: CachedQueue, context: CacheContext) {
     const { cold, jobs } = queue;
@@ -104,10 +106,12 @@ export class JobCache {
   balance(): number {
     if (this.#reads === 0) this.#evictIfFull();
     if (this.#isWorking) return RETRY;
-    const hasWork = this.isLong
-      ? this.#tasks.some((task) => task())
-      : this.#shouldBeLong();
-    if (!hasWork) return Infinity;
+    const wait = !this.isLong
+      ? this.#untilLong()
+      : this.#tasks.some((task) => task())
+      ? 0
+      : Infinity;
+    if (wait > 0) return wait;
     if (this.#context.now() >= (this.#retryAt ?? 0)) this.#work();
     return RETRY;
   }
@@ -204,11 +208,15 @@ export class JobCache {
     return this.#reader.extend([{ index: TURN, horizon, least }]);
   }
 
-  #shouldBeLong(): boolean {
+  /** Returns the time until a short queue becomes long, in ms. */
+  #untilLong(): number {
     const { jobs, cold } = this.#queue;
-    const { longOpen, longWeight } = this.#context.sizes;
-    return (jobs.open >= longOpen || jobs.weight >= longWeight) &&
-      cold.whyNotLong === null;
+    const { now, sizes: { longOpen, longWeight, burst = 0 } } = this.#context;
+    this.#burstAt = jobs.open >= longOpen ? this.#burstAt ?? now() : null;
+    const wait = jobs.weight >= longWeight
+      ? 0
+      : (this.#burstAt ?? Infinity) + burst - now();
+    return wait < Infinity && cold.whyNotLong === null ? wait : Infinity;
   }
 
   #isShort(): boolean {
@@ -227,6 +235,7 @@ export class JobCache {
     this.#isWorking = true;
     try {
       if (!this.isLong) await buildIndexes(queue, this.#context);
+      if (this.isLong) this.#burstAt = null;
       let hasChanged = false;
       for (const task of this.#tasks) {
         if (!task()) continue;

@@ -30,3 +30,22 @@ Deno.test("a queue indexes the jobs last that workers take first", async () => {
   assert(turns().every((name) => positionOf(name)[1] > 300));
   await cluster.clock.settle(added);
 });
+
+Deno.test("a burst gets no indexes, unless it lasts or fills the memory", async () => {
+  const sizes = { ...TINY, burst: 10_000, longWeight: 500_000, shortWeight: 0 };
+  const start = async (length: number): Promise<DatabaseCluster> => {
+    const cluster = new DatabaseCluster({ jobsWith, sizes }, {});
+    const { queue } = await cluster.startServer();
+    const batch = Array.from({ length }, () => ({ data: "" }));
+    await cluster.clock.settle(queue.addMany(batch));
+    await cluster.clock.pass(9_000);
+    return cluster;
+  };
+  const [drained, lasting] = [await start(100), await start(100)];
+  assert(!drained.isLong && !lasting.isLong);
+  drained.servers[0]?.queue.work(() => "");
+  await drained.clock.pass(3_000);
+  await lasting.clock.pass(3_000);
+  assert(!drained.isLong && lasting.isLong);
+  assert((await start(500)).isLong);
+});
