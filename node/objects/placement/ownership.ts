@@ -32,6 +32,7 @@ import type { LeaseClock } from "../../common/lease_clock.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import { AWAITS_ALARMS, PING } from "../wire/object_messages.ts";
 import { FailoverBackoff } from "./failover_backoff.ts";
+import { inHandoffTurn } from "./handoff_turns.ts";
 import type { HostFollower } from "./host_monitor.ts";
 import type { Placement, PlacementContext } from "./placement.ts";
 import {
@@ -149,6 +150,8 @@ export class Ownership implements HostFollower {
   #phase: Phase = "serving";
   /** `true` if `drain` has ended before its timeout. That timeout then also limits the closing. */
   #hasDrained = false;
+  /** `true` while the node hands other features off first. */
+  #awaitsTurn = false;
   /** When the phase began, in ms. */
   #phaseAt = 0;
   /** Is notified of each change of the phase, a state, the table or another host, and at each tick. */
@@ -279,6 +282,17 @@ export class Ownership implements HostFollower {
    * other host can own: other nodes may never stop calling them, so they stay usable until `close`.
    */
   async drain(): Promise<void> {
+    const { scope, owned } = this.#context;
+    if (owned.size > 0) {
+      this.#awaitsTurn = true;
+      this.#guarded(inHandoffTurn(scope.clock, async () => {
+        this.#awaitsTurn = false;
+        this.#changed.notify();
+        await this.#changed.until(() =>
+          !this.#has("owned", "leaving", "releasing")
+        );
+      }));
+    }
     this.#advance("draining");
     const isClosing = (): boolean => this.#phase === "closing";
     await this.#changed.until(() => isClosing() || !this.#has("leaving"));
@@ -545,6 +559,9 @@ export class Ownership implements HostFollower {
       }
     };
     enter("leaving");
+    if (this.#awaitsTurn) {
+      await this.#changed.until(() => !this.#awaitsTurn || isUrgent());
+    }
     while (!isOver()) {
       await this.#leaveAlarms(n, held, isUrgent);
       if (isOver()) break;

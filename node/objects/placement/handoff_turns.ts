@@ -1,0 +1,31 @@
+/**
+ * A draining node hands its features off a few at a time, and serves the others meanwhile. Otherwise thousands of
+ * partitions would close at once, and each call would wait until the last one has opened.
+ */
+import type { Clock } from "@devts/routing";
+import { Slots } from "../../common/slots.ts";
+import { settledWithin } from "../../drainer.ts";
+
+/** Number of features whose partitions move at the same time. */
+const AT_ONCE = 2;
+/** Longest turn of a feature, in ms. Its methods may take long, or its storage. */
+const MAX_TURN = 200;
+/** Longest wait for a turn, in ms. A drain has a time limit. */
+const MAX_WAIT = 2_000;
+
+/** Each node has a clock of its own. */
+const turns = new WeakMap<Clock, Slots>();
+
+/** Runs a handoff once it is its turn. */
+export async function inHandoffTurn(
+  clock: Clock,
+  handOff: () => Promise<void>,
+): Promise<void> {
+  const slots = turns.get(clock) ?? new Slots(AT_ONCE);
+  turns.set(clock, slots);
+  let started: Promise<void> | undefined;
+  const start = (): Promise<void> => started ??= handOff();
+  const turn = slots.run(() => settledWithin(clock, start(), MAX_TURN));
+  await settledWithin(clock, turn, MAX_WAIT);
+  await start();
+}

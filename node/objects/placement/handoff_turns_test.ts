@@ -1,0 +1,25 @@
+import { assertEquals } from "@std/assert";
+import { VirtualClock } from "@devts/routing/testing";
+import { inHandoffTurn } from "./handoff_turns.ts";
+
+/** Returns when each handoff starts, if each takes `time` ms. */
+async function startsOf(length: number, time: number): Promise<number[]> {
+  const clock = new VirtualClock();
+  const zero = clock.now();
+  const starts: number[] = [];
+  const handOff = (): Promise<void> => {
+    starts.push(clock.now() - zero);
+    return new Promise((done) => clock.after(time, done));
+  };
+  await clock.settle(
+    Promise.all(Array.from({ length }, () => inHandoffTurn(clock, handOff))),
+  );
+  return starts;
+}
+
+Deno.test("a node hands off two features at a time, and slow ones delay the others only a little", async () => {
+  assertEquals(await startsOf(5, 30), [0, 0, 30, 30, 60]);
+  assertEquals(await startsOf(5, 60_000), [0, 0, 200, 200, 400]);
+  const starts = await startsOf(200, 60_000);
+  assertEquals([starts.length, starts.at(-1)], [200, 2_000]);
+});
