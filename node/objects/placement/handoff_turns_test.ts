@@ -19,7 +19,7 @@ async function startsOf(length: number, time: number): Promise<number[]> {
 
 Deno.test("a node hands off two features at a time, and slow ones delay the others only a little", async () => {
   assertEquals(await startsOf(5, 30), [0, 0, 30, 30, 60]);
-  assertEquals(await startsOf(5, 60_000), [0, 0, 200, 200, 400]);
-  const starts = await startsOf(200, 60_000);
+  assertEquals(await startsOf(5, 30_000), [0, 0, 200, 200, 400]);
+  const starts = await startsOf(200, 30_000);
   assertEquals([starts.length, starts.at(-1)], [200, 2_000]);
 });
