@@ -1,5 +1,6 @@
 /** What a message costs the readers that it is not for, and that they still miss none of theirs. */
 import { assert, assertEquals } from "@std/assert";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { topic } from "../../topics/mod.ts";
 import type { Message } from "../../topics/types.ts";
 import { startApp, until } from "../_app.ts";
@@ -143,4 +144,20 @@ Deno.test("a rule that throws for a new message ends only its reader, before tha
     cursor: await shop.numbers.cursorAt(1),
     errors: [error],
   });
+});
+
+Deno.test("a rule sees the AsyncLocalStorage of its own request, not that of the first reader", async () => {
+  await using shop = await startTopic(100_000);
+  const user = new AsyncLocalStorage<string>();
+  const isOwn: Rule = ({ key }) => key === "all" || key === user.getStore();
+  const ada = await user.run("ada", () => shop.follow(isOwn));
+  const bob = await user.run("bob", () => shop.follow(isOwn));
+  for (const [position, key] of ["ada", "all", "bob", "all"].entries()) {
+    await shop.publish([key]);
+    if (key !== "all") continue;
+    await until(() =>
+      [ada, bob].every((one) => one.positions.includes(position))
+    );
+  }
+  assertEquals([ada.positions, bob.positions], [[0, 1, 3], [1, 2, 3]]);
 });

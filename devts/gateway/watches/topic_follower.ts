@@ -3,6 +3,7 @@
  * the shared tail if that has its cursor, and otherwise from the topic.
  */
 import { propertiesOf } from "@devts/node/internal";
+import { AsyncResource } from "node:async_hooks";
 import { AFTER } from "../../client/names.ts";
 import type { From, Message, ReadMessage } from "../../topics/types.ts";
 import { Refusal } from "../errors.ts";
@@ -74,7 +75,8 @@ export class TopicFollower implements IdleReader {
   ) {
     this.keys = keys;
     this.#readers = readers;
-    this.#maySee = maySee;
+    // The tail calls it, in the async context of another user's request.
+    this.#maySee = AsyncResource.bind(maySee);
     this.#receiver = receiver;
     this.#run(start).catch((error) => {
       if (this.#abort.signal.aborted) return;
