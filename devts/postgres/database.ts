@@ -17,7 +17,12 @@ import { backoff } from "@devts/routing/internal";
 import type { Call } from "./call.ts";
 import { despiteConflicts } from "./conflicts.ts";
 import type { Driver, Subscribe } from "./driver.ts";
-import { codeOf, type Failure, failureOf } from "./failures.ts";
+import {
+  codeOf,
+  type Failure,
+  failureOf,
+  UNKNOWN_OPERATION,
+} from "./failures.ts";
 import { OTHER_INSTANCE } from "./migrations/002_instances.ts";
 import { prepareSchema } from "./prepare.ts";
 import {
@@ -43,8 +48,6 @@ const MAX_PAUSE = 500;
 const PERMANENT_PAUSE = 2_000;
 /** Time for which statements must fail before the log says so, in ms. */
 const REPORT_AFTER = 500;
-/** The SQLSTATE of an unknown operation: the schema has gone back to an earlier version. */
-const UNKNOWN_OPERATION = "20000";
 
 /** The operation that waits behind no other: a server whose heartbeats are late loses its keys. */
 const HEARTBEAT = "beat_with_inbox";

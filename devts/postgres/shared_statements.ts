@@ -4,7 +4,7 @@
  */
 import type { Clock } from "@devts/routing";
 import type { Call } from "./call.ts";
-import { codeOf, failureOf } from "./failures.ts";
+import { codeOf, failureOf, UNKNOWN_OPERATION } from "./failures.ts";
 import { anything, array } from "./results.ts";
 
 /** Maximum number of statements under way. The other connections are left to heartbeats, locks and large calls. */
@@ -40,6 +40,8 @@ export class SharedStatements {
   #waiting: Waiting[] = [];
   /** Set while the next statement is planned. It cancels a wait. */
   #cancel: (() => void) | null = null;
+  /** Number of the instance whose schema is too old for shared statements, as after a restore. */
+  #oldInstance: number | null = null;
 
   constructor(context: SharingContext) {
     this.#context = context;
@@ -48,6 +50,9 @@ export class SharedStatements {
   /** Makes the first attempt of a call that has an `order`. */
   async send<T>(call: Call<T>, order: string): Promise<T> {
     const { instance } = this.#context;
+    if (instance.number === this.#oldInstance) {
+      return await this.#context.send(call);
+    }
     const losses = instance.number > 0 ? instance.losses : null;
     const result = await new Promise((resolve, reject) => {
       const unchecked = { ...call, shape: anything };
@@ -120,8 +125,10 @@ export class SharedStatements {
       // The database leaves out the last calls if the answer is long.
       this.#waiting.unshift(...some.slice(results.length));
     } catch (error) {
+      const isOld = codeOf(error) === UNKNOWN_OPERATION;
+      if (isOld) this.#oldInstance = this.#context.instance.number;
       // One call may be the cause, and none has had an effect.
-      const isOwn = failureOf(error).kind === "statement" ||
+      const isOwn = isOld || failureOf(error).kind === "statement" ||
         TIMEOUTS.includes(codeOf(error));
       for (const one of some) {
         if (isOwn) this.#sendAlone(one);
