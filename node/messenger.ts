@@ -523,7 +523,7 @@ export class Messenger implements ScopeHost {
     }
     const { signal } = this.context;
     const { deliveries, dispatcher, drainer } = this.#services;
-    this.behaviours.beginDraining();
+    this.behaviours.beginDraining(timeout);
     return await drainer.run("", timeout, signal, async (left) => {
       const isClean = await this.behaviours.drain(left);
       deliveries.announceClosed((id) => dispatcher.unfinished(id));

@@ -170,7 +170,8 @@ export class Behaviours extends Closable {
   readonly #generations = new Map<string, number>();
   /** The results of the behaviours that run, by name. */
   readonly results = new Map<string, unknown>();
-  #isDraining = false;
+  /** The time limit of the drain, in ms; `null` until one begins. */
+  #drainTimeout: number | null = null;
 
   constructor(host: ScopeHost, prefix = "") {
     super();
@@ -215,7 +216,7 @@ export class Behaviours extends Closable {
       this.results.delete(name);
     });
     this.#scopes.set(name, scope);
-    if (this.#isDraining) scope.beginDraining();
+    if (this.#drainTimeout !== null) scope.beginDraining(this.#drainTimeout);
     try {
       const result = behaviour(typed(scope));
       // It has no parameter for the scope, so it probably makes the behaviour.
@@ -232,9 +233,9 @@ export class Behaviours extends Closable {
   }
 
   /** Announces that draining begins, or the end. */
-  beginDraining(): void {
-    this.#isDraining = true;
-    for (const scope of this.#scopes.values()) scope.beginDraining();
+  beginDraining(timeout: number): void {
+    this.#drainTimeout = timeout;
+    for (const scope of this.#scopes.values()) scope.beginDraining(timeout);
   }
 
   /** Returns true if a behaviour whose events have this prefix does work without an event. */
@@ -294,6 +295,7 @@ class BehaviourScope extends Closable
   readonly #draining = new AbortController();
   readonly #names = new Map<string, string>();
   #logger: Logger | null = null;
+  #drainTimeout = 0;
   #drained: Promise<boolean> | null = null;
 
   constructor(
@@ -347,6 +349,10 @@ class BehaviourScope extends Closable
 
   get draining(): AbortSignal {
     return this.#draining.signal;
+  }
+
+  get drainTimeout(): number {
+    return this.#drainTimeout;
   }
 
   get clock(): Clock {
@@ -555,8 +561,9 @@ class BehaviourScope extends Closable
     return this.#host.forCaller(this.#drained);
   }
 
-  beginDraining(): void {
-    this.#inner.beginDraining();
+  beginDraining(timeout: number): void {
+    this.#drainTimeout = timeout;
+    this.#inner.beginDraining(timeout);
     this.#draining.abort(new Error(`the behaviour "${this.name}" is draining`));
   }
 
@@ -567,7 +574,7 @@ class BehaviourScope extends Closable
 
   async #drain(timeout: number): Promise<boolean> {
     if (!this.closing) {
-      this.beginDraining();
+      this.beginDraining(timeout);
       const prefix = this.name + SEPARATOR;
       return this.#host.drain(
         prefix,

@@ -15,6 +15,8 @@ export interface ScopeInternals {
   readonly node: NodeInternals;
   /** The background work of the behaviour, for which `drain` waits. */
   readonly work: BackgroundWork;
+  /** The time limit of the drain, in ms; 0 until one begins. */
+  readonly drainTimeout: number;
   /** Exempts requests with this name from `drain`: they follow each other until the end. */
   neverAwait(name: string): void;
   /** Returns the other nodes that are known not to handle an event. */
@@ -82,6 +84,7 @@ function inertInternals(): ScopeInternals {
       throw new TypeError("Cannot use this scope: no node has made it");
     },
     work: new BackgroundWork(),
+    drainTimeout: 0,
     neverAwait: () => {},
     nodesWithout: () => new Set(),
     handles: () => false,

@@ -10,15 +10,17 @@ import { settledWithin } from "../../drainer.ts";
 const AT_ONCE = 2;
 /** Longest turn of a feature, in ms. Its methods may take long, or its storage. */
 const MAX_TURN = 200;
-/** Longest wait for a turn, in ms. A drain has a time limit. */
+/** Longest wait for a turn: in ms, and as a part of the time limit of the drain. */
 const MAX_WAIT = 2_000;
+const MAX_SHARE = 1 / 5;
 
 /** Each node has a clock of its own. */
 const turns = new WeakMap<Clock, Slots>();
 
-/** Runs a handoff once it is its turn. */
+/** Runs a handoff once it is its turn. `timeout` is that of the drain, in ms. */
 export async function inHandoffTurn(
   clock: Clock,
+  timeout: number,
   handOff: () => Promise<void>,
 ): Promise<void> {
   const slots = turns.get(clock) ?? new Slots(AT_ONCE);
@@ -26,6 +28,6 @@ export async function inHandoffTurn(
   let started: Promise<void> | undefined;
   const start = (): Promise<void> => started ??= handOff();
   const turn = slots.run(() => settledWithin(clock, start(), MAX_TURN));
-  await settledWithin(clock, turn, MAX_WAIT);
+  await settledWithin(clock, turn, Math.min(MAX_WAIT, MAX_SHARE * timeout));
   await start();
 }

@@ -3,7 +3,11 @@ import { VirtualClock } from "@devts/routing/testing";
 import { inHandoffTurn } from "./handoff_turns.ts";
 
 /** Returns when each handoff starts, if each takes `time` ms. */
-async function startsOf(length: number, time: number): Promise<number[]> {
+async function startsOf(
+  length: number,
+  time: number,
+  timeout = 60_000,
+): Promise<number[]> {
   const clock = new VirtualClock();
   const zero = clock.now();
   const starts: number[] = [];
@@ -12,7 +16,9 @@ async function startsOf(length: number, time: number): Promise<number[]> {
     return new Promise((done) => clock.after(time, done));
   };
   await clock.settle(
-    Promise.all(Array.from({ length }, () => inHandoffTurn(clock, handOff))),
+    Promise.all(
+      Array.from({ length }, () => inHandoffTurn(clock, timeout, handOff)),
+    ),
   );
   return starts;
 }
@@ -22,4 +28,8 @@ Deno.test("a node hands off two features at a time, and slow ones delay the othe
   assertEquals(await startsOf(5, 30_000), [0, 0, 200, 200, 400]);
   const starts = await startsOf(200, 30_000);
   assertEquals([starts.length, starts.at(-1)], [200, 2_000]);
+});
+
+Deno.test("the turns leave most of a short drain to the handoffs", async () => {
+  assertEquals((await startsOf(45, 100, 1_000)).at(-1), 200);
 });

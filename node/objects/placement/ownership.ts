@@ -281,11 +281,11 @@ export class Ownership implements HostFollower {
    * Hands all partitions off once their methods have returned. Resolves when only those are left that no
    * other host can own: other nodes may never stop calling them, so they stay usable until `close`.
    */
-  async drain(): Promise<void> {
+  async drain(timeout: number): Promise<void> {
     const { scope, owned } = this.#context;
     if (owned.size > 0) {
       this.#awaitsTurn = true;
-      this.#guarded(inHandoffTurn(scope.clock, async () => {
+      this.#guarded(inHandoffTurn(scope.clock, timeout, async () => {
         this.#awaitsTurn = false;
         this.#changed.notify();
         await this.#changed.until(() =>
