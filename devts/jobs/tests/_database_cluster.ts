@@ -105,6 +105,13 @@ export class DatabaseCluster {
   async moveByBackup(): Promise<void> {
     const file = new MemoryFile();
     const [{ node: old } = await this.startServer()] = this.servers;
+    // A backup fails while a crashed server is still a member, as that may be the only one with a feature.
+    const running = [...this.servers, ...this.#clients].map(({ node }) =>
+      node.id
+    );
+    await this.clock.passUntil(() =>
+      old.members.keys().every((id) => running.includes(id))
+    );
     await this.clock.settle(backupWith(file, old, "backup", {}));
     for (
       const member of [...this.servers.splice(0), ...this.#clients.splice(0)]
@@ -123,6 +130,16 @@ export class DatabaseCluster {
       size: head?.size ?? 0,
       rows: new Map(data.map(([name, value]) => [name.slice(1), value])),
     };
+  }
+
+  /** Deletes a committed row. Returns false if there is none. */
+  deleteRow(name: string): boolean {
+    const { keys } = this.database.contents.partition(PARTITION);
+    const stored = keys.get("queue");
+    if (!stored) return false;
+    const rows = new Map(stored.rows);
+    keys.set("queue", { ...stored, rows });
+    return rows.delete(`d${name}`);
   }
 
   /** Returns an array that gets the name of each row that is selected by its name from now on. */

@@ -96,14 +96,6 @@ export class Model {
     this.#starts.push({ key: job.key, at: this.now });
   }
 
-  /** A new owner counts the attempt of a replaced job for the key of its replacement. */
-  failOver(): void {
-    for (const [id, attempt] of this.running) {
-      const job = this.jobs.get(id);
-      if (job && job !== attempt) this.running.set(id, { ...job });
-    }
-  }
-
   endAttempt(id: string, isDone: boolean): void {
     const job = this.running.get(id);
     this.running.delete(id);

@@ -127,7 +127,6 @@ class World {
 
   async #crash(): Promise<void> {
     this.steps.push("crash");
-    this.model.failOver();
     if (this.#changesRules && ++this.#crashes % 2 === 0) {
       const { rules } = this.model;
       const rate = rules.ratePerKey;

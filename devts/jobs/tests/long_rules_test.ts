@@ -263,6 +263,26 @@ const RULES: Readonly<
     },
     { file: "conversion.ts", code: "name.startsWith(KEY)", fault: "false" },
   ],
+  "a key wakes if it waits for an attempt that the next owner counts elsewhere":
+    [
+      async (start) => {
+        const { queue, cluster, add, wait } = await start();
+        const seen: string[] = [];
+        queue.work((_, { id }) => {
+          seen.push(id);
+          return new Promise<string>(() => {});
+        });
+        await add("a", 40, { key: "a" });
+        await wait(queue.add("", { id: "a0", key: "b", replace: true }));
+        assertEquals(seen, ["a0"]);
+        // As for an owner that does not know this row.
+        assert(cluster.deleteRow("replaced/a0"));
+        await cluster.failOver();
+        await cluster.clock.pass(5_000);
+        assertEquals(seen, ["a0", "a1"]);
+      },
+      { file: "keys.ts", code: "key.hasStrayAttempt = true;", fault: "" },
+    ],
   "after a restore, a key whose jobs are all blocked wakes": [
     async (start) => {
       const ratePerKey = { limit: 1, window: 20_000 };

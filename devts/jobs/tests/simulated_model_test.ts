@@ -89,14 +89,6 @@ const FAULTS: Readonly<Record<string, readonly [number, Mutation]>> = {
     code: "wakes.needsRead &&",
     fault: "false &&",
   }],
-  "a key that waits for an attempt that the next owner counts elsewhere": [
-    108,
-    {
-      file: "keys.ts",
-      code: "key.hasStrayAttempt = true;",
-      fault: "",
-    },
-  ],
   "a read of one lane that evicts the other": [111, {
     file: "eviction.ts",
     code: "!jobs.keys.unread.has(key)",
