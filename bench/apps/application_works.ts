@@ -16,112 +16,130 @@ const SPREAD = 5_000;
 /** Time between the exit of a server and the start of the next one, in ms. */
 const STEP = 1_000;
 
-/** Its idle cost, its jobs, its first start and its deploy. */
-export const APPLICATION_WORKS: readonly Work[] = [{
-  name: "idle",
-  title: "idle second",
-  figure: "CPU",
-  groups: ["application"],
-  warmUp: 1,
-  pace: 6,
-  settles: true,
-  isQuiet: true,
-  async prepare({ servers }, stack, setup) {
-    await singleJobs(servers, stack, QUEUE);
-    if (setup.startsWith("devts")) await askAll(servers, "touch");
-    return (count) => pause(1_000 * count).then(() => ({}));
-  },
-}, {
-  name: "app-jobs",
-  title: TITLE,
-  figure: "CPU",
-  groups: ["application"],
-  // Each of the three processes optimizes its code, on the cores that they share.
-  warmUp: 36_000,
-  warmUpTime: 30_000,
-  prepare: ({ servers }, stack) => singleJobs(servers, stack, QUEUE),
-}, {
-  name: "app-statements",
-  title: TITLE,
-  figure: "statements",
-  groups: ["application"],
-  warmUp: 3_000,
-  size: 3_000,
-  maxTurns: 1,
-  async prepare({ servers, postgres }, stack) {
-    if (!postgres) throw new TypeError("Only PostgreSQL counts statements");
-    const run = await singleJobs(servers, stack, QUEUE);
-    const total = await countStatements(postgres, stack);
-    return async (count) => {
-      const before = await total();
-      await run(count);
-      const statements = (await total() - before) / count;
-      return { statements, note: `${statements.toFixed(2)} a job` };
-    };
-  },
-}, {
-  name: "app-start",
-  title: "first start",
-  figure: "statements",
-  groups: ["application"],
-  warmUp: 0,
-  size: 1,
-  maxTurns: 1,
-  prepare: () =>
-    Promise.resolve(async () => {
-      await using stack = new AsyncDisposableStack();
-      const database = await startDatabase(stack);
-      const total = await countStatements(database, stack);
-      const before = await total();
-      const { time } = await timed(() => startServers(stack, database, 3));
-      const ready = await total() - before;
-      await pause(SPREAD);
-      const statements = await total() - before;
-      return {
-        statements,
-        note: `${statements}: ${ready} until all are ready after ${
-          (time / 1_000).toFixed(1)
-        } s, the others in the next ${SPREAD / 1_000} s`,
-      };
-    }),
-}, {
-  name: "app-deploy",
-  title: "longest call in a rolling deploy",
-  figure: "latency",
-  groups: ["application"],
-  warmUp: 0,
-  size: 1,
-  async prepare(_, stack) {
-    const database = await startDatabase(stack);
-    const servers = await startServers(stack, database, 3);
-    await askAll(servers, "touch");
-    await pause(SPREAD);
-    return async () => {
-      await askAll(servers, "load");
-      const answers = [];
-      for (const old of servers.splice(0)) {
-        await pause(STEP);
-        const fresh = await startServers(stack, database, 1);
-        servers.push(...fresh);
-        await askAll(fresh, "load");
-        // A load balancer lets its calls finish first.
-        answers.push(await old.ask("unload"));
-        old.signal("SIGTERM");
-        await old.exited;
+/** Returns a workload in which the servers do nothing. With `hasWorked`, each has just used each feature. */
+function idle(name: string, title: string, hasWorked: boolean): Work {
+  return {
+    name,
+    title,
+    figure: "CPU",
+    groups: ["application"],
+    warmUp: 1,
+    pace: 6,
+    settles: true,
+    isQuiet: true,
+    async prepare({ servers }, stack, setup) {
+      await singleJobs(servers, stack, QUEUE);
+      if (hasWorked && setup.startsWith("devts")) {
+        await askAll(servers, "touch");
+        // These jobs do not count for the next workload.
+        await askAll(servers, "processed");
       }
-      await pause(STEP);
-      answers.push(...await askAll(servers, "unload"));
-      await Promise.all(
-        answers.map((answer, i) =>
-          servers[i % servers.length]?.ask("check", { ids: answer.text("ids") })
-        ),
-      );
-      return {
-        latency: Math.max(...answers.map((one) => one.number("longest"))),
-      };
-    };
+      return (count) => pause(1_000 * count).then(() => ({}));
+    },
+  };
+}
+
+/** Its idle cost, its jobs, its first start and its deploy. */
+export const APPLICATION_WORKS: readonly Work[] = [
+  idle("idle-early", "idle second, 30 s after work", true),
+  idle("idle", "idle second, 80 s after work", false),
+  {
+    name: "app-jobs",
+    title: TITLE,
+    figure: "CPU",
+    groups: ["application"],
+    // Each of the three processes optimizes its code, on the cores that they share.
+    warmUp: 36_000,
+    warmUpTime: 30_000,
+    prepare: ({ servers }, stack) => singleJobs(servers, stack, QUEUE),
   },
-}];
+  {
+    name: "app-statements",
+    title: TITLE,
+    figure: "statements",
+    groups: ["application"],
+    warmUp: 3_000,
+    size: 3_000,
+    maxTurns: 1,
+    async prepare({ servers, postgres }, stack) {
+      if (!postgres) throw new TypeError("Only PostgreSQL counts statements");
+      const run = await singleJobs(servers, stack, QUEUE);
+      const total = await countStatements(postgres, stack);
+      return async (count) => {
+        const before = await total();
+        await run(count);
+        const statements = (await total() - before) / count;
+        return { statements, note: `${statements.toFixed(2)} a job` };
+      };
+    },
+  },
+  {
+    name: "app-start",
+    title: "first start",
+    figure: "statements",
+    groups: ["application"],
+    warmUp: 0,
+    size: 1,
+    maxTurns: 1,
+    prepare: () =>
+      Promise.resolve(async () => {
+        await using stack = new AsyncDisposableStack();
+        const database = await startDatabase(stack);
+        const total = await countStatements(database, stack);
+        const before = await total();
+        const { time } = await timed(() => startServers(stack, database, 3));
+        const ready = await total() - before;
+        await pause(SPREAD);
+        const statements = await total() - before;
+        return {
+          statements,
+          note: `${statements}: ${ready} until all are ready after ${
+            (time / 1_000).toFixed(1)
+          } s, the others in the next ${SPREAD / 1_000} s`,
+        };
+      }),
+  },
+  {
+    name: "app-deploy",
+    title: "longest call in a rolling deploy",
+    figure: "latency",
+    groups: ["application"],
+    warmUp: 0,
+    size: 1,
+    async prepare(_, stack) {
+      const database = await startDatabase(stack);
+      const servers = await startServers(stack, database, 3);
+      await askAll(servers, "touch");
+      await pause(SPREAD);
+      return async () => {
+        await askAll(servers, "load");
+        const answers = [];
+        for (const old of servers.splice(0)) {
+          await pause(STEP);
+          const fresh = await startServers(stack, database, 1);
+          servers.push(...fresh);
+          await askAll(fresh, "load");
+          // A load balancer lets its calls finish first.
+          answers.push(await old.ask("unload"));
+          old.signal("SIGTERM");
+          await old.exited;
+        }
+        await pause(STEP);
+        answers.push(...await askAll(servers, "unload"));
+        await Promise.all(
+          answers.map((answer, i) =>
+            servers[i % servers.length]?.ask("check", {
+              ids: answer.text("ids"),
+            })
+          ),
+        );
+        return {
+          latency: Math.max(...answers.map((one) => one.number("longest"))),
+        };
+      };
+    },
+  },
+];
 
 /** Starts servers with all features and their workers at the same time. They are killed with the stack. */
 function startServers(

@@ -80,19 +80,19 @@ export const SETUPS: readonly Setup[] = [
     group: "application",
     name: "devts",
     start: devtsOnPostgres({ args: { features: "many" } }),
-    only: ["idle", "app-jobs", "app-statements"],
+    only: ["idle-early", "idle", "app-jobs", "app-statements"],
   },
   {
     group: "application",
     name: "devts with 4 features",
     start: devtsOnPostgres({ args: { features: "few" } }),
-    only: ["idle"],
+    only: ["idle-early", "idle"],
   },
   {
     group: "application",
     name: "graphile-worker",
     start: onPostgres("graphile-worker"),
-    only: ["idle", "app-jobs", "app-statements"],
+    only: ["idle-early", "idle", "app-jobs", "app-statements"],
   },
   {
     group: "application",
