@@ -17,7 +17,8 @@ export interface Table {
 const REMARKS: Readonly<Partial<Record<Group, string>>> = {
   application:
     `20 queues, 10 topics, 10 workflows and 5 classes. Each server has a worker for each queue and topic.
-"4 features" are one of each kind. graphile-worker has twenty tasks, and nothing else.`,
+"4 features" are one of each kind. graphile-worker has twenty tasks, and nothing else. For a minute after their last job,
+workers send heartbeats, and V8 shrinks the heap once.`,
   topics:
     `A client process sends messages of 130 bytes to one server. "in the database" counts all but that client; "devts" is a
 server and its PostgreSQL. devts and Redis sync each message to disk before they acknowledge it. JetStream does so from
