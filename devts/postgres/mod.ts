@@ -57,7 +57,7 @@ export interface PostgresOptions {
    */
   readonly schema?: string;
   /**
-   * Maximum number of connections of each node, if it has a URL. After four idle minutes, it keeps one.
+   * Maximum number of connections of each node, if it has a URL. After four idle minutes, it keeps at most two.
    *
    * @default {4}
    */

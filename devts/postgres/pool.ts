@@ -25,6 +25,8 @@ export class OwnPool implements Driver {
   /** Statements that wait for a connection. Each ends at its time limit. */
   readonly #waiting = new Set<() => void>();
   readonly #urgent = new Set<() => void>();
+  /** The connection that is kept for urgent statements. Opening one takes several round trips. */
+  #kept: Client | undefined;
   #busy = 0;
   /** Rises when all connections are replaced. */
   #generation = 0;
@@ -44,7 +46,8 @@ export class OwnPool implements Driver {
   ): Promise<readonly unknown[]> {
     await this.#reserve(isUrgent ? this.#urgent : this.#waiting, signal);
     try {
-      const client = this.#takeIdle() ?? await this.#dial(signal);
+      const client = this.#takeIdle(isUrgent) ?? await this.#open(signal);
+      if (isUrgent) this.#kept = client;
       return await this.#run(client, text, values, signal);
     } finally {
       const [next] = this.#urgent.size > 0 ? this.#urgent : this.#waiting;
@@ -115,6 +118,18 @@ export class OwnPool implements Driver {
     });
   }
 
+  /** Opens a connection for a statement. If the database allows no more, the statement shares the kept one. */
+  async #open(signal: AbortSignal): Promise<Client> {
+    try {
+      return await this.#dial(signal);
+    } catch (error) {
+      this.#kept = undefined;
+      const client = signal.aborted ? undefined : this.#takeIdle(false);
+      if (!client) throw error;
+      return client;
+    }
+  }
+
   async #dial(signal: AbortSignal): Promise<Client> {
     if (this.#isClosed) throw new Error("the node is closed");
     const client = await this.#dialer.dial(signal);
@@ -146,8 +161,13 @@ export class OwnPool implements Driver {
     }
   }
 
-  #takeIdle(): Client | undefined {
-    const client = [...this.#idle.keys()].at(-1);
+  /** Other statements get the kept connection only if the pool is full. */
+  #takeIdle(isUrgent: boolean): Client | undefined {
+    const idle = [...this.#idle.keys()];
+    const kept = idle.find((one) => one === this.#kept);
+    const other = idle.findLast((one) => one !== kept);
+    const spare = this.#busy === this.#size ? kept : undefined;
+    const client = isUrgent ? kept ?? other : other ?? spare;
     if (client) this.#forget(client);
     return client;
   }
