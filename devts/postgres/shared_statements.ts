@@ -2,6 +2,7 @@
  * Lets the features of a node share statements, so that their number does not grow with that of the features. The
  * calls that come while one is under way leave together, as one transaction.
  */
+import type { Instance } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
 import type { Call } from "./call.ts";
 import { codeOf, failureOf, UNKNOWN_OPERATION } from "./failures.ts";
@@ -18,7 +19,7 @@ const TIMEOUTS: readonly string[] = ["55P03", "57014"];
 
 /** The dependencies of {@linkcode SharedStatements}. */
 export interface SharingContext {
-  readonly instance: { readonly number: number; readonly losses: number };
+  readonly instance: Instance;
   readonly clock: Clock;
   /** Makes the first attempt of a call, in a statement of its own. */
   send<T>(call: Call<T>): Promise<T>;
@@ -27,8 +28,7 @@ export interface SharingContext {
 interface Waiting {
   readonly call: Call<unknown>;
   readonly order: string;
-  /** The losses of the database before the call; `null` before the first statement. */
-  readonly losses: number | null;
+  throwIfLost(): void;
   resolve(result: unknown): void;
   reject(error: unknown): void;
 }
@@ -37,7 +37,7 @@ interface Waiting {
 export class SharedStatements {
   readonly #context: SharingContext;
   readonly #free = Array.from({ length: MAX_RUNNING }, (_, n) => `many ${n}`);
-  #waiting: Waiting[] = [];
+  readonly #waiting = new Set<Waiting>();
   /** Set while the next statement is planned. It cancels a wait. */
   #cancel: (() => void) | null = null;
   /** Number of the instance whose schema is too old for shared statements, as after a restore. */
@@ -53,10 +53,14 @@ export class SharedStatements {
     if (instance.number === this.#oldInstance) {
       return await this.#context.send(call);
     }
-    const losses = instance.number > 0 ? instance.losses : null;
     const result = await new Promise((resolve, reject) => {
-      const unchecked = { ...call, shape: anything };
-      this.#waiting.push({ call: unchecked, order, losses, resolve, reject });
+      this.#waiting.add({
+        call: { ...call, shape: anything },
+        order,
+        throwIfLost: instance.watchLosses(),
+        resolve,
+        reject,
+      });
       this.#plan();
     });
     return call.shape(result);
@@ -65,7 +69,7 @@ export class SharedStatements {
   #plan(): void {
     const { clock } = this.#context;
     const { length } = this.#free;
-    if (this.#waiting.length === 0 || length === 0 || this.#cancel) return;
+    if (this.#waiting.size === 0 || length === 0 || this.#cancel) return;
     const start = (): void => {
       this.#cancel = null;
       const lane = this.#free.pop();
@@ -84,11 +88,12 @@ export class SharedStatements {
   #take(): Waiting[] {
     const locking = new Map<string, Waiting>();
     const others: Waiting[] = [];
-    for (const one of this.#waiting.splice(0)) {
-      const isFull = locking.size + others.length >= MAX_CALLS;
-      if (isFull || locking.has(one.order)) this.#waiting.push(one);
-      else if (!this.#isCurrent(one)) continue;
-      else if (one.order === "") others.push(one);
+    for (const one of this.#waiting) {
+      if (locking.size + others.length >= MAX_CALLS) break;
+      if (locking.has(one.order)) continue;
+      this.#waiting.delete(one);
+      if (rejectIfLost(one)) continue;
+      if (one.order === "") others.push(one);
       else locking.set(one.order, one);
     }
     return [...locking.values()].sort((a, b) => a.order < b.order ? -1 : 1)
@@ -106,7 +111,7 @@ export class SharedStatements {
   }
 
   async #sendAlone(one: Waiting): Promise<void> {
-    if (!this.#isCurrent(one)) return;
+    if (rejectIfLost(one)) return;
     await this.#context.send(one.call).then(one.resolve, one.reject);
   }
 
@@ -123,7 +128,7 @@ export class SharedStatements {
       results.forEach((result, i) => some[i]?.resolve(result));
       if (results.length === 0) throw new SyntaxError("the answer is empty");
       // The database leaves out the last calls if the answer is long.
-      this.#waiting.unshift(...some.slice(results.length));
+      for (const one of some.slice(results.length)) this.#waiting.add(one);
     } catch (error) {
       const isOld = codeOf(error) === UNKNOWN_OPERATION;
       if (isOld) this.#oldInstance = this.#context.instance.number;
@@ -136,14 +141,15 @@ export class SharedStatements {
       }
     }
   }
+}
 
-  /** Rejects a call that was made before a loss. */
-  #isCurrent({ losses, reject }: Waiting): boolean {
-    const isCurrent = losses === null ||
-      losses === this.#context.instance.losses;
-    if (!isCurrent) {
-      reject(new Error("it has lost commits since the statement was made"));
-    }
-    return isCurrent;
+/** Rejects a call that was made before a loss, and then returns true. */
+function rejectIfLost({ throwIfLost, reject }: Waiting): boolean {
+  try {
+    throwIfLost();
+    return false;
+  } catch (error) {
+    reject(error);
+    return true;
   }
 }

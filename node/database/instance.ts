@@ -109,6 +109,15 @@ export class Instance {
     signal.addEventListener("abort", () => this.#followers.delete(changed));
   }
 
+  /** Returns a function that throws if commits were lost since now. Before its first statement, a node has none. */
+  watchLosses(): () => void {
+    const { losses, number } = this;
+    return () => {
+      if (number === 0 || this.losses === losses) return;
+      throw new Error("it has lost commits since the statement was made");
+    };
+  }
+
   /**
    * Sends a statement to the current instance. Rejects if commits were lost since the call.
    *
@@ -118,7 +127,7 @@ export class Instance {
     lane: string | undefined,
     statement: (stamp: Stamp) => Promise<T>,
   ): Promise<T> {
-    const { losses, number: begun } = this;
+    const throwIfLost = this.watchLosses();
     for (let refusals = 1;; refusals++) {
       const attached = this.#attached ??= this.#attach();
       try {
@@ -127,9 +136,7 @@ export class Instance {
         if (this.#attached === attached) this.#attached = null;
         throw error;
       }
-      if (begun > 0 && this.losses !== losses) {
-        throw new Error("it has lost commits since the statement was made");
-      }
+      throwIfLost();
       const stamp = this.#stamp(lane);
       try {
         const result = await statement(stamp);
