@@ -14,17 +14,18 @@ const MAX_TURN = 200;
 const MAX_WAIT = 2_000;
 const MAX_SHARE = 1 / 5;
 
-/** Each node has a clock of its own. */
-const turns = new WeakMap<Clock, Slots>();
+/** The turns of each node. */
+const turns = new WeakMap<object, Slots>();
 
 /** Runs a handoff once it is its turn. `timeout` is that of the drain, in ms. */
 export async function inHandoffTurn(
+  node: object,
   clock: Clock,
   timeout: number,
   handOff: () => Promise<void>,
 ): Promise<void> {
-  const slots = turns.get(clock) ?? new Slots(AT_ONCE);
-  turns.set(clock, slots);
+  const slots = turns.get(node) ?? new Slots(AT_ONCE);
+  turns.set(node, slots);
   let started: Promise<void> | undefined;
   const start = (): Promise<void> => started ??= handOff();
   const turn = slots.run(() => settledWithin(clock, start(), MAX_TURN));

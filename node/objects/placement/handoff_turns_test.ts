@@ -9,6 +9,7 @@ async function startsOf(
   timeout = 60_000,
 ): Promise<number[]> {
   const clock = new VirtualClock();
+  const node = {};
   const zero = clock.now();
   const starts: number[] = [];
   const handOff = (): Promise<void> => {
@@ -17,7 +18,10 @@ async function startsOf(
   };
   await clock.settle(
     Promise.all(
-      Array.from({ length }, () => inHandoffTurn(clock, timeout, handOff)),
+      Array.from(
+        { length },
+        () => inHandoffTurn(node, clock, timeout, handOff),
+      ),
     ),
   );
   return starts;

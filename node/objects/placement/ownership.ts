@@ -20,6 +20,7 @@
  * A claim is always safe, because the replicas fence earlier owners. So nodes need not agree on who is alive.
  */
 import { pause } from "@devts/routing/clock";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { Condition } from "../../common/condition.ts";
 import { isMajority } from "../../common/majority.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
@@ -285,7 +286,8 @@ export class Ownership implements HostFollower {
     const { scope, owned } = this.#context;
     if (owned.size > 0) {
       this.#awaitsTurn = true;
-      this.#guarded(inHandoffTurn(scope.clock, timeout, async () => {
+      const { node } = internalsOf(scope);
+      this.#guarded(inHandoffTurn(node, scope.clock, timeout, async () => {
         this.#awaitsTurn = false;
         this.#changed.notify();
         await this.#changed.until(() =>
