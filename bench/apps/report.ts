@@ -13,7 +13,7 @@ export interface Table {
   readonly results: readonly Result[];
 }
 
-/** What a reader must know to compare the rows of a group. */
+/** The notes that a reader needs to compare the rows of a group. */
 const REMARKS: Readonly<Partial<Record<Group, string>>> = {
   application:
     `20 queues, 10 topics, 10 workflows and 5 classes. Each server has a worker for each queue and topic.

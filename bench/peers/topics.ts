@@ -13,7 +13,7 @@ export interface Running {
   readonly client: Child;
   /** The ids of its other processes. */
   readonly pids: readonly number[];
-  /** What its version guarantees, if that varies. */
+  /** The guarantees of its version, if they vary. */
   readonly note?: string;
 }
 
@@ -24,7 +24,7 @@ export interface Cluster extends Running {
   restart(at: number): Promise<void>;
 }
 
-/** Where devts stores a topic. */
+/** The storages of a topic of devts. */
 export const PLACES = ["one SQLite", "three SQLite", "PostgreSQL"] as const;
 export type Place = typeof PLACES[number];
 

@@ -1,4 +1,4 @@
-/** What a message costs the readers that it is not for, and that they still miss none of theirs. */
+/** A message wakes only the readers that it is for, and they miss none of theirs. */
 import { assert, assertEquals } from "@std/assert";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { topic } from "../../topics/mod.ts";

@@ -106,11 +106,7 @@ export class JobCache {
   balance(): number {
     if (this.#reads === 0) this.#evictIfFull();
     if (this.#isWorking) return RETRY;
-    const wait = !this.isLong
-      ? this.#untilLong()
-      : this.#tasks.some((task) => task())
-      ? 0
-      : Infinity;
+    const wait = this.#untilWork();
     if (wait > 0) return wait;
     if (this.#context.now() >= (this.#retryAt ?? 0)) this.#work();
     return RETRY;
@@ -206,6 +202,12 @@ export class JobCache {
     const { ahead = 0 } = this.#context.sizes;
     const least = Math.ceil(ahead / 2 / (JOB_WEIGHT + bytes.open / open));
     return this.#reader.extend([{ index: TURN, horizon, least }]);
+  }
+
+  /** Returns the time until work is due, in ms. */
+  #untilWork(): number {
+    if (!this.isLong) return this.#untilLong();
+    return this.#tasks.some((task) => task()) ? 0 : Infinity;
   }
 
   /** Returns the time until a short queue becomes long, in ms. */
