@@ -24,7 +24,7 @@ export interface Cluster extends Running {
   restart(at: number): Promise<void>;
 }
 
-/** The storages of a topic of devts. */
+/** The places in which devts can store a topic. */
 export const PLACES = ["one SQLite", "three SQLite", "PostgreSQL"] as const;
 export type Place = typeof PLACES[number];
 

@@ -57,7 +57,7 @@ export interface PostgresOptions {
    */
   readonly schema?: string;
   /**
-   * Maximum number of connections of each node, if it has a URL. After four idle minutes, it keeps at most two.
+   * Maximum number of connections of each node, if it has a URL. One is kept for heartbeats. Others close after four idle minutes.
    *
    * @default {4}
    */

@@ -118,14 +118,15 @@ export class OwnPool implements Driver {
     });
   }
 
-  /** Opens a connection for a statement. If the database allows no more, the statement shares the kept one. */
+  /** Opens a connection for a statement. If that fails, as at a connection limit, it takes the kept one. */
   async #open(signal: AbortSignal): Promise<Client> {
     try {
       return await this.#dial(signal);
     } catch (error) {
-      this.#kept = undefined;
-      const client = signal.aborted ? undefined : this.#takeIdle(false);
+      const client = signal.aborted ? undefined : this.#takeIdle(true);
       if (!client) throw error;
+      // Until the next urgent statement, others need not try to open one.
+      this.#kept = undefined;
       return client;
     }
   }
@@ -161,7 +162,7 @@ export class OwnPool implements Driver {
     }
   }
 
-  /** Other statements get the kept connection only if the pool is full. */
+  /** A statement that is not urgent gets the kept connection only if the pool has no room for another. */
   #takeIdle(isUrgent: boolean): Client | undefined {
     const idle = [...this.#idle.keys()];
     const kept = idle.find((one) => one === this.#kept);

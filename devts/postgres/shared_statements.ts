@@ -37,7 +37,7 @@ interface Waiting {
 export class SharedStatements {
   readonly #context: SharingContext;
   readonly #free = Array.from({ length: MAX_RUNNING }, (_, n) => `many ${n}`);
-  readonly #waiting = new Set<Waiting>();
+  #waiting = new Set<Waiting>();
   /** Set while the next statement is planned. It cancels a wait. */
   #cancel: (() => void) | null = null;
   /** Number of the instance whose schema is too old for shared statements, as after a restore. */
@@ -127,8 +127,9 @@ export class SharedStatements {
       });
       results.forEach((result, i) => some[i]?.resolve(result));
       if (results.length === 0) throw new SyntaxError("the answer is empty");
-      // The database leaves out the last calls if the answer is long.
-      for (const one of some.slice(results.length)) this.#waiting.add(one);
+      // The database leaves out the last calls if the answer is long. They keep their place, or they could starve.
+      const left = some.slice(results.length);
+      if (left.length > 0) this.#waiting = new Set([...left, ...this.#waiting]);
     } catch (error) {
       const isOld = codeOf(error) === UNKNOWN_OPERATION;
       if (isOld) this.#oldInstance = this.#context.instance.number;

@@ -109,7 +109,7 @@ export class Instance {
     signal.addEventListener("abort", () => this.#followers.delete(changed));
   }
 
-  /** Returns a function that throws if commits were lost since now. Before its first statement, a node has none. */
+  /** Returns a function that throws if commits were lost after this call. It never throws if the node has not attached yet. */
   watchLosses(): () => void {
     const { losses, number } = this;
     return () => {
