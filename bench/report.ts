@@ -192,7 +192,7 @@ function listText(entries: readonly (readonly [string, string])[]): string {
 function notes(repetitions: number): string {
   return `- Every figure is the median of ${repetitions} repetitions. In each repetition every
   system takes one turn, after a warm-up. \`lowest to highest\` is the range of these
-  turns. Other programs use the machine too, so compare ratios, not digits.
+  turns. The speed of a machine varies, so compare ratios, not digits.
 - \`× raw\` is the ratio to raw Deno TCP in the same run. That program uses \`Deno.Conn\`
   with as little code around it as possible: the same codec for objects, reused batches
   of 64 KiB (1 MiB for messages of 64 KiB) that all subscribers share, and one large read
