@@ -40,6 +40,10 @@ export interface ObjectCounters {
   readonly alarmErrors: number;
   /** Number of times that an object could not pass on what it has published. Each is retried. */
   readonly publishErrors: number;
+  /** Number of published items and durable calls that their targets do not take now. Later ones wait behind each. */
+  readonly stuckItems: number;
+  /** Number of durable calls that a `PermanentError` has dropped, and of items that were discarded. */
+  readonly droppedItems: number;
   /** Number of times that the disk has failed. */
   readonly storageErrors: number;
   /** Number of messages of other nodes that could not be read. */
@@ -85,6 +89,8 @@ export function newCounts(): ObjectCounts {
     repaired: 0,
     alarmErrors: 0,
     publishErrors: 0,
+    stuckItems: 0,
+    droppedItems: 0,
     storageErrors: 0,
     malformed: 0,
   };

@@ -88,4 +88,12 @@ export {
   INBOX,
   Inbox,
 } from "./outbox/inbox.ts";
-export { offerTarget } from "./outbox/sender.ts";
+export {
+  ADDRESSEE,
+  type Addressee,
+  addressOf,
+  type Item,
+} from "./outbox/addresses.ts";
+export { callItem } from "./outbox/durable_calls.ts";
+export { itemIn, offerTarget } from "./outbox/targets.ts";
+export type { Publisher } from "./outbox/types.ts";

@@ -1,5 +1,6 @@
 /** The base of the classes that users write. */
 import { atCall } from "../errors.ts";
+import type { Item } from "./outbox/addresses.ts";
 import type { AbstractPublisher, Publisher } from "./outbox/types.ts";
 import type { Store } from "./owner/key_store.ts";
 import type { Segments } from "./owner/segments.ts";
@@ -13,7 +14,11 @@ export interface ObjectContext {
   readonly drainSignal: AbortSignal;
   readonly alarm: number | null;
   emit(event: unknown): void;
-  publish(to: unknown, data: unknown, options?: unknown): void;
+  publish(args: readonly unknown[]): void;
+  /** Adds items to the outbox, even if that is full. */
+  post(items: readonly Item[]): void;
+  /** @throws {RangeError} If the outbox is full. `what` starts the message. */
+  checkOutbox(what: string): void;
   setAlarm(at: number | null): void;
   exclusive<T>(work: () => T | Promise<T>): Promise<T>;
   readonly segments: Segments;
@@ -39,8 +44,8 @@ let contextOf: (object: KeyedObject) => ObjectContext;
 
 /** Has the method `publish`, under a type that lets subclasses have their own: see {@linkcode Publisher}. */
 const Base: abstract new () => AbstractPublisher & Publisher = class {
-  publish(this: KeyedObject, ...[to, data, options]: unknown[]): void {
-    contextOf(this).publish(to, data, options);
+  publish(this: KeyedObject, ...args: unknown[]): void {
+    contextOf(this).publish(args);
   }
 };
 

@@ -119,6 +119,15 @@ export interface Objects<T extends KeyedObject<never>> extends AsyncDisposable {
    */
   get(key: string, options?: CallOptions): Remote<T>;
   /**
+   * Resolves once all that the object of a key has published so far has arrived: the jobs are in their queues, the
+   * messages in their topics, and the durable calls have run. Rejects with the cause if a target refuses an item. That
+   * item is still retried.
+   */
+  delivered(
+    key: string,
+    options?: Pick<CallOptions, "timeout" | "signal">,
+  ): Promise<void>;
+  /**
    * Calls back with the result of `onWatch`, and then with each event of the object. Dispose the
    * result to end that.
    */

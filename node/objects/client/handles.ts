@@ -1,7 +1,15 @@
 /** The result of `get`: an object with the methods of a class, each of which calls the owner of its key. */
 import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { quoted } from "../../common/options.ts";
 import type { Tracer } from "../../common/tracer.ts";
 import { atCall } from "../../errors.ts";
+import { ADDRESSEE, type Addressee, addressOf } from "../outbox/addresses.ts";
+import {
+  callItem,
+  type CallScope,
+  isAsync,
+  whyNotAsync,
+} from "../outbox/durable_calls.ts";
 import type { CallOptions, Calls } from "./calls.ts";
 
 const KEY = Symbol("key");
@@ -24,9 +32,9 @@ class RemoteObject {
 
 /** The dependencies of {@linkcode remoteClass}. */
 export interface RemoteContext {
-  readonly scope: object;
+  readonly scope: CallScope & { readonly name: string };
   /** The class of the application, and its name. */
-  readonly Class: object;
+  readonly Class: { readonly prototype: object };
   readonly title: string;
   readonly methods: ReadonlySet<string>;
   readonly calls: Calls;
@@ -37,9 +45,8 @@ export interface RemoteContext {
  * Returns the class of the handles. It has no name that the application's class lacks, since frameworks look for
  * methods such as `then`, `getter` or `pipe` to decide what a value is.
  */
-export function remoteClass(
-  { scope, Class, title, methods, calls, tracer }: RemoteContext,
-): typeof RemoteObject {
+export function remoteClass(context: RemoteContext): typeof RemoteObject {
+  const { scope, Class, title, methods, calls, tracer } = context;
   const target: Pick<Calls, "call"> = tracer === null ? calls : {
     call: (key, method, ...rest) =>
       tracer.start(
@@ -48,7 +55,11 @@ export function remoteClass(
         () => calls.call(key, method, ...rest),
       ),
   };
-  class Remote extends RemoteObject {}
+  class Remote extends RemoteObject {
+    get [ADDRESSEE](): Addressee {
+      return addresseeOf(context, this);
+    }
+  }
   for (const method of methods) {
     const site = internalsOf(scope).callsOf(`${method}()`);
     Object.defineProperty(Remote.prototype, method, {
@@ -70,6 +81,35 @@ export function remoteClass(
     });
   }
   return Remote;
+}
+
+/** Lets `publish` and `step.call` take a handle. */
+function addresseeOf(
+  { scope, Class, title, methods }: RemoteContext,
+  handle: RemoteObject,
+): Addressee {
+  return {
+    item(what, [method, ...args]) {
+      if (typeof method !== "string" || !methods.has(method)) {
+        throw new TypeError(
+          `${what}pass the name of a method of ${title} after the object, not ${
+            quoted(method)
+          }`,
+        );
+      }
+      if (isAsync(Reflect.get(Class.prototype, method))) {
+        throw new TypeError(what + whyNotAsync(method, title));
+      }
+      const [option] = Object.keys(handle[OPTIONS]);
+      if (option !== undefined) {
+        throw new TypeError(
+          `${what}a durable call takes effect once and waits as long as it takes, so write get(key) without \`${option}\``,
+        );
+      }
+      const address = addressOf(scope.name, handle[KEY]);
+      return callItem(scope, what, address, method, args);
+    },
+  };
 }
 
 /**

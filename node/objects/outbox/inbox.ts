@@ -9,8 +9,8 @@ export const INBOX = "inbox";
 const RECEIPTS = `${INBOX}/`;
 
 /** A generation ends after this time in ms, or after this number of ids. */
-const GENERATION_TIME = 10_000;
-const GENERATION_IDS = 20_000;
+export const GENERATION_TIME = 10_000;
+export const GENERATION_IDS = 20_000;
 /** Maximum number of receipts that nobody has confirmed. Each crash of a sender can leave a few. */
 const MAX_UNCONFIRMED = 1_000;
 /** Number of further generations for which the id of an item in a backup stays: at least a day, below 2,000 items a second. */
@@ -38,6 +38,8 @@ export interface DeliveryResult {
   readonly count: number | null;
   /** Names the new ids among them; "" if there are none. */
   readonly receipt: string;
+  /** Why it has not taken the next entry, if that entry is the cause. The entries of other sources can still follow. */
+  readonly why?: string;
 }
 
 interface Generation {

@@ -1,15 +1,16 @@
 /** The items that an object has published, until their targets have them. `README.md` has the protocol. */
 import { backoff } from "@devts/routing/internal";
-import { quoted } from "../../common/options.ts";
 import { propertiesOf } from "../../common/properties.ts";
 import { reasonOf } from "../../errors.ts";
 import type { KeyStore } from "../owner/key_store.ts";
 import { RESERVED } from "../reserved_rows.ts";
+import { type Item, laneOf, NO_TARGET, partsOf, titleOf } from "./addresses.ts";
 import { MAX_ENTRIES, type Offer, type Sender } from "./sender.ts";
+import type { StuckItems } from "./stuck_items.ts";
 
 /** Name of the row with the {@linkcode Alarms}. A key has it while it has items. */
 const ALARMS = `${RESERVED}outbox`;
-/** Begins the names of the items, in format 1. The name of their target follows. */
+/** Begins the names of the items, in format 1. The name of their **lane** follows, which is mostly their address. */
 const ITEMS = `${RESERVED}outbox1/`;
 /** Name of the row with the position of the last item that a backup has. */
 const SAVED = `${RESERVED}saved`;
@@ -18,6 +19,8 @@ const SAVED = `${RESERVED}saved`;
 const MAX_ITEMS = 100_000;
 /** Length of its items from which it takes no further one, in bytes. They must leave room for the rows of the application. */
 const MAX_BYTES = 128 * 2 ** 20;
+/** Maximum number of lanes of an object whose items are under way. */
+const MAX_SENDING = 256;
 /** Shortest and longest time after which the alarm sends what is left, in ms. */
 const MIN_RETRY = 1_000;
 const MAX_RETRY = 30_000;
@@ -31,7 +34,17 @@ interface Alarms {
   readonly failures: number;
 }
 
+/** The row of an item. It has the address only if that differs from the lane. */
+type ItemRow = readonly [id: string, item: unknown, address?: string];
+
+/** A caller that waits until the lanes have delivered their items up to these rows. */
+interface Waiter extends PromiseWithResolvers<void> {
+  readonly last: Map<string, string>;
+}
+
 interface OwnOffer extends Offer {
+  readonly address: string;
+  readonly sender: Sender;
   /** Settles once `remove` has deleted its rows in memory, or has left them. The next offer waits for that. */
   deleted?: Promise<boolean>;
   /** Returns true if the last check of the lease still counts. On a slow storage, a lease ends before it arrives. */
@@ -40,6 +53,7 @@ interface OwnOffer extends Offer {
 
 /** The object of an outbox. */
 export interface Source {
+  readonly key: string;
   readonly title: string;
   readonly store: KeyStore;
   readonly signal: AbortSignal;
@@ -50,22 +64,30 @@ export interface Source {
 /** The dependencies of an {@linkcode ObjectOutbox}. */
 export interface OutboxContext {
   readonly wallClock: () => number;
+  readonly random: () => number;
+  readonly stuck: StuckItems;
+  /** Returns true once a handoff or a freeze waits for the objects. */
+  isClosing(): boolean;
   readonly quorum: { hasLease(): boolean; confirm(): Promise<unknown> };
   /** The instance of the database, if that is the storage. */
   readonly instance?: { readonly number: number } | undefined;
-  senderOf(target: string): Sender | undefined;
+  senderOf(address: string): Sender | undefined;
   /** Is called when an empty outbox gets an item. */
   published(): void;
   /** Counts and logs that items could not be sent. */
   outboxFailed(message: string): void;
+  /** Counts and logs that an item will never arrive. */
+  dropped(message: string): void;
 }
 
 /** The outbox of an object in memory. */
 export class ObjectOutbox {
   readonly #source: Source;
   readonly #context: OutboxContext;
-  /** The targets to which items are under way. */
+  /** The lanes whose items are under way, and those that wait for their turn. */
   readonly #sending = new Set<string>();
+  readonly #queued = new Set<string>();
+  readonly #waiters = new Set<Waiter>();
   #count: number;
   #bytes: number;
   #retry: number;
@@ -92,11 +114,19 @@ export class ObjectOutbox {
     this.#bytes = this.#lengthOf(rows);
     this.#retry = stored?.retry ?? 0;
     this.#failures = stored?.failures ?? 0;
+    source.signal.addEventListener("abort", () => {
+      for (const { reject } of this.#waiters) reject(source.signal.reason);
+    });
   }
 
   /** `true` while items are under way. */
   get isSending(): boolean {
     return this.#sending.size > 0;
+  }
+
+  /** `true` while items are under way to a queue or a topic. */
+  get isSendingToFeatures(): boolean {
+    return this.#sending.values().some((lane) => !isKeyed(lane));
   }
 
   /** Returns the alarm of the application in a key that has this stored one. */
@@ -126,29 +156,25 @@ export class ObjectOutbox {
     store.set(ALARMS, { own, retry: this.#retry, failures: this.#failures });
   }
 
-  /** Adds an item to the changes of this moment: see `KeyedObject.publish`. */
-  add(to: unknown, data: unknown, options: unknown = {}): void {
-    const { title, store } = this.#source;
-    const { name } = propertiesOf(to);
-    if (typeof name !== "string") {
-      throw new TypeError(
-        `Cannot publish from ${title}: pass a queue or a topic first, as node.use() returns it, not ${
-          quoted(to)
-        }`,
-      );
-    }
-    const what = `Cannot publish from ${title} to "${name}": `;
-    const sender = this.#context.senderOf(name);
-    if (!sender) throw new TypeError(what + NO_TARGET);
-    if (this.#count >= MAX_ITEMS || this.#bytes >= MAX_BYTES) {
-      throw new RangeError(
-        `${what}its outbox is full, as ${this.#count} items of ${
-          this.#bytes >> 20
-        } MiB are not yet sent; publish less at a time, or see in the log why they wait`,
-      );
-    }
-    const item = sender.target.encode(what, data, options);
-    const row = store.append(prefixOf(name), [sender.newId(), item]);
+  /** @throws {RangeError} If too many items wait. `what` starts the message. */
+  checkRoom(what: string): void {
+    if (this.#count < MAX_ITEMS && this.#bytes < MAX_BYTES) return;
+    throw new RangeError(
+      `${what}its outbox is full, as ${this.#count} items of ${
+        this.#bytes >> 20
+      } MiB are not yet sent; publish less at a time, or see in the log why they wait`,
+    );
+  }
+
+  /** Adds an item to the changes of this moment, even if the outbox is full. */
+  add([address, item]: Item): void {
+    const { store } = this.#source;
+    const lane = laneOf(address);
+    const part = (): string =>
+      Math.floor(this.#context.random() * 2 ** 48).toString(36);
+    const id = `${part()}-${part()}`;
+    const value: ItemRow = lane === address ? [id, item] : [id, item, address];
+    const row = store.append(prefixOf(lane), value);
     // An evicted object stores nothing.
     const bytes = store.bytesOf(row);
     if (bytes === null) return;
@@ -161,7 +187,7 @@ export class ObjectOutbox {
       this.#bytes -= bytes.length;
       this.#count--;
     });
-    store.undo.whenKept(() => this.#send(name));
+    store.undo.whenKept(() => this.#start(lane));
   }
 
   /** Sends what is left, if its time has come. Is called at each alarm of the key. */
@@ -170,9 +196,40 @@ export class ObjectOutbox {
     if (this.#count === 0 || this.#retry > this.#context.wallClock()) return;
     this.#planRetry(this.#failures + 1);
     this.save(own);
-    for (const name of new Set(store.names(ITEMS, {}).map(targetOf))) {
-      this.#send(name);
+    for (const lane of new Set(store.names(ITEMS, {}).map(laneOfRow))) {
+      this.#start(lane);
     }
+  }
+
+  /** Resolves once the targets have all present items. Rejects as soon as one refuses, or the object ends. */
+  async delivered(): Promise<void> {
+    const rows = this.#source.store.names(ITEMS, {});
+    if (rows.length === 0) return;
+    const last = new Map(rows.map((row) => [laneOfRow(row), row]));
+    const waiter = { ...Promise.withResolvers<void>(), last };
+    this.#waiters.add(waiter);
+    for (const lane of last.keys()) this.#enqueue(lane);
+    await waiter.promise.finally(() => this.#waiters.delete(waiter));
+  }
+
+  /** Sends the items of a lane now, or first deletes the one with an id. Returns false if that is not the first any more. */
+  release(lane: string, discarded?: string): boolean {
+    const { title, store, key } = this.#source;
+    const [first] = store.entries<ItemRow>(prefixOf(lane), { first: 1 });
+    if (!first) return false;
+    const [row, [id, , address = lane]] = first;
+    if (discarded !== undefined) {
+      if (id !== discarded) return false;
+      const message = `an item of ${title} for ${
+        titleOf(address)
+      } was discarded`;
+      this.#rejectWaiters(lane, message);
+      this.#remove(lane, [row]);
+      this.#context.stuck.delete(key, lane);
+      this.#context.dropped(message);
+    }
+    this.#enqueue(lane);
+    return true;
   }
 
   #lengthOf(rows: readonly string[]): number {
@@ -189,56 +246,111 @@ export class ObjectOutbox {
     this.#retry = Math.ceil(this.#context.wallClock() + wait);
   }
 
-  /** Sends all items for a target, in order. */
-  async #send(name: string): Promise<void> {
-    if (this.#sending.has(name)) return;
+  /** Sends the items of a lane, unless its method has just failed. */
+  #start(lane: string): void {
+    const { stuck, wallClock } = this.#context;
+    const failed = isKeyed(lane) && stuck.get(this.#source.key, lane);
+    const isPaused = failed && wallClock() < failed.retryAt &&
+      failed.retryAt < wallClock() + MAX_RETRY;
+    if (!isPaused) this.#enqueue(lane);
+  }
+
+  #enqueue(lane: string): void {
+    if (this.#sending.has(lane)) return;
+    const isFull = this.#sending.size >= MAX_SENDING && isKeyed(lane);
+    if (isFull) this.#queued.add(lane);
+    else this.#send(lane);
+  }
+
+  /** Sends all items of a lane, in order. */
+  async #send(lane: string): Promise<void> {
     const source = this.#source;
-    const { quorum } = this.#context;
-    this.#sending.add(name);
+    const { quorum, isClosing } = this.#context;
+    this.#queued.delete(lane);
+    this.#sending.add(lane);
     try {
       // The method that has published may publish more.
       await Promise.resolve();
-      for (;;) {
+      for (let last: OwnOffer | null = null;;) {
         while (source.store.undo.isParked) await Promise.resolve();
-        const offer = this.#offer(name);
+        // The next owner sends them. Their target may wait for this handoff.
+        if (isKeyed(lane) && isClosing()) return;
+        const offer: OwnOffer | null = last = this.#offer(lane, last);
         if (!offer) return;
         // Nobody may see what a failover could undo.
         if (!await source.committed()) return;
-        const sender = this.#context.senderOf(name);
-        if (!sender) throw new Error(NO_TARGET);
+        const { sender } = offer;
         const { view } = sender;
         if (!quorum.hasLease()) await quorum.confirm();
         offer.isConfirmed = () => sender.view === view;
         await sender.send(offer).finally(() => offer.deleted);
       }
     } catch (error) {
-      if (source.signal.aborted) return;
-      this.#context.outboxFailed(
-        `${this.#count} items of ${source.title} wait in its outbox, as it cannot publish to "${name}": ${
-          reasonOf(error)
-        }`,
-      );
+      if (!source.signal.aborted) this.#failed(lane, reasonOf(error));
     } finally {
-      this.#sending.delete(name);
+      this.#sending.delete(lane);
+      const [next] = this.#queued;
+      if (next !== undefined && !source.signal.aborted) this.#send(next);
     }
   }
 
-  /** Returns the next items for a target; `null` if there are none, or the object has ended. */
-  #offer(name: string): OwnOffer | null {
+  #failed(lane: string, error: string): void {
+    const { key, store, title } = this.#source;
+    const { stuck, wallClock, outboxFailed } = this.#context;
+    const [first] = store.list<ItemRow>(prefixOf(lane), { first: 1 });
+    if (!first) return;
+    const [id, item, address = lane] = first;
+    const { method } = propertiesOf(item);
+    stuck.failed({
+      key,
+      lane,
+      address,
+      id,
+      method: typeof method === "string" ? method : "",
+      error,
+    }, wallClock());
+    const message =
+      `${this.#count} items of ${title} wait in its outbox, as it cannot publish to ${
+        titleOf(address)
+      }: ${error}`;
+    this.#rejectWaiters(lane, message);
+    outboxFailed(message);
+  }
+
+  #rejectWaiters(lane: string, message: string): void {
+    for (const { last, reject } of this.#waiters) {
+      if (last.has(lane)) reject(new Error(message));
+    }
+  }
+
+  /** Returns the next items of a lane; `null` if there are none, or the object has ended. */
+  #offer(lane: string, before: OwnOffer | null): OwnOffer | null {
     const source = this.#source;
     const { store, signal } = source;
-    const prefix = prefixOf(name);
+    const prefix = prefixOf(lane);
+    const names = store.names(prefix, { first: MAX_ENTRIES });
+    if (names.length === 0 || signal.aborted) return null;
+    const addressOf = (row = ""): string =>
+      store.peek<ItemRow>(row)?.[2] ?? lane;
+    const address = addressOf(names[0]);
+    // The node may have dropped that sender by now, and a new one must first learn the generation.
+    const sender = before?.address === address && isKeyed(lane)
+      ? before.sender
+      : this.#context.senderOf(address);
+    if (!sender) throw new Error(NO_TARGET);
     // Decoding copies an item, so only those that fit into a delivery are read.
-    let room = this.#context.senderOf(name)?.target.maxBytes ?? 0;
-    const over = store.names(prefix, { first: MAX_ENTRIES }).findIndex((row) =>
-      (room -= store.bytesOf(row)?.length ?? 0) < 0
+    let room = sender.target.maxBytes;
+    const over = names.findIndex((row) =>
+      (room -= store.bytesOf(row)?.length ?? 0) < 0 ||
+      address !== lane && addressOf(row) !== address
     );
-    const rows = store.entries<[id: string, item: unknown]>(prefix, {
+    const rows = store.entries<ItemRow>(prefix, {
       first: over < 0 ? MAX_ENTRIES : Math.max(1, over),
     });
-    if (rows.length === 0 || signal.aborted) return null;
     const instance = this.#context.instance?.number;
     const offer: OwnOffer = {
+      address,
+      sender,
       entries: rows.map(([row, [id, item]]) => {
         return { id, item, size: store.bytesOf(row)?.length ?? 0 };
       }),
@@ -249,7 +361,7 @@ export class ObjectOutbox {
         positionOf(rows[0]?.[0] ?? "") <= (store.peek<string>(SAVED) ?? ""),
       remove: (count) => {
         const taken = rows.slice(0, count).map(([row]) => row);
-        return (offer.deleted = this.#delete(taken, instance)).then(
+        return (offer.deleted = this.#delete(lane, taken, instance)).then(
           (isDeleted) => isDeleted && source.committed(),
           () => false,
         );
@@ -260,6 +372,7 @@ export class ObjectOutbox {
 
   /** Deletes items that their target has committed. Resolves to false if they stay, as that commit may be lost. */
   async #delete(
+    lane: string,
     rows: readonly string[],
     sentOn: number | undefined,
   ): Promise<boolean> {
@@ -269,19 +382,30 @@ export class ObjectOutbox {
     if (instance) await quorum.confirm();
     while (store.undo.isParked) await Promise.resolve();
     if (signal.aborted || instance?.number !== sentOn) return false;
-    this.#bytes -= this.#lengthOf(rows);
-    for (const row of rows) store.delete(row);
-    this.#count -= rows.length;
+    this.#remove(lane, rows);
+    this.#context.stuck.delete(this.#source.key, lane);
     this.#failures = 0;
     return true;
   }
+
+  /** Deletes the first rows of a lane. An operator may have discarded one meanwhile. */
+  #remove(lane: string, rows: readonly string[]): void {
+    const { store } = this.#source;
+    this.#bytes -= this.#lengthOf(rows);
+    for (const row of rows) this.#count -= Number(store.delete(row));
+    for (const { last, resolve } of this.#waiters) {
+      if (rows.includes(last.get(lane) ?? "")) last.delete(lane);
+      if (last.size === 0) resolve();
+    }
+  }
 }
 
-const NO_TARGET =
-  "this node has no queue or topic of that name; call node.use() for it on every node that has these objects";
+function isKeyed(lane: string): boolean {
+  return partsOf(lane).length > 1;
+}
 
-function prefixOf(target: string): string {
-  return `${ITEMS}${encodeURIComponent(target)}/`;
+function prefixOf(lane: string): string {
+  return `${ITEMS}${encodeURIComponent(lane)}/`;
 }
 
 /** Returns a string that sorts the items of a key by their age. */
@@ -289,6 +413,6 @@ function positionOf(row: string): string {
   return row.slice(row.lastIndexOf("/") + 1);
 }
 
-function targetOf(row: string): string {
+function laneOfRow(row: string): string {
   return decodeURIComponent(row.slice(ITEMS.length, row.lastIndexOf("/")));
 }

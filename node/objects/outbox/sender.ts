@@ -1,6 +1,5 @@
-/** Sends the outboxes of all objects of a node to one queue or topic, in batches. `README.md` has the protocol. */
+/** Sends the outboxes of all objects of a node to one queue, topic or key, in batches. `README.md` has the protocol. */
 import type { Scope } from "../../behaviours/scope.ts";
-import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { Fifo } from "../../common/fifo.ts";
 import { nextTurn } from "../../common/turns.ts";
@@ -13,17 +12,17 @@ const CONFIRM_AFTER = 1_000;
 /** Maximum number of confirmations that wait. The target drops the receipts of others in the end. */
 const MAX_CONFIRMED = 1_000;
 
-/** A feature to which objects can publish. */
+/** A feature, or a key of one, to which objects can publish. */
 export interface OutboxTarget<Item> {
   /** Maximum size of the items of a delivery, in bytes. */
   readonly maxBytes: number;
-  /** Says why the target takes no further item, and what to do. */
-  whyFull(): string | Promise<string>;
+  /** Says why the target takes no further item, and what to do, unless its results do. */
+  whyFull?(): string | Promise<string>;
   /**
    * Checks the arguments of `this.publish()`, and returns what the outbox stores. Later releases must read it.
-   * `what` starts the message of an error.
+   * `what` starts the message of an error. A key has an `Addressee` instead.
    */
-  encode(what: string, data: unknown, options: unknown): Item;
+  encode?(what: string, data: unknown, options: unknown): Item;
   /** Calls the method of the target's object that runs `Inbox.receive`. */
   deliver(delivery: Delivery<Item>): Promise<DeliveryResult>;
 }
@@ -52,30 +51,9 @@ interface Waiting extends Omit<PromiseWithResolvers<void>, "promise"> {
 }
 
 /** The parts of the target's scope that a {@linkcode Sender} uses. */
-export type SenderScope = Pick<Scope, "clock" | "random" | "signal">;
-
-/** The senders of each node, by the name of their target. */
-const all = new WeakMap<object, Map<string, Sender>>();
-
-/** Lets the objects of a node publish to the feature of this scope. */
-export function offerTarget<Item>(
-  scope: Scope<never>,
-  target: OutboxTarget<Item>,
-): void {
-  const { node } = internalsOf(scope);
-  const senders = all.get(node) ?? new Map<string, Sender>();
-  all.set(node, senders.set(scope.name, new Sender(scope, target)));
-  scope.defer(() => void senders.delete(scope.name));
-}
-
-/** Returns the sender to a feature of the same node as a scope, if the node has it. */
-export function senderOf(scope: object, name: string): Sender | undefined {
-  return all.get(internalsOf(scope).node)?.get(name);
-}
-
-/** Returns true if the node of a scope has a queue or a topic. */
-export function hasTargets(scope: object): boolean {
-  return Boolean(all.get(internalsOf(scope).node)?.size);
+export interface SenderScope extends Pick<Scope, "clock" | "signal"> {
+  /** Does work after a time in ms, unless the scope has closed by then. */
+  later(delay: number, work: () => void): void;
 }
 
 /** The connection of a node's objects to one target. It has one delivery under way. */
@@ -89,24 +67,16 @@ export class Sender {
   #epoch = -1;
   #generation = 0;
   #isRunning = false;
-  #cancelConfirm: (() => void) | null = null;
+  #isConfirmPlanned = false;
 
   constructor(scope: SenderScope, target: OutboxTarget<unknown>) {
     this.#scope = scope;
     this.target = target;
-    scope.signal.addEventListener("abort", () => this.#cancelConfirm?.());
   }
 
   /** Changes when the sender learns of another epoch or generation of its target. */
   get view(): string {
     return `${this.#epoch} ${this.#generation}`;
-  }
-
-  /** Returns an id that no other entry has. */
-  newId(): string {
-    const part = (): string =>
-      Math.floor(this.#scope.random() * 2 ** 48).toString(36);
-    return `${part()}-${part()}`;
   }
 
   /**
@@ -163,12 +133,13 @@ export class Sender {
     const entries = batch.flatMap(([, some]) => some)
       .map(({ id, item }) => [id, item] as const);
     const confirmed = this.#confirmed.splice(0);
-    const { epoch, generation, count, receipt } = await this.target.deliver({
+    const result = await this.target.deliver({
       epoch: this.#epoch,
       generation: this.#generation,
       entries,
       confirmed,
     });
+    const { epoch, generation, count, receipt, why } = result;
     if (epoch !== this.#epoch) this.#confirmed = [];
     this.#epoch = epoch;
     this.#generation = generation;
@@ -177,16 +148,21 @@ export class Sender {
       (offer.isSaved() ? "1" : "0").repeat(length)
     ).join("").slice(0, left);
     const saved = flags.includes("1") ? flags : "";
-    const removed = batch.map(([{ offer, resolve }, { length }]) => {
+    let isPast = count === null;
+    const removed = batch.map(([{ offer, resolve, reject }, { length }]) => {
       const taken = Math.min(left, length);
       left -= taken;
       const isRemoved = taken === 0 || offer.remove(taken);
-      if (taken === length || count === null) resolve();
+      if (taken === length || isPast) resolve();
+      else if (why !== undefined) {
+        reject(new Error(why));
+        isPast = true;
+      }
       return isRemoved;
     });
     if (receipt !== "") this.#confirm([receipt, saved], removed);
-    if (count !== null && count < entries.length) {
-      throw new Error(await this.target.whyFull());
+    if (!isPast && count !== entries.length) {
+      throw new Error(await this.target.whyFull?.());
     }
   }
 
@@ -195,14 +171,16 @@ export class Sender {
     confirmation: Confirmation,
     removed: readonly (boolean | Promise<boolean>)[],
   ): Promise<void> {
-    const { clock, signal } = this.#scope;
+    const { later, signal } = this.#scope;
     const epoch = this.#epoch;
     if ((await Promise.all(removed)).includes(false) || signal.aborted) return;
     if (epoch === this.#epoch && this.#confirmed.length < MAX_CONFIRMED) {
       this.#confirmed.push(confirmation);
     }
-    this.#cancelConfirm ??= clock.after(CONFIRM_AFTER, () => {
-      this.#cancelConfirm = null;
+    if (this.#isConfirmPlanned) return;
+    this.#isConfirmPlanned = true;
+    later(CONFIRM_AFTER, () => {
+      this.#isConfirmPlanned = false;
       if (this.#confirmed.length > 0) this.#run();
     });
   }

@@ -54,7 +54,7 @@ class Target {
     const { signal } = new AbortController();
     return new this.#parts.Sender({
       clock: this.clock,
-      random: () => 0,
+      later: (delay, work) => void this.clock.after(delay, work),
       signal,
     }, {
       maxBytes: 1_000,

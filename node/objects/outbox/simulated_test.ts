@@ -11,12 +11,12 @@ import * as keyedObject from "../keyed_object.ts";
 import * as objects from "../objects.ts";
 import type { ObjectsOptions } from "../types.ts";
 import * as inbox from "./inbox.ts";
-import * as sender from "./sender.ts";
+import * as targets from "./targets.ts";
 
 const FROM = Number(Deno.env.get("FROM") ?? 1);
 const SEEDS = Number(Deno.env.get("SEEDS") ?? 2);
 
-const PARTS = { ...keyedObject, ...objects, ...inbox, ...sender };
+const PARTS = { ...keyedObject, ...objects, ...inbox, ...targets };
 type Parts = typeof PARTS;
 
 /** A key, and the number of an item among those of the key. */
@@ -171,7 +171,7 @@ for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
       "keyed_object.ts",
       "objects.ts",
       "inbox.ts",
-      "sender.ts",
+      "targets.ts",
     );
     const parts: Parts = Object.assign({ ...PARTS }, mutant);
     let failure: string | null = null;

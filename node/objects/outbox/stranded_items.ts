@@ -12,7 +12,7 @@ import type { Coordination } from "../../coordination/types.ts";
 import { reasonOf } from "../../errors.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
-import { hasTargets } from "./sender.ts";
+import { hasTargets } from "./targets.ts";
 
 /** Time for which new partitions are collected, and the pause after a failure, in ms. */
 const COLLECT = 1_000;

@@ -21,6 +21,14 @@ export type PublishArguments<To> = [
   options?: Omit<NonNullable<TargetArguments<To>[1]>, "transaction" | "expect">,
 ];
 
+/** The arguments of `this.publish()` for a durable call. */
+export type CallArguments<To, Method> = [
+  to: object,
+  method: keyof To & string,
+  ...args: To[Method & keyof To] extends (...args: infer A) => unknown ? A
+    : unknown[],
+];
+
 /**
  * Gives objects the method `publish`. Classes may have a method of that name for another purpose, with any
  * signature and without `override`. The compiler allows that if the method is overloaded, and abstract in one of
@@ -34,6 +42,12 @@ export interface Publisher {
    * @throws {TypeError | RangeError} If the data or an option is refused, or 100,000 items or 128 MiB already wait.
    */
   publish<A extends PublishArguments<A[0]>>(...args: A): void;
+  /**
+   * Makes a **durable call** in the same way: `publish(accounts.get("ada"), "deposit", 5)`. The method must not be
+   * `async`, and runs as a transaction. If it throws, it is retried, and later calls to that key wait for it. A
+   * `PermanentError` drops it.
+   */
+  publish<const A extends CallArguments<A[0], A[1]>>(...args: A): void;
   /** Cannot be called. */
   publish(...args: never): void;
 }

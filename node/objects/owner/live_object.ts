@@ -20,6 +20,17 @@ import {
 } from "../wire/encoded_values.ts";
 import type { Version } from "../wire/object_versions.ts";
 import { DATA, type Head, RESULT, type Row } from "../wire/replica.ts";
+import { type Item, itemOf, titleOf } from "../outbox/addresses.ts";
+import { CallInbox } from "../outbox/call_inbox.ts";
+import {
+  type Callee,
+  type CalleeContext,
+  DELIVER,
+  DELIVERED,
+  type DurableCall,
+  runCall,
+} from "../outbox/durable_calls.ts";
+import type { Delivery, DeliveryResult } from "../outbox/inbox.ts";
 import { ObjectOutbox, type OutboxContext } from "../outbox/object_outbox.ts";
 import { type Traits, traitsOf } from "../traits.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
@@ -67,7 +78,11 @@ const withoutOnAlarm = new WeakSet<object>();
 
 /** What objects need from their node. */
 export interface LiveObjectContext
-  extends KeyReplicationContext, ExclusiveContext, OutboxContext {
+  extends
+    KeyReplicationContext,
+    ExclusiveContext,
+    OutboxContext,
+    CalleeContext {
   readonly limits: ColdContext["limits"];
   readonly Class: ObjectClass<KeyedObject<never>>;
   readonly methods: ReadonlySet<string>;
@@ -132,7 +147,7 @@ interface RunningCall extends RunningMethod {
 
 /** An object in the memory of its owner. */
 export class LiveObject
-  implements ObjectContext, ReplicatedObject, StoredObject {
+  implements ObjectContext, ReplicatedObject, StoredObject, Callee {
   readonly key: string;
   readonly store: KeyStore;
   readonly replicas: KeyReplication;
@@ -163,6 +178,7 @@ export class LiveObject
   /** The alarm of the application, once `#outbox` is open. Until then, the stored one. */
   #alarm: number;
   #outbox: ObjectOutbox | null = null;
+  #inbox: CallInbox | null = null;
   #isAlarmChanged = false;
   /** `true` if there are changes without a version. */
   #hasChanges = false;
@@ -301,14 +317,21 @@ export class LiveObject
 
   /** Returns true if nothing runs, and all is committed. */
   get isSettled(): boolean {
-    return !this.isRunning && this.#waiting === 0 && this.isCommitted;
+    // Durable calls and the items of handlers can form cycles. A handoff or a freeze would then wait for itself.
+    const isSending = this.#isUndoable && this.#outbox?.isSendingToFeatures;
+    return !this.isRunning && this.#waiting === 0 && this.#isStored &&
+      !isSending;
   }
 
   /** `true` if all changes are committed, and no events or items are under way. */
   get isCommitted(): boolean {
+    return this.#isStored && !this.#outbox?.isSending;
+  }
+
+  get #isStored(): boolean {
     return !this.store.cold?.waitingCalls && this.#events.length === 0 &&
       !this.#hasChanges && !this.store.undo.isBusy &&
-      this.replicas.isCommitted && !this.#outbox?.isSending;
+      this.replicas.isCommitted;
   }
 
   /** `true` if a change of owner would lose changes. */
@@ -318,7 +341,8 @@ export class LiveObject
 
   /** Returns true if the object may be evicted: no replica needs it to catch up. */
   get isIdle(): boolean {
-    return this.isSettled && this.#repeatable + this.retained === 0 &&
+    return this.isSettled && !this.#outbox?.isSending &&
+      this.#repeatable + this.retained === 0 &&
       !this.replicas.isBusy &&
       !this.replicas.isInFlight;
   }
@@ -417,7 +441,8 @@ export class LiveObject
     if (this.#waiting + this.#repeatable >= MAX_CALLS) return "full";
     if (!methods.has(method)) return "missing";
     const now = this.#use();
-    if (this.#idempotent?.has(method)) {
+    const isBuiltIn = method === DELIVER || method === DELIVERED;
+    if (isBuiltIn || this.#idempotent?.has(method)) {
       return this.#callIdempotent(method, args);
     }
     const hasKey = isKeyed(id.caller);
@@ -460,7 +485,7 @@ export class LiveObject
     let result: Encoded;
     this.#repeatable++;
     try {
-      result = this.#encode(method, await this.#run(method, args));
+      result = this.#encode(method, await this.#runIdempotent(method, args));
     } catch (error) {
       if (this.#isGone || error instanceof MovedError) return "moved";
       result = this.#thrown(method, error);
@@ -471,6 +496,35 @@ export class LiveObject
     if (this.#isGone) return "moved";
     this.flush();
     return await this.#whenCurrent(result);
+  }
+
+  #runIdempotent(method: string, args: readonly unknown[]): unknown {
+    // Only the outboxes of other servers send it.
+    if (method === DELIVER) {
+      return this.#receive(args[0] as Delivery<DurableCall>);
+    }
+    if (method !== DELIVERED) return this.#run(method, args);
+    this.openOutbox();
+    return this.#outbox?.delivered();
+  }
+
+  #receive(delivery: Delivery<DurableCall>): DeliveryResult {
+    const context = this.#context;
+    this.#inbox ??= new CallInbox(this.store, context);
+    return this.#inbox.receive(
+      delivery,
+      (call) => runCall(this, context, call),
+    );
+  }
+
+  methodOf(name: string): unknown {
+    return this.#context.methods.has(name) &&
+      Reflect.get(this.#instance(), name);
+  }
+
+  apply(method: unknown, args: readonly unknown[]): unknown {
+    if (typeof method !== "function") return null;
+    return callHandler(method, this.#instance(), args);
   }
 
   /** Makes a call once the alarm that waits has fired. */
@@ -906,13 +960,35 @@ export class LiveObject
     if (this.#storedAlarm !== stored) this.change();
   }
 
-  publish(to: unknown, data: unknown, options?: unknown): void {
-    this.#outbox ??= new ObjectOutbox(this, this.#context);
+  publish(args: readonly unknown[]): void {
+    const { title } = this;
     try {
-      this.#outbox.add(to, data, options);
+      const item = itemOf(
+        title,
+        (name) => this.#context.senderOf(name)?.target,
+        args,
+      );
+      this.checkOutbox(`Cannot publish from ${title} to ${titleOf(item[0])}: `);
+      this.post([item]);
     } catch (error) {
       throw refusal(error);
     }
+  }
+
+  checkOutbox(what: string): void {
+    this.#outbox?.checkRoom(what);
+  }
+
+  post(items: readonly Item[]): void {
+    for (const item of items) {
+      (this.#outbox ??= new ObjectOutbox(this, this.#context)).add(item);
+    }
+  }
+
+  /** See {@linkcode ObjectOutbox.release}. */
+  release(lane: string, discarded?: string): boolean {
+    this.openOutbox();
+    return this.#outbox?.release(lane, discarded) ?? false;
   }
 
   #run(method: string, args: readonly unknown[]): unknown {

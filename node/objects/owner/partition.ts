@@ -7,6 +7,7 @@ import { inParallel } from "../../common/in_parallel.ts";
 import { SCANNED } from "../keyed_object.ts";
 import { loadPartly } from "../cold/load.ts";
 import { whyTooLarge } from "../cold/rules.ts";
+import { StuckItems } from "../outbox/stuck_items.ts";
 import { traitsOf } from "../traits.ts";
 import type { KeySize } from "../counters.ts";
 import {
@@ -72,7 +73,13 @@ const LARGE = 1_048_576;
 export interface PartitionContext extends
   Omit<
     LiveObjectContext,
-    "quorum" | "numbers" | "missing" | "access" | "isYielding"
+    | "quorum"
+    | "numbers"
+    | "missing"
+    | "access"
+    | "isYielding"
+    | "isClosing"
+    | "stuck"
   > {
   readonly hosts: QuorumContext;
   readonly counters: { loaded: number; alarmErrors: number; repaired: number };
@@ -93,6 +100,7 @@ interface EvictedResults {
 export class OwnedPartition {
   readonly quorum: Quorum;
   readonly sweep: ResultSweep;
+  readonly stuck: StuckItems = new StuckItems();
   /** `true` while replicas are repaired, or the partition is handed off. */
   isBusy = false;
   /** `true` if no code of the application runs in this epoch: see `freeze.ts`. */
@@ -139,7 +147,9 @@ export class OwnedPartition {
       quorum,
       numbers,
       missing,
+      stuck: this.stuck,
       isYielding: () => this.isYielding,
+      isClosing: () => this.#closing !== "no",
       access: (key, use) => this.access(key, ({ store }) => use(store)),
     };
     this.#antiEntropy = new AntiEntropy(this.#live, {

@@ -66,6 +66,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
       isDraining: () => false,
       senderOf: () => undefined,
       outboxFailed: () => {},
+      dropped: () => {},
       published: () => {},
       onAlarmSet: () => {},
       limits: { whyNotPartial: () => null },

@@ -94,6 +94,7 @@ export class Cluster {
       isDraining: () => false,
       senderOf: () => undefined,
       outboxFailed: () => {},
+      dropped: () => {},
       published: () => {},
       warn: () => {},
       ticks: {

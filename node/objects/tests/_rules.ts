@@ -192,6 +192,7 @@ async function versionsAfterLoad(
       isDraining: () => false,
       senderOf: () => undefined,
       outboxFailed: () => {},
+      dropped: () => {},
       published: () => {},
       warn: () => {},
       readOwn: () => Promise.resolve({ keys: [], end: null }),

@@ -1,0 +1,89 @@
+/** Turns the arguments of `publish` into an item of an outbox, with the address of its target. */
+import { hashText } from "../../common/hash.ts";
+import { quoted } from "../../common/options.ts";
+import { propertiesOf } from "../../common/properties.ts";
+import type { OutboxTarget } from "./sender.ts";
+
+/** Separates a feature from one of its keys. */
+const SEPARATOR = "\0";
+/** Maximum length of an address in the name of a row, in characters. */
+const MAX_LANE = 600;
+
+/** What an outbox sends, and where to. `address` is the name of a queue or a topic, or a result of {@linkcode addressOf}. */
+export type Item = readonly [address: string, item: unknown];
+
+/** The property under which the handle of an object, or a workflow, has its {@linkcode Addressee}. */
+export const ADDRESSEE: unique symbol = Symbol("addressee");
+
+/** A target of `publish` that is one key of a feature. */
+export interface Addressee {
+  /** Checks and encodes the arguments after the target. `what` starts the message of an error. */
+  item(what: string, args: readonly unknown[]): Item;
+}
+
+/** Says why a node cannot send to an address. */
+export const NO_TARGET =
+  "this node has no queue, topic, workflow or objects of that name; call node.use() for it on every node that can own the sender";
+
+/** Returns the address of a key. */
+export function addressOf(feature: string, key: string): string {
+  return feature + SEPARATOR + key;
+}
+
+/** Reverses {@linkcode addressOf}. The address of a queue or a topic has no key. */
+export function partsOf(address: string): [feature: string, key?: string] {
+  const at = address.indexOf(SEPARATOR);
+  return at < 0 ? [address] : [address.slice(0, at), address.slice(at + 1)];
+}
+
+/** Returns the name under which an outbox keeps the items of an address in order. Only long keys can share one. */
+export function laneOf(address: string): string {
+  const [feature, key] = partsOf(address);
+  const isShort = encodeURIComponent(address).length <= MAX_LANE;
+  return isShort || key === undefined
+    ? address
+    : addressOf(feature, `#${hashText(key)}`);
+}
+
+/** Names an address for people, as `"ada" of "accounts"`. */
+export function titleOf(address: string): string {
+  const [feature, key] = partsOf(address);
+  return key === undefined ? `"${feature}"` : `${quoted(key)} of "${feature}"`;
+}
+
+/** Returns the addressee of a handle or a workflow. */
+export function addresseeOf(to: unknown): Addressee | undefined {
+  // Only devts has the symbol.
+  return propertiesOf(to)[ADDRESSEE] as Addressee | undefined;
+}
+
+/**
+ * Returns the item for the arguments of `publish`. `from` names the object or the handler.
+ *
+ * @throws {TypeError | RangeError} If the target or its arguments are refused.
+ */
+export function itemOf(
+  from: string,
+  targetOf: (name: string) => OutboxTarget<unknown> | undefined,
+  [to, ...args]: readonly unknown[],
+): Item {
+  const addressee = addresseeOf(to);
+  if (addressee) return addressee.item(`Cannot publish from ${from}: `, args);
+  const { name } = propertiesOf(to);
+  if (typeof name !== "string") {
+    throw new TypeError(
+      `Cannot publish from ${from}: pass a queue or a topic first, as node.use() returns it, or a workflow, or an object from get(key), not ${
+        quoted(to)
+      }`,
+    );
+  }
+  const what = `Cannot publish from ${from} to "${name}": `;
+  const target = targetOf(name);
+  if (!target?.encode) {
+    throw new TypeError(
+      `${what}this node has no queue or topic of that name; call node.use() for it on every node that has these objects`,
+    );
+  }
+  const [data, options = {}] = args;
+  return [name, target.encode(what, data, options)];
+}

@@ -1,0 +1,88 @@
+/** The features of a node to which outboxes can send, each with its senders. */
+import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { setBounded } from "../../common/bounded.ts";
+import { type Item, itemOf, partsOf } from "./addresses.ts";
+import { type OutboxTarget, Sender, type SenderScope } from "./sender.ts";
+
+/** Maximum number of keys of a feature whose senders are kept. A new sender costs one further call. */
+const MAX_KEYS = 2_000;
+
+/** The targets of one node, by the names of their features. */
+interface Targets {
+  readonly whole: Map<string, Sender>;
+  readonly keyed: Map<string, (key: string) => Sender>;
+}
+
+const all = new WeakMap<object, Targets>();
+
+function targetsOf(scope: object): Targets {
+  const { node } = internalsOf(scope);
+  const targets = all.get(node) ?? { whole: new Map(), keyed: new Map() };
+  all.set(node, targets);
+  return targets;
+}
+
+/** Returns the parts of a scope for senders. It cancels their timers when it closes, however many they are. */
+function scopeOfSenders(
+  scope: Scope<never>,
+): SenderScope {
+  const { clock, signal } = scope;
+  const timers = new Set<() => void>();
+  signal.addEventListener("abort", () => timers.forEach((cancel) => cancel()));
+  const later = (delay: number, work: () => void): void => {
+    const cancel = clock.after(delay, () => {
+      timers.delete(cancel);
+      work();
+    });
+    timers.add(cancel);
+  };
+  return { clock, signal, later };
+}
+
+/** Lets outboxes send to the feature of this scope. */
+export function offerTarget<T>(
+  scope: Scope<never>,
+  target: OutboxTarget<T>,
+): void {
+  const { whole } = targetsOf(scope);
+  whole.set(scope.name, new Sender(scopeOfSenders(scope), target));
+  scope.defer(() => void whole.delete(scope.name));
+}
+
+/** Lets outboxes send to each key of the feature of this scope. */
+export function offerKeys<T>(
+  scope: Scope<never>,
+  targetOf: (key: string) => OutboxTarget<T>,
+): void {
+  const { keyed } = targetsOf(scope);
+  const senders = new Map<string, Sender>();
+  const shared = scopeOfSenders(scope);
+  keyed.set(scope.name, (key) => {
+    const sender = senders.get(key) ?? new Sender(shared, targetOf(key));
+    setBounded(senders, key, sender, MAX_KEYS);
+    return sender;
+  });
+  scope.defer(() => void keyed.delete(scope.name));
+}
+
+/** Returns the sender to an address, if the node of a scope has its feature. */
+export function senderOf(scope: object, address: string): Sender | undefined {
+  const { whole, keyed } = targetsOf(scope);
+  const [feature, key] = partsOf(address);
+  return key === undefined ? whole.get(feature) : keyed.get(feature)?.(key);
+}
+
+/** Does the same as {@linkcode itemOf}, with the targets on the node of a scope. */
+export function itemIn(
+  scope: object,
+  from: string,
+  args: readonly unknown[],
+): Item {
+  return itemOf(from, (name) => senderOf(scope, name)?.target, args);
+}
+
+/** Returns true if the node of a scope has a queue or a topic. */
+export function hasTargets(scope: object): boolean {
+  return targetsOf(scope).whole.size > 0;
+}
