@@ -11,3 +11,17 @@ const inRootContext = globalThis.process?.getBuiltinModule?.("node:async_hooks")
 export function outsideRequest<T>(work: () => T): T {
   return inRootContext ? inRootContext(work) : work();
 }
+
+/** A value that follows the work for which it was set, also after an `await`. */
+export interface AsyncStore<V> {
+  getStore(): V | undefined;
+  run<T>(value: V, work: () => T): T;
+}
+
+/** Returns a new store, or `null` if the runtime has none. In Node.js 22, it would slow down each `await` of the application. */
+export function fastAsyncStore<V>(): AsyncStore<V> | null {
+  const { process } = globalThis;
+  const isFast = parseInt(process?.versions?.node ?? "0") >= 24;
+  const hooks = isFast ? process.getBuiltinModule("node:async_hooks") : null;
+  return hooks ? new hooks.AsyncLocalStorage<V>() : null;
+}

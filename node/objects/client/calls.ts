@@ -39,6 +39,7 @@ import {
   tooLong,
 } from "./call_errors.ts";
 import { CallNumbers, type CallsOfKey } from "./call_numbers.ts";
+import { type HeldCall, HeldCalls } from "./held_calls.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
 import { ObjectError, type TimeoutError } from "../errors.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
@@ -93,7 +94,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /**
    * Lets a call be repeated from any node: for 10 minutes, a call of the same method with this key returns the
-   * first result, and does not run. A call that has neither stored nor emitted anything runs again.
+   * first result, and does not run. If the key has the `id` of a running step, that lasts until the step cannot run again.
+   * A call that has neither stored nor emitted anything runs again.
    */
   readonly idempotencyKey?: string;
 }
@@ -124,9 +126,8 @@ export interface CallsContext {
 }
 
 /** A call without a result. */
-interface OpenCall extends Settling<unknown> {
+interface OpenCall extends Settling<unknown>, HeldCall {
   readonly number: number;
-  readonly key: string;
   /** All calls of the key. */
   readonly all: CallsOfKey;
   readonly method: string;
@@ -169,6 +170,10 @@ export class Calls implements CallTarget {
   /** The calls without a result by their tickets. */
   readonly #open = new IdMap<OpenCall>();
   readonly #numbers = new CallNumbers();
+  readonly #held = new HeldCalls<OpenCall>((call) => {
+    const isOpen = this.#open.get(call.ticket) === call && !this.#isClosed;
+    if (isOpen) this.#send(call, undefined, undefined, true);
+  });
   readonly #outages: Outages;
   /** The nodes of hosts, as strings whose hashes are known. */
   readonly #nodes = new Map<string, string>();
@@ -207,6 +212,7 @@ export class Calls implements CallTarget {
    * Calls a method of the object of a key.
    *
    * @param calledAt The line of the application that makes the call, if it is known.
+   * @param commit What the call waits for, as a method makes it.
    */
   call(
     key: string,
@@ -214,6 +220,7 @@ export class Calls implements CallTarget {
     args: readonly unknown[],
     options: CallOptions,
     calledAt: string | null,
+    commit: Promise<void> | null = null,
   ): Promise<unknown> {
     const { timeout = this.#context.timeout, signal, idempotencyKey } = options;
     const isKeyed = idempotencyKey !== undefined;
@@ -228,7 +235,7 @@ export class Calls implements CallTarget {
       const number = ++this.#last;
       const partition = this.#partitionOf(key);
       const own = this.#context.owned.get(partition);
-      const reply = own && !isKeyed && !this.#numbers.has(key)
+      const reply = own && !isKeyed && !commit && !this.#numbers.has(key)
         ? this.#callOwn(own, key, number, method, encoded, timeout)
         : null;
       // Most calls of objects on this node end here.
@@ -265,6 +272,7 @@ export class Calls implements CallTarget {
         ticket,
         node: "",
         isMissing: false,
+        isHeld: false,
         epoch: 0,
         sentAt: 0,
       };
@@ -273,7 +281,8 @@ export class Calls implements CallTarget {
       if (signal) this.#follow(signal, call);
       if (own && reply !== null) {
         this.#await(call, own.quorum.epoch, now, reply);
-      } else this.#send(call, now, partition);
+      } else if (commit || this.#held.has(key)) this.#hold(call, commit);
+      else this.#send(call, now, partition);
       if (!this.#cancelSweep && this.#open.size > 0) this.#sweepLater();
       return promise;
     } catch (error) {
@@ -287,6 +296,14 @@ export class Calls implements CallTarget {
       );
       return call.promise;
     }
+  }
+
+  #hold(call: OpenCall, commit: Promise<void> | null): void {
+    this.#held.add(call, commit !== null);
+    commit?.then(
+      () => this.#held.release(call),
+      (error) => this.#reject(call, error),
+    );
   }
 
   receive(ticket: number, from: string, reply: Reply): void {
@@ -338,8 +355,8 @@ export class Calls implements CallTarget {
   async ended(): Promise<void> {
     const last = this.#last;
     const { clock, signal } = this.#context.scope;
-    const isOpen = ({ number, node }: OpenCall): boolean =>
-      number <= last && node !== "";
+    const isOpen = ({ number, node, isHeld }: OpenCall): boolean =>
+      number <= last && (node !== "" || isHeld);
     while (!signal.aborted && this.#open.values().some(isOpen)) {
       await pause(clock, CHECK, signal);
     }
@@ -453,7 +470,9 @@ export class Calls implements CallTarget {
     call: OpenCall,
     now = this.#clock.now(),
     partition = this.#partitionOf(call.key),
+    isLater = call.attempts > 0,
   ): void {
+    if (call.isHeld) return;
     const { table, counters, scope, owned, runner, exchange } = this.#context;
     const { key, args } = call;
     const method = call.isKeyed ? KEYED_METHOD + call.method : call.method;
@@ -474,8 +493,8 @@ export class Calls implements CallTarget {
       const list = this.#encoder.decodeList(args);
       const run = (): Reply | Promise<Reply> =>
         here.call(key, id, method, list);
-      // A retry may be triggered by another request.
-      const reply = call.attempts > 0
+      // Another request may trigger a retry, or release a held call.
+      const reply = isLater
         ? outsideRequest(() => runner.traced(call.trace, method, run))
         : run();
       return this.#await(call, epoch, now, reply);
@@ -569,6 +588,7 @@ export class Calls implements CallTarget {
   #reject(call: OpenCall, error: unknown): void {
     if (this.#open.get(call.ticket) !== call) return;
     this.#end(call);
+    if (call.isHeld) this.#held.release(call);
     const isOwn = error instanceof ObjectError;
     internalsOf(this.#context.scope).fail(call, error, isOwn);
   }

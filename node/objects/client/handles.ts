@@ -10,6 +10,8 @@ import {
   isAsync,
   whyNotAsync,
 } from "../outbox/durable_calls.ts";
+import { commitOfCaller } from "../owner/outgoing_calls.ts";
+import { traitsOf } from "../traits.ts";
 import type { CallOptions, Calls } from "./calls.ts";
 
 const KEY = Symbol("key");
@@ -55,6 +57,8 @@ export function remoteClass(context: RemoteContext): typeof RemoteObject {
         () => calls.call(key, method, ...rest),
       ),
   };
+  // Built-in features make calls in the background, and hold back those of the application themselves.
+  const isOfDevts = traitsOf(Class) !== undefined;
   class Remote extends RemoteObject {
     get [ADDRESSEE](): Addressee {
       return addresseeOf(context, this);
@@ -65,7 +69,15 @@ export function remoteClass(context: RemoteContext): typeof RemoteObject {
     Object.defineProperty(Remote.prototype, method, {
       value(this: RemoteObject, ...args: unknown[]): Promise<unknown> {
         const calledAt = site.left > 0 ? site.line() : null;
-        return target.call(this[KEY], method, args, this[OPTIONS], calledAt);
+        const commit = isOfDevts ? null : commitOfCaller(scope);
+        return target.call(
+          this[KEY],
+          method,
+          args,
+          this[OPTIONS],
+          calledAt,
+          commit,
+        );
       },
     });
   }

@@ -1,4 +1,5 @@
 /** Passes the user of a call to the owner, so that it can limit each user's share of the results that it keeps. */
+import { holderOf } from "../result_holders.ts";
 
 /** The option of a call that names its user. */
 export const SHARE: unique symbol = Symbol.for("devts.share");
@@ -11,8 +12,10 @@ export interface SharedCallOptions {
   readonly [SHARE]?: string;
 }
 
-/** Returns the first argument of a call with an idempotency key: the key, or the key and the user. */
+/** Returns the first argument of a call with an idempotency key: the key, or the key, the user and the holder. */
 export function keyArgument(options: SharedCallOptions): unknown {
   const { idempotencyKey, [SHARE]: share } = options;
+  const holder = holderOf(idempotencyKey ?? "");
+  if (holder) return [idempotencyKey, share ?? null, holder];
   return share === undefined ? idempotencyKey : [idempotencyKey, share];
 }

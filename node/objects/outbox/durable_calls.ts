@@ -4,7 +4,7 @@ import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { hasBrand } from "../../common/brand.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { describeThrown, reasonOf } from "../../errors.ts";
-import { Packer } from "../../wire/carried_bytes.ts";
+import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
 import { decodeExact, encodeExact } from "../../wire/exact_data.ts";
 import { explainFrozen, type KeyStore } from "../owner/key_store.ts";
 import { errorOf } from "../owner/method_errors.ts";
@@ -22,10 +22,12 @@ const ROOM = 24_576;
 /** Maximum length of an error that a source shows, in characters. */
 const MAX_WHY = 1_000;
 
+const packers = new WeakMap<object, Packer>();
+
 /** An item for the key of an object. */
 export interface DurableCall {
   readonly method: string;
-  readonly args: Uint8Array;
+  readonly args: Wire;
   /** Trace context of its caller. */
   readonly trace?: string | undefined;
 }
@@ -46,22 +48,23 @@ export function callItem(
   args: readonly unknown[],
 ): Item {
   const bytes = encodeExact(scope.codec, args, scope.logger);
-  const max = maxArguments(scope);
+  const packer = packers.get(scope) ?? new Packer(scope.codec);
+  packers.set(scope, packer);
+  // The arguments are packed once for the item, and once more for its delivery.
+  const room = packer.capacityOf(packer.capacityOf(scope.maxMessage));
+  const max = Math.max(room - ROOM, room >> 2);
   if (bytes.length > max) {
     throw new RangeError(
       `${what}the arguments take ${bytes.length} bytes, and the limit is ${max}; pass less, or raise limits.maxMessage of all nodes`,
     );
   }
   const trace = internalsOf(scope).node.tracer?.inject();
-  const call: DurableCall = { method, args: bytes, ...trace && { trace } };
+  const call: DurableCall = {
+    method,
+    args: packer.pack(bytes),
+    ...trace && { trace },
+  };
   return [address, call];
-}
-
-/** Returns the maximum length of the arguments of a durable call, in bytes. A codec may make bytes longer, twice. */
-function maxArguments({ codec, maxMessage }: CallScope): number {
-  const packer = new Packer(codec);
-  const room = packer.capacityOf(packer.capacityOf(maxMessage));
-  return Math.max(room - ROOM, room >> 2);
 }
 
 /** Returns true if a method is declared `async`. */
@@ -111,7 +114,7 @@ export function runCall(
   }
   if (isAsync(method)) return whyNotAsync(name, callee.title);
   const run = (): void => {
-    const list = decodeExact(codec, args);
+    const list = decodeExact(codec, unpack(args));
     const value = callee.apply(method, Array.isArray(list) ? list : []);
     // To undo and retry it would repeat what follows its promise.
     if (!isThenable(value)) return;

@@ -1,5 +1,6 @@
 /** The work that `exclusive` of an object runs one after the other. */
 import type { Clock } from "@devts/routing";
+import { type AsyncStore, fastAsyncStore } from "../../common/async_context.ts";
 import { type CallSite, see } from "../../common/call_sites.ts";
 import type { WatchedPromise } from "../../common/watched_promise.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
@@ -31,14 +32,8 @@ interface Waiting {
   reject(error: Error): void;
 }
 
-/** The number of the running work, also after an `await`. */
-interface CallerStore {
-  getStore(): number | undefined;
-  run<T>(id: number, work: () => T): T;
-}
-
-/** Is created for the first work. `null` where there is none, as in browsers. */
-let callers: CallerStore | null | undefined;
+/** The number of the running work. It is created for the first one, and `null` where there is none, as in browsers. */
+let callers: AsyncStore<number> | null | undefined;
 /** Number of the last work. */
 let lastId = 0;
 
@@ -71,7 +66,7 @@ export class ExclusiveQueue {
   /** Runs work after all that was added before. */
   add<T>(work: () => T | Promise<T>): Promise<T> {
     const { clock, scope } = this.#context;
-    callers = callers === undefined ? createCallers() : callers;
+    callers = callers === undefined ? fastAsyncStore() : callers;
     const id = ++lastId;
     const isFirst = this.#begunAt < 0;
     const calledAt = (isFirst ? this.#calls : this.#waitingCalls).line();
@@ -188,15 +183,4 @@ export class ExclusiveQueue {
       ),
     );
   }
-}
-
-/**
- * Returns a store that knows the caller, or `null` if the runtime has none. In Node.js 22, it would slow down
- * each `await` of the application.
- */
-function createCallers(): CallerStore | null {
-  const { process } = globalThis;
-  const isFast = parseInt(process?.versions?.node ?? "0") >= 24;
-  const hooks = isFast ? process.getBuiltinModule("node:async_hooks") : null;
-  return hooks ? new hooks.AsyncLocalStorage<number>() : null;
 }

@@ -1,8 +1,8 @@
 /**
  * The results of calls with an idempotency key. Any node may repeat such a call, so no caller can confirm
  * its result, which expires instead. Its row is that of any other result, so that owners of earlier versions
- * preserve it: the key takes the place of the caller, and the time of day that of the number. With the timeout, the
- * row so says when it expires.
+ * preserve it: the key takes the place of the caller, and the time of day that of the number. The timeout has a
+ * hash of the arguments.
  *
  * A call of the gateway names its user. A user may take three quarters of the room that the others leave, so
  * that some is always left for the next one.
@@ -41,6 +41,14 @@ interface KeyedResult extends StoredResult {
   /** The stored time of its expiry, in ms since 1970. */
   readonly expiry: number;
   readonly share: string | undefined;
+}
+
+/** The results of a key, as those with an idempotency key use them. */
+export interface KeyedOwner {
+  /** Returns true if a hold keeps the result of a caller. */
+  isHeld(caller: string): boolean;
+  /** Deletes the row of a result, and its hold. */
+  deleted(caller: string, position: number): void;
 }
 
 /** The use of a limited amount, in all and by each user. */
@@ -86,10 +94,10 @@ export class KeyedResults {
   #sweptAt = -Infinity;
   /** The users that have lacked room since the last search for old results. */
   readonly #crowded = new Set<string | undefined>();
-  readonly #deleteRow: (position: number) => void;
+  readonly #owner: KeyedOwner;
 
-  constructor(deleteRow: (position: number) => void) {
-    this.#deleteRow = deleteRow;
+  constructor(owner: KeyedOwner) {
+    this.#owner = owner;
   }
 
   get(caller: string): StoredResult | undefined {
@@ -116,7 +124,10 @@ export class KeyedResults {
     return this.#fits(share);
   }
 
-  /** Deletes old results: after `MIN_KEEP` those of users that lack room, and all while the table is full. */
+  /**
+   * Deletes old results: after `MIN_KEEP` those of users that lack room, and all while the table is full. Held results
+   * go only if that frees too little, the oldest first.
+   */
   expire(now: number): void {
     if (now - this.#sweptAt < SWEEP) return;
     this.#sweptAt = now;
@@ -127,30 +138,42 @@ export class KeyedResults {
     }
     const isFull = !this.#fits(undefined);
     const keep = isFull || this.#crowded.size > 0 ? MIN_KEEP : KEEP;
-    for (const [caller, { position, at, share }] of this.#results) {
+    for (const [caller, { at, share }] of this.#results) {
       if (at > now - keep) break;
       // A result without a user may be anybody's, from before a failover.
       const isDue = isFull || at <= now - KEEP || share === undefined ||
         this.#crowded.has(share);
-      if (!isDue) continue;
-      this.#remove(caller);
-      this.#deleteRow(position);
+      if (isDue && !this.#owner.isHeld(caller)) this.delete(caller);
     }
     this.#crowded.clear();
+    // This must make room for all calls until the next search.
+    let left = this.#fits(undefined) ? 0 : Math.ceil(this.#results.size / 4);
+    for (const [caller, { at }] of this.#results) {
+      if (left-- <= 0 || at > now - MIN_KEEP) break;
+      this.delete(caller);
+    }
   }
 
-  /** Returns the earliest stored expiry, in ms since 1970; `Infinity` if there is no result. */
+  delete(caller: string): void {
+    const result = this.#results.get(caller);
+    if (!result) return;
+    this.#remove(caller);
+    this.#owner.deleted(caller, result.position);
+  }
+
+  /** Returns the earliest stored expiry, in ms since 1970; `Infinity` if there is no result without a hold. */
   firstExpiry(): number {
-    return this.#results.values()
-      .reduce((first, { expiry }) => Math.min(first, expiry), Infinity);
+    return this.#results.entries()
+      .filter(([caller]) => !this.#owner.isHeld(caller))
+      .reduce((first, [, { expiry }]) => Math.min(first, expiry), Infinity);
   }
 
   /** Deletes the results whose stored expiry has passed by a time in ms since 1970. */
   deleteExpired(timeOfDay: number): void {
-    for (const [caller, { position, expiry }] of this.#results) {
-      if (expiry > timeOfDay) continue;
-      this.#remove(caller);
-      this.#deleteRow(position);
+    for (const [caller, { expiry }] of this.#results) {
+      if (expiry <= timeOfDay && !this.#owner.isHeld(caller)) {
+        this.delete(caller);
+      }
     }
     if (this.#results.size === 0) this.neededUntil = -Infinity;
   }

@@ -8,6 +8,7 @@ import { encodeExact } from "../../wire/exact_data.ts";
 import type { RepeatReason, Repeats } from "../../behaviours/repeats.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
+import { quoted } from "../../common/options.ts";
 import type { Logger } from "../../types.ts";
 import { describeThrown } from "../../errors.ts";
 import { ColdRows } from "../cold/cold_rows.ts";
@@ -17,11 +18,12 @@ import {
   type Encoded,
   encodedIn,
   type Encoder,
+  hashOf,
 } from "../wire/encoded_values.ts";
 import type { Version } from "../wire/object_versions.ts";
 import { DATA, type Head, RESULT, type Row } from "../wire/replica.ts";
 import { type Item, itemOf, titleOf } from "../outbox/addresses.ts";
-import { CallInbox } from "../outbox/call_inbox.ts";
+import { CallInbox, hasReceipts } from "../outbox/call_inbox.ts";
 import {
   type Callee,
   type CalleeContext,
@@ -32,6 +34,7 @@ import {
 } from "../outbox/durable_calls.ts";
 import type { Delivery, DeliveryResult } from "../outbox/inbox.ts";
 import { ObjectOutbox, type OutboxContext } from "../outbox/object_outbox.ts";
+import { isHolder } from "../result_holders.ts";
 import { type Traits, traitsOf } from "../traits.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
@@ -59,6 +62,8 @@ import {
   type KeyReplicationContext,
   type ReplicatedObject,
 } from "../replication/key_replication.ts";
+import { type CallingObject, OutgoingCalls } from "./outgoing_calls.ts";
+import { RECEIPTS_HOLD, releaseHolds } from "./hold_release.ts";
 import { isKeyed } from "./keyed_results.ts";
 import { errorOf, withoutLines } from "./method_errors.ts";
 import { encodeError, encodeResult, isError } from "./replies.ts";
@@ -111,6 +116,8 @@ export interface LiveObjectContext
   /** Sends events to those who watch. */
   sendEvents(key: string, events: readonly ObjectEvent[]): void;
   onAlarmSet(key: string, at: number): void;
+  /** Logs a likely mistake of the application, at a limited rate. */
+  misused(message: string): void;
   /** Logs the error of a method. */
   failed(method: string, error: unknown): void;
 }
@@ -147,7 +154,12 @@ interface RunningCall extends RunningMethod {
 
 /** An object in the memory of its owner. */
 export class LiveObject
-  implements ObjectContext, ReplicatedObject, StoredObject, Callee {
+  implements
+    ObjectContext,
+    ReplicatedObject,
+    StoredObject,
+    Callee,
+    CallingObject {
   readonly key: string;
   readonly store: KeyStore;
   readonly replicas: KeyReplication;
@@ -163,6 +175,9 @@ export class LiveObject
   /** `false` for a built-in class, whose fields mirror its rows. */
   readonly #isUndoable: boolean;
   readonly #results: Results;
+  readonly #outgoing: OutgoingCalls;
+  /** `true` if it has made a change that was not stored, as it had left this server. */
+  #hasLostChange = false;
   /** `true` once there were results of calls that have changed something. */
   #hasResults = false;
   #object: KeyedObject<never> | null = null;
@@ -226,7 +241,11 @@ export class LiveObject
     this.store = new KeyStore(this, context);
     this.used = context.ticks.now;
     const now = context.clock.now();
-    this.#results = new Results(context.wallClock);
+    this.#results = new Results(context.wallClock, () =>
+      context.misused(
+        `${this.title} has too many results of calls with an idempotencyKey, and deletes those of steps that may still run again; call it with step.call(), or with the publish of the step`,
+      ));
+    this.#outgoing = new OutgoingCalls(this, context.scope);
     for (const [name, value] of rows) {
       if (value === null) continue;
       const rest = name.slice(1);
@@ -302,7 +321,7 @@ export class LiveObject
 
   /** Time from which no caller asks for a stored result, in ms. */
   get resultsNeededUntil(): number {
-    return this.#results.neededUntil;
+    return this.#results.neededUntil(this.#context.clock.now());
   }
 
   /** Time at which the first stored result expires, in ms since 1970; `Infinity` if there is none. */
@@ -336,7 +355,12 @@ export class LiveObject
 
   /** `true` if a change of owner would lose changes. */
   get isWriting(): boolean {
-    return this.#hasChanges || !this.replicas.isCommitted;
+    return this.#hasChanges || !this.replicas.isCommitted ||
+      this.#hasLostChange;
+  }
+
+  get canCommit(): boolean {
+    return this.#context.quorum.hasMajority;
   }
 
   /** Returns true if the object may be evicted: no replica needs it to catch up. */
@@ -511,10 +535,14 @@ export class LiveObject
   #receive(delivery: Delivery<DurableCall>): DeliveryResult {
     const context = this.#context;
     this.#inbox ??= new CallInbox(this.store, context);
-    return this.#inbox.receive(
+    const result = this.#inbox.receive(
       delivery,
       (call) => runCall(this, context, call),
     );
+    // The sweep of results then finds the key, if nobody confirms them.
+    if (hasReceipts(this.store)) this.#results.hold(...RECEIPTS_HOLD);
+    else this.#results.release(RECEIPTS_HOLD[0]);
+    return result;
   }
 
   methodOf(name: string): unknown {
@@ -524,7 +552,8 @@ export class LiveObject
 
   apply(method: unknown, args: readonly unknown[]): unknown {
     if (typeof method !== "function") return null;
-    return callHandler(method, this.#instance(), args);
+    const object = this.#instance();
+    return this.#outgoing.run(method, () => callHandler(method, object, args));
   }
 
   /** Makes a call once the alarm that waits has fired. */
@@ -544,11 +573,22 @@ export class LiveObject
     [first, ...args]: readonly unknown[],
   ): Reply | Promise<Reply> {
     const method = name.slice(KEYED_METHOD.length);
-    const { methods } = this.#context;
-    const [key, user]: unknown[] = Array.isArray(first) ? first : [first];
+    const { methods, encoder, misused } = this.#context;
+    const [key, user, step]: unknown[] = Array.isArray(first) ? first : [first];
     if (!isKey(key) || !methods.has(method)) return "missing";
-    const share = isKey(user) ? user : undefined;
-    return this.#callNow(keyedId(method, key, share), method, args);
+    const id = keyedId(method, key, {
+      share: isKey(user) ? user : undefined,
+      holder: isHolder(step) ? step : undefined,
+      hash: hashOf(encoder.encodeList(args)),
+    });
+    if (this.#results.differs(id)) {
+      misused(
+        `a call of ${method}() of ${this.title} has the idempotencyKey ${
+          quoted(key)
+        } of an earlier call, but other arguments. It gets the earlier result, and does not run; give each call a key of its own`,
+      );
+    }
+    return this.#callNow(id, method, args);
   }
 
   /** Waits for an asynchronous method. Its result is stored if there are more than `emitted` events by then. */
@@ -576,7 +616,7 @@ export class LiveObject
       if (undo.isParked) return void Promise.resolve(result).then(end);
       this.#running.delete(name);
       call.hasReturned = true;
-      this.isRunning = this.#running.size + this.#hooks.size > 0;
+      this.#methodReturned();
       this.#waiting--;
       this.#use();
       const hasEffect = call.hasStored || this.#emitted > emitted;
@@ -722,7 +762,7 @@ export class LiveObject
   async #callOnAlarm(object: KeyedObject<never>): Promise<void> {
     this.#isAlarmSpent = true;
     if (this.#drainReader === "alarm") this.#drainReader = null;
-    const result = this.#undoable(() => object.onAlarm());
+    const result = this.#undoable(object.onAlarm, () => object.onAlarm());
     if (isThenable(result)) await this.#returned(result);
     else this.store.undo.keep();
     // It may have stopped early without an error, as the streams of many libraries do.
@@ -768,7 +808,7 @@ export class LiveObject
     this.#idledAfter = this.used;
     try {
       const result = outsideRequest(() =>
-        this.#undoable(() => object.onIdle())
+        this.#undoable(object.onIdle, () => object.onIdle())
       );
       if (!isThenable(result)) this.flush();
       else {
@@ -800,8 +840,13 @@ export class LiveObject
     } finally {
       hook.hasReturned = true;
       this.#hooks.delete(hook);
-      this.isRunning = this.#running.size + this.#hooks.size > 0;
+      this.#methodReturned();
     }
+  }
+
+  #methodReturned(): void {
+    this.isRunning = this.#running.size + this.#hooks.size > 0;
+    if (!this.isRunning) this.#outgoing.returned();
   }
 
   /**
@@ -943,8 +988,9 @@ export class LiveObject
   #instance(): KeyedObject<never> {
     if (this.#object) return this.#object;
     this.openOutbox();
-    this.#object = this.#undoable(() =>
-      createObject(this.#context.Class, this)
+    this.#object = this.#undoable(
+      createObject,
+      () => createObject(this.#context.Class, this),
     );
     this.store.undo.keep();
     this.store.cold?.created();
@@ -995,12 +1041,13 @@ export class LiveObject
     const object = this.#instance();
     const run: unknown = Reflect.get(object, method);
     if (typeof run !== "function") return null;
-    return this.#undoable(() => callHandler(run, object, args));
+    return this.#undoable(run, () => callHandler(run, object, args));
   }
 
-  /** Runs code of the class, which a refusal undoes. */
-  #undoable<T>(run: () => T): T {
-    return this.#isUndoable ? this.store.undo.method(run) : run();
+  /** Runs code of the class, which a refusal undoes. `method` is the function that `run` calls. */
+  #undoable<T>(method: object, run: () => T): T {
+    if (!this.#isUndoable) return run();
+    return this.store.undo.method(() => this.#outgoing.run(method, run));
   }
 
   #encode(method: string, value: unknown): Encoded {
@@ -1036,6 +1083,13 @@ export class LiveObject
     this.flush();
     this.#results.deleteExpired(this.#context.clock.now());
     if (this.#results.hasChanges) this.#writeVersion();
+  }
+
+  /** Ends the holds whose holders are over. `deleteExpiredResults` then commits that. */
+  async releaseHolds(): Promise<void> {
+    this.retained++;
+    await releaseHolds(this, this.#results, this.#context)
+      .finally(() => this.retained--);
   }
 
   rowsOf(names: Iterable<string>): readonly Row[] {
@@ -1145,8 +1199,10 @@ export class LiveObject
       this.#context.warn(
         `${this.title} has changed its data after it was evicted: nothing was stored; stop such work when \`signal\` aborts`,
       );
+      this.#hasLostChange = true;
       return false;
     }
+    this.#outgoing.changed();
     const { undo } = this.store;
     undo.keep();
     if (undo.isOpen && !this.#hasChanges) undo.add(this.#forgetChanges);

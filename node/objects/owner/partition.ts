@@ -666,9 +666,10 @@ export class OwnedPartition {
   async #deleteExpiredResults(keys: readonly string[]): Promise<void> {
     if (this.isFrozen || !this.quorum.hasMajority) throw new OutageError();
     await Promise.all(
-      keys.map((key) =>
-        this.access(key, (object) => object.deleteExpiredResults())
-      ),
+      keys.map(async (key) => {
+        await (await this.#loadBriefly(key)).releaseHolds();
+        await this.access(key, (object) => object.deleteExpiredResults());
+      }),
     );
     await this.clean(-Infinity);
   }

@@ -67,6 +67,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
       senderOf: () => undefined,
       outboxFailed: () => {},
       dropped: () => {},
+      misused: () => {},
       published: () => {},
       onAlarmSet: () => {},
       limits: { whyNotPartial: () => null },

@@ -12,9 +12,12 @@ import { Reader, SharedBuffer } from "../../wire/bytes.ts";
 import {
   appendEncoded,
   type Encoded,
+  encodedIn,
   lengthOf,
 } from "../wire/encoded_values.ts";
+import type { Holder } from "../result_holders.ts";
 import { RESULT, type Row } from "../wire/replica.ts";
+import { encodeHolder, HOLD, type Hold, holdOf } from "./holds.ts";
 import {
   isKeyed,
   KEEP,
@@ -25,6 +28,12 @@ import {
 
 /** Length of the numbers in front of a result, and of the length of the name after them, in bytes. */
 const HEADER = 14;
+/**
+ * Earlier releases do not read the timeout of a result with an idempotency key. With the first of these bits, its lower
+ * 32 are a hash of the arguments. The second says that it stays as long as its hold, or is one.
+ */
+const HASHED = 2 ** 47;
+const HELD = 2 ** 46;
 /** Rows stay in memory for a short time, until the next call of their key, so they share buffers. */
 const encoded = new SharedBuffer();
 
@@ -42,12 +51,19 @@ export interface CallId {
   readonly timeout: number;
   /** The user of a call with an idempotency key, if it names one. It is not stored. */
   readonly share?: string | undefined;
+  /** Of such a call: a hash of its arguments, and the step that makes it. */
+  readonly hash?: number | undefined;
+  readonly holder?: Holder | undefined;
 }
 
 /** Returns the id under which a call with an idempotency key is stored. */
-export function keyedId(method: string, key: string, share?: string): CallId {
+export function keyedId(
+  method: string,
+  key: string,
+  details: Pick<CallId, "share" | "hash" | "holder"> = {},
+): CallId {
   return {
-    share,
+    ...details,
     caller: `${KEYED}${method} ${key}`,
     number: 0,
     lowest: 0,
@@ -59,7 +75,8 @@ export function keyedId(method: string, key: string, share?: string): CallId {
 /** Returns when a stored result expires, in ms since 1970; `null` if its call had no idempotency key. */
 export function expiryOfKeyed(row: Uint8Array): number | null {
   const { timeout, number, caller } = headerOf(row);
-  return isKeyed(caller) ? number + timeout : null;
+  if (!isKeyed(caller)) return null;
+  return timeout >= HASHED + HELD ? Infinity : number + KEEP;
 }
 
 function headerOf(
@@ -69,6 +86,22 @@ function headerOf(
   const timeout = reader.u48();
   const number = reader.u48();
   return { timeout, number, caller: reader.text(), start: reader.at };
+}
+
+/** Returns a row, and the start of the result in it. */
+function encodeRow(
+  { timeout, number, caller }: Pick<CallId, "timeout" | "number" | "caller">,
+  result: Encoded | null,
+): Omit<StoredResult, "position"> {
+  const length = result ? lengthOf(result) : 0;
+  const writer = encoded.writer(HEADER + 3 * caller.length + length);
+  const from = writer.at;
+  writer.u48(Math.ceil(timeout));
+  writer.u48(number);
+  writer.text(caller);
+  const start = writer.at - from;
+  if (result) appendEncoded(writer, result);
+  return { row: writer.view(from), start };
 }
 
 /** Returns a time in ms by which the caller of a stored call with this timeout has given up. */
@@ -97,10 +130,15 @@ export class Results {
   #expires = Infinity;
   /** `null` until a call has an idempotency key. */
   #keyed: KeyedResults | null = null;
+  /** The holds, by the callers of their results. */
+  #holds: Map<string, Hold> | null = null;
   readonly #wallClock: () => number;
+  readonly #onCrowdedOut: () => void;
 
-  constructor(wallClock: () => number) {
+  /** `onCrowdedOut` is called if a held result is deleted for lack of room. */
+  constructor(wallClock: () => number, onCrowdedOut: () => void = () => {}) {
     this.#wallClock = wallClock;
+    this.#onCrowdedOut = onCrowdedOut;
   }
 
   /** Returns true if there are no stored results. */
@@ -109,21 +147,25 @@ export class Results {
   }
 
   /** Time from which no caller asks for a result, in ms. */
-  get neededUntil(): number {
+  neededUntil(now: number): number {
     let until = this.#keyed?.neededUntil ?? -Infinity;
+    if (this.#holds?.size) until = Math.max(until, now + KEEP);
     for (const caller of this.#callers.values()) {
       if (caller.results.size > 0) until = Math.max(until, caller.until);
     }
     return until;
   }
 
-  /** Returns when the first result expires, in ms since 1970; `Infinity` if there is none. */
+  /** Returns when the first result expires, or a holder is to be asked, in ms since 1970; `Infinity` if there is none. */
   firstExpiry(now: number): number {
     let until = Infinity;
     for (const caller of this.#callers.values()) {
       if (caller.results.size > 0) until = Math.min(until, caller.until);
     }
-    const keyed = this.#keyed?.firstExpiry() ?? Infinity;
+    let keyed = this.#keyed?.firstExpiry() ?? Infinity;
+    for (const { askAt } of this.#holds?.values() ?? []) {
+      keyed = Math.min(keyed, askAt);
+    }
     return Math.min(keyed, this.#wallClock() + until - now);
   }
 
@@ -139,9 +181,14 @@ export class Results {
     this.#end = Math.max(this.#end, position + 1);
     const { timeout, number, caller, start } = headerOf(row);
     const result = { position, row, start };
+    if (caller.startsWith(HOLD)) {
+      const held = caller.slice(HOLD.length);
+      const hold = holdOf(held, row.subarray(start), position, number);
+      return void (this.#holds ??= new Map()).set(held, hold);
+    }
     if (isKeyed(caller)) {
       const at = now - Math.max(0, this.#wallClock() - number);
-      const expiry = number + timeout;
+      const expiry = number + KEEP;
       const keyed = { ...result, at, expiry, share: undefined };
       return this.#keyedResults().set(caller, keyed);
     }
@@ -152,8 +199,11 @@ export class Results {
   /** Adds a row of a backup with the next changes, unless it has expired. */
   addSaved(row: Uint8Array, now: number): void {
     if ((expiryOfKeyed(row) ?? 0) <= this.#wallClock()) return;
-    const position = this.#keyed?.get(headerOf(row).caller)?.position ??
-      this.#free.pop() ?? this.#end++;
+    const { caller } = headerOf(row);
+    const known = caller.startsWith(HOLD)
+      ? this.#holds?.get(caller.slice(HOLD.length))
+      : this.#keyed?.get(caller);
+    const position = known?.position ?? this.#free.pop() ?? this.#end++;
     this.restore(`${position}`, row, () => now, now);
     this.#changes.add(position);
   }
@@ -177,6 +227,44 @@ export class Results {
     if (!known) return undefined;
     const isLate = number < known.lowest || known.received.has(number);
     return isLate ? "late" : undefined;
+  }
+
+  /** Returns true if a call has the idempotency key of a stored one, but other arguments. */
+  differs({ caller, hash }: CallId): boolean {
+    const row = hash === undefined ? undefined : this.#keyed?.get(caller)?.row;
+    const { timeout = 0 } = row ? headerOf(row) : {};
+    return timeout >= HASHED && timeout % 2 ** 32 !== hash;
+  }
+
+  /** Keeps the result of a caller until `release`, with the next changes. A hold needs no result. */
+  hold(caller: string, holder: Holder): void {
+    if (this.#holds?.has(caller)) return;
+    const position = this.#free.pop() ?? this.#end++;
+    const header = {
+      timeout: HASHED + HELD,
+      number: this.#timeOfDay,
+      caller: HOLD + caller,
+    };
+    const { row } = encodeRow(header, encodedIn(encodeHolder(holder)));
+    this.restore(`${position}`, row, () => 0, 0);
+    this.#changes.add(position);
+  }
+
+  /** Returns the holds whose holders are to be asked. */
+  dueHolds(): Hold[] {
+    const now = this.#wallClock();
+    return [...this.#holds?.values() ?? []].filter(({ askAt }) => askAt <= now);
+  }
+
+  /** Deletes a hold, with the next changes. Its result then expires like any other. */
+  release(caller: string): boolean {
+    const hold = this.#holds?.get(caller);
+    if (hold) this.#deleteRow(hold.position);
+    return this.#holds?.delete(caller) ?? false;
+  }
+
+  get #timeOfDay(): number {
+    return Math.max(0, Math.floor(this.#wallClock()));
   }
 
   /** Deletes the results that a caller has, with the next changes. */
@@ -203,22 +291,19 @@ export class Results {
 
   /** Adds the result of a call, or `null` for one that still runs. */
   add(
-    { caller, number, lowest, timeout, share }: CallId,
+    { caller, number, lowest, timeout, share, hash, holder }: CallId,
     result: Encoded | null,
     now: number,
   ): void {
-    const length = result ? lengthOf(result) : 0;
-    const size = HEADER + 3 * caller.length + length;
     const hasKey = isKeyed(caller);
-    const time = hasKey ? Math.max(0, Math.floor(this.#wallClock())) : 0;
-    const writer = encoded.writer(size);
-    const from = writer.at;
-    writer.u48(Math.ceil(timeout));
-    writer.u48(hasKey ? time : number);
-    writer.text(caller);
-    const start = writer.at - from;
-    if (result) appendEncoded(writer, result);
-    const row = writer.view(from);
+    const time = hasKey ? this.#timeOfDay : 0;
+    const { row, start } = encodeRow({
+      timeout: hash === undefined
+        ? timeout
+        : HASHED + (holder ? HELD : 0) + hash,
+      number: hasKey ? time : number,
+      caller,
+    }, result);
     const known = hasKey ? null : this.#callerOf(caller, now + timeout);
     const before = known ? known.results.get(number) : this.#keyed?.get(caller);
     const position = before?.position ?? this.#free.pop() ?? this.#end++;
@@ -226,7 +311,8 @@ export class Results {
       known.lowest = Math.max(known.lowest, lowest);
       known.results.set(number, { position, row, start });
     } else {
-      const expiry = time + timeout;
+      if (holder) this.hold(caller, holder);
+      const expiry = time + KEEP;
       const keyed = { position, row, start, at: now, expiry, share };
       this.#keyedResults().set(caller, keyed);
     }
@@ -259,7 +345,7 @@ export class Results {
   clear(): void {
     for (const position of this.#rows.keys()) this.#deleteRow(position);
     this.#callers.clear();
-    this.#keyed = null;
+    this.#keyed = this.#holds = null;
   }
 
   /** `true` if rows have changed since the last version. */
@@ -301,7 +387,13 @@ export class Results {
   }
 
   #keyedResults(): KeyedResults {
-    return this.#keyed ??= new KeyedResults((at) => this.#deleteRow(at));
+    return this.#keyed ??= new KeyedResults({
+      isHeld: (caller) => this.#holds?.has(caller) === true,
+      deleted: (caller, position) => {
+        this.#deleteRow(position);
+        if (this.release(caller)) this.#onCrowdedOut();
+      },
+    });
   }
 
   #callerOf(name: string, until: number): Caller {

@@ -95,6 +95,7 @@ export class Cluster {
       senderOf: () => undefined,
       outboxFailed: () => {},
       dropped: () => {},
+      misused: () => {},
       published: () => {},
       warn: () => {},
       ticks: {

@@ -193,6 +193,7 @@ async function versionsAfterLoad(
       senderOf: () => undefined,
       outboxFailed: () => {},
       dropped: () => {},
+      misused: () => {},
       published: () => {},
       warn: () => {},
       readOwn: () => Promise.resolve({ keys: [], end: null }),

@@ -125,6 +125,15 @@ export function lengthOf({ start, end }: Encoded): number {
   return end - start;
 }
 
+/** Returns the FNV-1a hash of an encoded value, in 32 bits. */
+export function hashOf({ bytes, start, end }: Encoded): number {
+  let hash = 0x811c9dc5;
+  for (let at = start; at < end; at++) {
+    hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x01000193);
+  }
+  return hash >>> 0;
+}
+
 /** Returns an array of an encoded value alone. */
 export function bytesOf({ bytes, start, end }: Encoded): Uint8Array {
   return bytes.slice(start, end);

@@ -1,0 +1,138 @@
+/**
+ * Holds back the calls that a method makes until its earlier changes are committed. Otherwise a failover could erase a
+ * debit whose credit has arrived, and the retry of the method would credit again.
+ *
+ * So a call must know which object makes it. Until the first `await`, a variable says that. Afterwards the async
+ * context does, for methods that are known to await. Node.js 22 has no fast one, and neither has the first call of a
+ * method that is not `async` and returns a promise. Such an object is a **suspect**: every call of its node waits for
+ * its changes.
+ */
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { type AsyncStore, fastAsyncStore } from "../../common/async_context.ts";
+import { isThenable } from "../../common/callbacks.ts";
+import { InterruptedError } from "../errors.ts";
+
+/** An object whose methods make calls. */
+export interface CallingObject {
+  readonly title: string;
+  /** `true` if a method has awaited, and has not returned yet. */
+  readonly isRunning: boolean;
+  /** `true` if it has changes that are not committed, or never will be. */
+  readonly isWriting: boolean;
+  /** `true` unless it is known that nothing commits. */
+  readonly canCommit: boolean;
+  committed(): Promise<boolean>;
+}
+
+/** The suspects of a node that have changed since its last call, and the commit of the earlier ones. */
+interface Suspects {
+  readonly changed: Set<CallingObject>;
+  commit: Promise<void> | null;
+}
+
+const suspectsOf = new WeakMap<object, Suspects>();
+/** The methods that have returned a promise. */
+const awaiting = new WeakSet<object>();
+/** The object whose code runs now, before its first `await`, and after it. */
+let current: OutgoingCalls | null = null;
+let contexts: AsyncStore<OutgoingCalls> | null | undefined;
+
+/**
+ * Returns what a call must wait for, if a method may be making it; otherwise `null`. That rejects if the changes of the
+ * method are lost.
+ */
+export function commitOfCaller(scope: object): Promise<void> | null {
+  if (current) return current.commit();
+  const caller = contexts?.getStore();
+  const own = caller?.isRunning ? caller.commit() : null;
+  const others = commitOfSuspects(suspectsOf.get(internalsOf(scope).node));
+  return own && others ? own.then(() => others) : own ?? others;
+}
+
+function commitOfSuspects(suspects?: Suspects): Promise<void> | null {
+  if (!suspects?.changed.size) return suspects?.commit ?? null;
+  // A partition without a majority must not stop all calls of the node.
+  const commits = [...suspects.changed]
+    .filter((one) => one.isRunning && one.isWriting && one.canCommit)
+    .map((one) => one.committed());
+  suspects.changed.clear();
+  if (commits.length === 0) return suspects.commit;
+  const commit = Promise.all([suspects.commit, ...commits]).then(() => {});
+  commit.then(() => {
+    if (suspects.commit === commit) suspects.commit = null;
+  });
+  return suspects.commit = commit;
+}
+
+/** The calls of one object. */
+export class OutgoingCalls {
+  readonly #object: CallingObject;
+  readonly #scope: object;
+  /** What its last call waits for. Later ones must not overtake that. */
+  #commit: Promise<void> | null = null;
+  /** Those of its node, while it is a suspect. */
+  #suspects: Suspects | undefined;
+
+  constructor(object: CallingObject, scope: object) {
+    this.#object = object;
+    this.#scope = scope;
+  }
+
+  get isRunning(): boolean {
+    return this.#object.isRunning;
+  }
+
+  /** Runs code of the object. `method` is the function that `run` calls. */
+  run<T>(method: object, run: () => T): T {
+    const outer = current;
+    current = this;
+    try {
+      if (method.constructor !== Function || awaiting.has(method)) {
+        if (contexts === undefined) contexts = fastAsyncStore();
+        if (contexts) return contexts.run(this, run);
+      }
+      const value = run();
+      if (isThenable(value)) this.#suspect(method);
+      return value;
+    } finally {
+      current = outer;
+    }
+  }
+
+  /** Notes that the object has changed. */
+  changed(): void {
+    this.#suspects?.changed.add(this.#object);
+  }
+
+  /** Notes that no method runs any more. */
+  returned(): void {
+    this.#suspects?.changed.delete(this.#object);
+    this.#suspects = undefined;
+  }
+
+  /** Returns what a call of the object must wait for. */
+  commit(): Promise<void> | null {
+    const object = this.#object;
+    if (!object.isWriting) return this.#commit;
+    const commit = object.committed().then((isCommitted) => {
+      if (isCommitted) return;
+      throw new InterruptedError(
+        `Cannot make a call from ${object.title}: its changes before the call may be lost, as it has left this server`,
+      );
+    });
+    const forget = (): void => {
+      if (this.#commit === commit) this.#commit = null;
+    };
+    commit.then(forget, forget);
+    return this.#commit = commit;
+  }
+
+  #suspect(method: object): void {
+    awaiting.add(method);
+    const { node } = internalsOf(this.#scope);
+    const suspects = suspectsOf.get(node) ??
+      { changed: new Set(), commit: null };
+    suspectsOf.set(node, this.#suspects = suspects);
+    suspects.changed.add(this.#object);
+  }
+}
