@@ -46,6 +46,8 @@ export interface JobSettings {
   readonly runTimeout?: number | undefined;
   /** Trace context of the call that added the job. */
   readonly trace?: string | undefined;
+  /** With its id, it identifies the job: see `identity.ts`. A task has none if its owner is a server of 0.5.0. */
+  readonly origin?: number | undefined;
 }
 
 /** A job. While it runs, its state stays `waiting`, and a {@linkcode WorkerRow} names it. */

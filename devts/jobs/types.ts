@@ -1,5 +1,6 @@
 /** Public types of `jobs()`. */
 import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
+import type { Effects } from "../work/attempts/effect_types.ts";
 import type { PostgresTransaction } from "../postgres/transactions.ts";
 
 /** State of a job. A cancelled job is `failed`, with {@linkcode Job.cancelled}. */
@@ -207,10 +208,19 @@ export interface JobContext {
   progress(value: unknown): void;
 }
 
-/** Processes a job, and returns its result. If it throws, the job is retried. */
-export type JobHandler<T, R> = (
+/** The part of a handler's context that identifies its job. A spread does not copy it. */
+export declare abstract class JobIdentity {
+  /**
+   * A UUID for deduplication in other systems. It stays the same through retries, `update` and restores. Unlike `id`,
+   * no other job has it: not one that replaces this job, and not one of another queue.
+   */
+  get identity(): string;
+}
+
+/** Processes a job, and returns its result. If it throws, the job is retried. `More` is what it needs beyond a {@linkcode JobContext}. */
+export type JobHandler<T, R, More = unknown> = (
   data: T,
-  context: JobContext,
+  context: JobContext & More,
 ) => R | Promise<R>;
 
 /** Options of {@linkcode Jobs.work}. */
@@ -317,7 +327,10 @@ export interface Jobs<T, R, S = R> {
     options?: Pick<AddOptions, "transaction">,
   ): Promise<string[]>;
   /** Processes jobs on this node, until the result is disposed or the node drains. */
-  work(handler: JobHandler<T, R>, options?: WorkOptions): Work;
+  work(
+    handler: JobHandler<T, R, Effects & JobIdentity>,
+    options?: WorkOptions,
+  ): Work;
   /**
    * Resolves to the result of a job once it is done.
    *

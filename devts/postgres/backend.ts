@@ -15,6 +15,7 @@ import { type Admission, OTHERS } from "./admission.ts";
 import type { Call } from "./call.ts";
 import { call, Database } from "./database.ts";
 import type { Driver } from "./driver.ts";
+import { PostgresEffects } from "./effects.ts";
 import { featureOf } from "./feature_names.ts";
 import { PostgresOutbox } from "./outbox.ts";
 import { Partitions } from "./partitions.ts";
@@ -55,6 +56,8 @@ const HEARTBEATS: typeof BEATS = (value) =>
 export interface BackendOptions {
   readonly admission?: Admission;
   readonly relay?: RelayOptions;
+  /** Time for which the receipts of `once` stay, in ms. */
+  readonly keepReceipts?: number | undefined;
 }
 
 /** The connection of one node to the database. */
@@ -63,6 +66,7 @@ export class PostgresBackend implements DatabaseBackend {
   readonly instance: Instance;
   readonly lease: SharedLease;
   readonly outbox: PostgresOutbox;
+  readonly effects: PostgresEffects;
   readonly relay: PostgresRelay;
   readonly #database: Database;
   readonly #context: BackendContext;
@@ -76,7 +80,7 @@ export class PostgresBackend implements DatabaseBackend {
     driver: Driver,
     schema: string,
     context: BackendContext,
-    { admission, relay }: BackendOptions = {},
+    { admission, relay, keepReceipts }: BackendOptions = {},
   ) {
     this.#admission = admission;
     this.title = driver.title;
@@ -84,6 +88,12 @@ export class PostgresBackend implements DatabaseBackend {
     this.instance = this.#database.instance;
     this.lease = this.#database.lease;
     this.outbox = new PostgresOutbox(this.#database, schema, context);
+    this.effects = new PostgresEffects(
+      this.#database,
+      schema,
+      context,
+      keepReceipts,
+    );
     this.relay = new PostgresRelay(this.#database, context, relay);
     this.#context = context;
     this.#forSnapshots = {

@@ -30,6 +30,7 @@ import {
 import { warningsOf } from "./parameters.ts";
 import { OwnPool } from "./pool.ts";
 import { checkSchemaName, DEFAULT_SCHEMA } from "./schema.ts";
+import { HOUR } from "./sweeper.ts";
 import { parseUrl } from "./url.ts";
 
 export type { PostgresClient, QueryClient, UnsafeClient } from "./driver.ts";
@@ -37,6 +38,8 @@ export type { PostgresTransaction } from "./transactions.ts";
 
 /** Default of the option `connections`. */
 const CONNECTIONS = 4;
+/** Maximum of the option `keepReceipts`, in ms. */
+const MAX_KEEP = 3_653 * 24 * HOUR;
 
 /**
  * A database that all nodes share. Pass it as `storage` to `createNode`, or to objects, jobs, sessions, documents
@@ -86,6 +89,13 @@ export interface PostgresOptions {
    * @default {false}
    */
   readonly relay?: boolean;
+  /**
+   * Time for which the receipts of `once` stay, in ms: from one hour to ten years. Those of work that can run again
+   * stay longer. A restore of devts alone repeats no effect if its backup is younger than this.
+   *
+   * @default {259_200_000}
+   */
+  readonly keepReceipts?: number;
 }
 
 /**
@@ -109,12 +119,13 @@ export function postgres(
     password,
     callOnly,
     relay = false,
+    keepReceipts,
     ...unknown
   } = options;
   const [other] = Object.keys(unknown);
   if (other !== undefined) {
     throw new TypeError(
-      `Cannot use postgres(): there is no option \`${other}\`, only schema, connections, password, callOnly and relay`,
+      `Cannot use postgres(): there is no option \`${other}\`, only schema, connections, password, callOnly, relay and keepReceipts`,
     );
   }
   checkSchemaName(schema);
@@ -132,6 +143,15 @@ export function postgres(
       }`,
     );
   }
+  const isValid = typeof keepReceipts === "number" && keepReceipts >= HOUR &&
+    keepReceipts <= MAX_KEEP;
+  if (keepReceipts !== undefined && !isValid) {
+    throw new TypeError(
+      `Cannot use postgres(): \`keepReceipts\` must be a number of ms from one hour to ten years, not ${
+        quoted(keepReceipts)
+      }`,
+    );
+  }
   if (!["undefined", "string", "function"].includes(typeof password)) {
     throw new TypeError(
       "Cannot use postgres(): `password` must be a string, or a function that returns one",
@@ -145,6 +165,7 @@ export function postgres(
       return new PostgresBackend(connect(context.logger), schema, context, {
         admission: new Admission(context, node, callOnly === true),
         relay: { isPreferred: relay, maxMessage: node.maxMessage },
+        keepReceipts,
       });
     },
     callOnly === true,

@@ -110,6 +110,19 @@ CREATE TABLE devts.admissions (
 )
 WITH (fillfactor='20');
 
+CREATE TABLE devts.effect_rounds (
+    source bytea NOT NULL,
+    round bigint NOT NULL
+);
+
+CREATE TABLE devts.effects (
+    id uuid NOT NULL,
+    hour integer NOT NULL,
+    subject bytea NOT NULL,
+    result bytea,
+    notes bytea
+);
+
 CREATE TABLE devts.fences (
     feature text NOT NULL,
     part integer NOT NULL,
@@ -223,6 +236,12 @@ WITH (fillfactor='20');
 ALTER TABLE ONLY devts.admissions
     ADD CONSTRAINT admissions_pkey PRIMARY KEY (cluster, ticket);
 
+ALTER TABLE ONLY devts.effect_rounds
+    ADD CONSTRAINT effect_rounds_pkey PRIMARY KEY (source);
+
+ALTER TABLE ONLY devts.effects
+    ADD CONSTRAINT effects_pkey PRIMARY KEY (id);
+
 ALTER TABLE ONLY devts.fences
     ADD CONSTRAINT fences_pkey PRIMARY KEY (feature, part);
 
@@ -270,6 +289,8 @@ ALTER TABLE ONLY devts.rows
 
 ALTER TABLE ONLY devts.runs
     ADD CONSTRAINT runs_pkey PRIMARY KEY (cluster, run);
+
+CREATE INDEX effects_by_age ON devts.effects USING btree (SUBSTRING(uuid_send(id) FROM 1 FOR 6), hour);
 
 CREATE INDEX keys_feature_part_due_idx ON devts.keys USING btree (feature, part, due) WHERE (due IS NOT NULL);
 
@@ -554,7 +575,7 @@ begin
     when 'put_job' then return put_job(a);
     when 'leave' then return leave(a);
     when 'version' then return schema_versions();
-    when 'attach' then return attach(a);
+    when 'attach' then return attach(with_effects(a));
     when 'beat' then return beat(a);
     when 'admit' then return admit(a);
     when 'look_outbox' then return look_outbox(a);
@@ -580,6 +601,9 @@ begin
     when 'snapshot_head' then return coalesce((select json_build_array(epoch, n, size, due) from keys where id = key_id(a->>'feature', a->>'key')), 'null');
     when 'snapshot_registers' then return snapshot_registers(a);
     when 'many' then return case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', many(a)) else many(a) end;
+    when 'find_effects' then return find_effects(a);
+    when 'list_effects' then return list_effects(a);
+    when 'sweep_effects' then return sweep_effects(a);
   end case;
 end $_$;
 
@@ -680,12 +704,88 @@ CREATE FUNCTION devts.decoded(b bytea) RETURNS jsonb
 exception when others then return null;
 end $$;
 
+CREATE FUNCTION devts.effect(args text) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $_$
+declare
+  a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
+  _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
+  _idle interval = current_setting('idle_in_transaction_session_timeout');
+begin
+
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+
+  case a->>'op'
+  when 'claim' then
+    perform from instance where one and number = (a->>'instance')::bigint and started = pg_postmaster_start_time()
+      and xid = xmin::text and database = (select oid from pg_database where datname = current_database());
+    if not found then return '"elsewhere"'; end if;
+    if _idle = '0' or _idle > (a->>'idle')::int * interval '1 ms' then
+      perform set_config('idle_in_transaction_session_timeout', a->>'idle', true);
+    end if;
+    if _round is not null then
+      perform pg_advisory_xact_lock_shared(_lock);
+      -- This fails if the snapshot is older than a rebuild.
+      if current_setting('transaction_isolation') <> 'read committed' then
+        insert into effect_rounds values (_source, 0) on conflict do nothing;
+      end if;
+      _fence = coalesce((select round from effect_rounds where source = _source), 0);
+      if _round < _fence or _round > _fence and _round % 2 = 1 then return '"fenced"'; end if;
+      if _round > _fence then
+        insert into effect_rounds values (_source, _round)
+          on conflict (source) do update set round = greatest(effect_rounds.round, _round);
+      end if;
+    end if;
+    -- In order, so that batches with common messages cannot deadlock.
+    with claimed as (
+      insert into effects (id, hour, subject)
+      select id, floor(extract(epoch from now()) / 3600)::int, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id
+      on conflict (id) do nothing returning id)
+    select coalesce(array_agg(id), '{}') into _new from claimed;
+    if cardinality(_new) < cardinality(_ids) then
+      select json_agg(json_build_array(encode(uuid_send(id), 'hex'), encode(result, 'base64'), encode(notes, 'base64'))) into _known
+        from (select unnest(_ids) except select unnest(_new)) known (id) left join effects using (id);
+    end if;
+    return json_build_array(pg_current_xact_id()::text, _known);
+  when 'store' then
+    if pg_current_xact_id_if_assigned()::text = a->>'transaction' then
+      update effects set result = decode(a->>'result', 'base64'), notes = decode(a->>'notes', 'base64') where id = _ids[1];
+    end if;
+    return pg_current_xact_id_if_assigned()::text;
+  when 'rebuild' then
+    perform pg_advisory_xact_lock(_lock);
+    insert into effect_rounds values (_source, _round) on conflict (source) do update set round = _round;
+    return 'null';
+  end case;
+end $_$;
+
 CREATE FUNCTION devts.fences_of(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$ begin
   return (select coalesce(json_agg(json_build_array(part, epoch, holder = a->>'holder')), '[]') from fences
     where feature = a->>'feature'
       and part = any (array(select distinct part from jsonb_to_recordset(a->'items') item (part int))));
+end $$;
+
+CREATE FUNCTION devts.find_effects(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  if a->'instance' = a #> '{stamp,instance}' and pg_xact_status((a->>'transaction')::xid8) = 'in progress' then
+    return 'null';
+  end if;
+  return (select coalesce(json_agg(json_build_array(encode(uuid_send(id), 'hex'), encode(result, 'base64'), encode(notes, 'base64'))), '[]') from effects where id = any ((a->>'ids')::uuid[]));
 end $$;
 
 CREATE FUNCTION devts.find_job(cluster text, queue text, id text) RETURNS SETOF devts.jobs
@@ -839,6 +939,20 @@ CREATE FUNCTION devts.list_backlogs(a jsonb) RETURNS json
     AS $$ begin
   return (select coalesce(json_agg(one || to_jsonb(outbox_kind(one->>0, one->>1)) order by i), '[]')
     from jsonb_array_elements(count_outbox(a)::jsonb) with ordinality counted (one, i));
+end $$;
+
+CREATE FUNCTION devts.list_effects(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    AS $$
+declare _source bytea = ''; _hour int; _before int = floor(extract(epoch from now()) / 3600)::int - (a->>'keep')::int; _found json[] = '{}';
+begin
+  loop
+    select substring(uuid_send(id) for 6), hour into _source, _hour from effects where substring(uuid_send(id) for 6) > _source order by 1, 2 limit 1;
+    exit when not found;
+    if _hour < _before then _found = _found || json_build_array(encode(_source, 'hex'), _before - _hour); end if;
+  end loop;
+  return to_json(_found);
 end $$;
 
 CREATE FUNCTION devts.list_features(a jsonb) RETURNS json
@@ -1319,6 +1433,22 @@ CREATE FUNCTION devts.stage(a jsonb) RETURNS json
   return json_build_array(fences_of(a), '[]'::json);
 end $$;
 
+CREATE FUNCTION devts.sweep_effects(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare _source bytea = decode(a->>'source', 'hex'); _before int = floor(extract(epoch from now()) / 3600)::int - (a->>'keep')::int; _count int;
+begin
+  delete from effects where id = any (array(
+    select id from effects where id = any ((a->>'over')::uuid[]) and hour < _before for update skip locked));
+  get diagnostics _count = row_count;
+  update effects set hour = floor(extract(epoch from now()) / 3600)::int where id = any (array(
+    select id from effects where id = any ((a->>'open')::uuid[]) for update skip locked));
+  return json_build_array(_count, array(
+    select json_build_array(encode(uuid_send(id), 'hex'), encode(subject, 'base64')) from effects
+    where substring(uuid_send(id) for 6) = _source and hour < _before order by hour limit (a->>'limit')::int));
+end $$;
+
 CREATE FUNCTION devts.sweep_relay() RETURNS json
     LANGUAGE plpgsql
     AS $$
@@ -1438,6 +1568,17 @@ CREATE FUNCTION devts.void_before(_number bigint, _features jsonb) RETURNS void
   update registers set version = _number, value = case when not starts_with(key, 's/') then value end;
 end $$;
 
+CREATE FUNCTION devts.with_effects(a jsonb) RETURNS jsonb
+    LANGUAGE plpgsql
+    AS $$ begin
+  if exists (select from jsonb_array_elements_text(a->'effects') given
+    where not exists (select from effects where id = given::uuid))
+  then
+    return jsonb_set(a, '{receipts,effects}', '1');
+  end if;
+  return a;
+end $$;
+
 CREATE FUNCTION devts.write(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$
@@ -1549,7 +1690,9 @@ REVOKE ALL ON FUNCTION devts.check_stamp(op text, s jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_alarms(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_waiting(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.effect(args text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.fences_of(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.find_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_job(cluster text, queue text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_results(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.forget(a jsonb) FROM PUBLIC;
@@ -1560,6 +1703,7 @@ REVOKE ALL ON FUNCTION devts.key_id(feature text, key text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.leave(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_backlogs(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.list_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_features(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_registers(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_result() FROM PUBLIC;
@@ -1592,11 +1736,13 @@ REVOKE ALL ON FUNCTION devts.slot_of(name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.snapshot_keys(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.snapshot_registers(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.stage(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.sweep_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.sweep_relay() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.take_jobs(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.take_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unlist_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.void_before(_number bigint, _features jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.with_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.write(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.write_one(a jsonb) FROM PUBLIC;

@@ -20,6 +20,7 @@ import { ADDING, REPLACING_FUNCTION } from "./migrations/005_adding.ts";
 import { BACKLOGS } from "./migrations/005_backlogs.ts";
 import { SHARED_COMMITS } from "./migrations/005_commits.ts";
 import { COUNTS } from "./migrations/005_counts.ts";
+import { EFFECT_FUNCTION, EFFECTS } from "./migrations/005_effects.ts";
 import { EXITS } from "./migrations/005_exits.ts";
 import { LOADS } from "./migrations/005_loads.ts";
 import { RESULTS } from "./migrations/005_results.ts";
@@ -48,6 +49,7 @@ const FIFTH: readonly Part[] = [
   SNAPSHOTS,
   SHARED_COMMITS,
   LOADS,
+  EFFECTS,
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
 ];
@@ -61,6 +63,7 @@ const PRIVILEGED_FUNCTIONS = [
   "find_job(text, text, text)",
   REPLACING_FUNCTION,
   RETRYING_FUNCTION,
+  EFFECT_FUNCTION,
 ];
 
 /** Migration N is at index N - 1. A released one never changes. */
@@ -208,6 +211,7 @@ export function grantSql(schema: string, role: string): string {
   const all = qualified(schema, [
     "call(text, text)",
     RETRYING_FUNCTION,
+    EFFECT_FUNCTION,
     ...WRITING_FUNCTIONS,
   ]);
   return `grant usage on schema "${schema}" to ${quoted(role)};

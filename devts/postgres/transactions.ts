@@ -32,8 +32,8 @@ export const LIBRARIES =
 
 /** A transaction, whatever its library is. */
 export interface Transaction {
-  /** Runs a statement with the parameter `$1`, and returns its rows. */
-  query(text: string, value: string): Promise<readonly unknown[]>;
+  /** Runs a statement, and returns its rows. `value` is its parameter `$1`, if it has one. */
+  query(text: string, value?: string): Promise<readonly unknown[]>;
   /** Returns true if the last statement is known to have run outside of a transaction, as in a pool. */
   isAutocommit(): boolean;
 }
@@ -43,16 +43,16 @@ export function transactionOf(value: unknown): Transaction | null {
   const own = propertiesOf(value);
   if (has(own, "$queryRawUnsafe")) {
     return adapted(
-      (text, value) => invoke(own, "$queryRawUnsafe", text, value),
+      (text, values) => invoke(own, "$queryRawUnsafe", text, ...values),
       () => has(own, "$connect"),
     );
   }
   if (has(own, "execute", "selectDistinctOn")) {
     // Drizzle takes any object with `getSQL`, and compiles the result with `toQuery`.
     return adapted(
-      (sql, value) =>
+      (sql, params) =>
         invoke(own, "execute", {
-          getSQL: () => ({ toQuery: () => ({ sql, params: [value] }) }),
+          getSQL: () => ({ toQuery: () => ({ sql, params }) }),
         }),
       // Drizzle still runs the statements of a transaction that has ended.
       () => isAutocommit(own.$client ?? propertiesOf(own.session).client),
@@ -60,10 +60,10 @@ export function transactionOf(value: unknown): Transaction | null {
   }
   if (has(own, "executeQuery") && "isTransaction" in own) {
     return adapted(
-      (sql, value) =>
+      (sql, parameters) =>
         invoke(own, "executeQuery", {
           sql,
-          parameters: [value],
+          parameters,
           query: { kind: "RawNode", sqlFragments: [sql], parameters: [] },
           queryId: { queryId: "devts" },
         }),
@@ -72,16 +72,16 @@ export function transactionOf(value: unknown): Transaction | null {
   }
   if (has(own, "raw", "queryBuilder")) {
     return adapted(
-      (text, value) => invoke(own, "raw", text.replace("$1", "?"), [value]),
+      (text, values) => invoke(own, "raw", text.replace("$1", "?"), values),
       () => own.isTransaction !== true,
     );
   }
   const sequelize = propertiesOf(own.sequelize);
   if (has(own, "afterCommit") && has(sequelize, "query")) {
     return adapted(
-      (text, value) =>
+      (text, bind) =>
         invoke(sequelize, "query", text, {
-          bind: [value],
+          bind,
           transaction: own,
           type: "SELECT",
         }),
@@ -91,7 +91,7 @@ export function transactionOf(value: unknown): Transaction | null {
   // The `query` of a Sequelize instance takes no values.
   if (!isClient(value) || has(own, "getQueryInterface")) return null;
   return {
-    query: (text, parameter) => rowsOf(value, text, [parameter]),
+    query: (text, parameter) => rowsOf(value, text, valuesOf(parameter)),
     isAutocommit: () => isAutocommit(value),
   };
 }
@@ -112,22 +112,32 @@ function isAutocommit(client: unknown): boolean {
 }
 
 function adapted(
-  run: (text: string, value: string) => unknown,
+  run: (text: string, values: string[]) => unknown,
   isAutocommit: () => boolean,
 ): Transaction {
-  const query = async (text: string, [value = ""]: string[]) =>
-    await run(text, value);
+  const query = async (text: string, values: string[]) =>
+    await run(text, values);
   return {
-    query: (text, value) => rowsOf({ query }, text, [value]),
+    query: (text, value) => rowsOf({ query }, text, valuesOf(value)),
     isAutocommit,
   };
 }
 
-function has(object: Properties, ...methods: string[]): boolean {
+function valuesOf(value: string | undefined): string[] {
+  return value === undefined ? [] : [value];
+}
+
+/** Returns true if an object has all these methods. */
+export function has(object: Properties, ...methods: string[]): boolean {
   return methods.every((name) => typeof object[name] === "function");
 }
 
-function invoke(object: Properties, name: string, ...args: unknown[]): unknown {
+/** Calls a method, if the object has it. */
+export function invoke(
+  object: Properties,
+  name: string,
+  ...args: unknown[]
+): unknown {
   const method = object[name];
   return typeof method === "function" ? method.apply(object, args) : undefined;
 }

@@ -1,5 +1,5 @@
 /** The arguments, results and events of the owner of a topic. */
-import { Writer } from "@devts/node/internal";
+import { type EffectCommit, Writer } from "@devts/node/internal";
 import {
   checkFormat,
   type Encoded,
@@ -89,6 +89,8 @@ export interface Report {
   readonly isNew: boolean;
   readonly done: readonly number[];
   readonly failed: readonly Failure[];
+  /** The transactions of `once` of the handlers in `done`. */
+  readonly commits?: readonly EffectCommit[];
   /** The messages that it still has. It gives all others back. */
   readonly held: readonly number[];
   /** Those that it gives back, although a handler has run for them. A worker of 0.5.0 does not say. */
@@ -120,6 +122,8 @@ export interface Grant {
   readonly isLost: boolean;
   /** `true` if it should ask again at once. Otherwise, an announcement wakes it. */
   readonly isMore: boolean;
+  /** The round of the consumer: see `GroupRow`. An owner of 0.5.0 does not say. */
+  readonly round?: number;
 }
 
 /** Why a worker gets no answer: its consumer was removed, or it cannot be created. */
@@ -132,6 +136,8 @@ export interface Task {
   /** Number of earlier attempts that count. */
   readonly attempts: number;
   readonly record: Encoded;
+  /** In a worker: that of its {@linkcode Grant}. */
+  readonly round?: number | undefined;
 }
 
 /** A dead letter, and its row. */
@@ -157,7 +163,7 @@ export function encodeTasks(tasks: readonly Task[]): Uint8Array {
   return writer.view();
 }
 
-export function readTasks(bytes: Uint8Array): Task[] {
+export function readTasks(bytes: Uint8Array, round?: number): Task[] {
   const reader = readerOf(bytes);
   checkFormat(reader.u8());
   const tasks: Task[] = [];
@@ -165,7 +171,7 @@ export function readTasks(bytes: Uint8Array): Task[] {
     const position = reader.number();
     const time = reader.u48();
     const attempts = reader.number();
-    tasks.push({ position, time, attempts, record: readRecord(reader) });
+    tasks.push({ position, time, attempts, record: readRecord(reader), round });
   }
   return tasks;
 }

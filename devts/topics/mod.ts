@@ -6,4 +6,10 @@
 export { topic } from "./topic.ts";
 export { TopicError, type TopicFailure } from "./errors.ts";
 export { PermanentError, RetryLater } from "../work/attempts/errors.ts";
+export type {
+  BatchOnce,
+  Effects,
+  Once,
+  OnceOptions,
+} from "../work/attempts/effect_types.ts";
 export type * from "./types.ts";

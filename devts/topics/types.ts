@@ -1,4 +1,5 @@
 /** Public types of `topic()`. */
+import type { BatchOnce, Effects } from "../work/attempts/effect_types.ts";
 import type { StandardSchema } from "@devts/node";
 import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
 
@@ -175,13 +176,31 @@ export interface ConsumedMessage<T> extends Message<T> {
 export interface MessageContext
   extends Omit<ConsumedMessage<unknown>, "data">, BatchContext {}
 
-/** Handles a message. If it throws, the message is retried. */
-export type MessageHandler<T> = (data: T, context: MessageContext) => unknown;
+/** The part of a handler's context that identifies its message. A spread does not copy it. */
+export declare abstract class MessageIdentity {
+  /**
+   * A UUID for deduplication in other systems. It is the same for all attempts and consumers, also after a seek. Unlike
+   * `position` and `id`, no other message has it: not one of another topic, and not one after a restore.
+   */
+  get identity(): string;
+}
+
+/** The part of a handler's context that identifies the messages of its batch. A spread does not copy it. */
+export declare abstract class BatchIdentity {
+  /** Returns the {@linkcode MessageIdentity.identity} of a message of this batch. */
+  get identityOf(): (message: Pick<Message<unknown>, "position">) => string;
+}
+
+/** Handles a message. If it throws, the message is retried. `More` is what it needs beyond a {@linkcode MessageContext}. */
+export type MessageHandler<T, More = unknown> = (
+  data: T,
+  context: MessageContext & More,
+) => unknown;
 
 /** Handles messages, in order for each key. If it throws, they are retried in smaller batches, down to single ones. */
-export type BatchHandler<T> = (
+export type BatchHandler<T, More = unknown> = (
   messages: ConsumedMessage<T>[],
-  context: BatchContext,
+  context: BatchContext & More,
 ) => unknown;
 
 /**
@@ -205,8 +224,14 @@ export interface DeadLetter<T> extends Message<T> {
 
 /** Inspects and repairs a consumer, from any node. */
 export interface Consumer<T> {
-  /** Moves the consumer, or creates it there. Dead letters stay. Running handlers are aborted, and no others start until they have returned, for one `lease` at most. */
-  seek(to: From): Promise<void>;
+  /**
+   * Moves the consumer, or creates it there. Dead letters stay. Running handlers are aborted, and no others start until
+   * they have returned, for one `lease` at most. From now on, `once` takes each message for a new one.
+   *
+   * With a `transaction`, it also waits for the running calls of `once`, and later ones wait for that commit. So the
+   * transaction can go on to empty the tables that the consumer then fills again.
+   */
+  seek(to: From, options?: Partial<InTransaction>): Promise<void>;
   /** Iterates over its dead letters, the oldest first. */
   failed(): AsyncIterable<DeadLetter<T>>;
   /** Lets one dead letter run again, or all, with new attempts. Resolves to their number. */
@@ -307,13 +332,16 @@ export interface Topic<T, I = T> {
    */
   consume(
     name: string,
-    handler: MessageHandler<T>,
+    handler: MessageHandler<T, Effects & MessageIdentity>,
     options?: ConsumeOptions,
   ): ConsumerWorker;
   /** Starts a worker as {@linkcode Topic.consume} does, whose handler gets batches. */
   consumeBatches(
     name: string,
-    handler: BatchHandler<T>,
+    handler: BatchHandler<
+      T,
+      Effects<BatchOnce<ConsumedMessage<T>>> & BatchIdentity
+    >,
     options?: BatchOptions,
   ): ConsumerWorker;
   /**

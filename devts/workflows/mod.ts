@@ -6,4 +6,9 @@
 export { workflow } from "./workflow.ts";
 export { WorkflowError, type WorkflowFailure } from "./errors.ts";
 export { PermanentError, RetryLater } from "../work/attempts/errors.ts";
+export type {
+  Effects,
+  Once,
+  OnceOptions,
+} from "../work/attempts/effect_types.ts";
 export type * from "./types.ts";

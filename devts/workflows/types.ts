@@ -1,4 +1,5 @@
 /** Public types of `workflow()`. */
+import type { Effects } from "../work/attempts/effect_types.ts";
 import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
 import type { PostgresTransaction } from "../postgres/transactions.ts";
 import type { RunError } from "../work/attempts/stored_errors.ts";
@@ -88,13 +89,17 @@ export interface Step {
   /** Calls a function whose result has instances of classes. It resolves to their {@linkcode Stored} form. */
   do<T>(
     name: string,
-    work: ((context: StepContext) => T | PromiseLike<T>) & IfConverted<T>,
+    work:
+      & ((context: StepContext & Effects) => T | PromiseLike<T>)
+      & IfConverted<T>,
   ): Promise<Stored<T>>;
   /** Calls such a function with its own `attempts`, `backoff` or `runTimeout`. */
   do<T>(
     name: string,
     options: StepOptions,
-    work: ((context: StepContext) => T | PromiseLike<T>) & IfConverted<T>,
+    work:
+      & ((context: StepContext & Effects) => T | PromiseLike<T>)
+      & IfConverted<T>,
   ): Promise<Stored<T>>;
   /**
    * Calls a function, retries it if it throws, and stores its result. The function runs at least once, and never
@@ -104,13 +109,13 @@ export interface Step {
    */
   do<T>(
     name: string,
-    work: (context: StepContext) => T | PromiseLike<T>,
+    work: (context: StepContext & Effects) => T | PromiseLike<T>,
   ): Promise<T>;
   /** Calls a function as a step, with its own `attempts`, `backoff` or `runTimeout`. */
   do<T>(
     name: string,
     options: StepOptions,
-    work: (context: StepContext) => T | PromiseLike<T>,
+    work: (context: StepContext & Effects) => T | PromiseLike<T>,
   ): Promise<T>;
   /** Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory. */
   sleep(name: string, time: number | Date): Promise<void>;

@@ -6,6 +6,7 @@ import type { Scope } from "../behaviours/scope.ts";
 import type { Registers } from "../coordination/registers.ts";
 import type { Relay } from "../network/transports.ts";
 import type { Replica, SnapshotKeys } from "../objects/wire/replica.ts";
+import type { EffectStore } from "./effects.ts";
 import type { Instance } from "./instance.ts";
 import type { Outbox, OutboxReader } from "./outbox.ts";
 import type { SharedLease } from "./shared_lease.ts";
@@ -89,6 +90,8 @@ export interface DatabaseBackend {
   /** Commits renew it. Without it, each feature renews its own leases. */
   readonly lease?: SharedLease;
   readonly outbox: Outbox;
+  /** Missing if applications cannot run transactions in it. */
+  readonly effects?: EffectStore;
   /** Does no I/O until the node listens on it. */
   readonly relay?: DatabaseRelay;
   /** Resolves once the storage can be used. Waits while it is down, and rejects if waiting cannot help. */

@@ -166,6 +166,7 @@ export class DatabaseConnection implements Discoverer {
       failedHeartbeats: this.roster.failures,
       instanceChanges: this.backend.instance.changes,
       databaseLosses: this.backend.instance.losses,
+      ...this.backend.effects?.counters,
       ...this.backend.relay?.counters,
     };
   }

@@ -7,11 +7,14 @@
  * - After a refusal, the node **attaches** again, and presents its receipts. If all are there, its locks and keys
  *   are as it knows them, as after a restart. Otherwise the database records a **loss**, and all nodes give up
  *   their locks and keys.
+ * - A node also relies on the transactions of `once` whose success it records. It presents their receipts, too, until
+ *   a later commit of its own stands for them.
  *
  * The number of an instance is a time in microseconds. It is above all versions of earlier instances, and below
  * all of its own.
  */
 import type { Scope } from "../behaviours/scope.ts";
+import type { EffectCommit } from "./effects.ts";
 
 /** Number of instances that may refuse a statement before it fails. */
 const MAX_REFUSALS = 3;
@@ -38,6 +41,8 @@ export interface AttachRequest {
   readonly known: number;
   /** The last receipt of each lane. */
   readonly receipts: Readonly<Record<string, number>>;
+  /** Ids of the receipts of `once` that it relies on. */
+  readonly effects?: readonly string[];
   /** Its time of day, in ms, in case the clock of the database is behind. */
   readonly time: number;
 }
@@ -93,6 +98,9 @@ export class Instance {
   /** A few lanes for each feature. */
   readonly #receipts = new Map<string, number>();
   readonly #followers = new Set<(hasLost: boolean) => void>();
+  /** The transactions of `once` that no receipt of this node follows yet. Each heartbeat empties it. */
+  readonly #relied = new Set<EffectCommit>();
+  #isAttaching = false;
   #lastReceipt = 0;
   /** `null` if the next statement has to attach. */
   #attached: Promise<void> | null = null;
@@ -119,6 +127,16 @@ export class Instance {
   }
 
   /**
+   * Makes the loss of a transaction of `once` a loss of this node, so that it cannot commit the success of that work
+   * without it. Returns false if it is too late for that: the handler must then run again, and finds its receipt or not.
+   */
+  rely(commit: EffectCommit): boolean {
+    if (commit.instance < this.number || this.#isAttaching) return false;
+    this.#relied.add(commit);
+    return true;
+  }
+
+  /**
    * Sends a statement to the current instance. Rejects if commits were lost since the call.
    *
    * @param lane Makes it leave a receipt. Statements of one lane wait for each other.
@@ -138,6 +156,9 @@ export class Instance {
       }
       throwIfLost();
       const stamp = this.#stamp(lane);
+      const earlier = stamp.receipt && this.#relied.size > 0
+        ? [...this.#relied]
+        : [];
       try {
         const result = await statement(stamp);
         // Its receipt was not among those that were checked.
@@ -145,6 +166,9 @@ export class Instance {
           throw new Error("it was replaced while the statement ran");
         }
         if (stamp.receipt) this.#keep(stamp.receipt);
+        for (const commit of earlier) {
+          if (commit.instance === stamp.instance) this.#relied.delete(commit);
+        }
         return result;
       } catch (error) {
         if (!this.#database.isRefusal(error)) throw error;
@@ -168,18 +192,28 @@ export class Instance {
   async #attach(): Promise<void> {
     const { clock, wallClock } = this.#context;
     const known = this.number;
-    const attached = await this.#database.attach({
-      run: this.#run,
-      known,
-      receipts: Object.fromEntries(this.#receipts),
-      time: wallClock(),
-    });
+    this.#isAttaching = true;
+    let attached: Attached;
+    try {
+      attached = await this.#database.attach({
+        run: this.#run,
+        known,
+        receipts: Object.fromEntries(this.#receipts),
+        effects: [...this.#relied].flatMap(({ receipts }) => receipts),
+        time: wallClock(),
+      });
+    } finally {
+      this.#isAttaching = false;
+    }
     const { number, lost, lossAge } = attached;
     if (number === known) return;
     const hasLost = known > 0 && lost > known;
     this.number = number;
     this.lost = lost;
     if (hasLost) this.#receipts.clear();
+    for (const commit of this.#relied) {
+      if (hasLost || commit.instance < number) this.#relied.delete(commit);
+    }
     if (known > 0 || attached.isNew && attached.cause !== "first") {
       this.replacedAt = clock.now();
     }

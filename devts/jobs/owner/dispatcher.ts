@@ -10,6 +10,7 @@
 import type { KeyStore } from "@devts/node/objects/internal";
 import { timeAlone } from "../../work/attempts/losses.ts";
 import type { Heartbeats } from "../../work/workers/heartbeats.ts";
+import { originOf } from "../identity.ts";
 import type { Demand, QueueEvent, Task } from "../messages.ts";
 import type { QueueRules } from "../options.ts";
 import { RateWindow } from "./rate.ts";
@@ -249,6 +250,7 @@ function taskOf(id: string, job: JobRow, data: Uint8Array): Task {
     attempt: job.attempts + 1,
     data,
     added: job.added,
+    origin: originOf(job),
     isRepeated: job.losses > 0,
     // `retry` resets `attempts`, but keeps the error.
     hasRun: job.wasStopped || job.error !== "" || undefined,

@@ -3,10 +3,15 @@ import type { Scope } from "@devts/node";
 import {
   callHandler,
   describeThrown,
+  type EffectCommit,
   internalsOf,
   reasonOf,
   type Tracer,
 } from "@devts/node/internal";
+import type { Effects } from "../../work/attempts/effect_types.ts";
+import { AttemptEffects } from "../../work/attempts/effects.ts";
+import { type Receipts, uuidOf } from "../../work/attempts/receipts.ts";
+import { pieceOf } from "../identity.ts";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
 import { storeResult } from "../../work/attempts/results.ts";
@@ -20,13 +25,16 @@ import type { QueueRules } from "../options.ts";
 import type { Payloads } from "../../work/attempts/payloads.ts";
 import type { QueueClient } from "../client/queue_client.ts";
 import type { AnyQueue } from "../admin/registry.ts";
-import type { JobContext } from "../types.ts";
+import type { JobContext, JobIdentity } from "../types.ts";
 
 /** Maximum size of the progress of a job, in bytes. */
 const MAX_PROGRESS = 500;
 
 /** Processes a job. The worker has checked its type. */
-export type AnyHandler = (data: never, context: JobContext) => unknown;
+export type AnyHandler = (
+  data: never,
+  context: JobContext & Effects & JobIdentity,
+) => unknown;
 
 /** Parts of the node and the worker that an {@linkcode Attempt} uses. */
 export interface AttemptContext {
@@ -38,6 +46,7 @@ export interface AttemptContext {
   /** Was created when the application passed the handler. Its stack has the line. */
   readonly handlerSite: Error;
   readonly openResults: OpenResults;
+  readonly receipts: Receipts;
   readonly failureLog: FailureLog;
   readonly observed: Pick<AnyQueue, "metrics"> & {
     readonly name: string;
@@ -76,6 +85,7 @@ export class Attempt {
     const { openResults, rules } = this.#context;
     const { runTimeout = rules.runTimeout } = this.task;
     let result: unknown;
+    let commit: EffectCommit | undefined;
     try {
       const known = this.task.isRepeated && await openResults.find(this.task);
       if (known) {
@@ -84,17 +94,19 @@ export class Attempt {
       }
       if (this.#isStopped) return null;
       result = await this.#call.run(() => this.#handle(), runTimeout);
+      commit = this.#call.returned();
     } catch (error) {
+      this.#call.thrown();
       return this.#isStopped ? null : this.#thrown(error);
     }
-    return this.#call.isCutShort ? null : this.#returned(result);
+    return this.#call.isCutShort ? null : this.#returned(result, commit);
   }
 
   #handle(): unknown {
     const { payloads, handler, observed: { name, tracer } } = this.#context;
     const { id, key, attempt, data, trace, isRepeated, hasRun } = this.task;
     const call = this.#call;
-    const context: JobContext = {
+    const own: JobContext = {
       id,
       key,
       attempt,
@@ -107,6 +119,7 @@ export class Attempt {
         this.progress = payloads.encode(value, what, MAX_PROGRESS);
       },
     };
+    const context = this.#withEffects(own);
     const value = payloads.decode(data) as never;
     return tracer
       ? tracer.resume(
@@ -118,18 +131,45 @@ export class Attempt {
       : callHandler(handler, value, context);
   }
 
+  #withEffects(context: JobContext): JobContext & Effects & JobIdentity {
+    const { scope, receipts } = this.#context;
+    const { id, origin } = this.task;
+    const began = scope.wallClock();
+    const age = (): number => scope.wallClock() - began;
+    const effects = this.#call.effects = new AttemptEffects(
+      receipts,
+      this.#call,
+      () =>
+        origin === undefined ? null : { pieces: [pieceOf(id, origin)], age },
+    );
+    const get = (): string => {
+      // A server of 0.5.0 owns the queue.
+      if (origin === undefined) throw receipts.waitForOwner();
+      return uuidOf(JSON.stringify([scope.cluster, scope.name, id, origin]));
+    };
+    Object.defineProperty(context, "identity", { get });
+    // It has just got its identity.
+    return effects.addTo(context as JobContext & JobIdentity);
+  }
+
   /** Ends the time limit, so that no timer outlives the node. */
   abandon(): void {
     this.#call.abandon();
   }
 
-  #returned(result: unknown): Outcome {
+  #returned(result: unknown, commit: EffectCommit | undefined): Outcome {
     const { payloads, failureLog, handlerSite } = this.#context;
     const { id, added } = this.task;
     try {
       const { bytes, notes } = storeResult(payloads, result, "its result");
       this.end = "done";
-      return { id, added, result: bytes, ...notes && { notes } };
+      return {
+        id,
+        added,
+        result: bytes,
+        ...notes && { notes },
+        ...commit && { commit },
+      };
     } catch (error) {
       const advice = error instanceof TypeError
         ? "; return data or nothing"

@@ -1,21 +1,25 @@
 /** Inspects and repairs a consumer through the owner of its topic. */
 import type { Scope } from "@devts/node";
+import { warnOfUnknown } from "@devts/node/internal";
 import type { Remote } from "@devts/node/objects";
+import { hasTransaction } from "../../work/attempts/checks.ts";
+import type { Receipts } from "../../work/attempts/receipts.ts";
 import { TopicError } from "../errors.ts";
 import type { Rejection } from "../messages.ts";
 import { checkPosition, placeOf } from "../options.ts";
 import { MAX_CONSUMERS } from "../owner/consumers.ts";
 import type { Head } from "../owner/head.ts";
-import type { Consumer, DeadLetter, From } from "../types.ts";
+import type { Consumer, DeadLetter, From, InTransaction } from "../types.ts";
 import { checkPage } from "./cursor.ts";
 import type { MessageEncoder } from "./encoder.ts";
 import type { TopicOutbox } from "./topic_outbox.ts";
 
 /** The dependencies of a {@linkcode ConsumerControl}. */
 export interface ControlContext {
-  readonly scope: Pick<Scope, "name" | "forProgram">;
+  readonly scope: Pick<Scope, "name" | "forProgram" | "logger">;
   readonly head: Remote<Head>;
   readonly encoder: MessageEncoder;
+  readonly receipts: Receipts;
   readonly outbox: TopicOutbox | null;
   /** Tells the workers on this node of a seek or a removal. Others learn of it at their next report. */
   readonly onMoved: () => void;
@@ -49,8 +53,8 @@ export class ConsumerControl<T> implements Consumer<T> {
     this.#name = name;
   }
 
-  seek(to: From): Promise<void> {
-    return this.#context.scope.forProgram(this.#seek(to));
+  seek(to: From, options: Partial<InTransaction> = {}): Promise<void> {
+    return this.#context.scope.forProgram(this.#seek(to, options));
   }
 
   async *failed(): AsyncGenerator<DeadLetter<T>> {
@@ -83,9 +87,11 @@ export class ConsumerControl<T> implements Consumer<T> {
     return `Cannot ${action} the consumer "${this.#name}" of "${this.#context.scope.name}": `;
   }
 
-  async #seek(to: From): Promise<void> {
-    const { head, outbox } = this.#context;
+  async #seek(to: From, options: Partial<InTransaction>): Promise<void> {
+    const { scope, head, outbox, receipts } = this.#context;
     const what = this.#what("move");
+    const isRebuild = hasTransaction(what, options);
+    warnOfUnknown(scope.logger, options, { transaction: true });
     let place = placeOf(`${what}its target`, to);
     await outbox?.flush();
     if (typeof place !== "string") {
@@ -93,8 +99,17 @@ export class ConsumerControl<T> implements Consumer<T> {
       checkPage(what, page, null);
       place = page.from;
     }
-    const refusal = await head.seek(this.#name, place);
-    if (refusal) throw rejectionError(what, refusal);
+    if (isRebuild) {
+      const target = place;
+      await receipts.rebuild(what, options.transaction, async () => {
+        const round = await head.rebuild(this.#name, target);
+        if (typeof round === "string") throw rejectionError(what, round);
+        return round;
+      });
+    } else {
+      const refusal = await head.seek(this.#name, place);
+      if (refusal) throw rejectionError(what, refusal);
+    }
     this.#context.onMoved();
   }
 

@@ -16,6 +16,9 @@ export interface StoredConsumer {
   group: Group | null;
 }
 
+/** Why a consumer gets a new position. */
+export type Move = "creation" | "seek" | "rebuild";
+
 /** All consumers of a topic. */
 export class Consumers {
   readonly #store: HeadStore;
@@ -55,11 +58,12 @@ export class Consumers {
   }
 
   /** Moves a consumer to a position, or creates it there. Returns false if there are too many. */
-  seek(name: string, position: number): boolean {
+  seek(name: string, position: number, move: Move): boolean {
     if (!this.#all.has(name) && this.#all.size >= MAX_CONSUMERS) return false;
     const now = this.#context.wallClock();
+    const round = this.#nextRound(name, move, now);
     if (this.wasRemoved(name)) this.#setRemoved(name, false);
-    this.#set(name, GroupRows.create(this.#store, name, position, now));
+    this.#set(name, GroupRows.create(this.#store, name, position, now, round));
     return true;
   }
 
@@ -87,6 +91,18 @@ export class Consumers {
       if (!group?.isUnused) continue;
       this.#set(name, new GroupRows(this.#store, name, rows.row));
     }
+  }
+
+  /** Rounds follow the time, so that none returns after a removal or a restore. */
+  #nextRound(name: string, move: Move, now: number): number {
+    const removed = this.#store.get<string[]>(REMOVED) ?? [];
+    // After a restore from before its creation, a consumer finds its receipts again.
+    const isFirst = move === "creation" && !removed.includes(name) &&
+      removed.length < MAX_CONSUMERS;
+    if (isFirst) return 0;
+    const last = this.#all.get(name)?.rows.row.round ?? 0;
+    const even = 2 * Math.max(Math.floor(now), Math.floor(last / 2) + 1);
+    return even + Number(move === "rebuild");
   }
 
   #setRemoved(name: string, isRemoved: boolean): void {

@@ -3,6 +3,7 @@
  * the same key, and nobody else gets that key meanwhile.
  */
 import type {
+  EffectCommit,
   RepeatReason,
   Repeats,
   ReportFailure,
@@ -51,6 +52,8 @@ export interface GroupContext {
   hasExited(process: string): boolean;
   warn(message: string): void;
   readonly reportFailure?: ReportFailure;
+  /** Returns false if the database may have lost the transaction of a handler. */
+  readonly rely?: ((commit: EffectCommit) => boolean) | undefined;
 }
 
 interface Lease {
@@ -157,7 +160,8 @@ export class Group {
     const lease = this.#leaseOf([report.worker, -1, report.lease, 0, fresh]);
     const { session } = lease;
     // After a seek or a restore, the worker may have the same positions again.
-    const isCurrent = report.session === lease.session;
+    const isCurrent = report.session === lease.session &&
+      this.#reliesOn(report);
     const held = new Set(report.held);
     const isLost = report.held.some((at) =>
       !isCurrent || !this.#entryOf(lease, at)
@@ -180,12 +184,25 @@ export class Group {
     return { ...this.#tasksOf(given), session, isLost, isMore };
   }
 
-  #tasksOf(entries: readonly Entry[]): Pick<Grant, "tasks" | "repeated"> {
-    const { tries } = this.#rows;
+  /** Returns true if a message can still run in this round, unless it is a dead letter. */
+  isOpen(position: number): boolean {
+    const { open, next, parked } = this.#window;
+    return open.has(position) || position >= next ||
+      parked.values().some(({ from }) => position >= from);
+  }
+
+  #reliesOn({ commits = [] }: Report): boolean {
+    return commits.every((commit) => this.#context.rely?.(commit) ?? true);
+  }
+
+  #tasksOf(
+    entries: readonly Entry[],
+  ): Pick<Grant, "tasks" | "repeated" | "round"> {
+    const { tries, row: { round = 0 } } = this.#rows;
     const repeated = entries
       .filter(({ position, isRevived }) => isRevived || tries.has(position))
       .map(({ position }) => position);
-    return { tasks: encodeTasks(entries), repeated };
+    return { tasks: encodeTasks(entries), repeated, round };
   }
 
   /** Returns the worker to wake: the one that has waited longest, of those that may find a message. */

@@ -35,6 +35,8 @@ export type StoredLease = readonly [
 /** The row of a consumer. */
 export interface GroupRow {
   readonly format: number;
+  /** Rises when its messages are to be handled again, and is odd after a rebuild. Without it, it is 0. */
+  readonly round?: number | undefined;
   /** The cursor, the position of the oldest open message, and the number of open messages. */
   readonly next: number;
   readonly floor: number;
@@ -78,6 +80,7 @@ export class GroupRows {
     name: string,
     position: number,
     now: number,
+    round?: number,
   ): GroupRows {
     const { workers: leases = [], predecessors = [] } =
       store.get<GroupRow>(CONSUMER + name) ?? {};
@@ -87,6 +90,7 @@ export class GroupRows {
     ): StoredLease => [worker, turn, time, fence, session]);
     const rows = new GroupRows(store, name, {
       format: FORMAT,
+      ...round && { round },
       next: position,
       floor: position,
       open: 0,
@@ -203,6 +207,7 @@ export class GroupRows {
     }
     this.row = {
       format: FORMAT,
+      ...this.row.round && { round: this.row.round },
       next: window.next,
       floor,
       open,

@@ -44,9 +44,9 @@ import type {
 } from "../messages.ts";
 import type { TopicStats } from "../types.ts";
 import { Appender } from "./appender.ts";
-import { Consumers } from "./consumers.ts";
+import { Consumers, type Move } from "./consumers.ts";
 import type { DeadLetters } from "./dead_letters.ts";
-import type { Group } from "./group.ts";
+import type { Group, GroupContext } from "./group.ts";
 import { LastCalls } from "./last_calls.ts";
 import { Log, readTail } from "./log.ts";
 import { RecentIds } from "./recent_ids.ts";
@@ -63,6 +63,7 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set<keyof Head>([
   "read",
   "locate",
   "exchange",
+  "areOpen",
   "stats",
 ]);
 
@@ -72,6 +73,7 @@ export interface HeadContext {
   /** Tells which processes have exited. */
   readonly heartbeats: Pick<Processes, "hasExited" | "onExit">;
   readonly repeats: Pick<Repeats, "add">;
+  readonly rely?: GroupContext["rely"];
   readonly retention: RetentionRules;
   /** Maximum length of the messages in a row, a call or a reply, in bytes. */
   readonly maxLength: number;
@@ -225,16 +227,43 @@ export class Head extends KeyedObject<Announcement> {
       const position = await this.#positionOf(report.from);
       if (consumers.get(name)) continue;
       if (!report.isNew && consumers.wasRemoved(name)) return "removed";
-      const refusal = this.#move(name, position);
+      const refusal = this.#move(name, position, "creation");
       if (refusal) return refusal;
     }
   }
 
   /** Moves or creates a consumer. Returns why it cannot, or `null`. */
   seek(name: string, to: "start" | "end" | number): Rejection | null {
+    return this.#seek(name, to, "seek");
+  }
+
+  /** Moves or creates a consumer whose tables are rebuilt. Returns why it cannot, or its new round. */
+  rebuild(name: string, to: "start" | "end" | number): Rejection | number {
+    return this.#seek(name, to, "rebuild") ??
+      this.#consumers.get(name)?.rows.row.round ?? 0;
+  }
+
+  /** Says for each position whether a consumer can still get its message without a seek. */
+  async areOpen(
+    name: string,
+    positions: readonly number[],
+  ): Promise<boolean[]> {
+    const found = await this.#withGroup(
+      name,
+      (group, dead) => positions.map((at) => dead.has(at) || group.isOpen(at)),
+    );
+    return found ?? positions.map(() => false);
+  }
+
+  #seek(
+    name: string,
+    to: "start" | "end" | number,
+    move: Move,
+  ): Rejection | null {
     const refusal = this.#move(
       name,
       typeof to === "number" ? to : this.#log[to],
+      move,
     );
     this.#wakes.all();
     this.#changed();
@@ -363,10 +392,10 @@ export class Head extends KeyedObject<Announcement> {
     }
   }
 
-  #move(name: string, position: number): Rejection | null {
+  #move(name: string, position: number, move: Move): Rejection | null {
     const { start, end } = this.#log;
     if (position < start || position > end) return "outside";
-    return this.#consumers.seek(name, position) ? null : "full";
+    return this.#consumers.seek(name, position, move) ? null : "full";
   }
 
   *#groups(): Generator<Group> {

@@ -1,6 +1,14 @@
 /** Calls the handler of a consumer with one message or a batch, and judges what it throws. */
 import type { Scope } from "@devts/node";
 import { callHandler, internalsOf, type Tracer } from "@devts/node/internal";
+import type {
+  BatchOnce,
+  Effects,
+  Once,
+} from "../../work/attempts/effect_types.ts";
+import { AttemptEffects } from "../../work/attempts/effects.ts";
+import { type Receipts, uuidOf } from "../../work/attempts/receipts.ts";
+import { pieceOf, textOf } from "../identity.ts";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
 import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
@@ -13,15 +21,26 @@ import { isFromSql } from "../sql_messages.ts";
 import type {
   BatchContext,
   BatchHandler,
+  BatchIdentity,
+  ConsumedMessage,
   MessageContext,
   MessageHandler,
+  MessageIdentity,
 } from "../types.ts";
 
-/** Calls a handler with some messages. */
+/** The handlers that `consume` and `consumeBatches` take. */
+export type AnyMessageHandler<T> = MessageHandler<T, Effects & MessageIdentity>;
+export type AnyBatchHandler<T> = BatchHandler<
+  T,
+  Effects<BatchOnce<ConsumedMessage<T>>> & BatchIdentity
+>;
+
+/** Calls a handler with some messages. `age` returns the time since the start of the attempt, in ms. */
 export type Invoke = (
   tasks: readonly Task[],
   call: TimedCall,
   isRepeated: boolean,
+  age: () => number,
 ) => unknown;
 
 /** What the handlers of a consumer need from their node. */
@@ -33,8 +52,32 @@ export interface AttemptContext {
   readonly failureLog: FailureLog;
 }
 
+/** What the contexts of their calls need. */
+export interface InvokeContext extends AttemptContext {
+  readonly scope: Pick<Scope, "logger" | "name" | "cluster">;
+  readonly receipts: Receipts;
+}
+
+/** Returns the effects of an attempt, and creates them at their first use. */
+function effectsOf(
+  { receipts }: InvokeContext,
+  tasks: readonly Task[],
+  call: TimedCall,
+  age: () => number,
+): AttemptEffects {
+  return call.effects ??= new AttemptEffects(receipts, call, () => {
+    const round = tasks[0]?.round;
+    if (round === undefined) return null;
+    return { pieces: tasks.map((task) => pieceOf(task, round)), round, age };
+  });
+}
+
+function identityOf({ scope }: InvokeContext, task: Task): string {
+  return uuidOf(JSON.stringify([scope.cluster, scope.name, textOf(task)]));
+}
+
 /** The context of a message. A literal with a getter would cost more than a short handler. */
-class Context implements MessageContext {
+class Context implements MessageContext, Effects, MessageIdentity {
   /** Makes `signal` an own property, which a spread copies, and still creates the signal only when it is read. */
   static readonly #SIGNAL: PropertyDescriptor = {
     enumerable: true,
@@ -51,12 +94,20 @@ class Context implements MessageContext {
   readonly attempt: number;
   readonly isRepeated: boolean;
   readonly #call: TimedCall;
+  readonly #consumer: InvokeContext;
+  readonly #task: Task;
+  readonly #age: () => number;
 
   constructor(
-    { position, time, attempts, record }: Task,
+    consumer: InvokeContext,
+    task: Task,
     call: TimedCall,
     isRepeated: boolean,
+    age: () => number,
   ) {
+    const { position, time, attempts, record } = this.#task = task;
+    this.#consumer = consumer;
+    this.#age = age;
     this.position = position;
     this.time = time;
     this.key = record.key;
@@ -66,19 +117,28 @@ class Context implements MessageContext {
     this.#call = call;
     Object.defineProperty(this, "signal", Context.#SIGNAL);
   }
+
+  get once(): Once {
+    return effectsOf(this.#consumer, [this.#task], this.#call, this.#age).once;
+  }
+
+  get identity(): string {
+    return identityOf(this.#consumer, this.#task);
+  }
 }
 
 /** Returns the function that calls the handler of single messages. */
 export function invokeOne<T>(
-  { scope, consumer, encoder, tracer }: AttemptContext,
-  handler: MessageHandler<T>,
+  parts: InvokeContext,
+  handler: AnyMessageHandler<T>,
 ): Invoke {
+  const { scope, consumer, encoder, tracer } = parts;
   const span = `${consumer} of ${scope.name}`;
   const details = { consumer: { topic: scope.name, name: consumer } };
-  return ([task], call, isRepeated) => {
+  return ([task], call, isRepeated, age) => {
     if (!task) return;
     const { position, record } = task;
-    const context = new Context(task, call, isRepeated);
+    const context = new Context(parts, task, call, isRepeated, age);
     const value = encoder.decode<T>(record);
     if (!tracer) return callHandler(handler, value, context);
     const run = (): unknown => callHandler(handler, value, context);
@@ -90,11 +150,12 @@ export function invokeOne<T>(
 
 /** Returns the function that calls the handler of batches. A span has one parent, so a batch continues the trace of its first message, and links to those of all. */
 export function invokeBatch<T>(
-  { scope, consumer, encoder, tracer }: AttemptContext,
-  handler: BatchHandler<T>,
+  parts: InvokeContext,
+  handler: AnyBatchHandler<T>,
 ): Invoke {
+  const { scope, consumer, encoder, tracer } = parts;
   const span = `${consumer} of ${scope.name}`;
-  return (tasks, call, isRepeated) => {
+  return (tasks, call, isRepeated, age) => {
     const messages = tasks.map(({ position, time, attempts, record }) => ({
       position,
       time,
@@ -103,12 +164,21 @@ export function invokeBatch<T>(
       attempt: attempts + 1,
       data: encoder.decode<T>(record),
     }));
-    const context: BatchContext = {
+    const own: BatchContext = {
       isRepeated,
       get signal() {
         return call.signal;
       },
     };
+    const effects = effectsOf(parts, tasks, call, age);
+    // The handler may change its array.
+    const all = messages.slice();
+    const once: BatchOnce<ConsumedMessage<T>> = (database, work, options) =>
+      effects.run(database, work, options, async (transaction, isNew) => {
+        // The application names the type of its transaction. The result is not stored.
+        await work(transaction as never, all.filter((_, at) => isNew[at]));
+      }) as Promise<void>;
+    const context = effects.addTo(withIdentities(parts, tasks, own), once);
     const run = (): unknown => callHandler(handler, messages, context);
     if (!tracer) return run();
     const links = tasks.map(traceOf);
@@ -117,6 +187,23 @@ export function invokeBatch<T>(
       links,
     });
   };
+}
+
+function withIdentities(
+  parts: InvokeContext,
+  tasks: readonly Task[],
+  context: BatchContext,
+): BatchContext & BatchIdentity {
+  let byPosition: Map<number, Task> | undefined;
+  const value: BatchIdentity["identityOf"] = (message) => {
+    byPosition ??= new Map(tasks.map((task) => [task.position, task]));
+    const task = byPosition.get(message?.position);
+    if (task) return identityOf(parts, task);
+    throw new TypeError("Cannot identify a message: pass one of this batch");
+  };
+  Object.defineProperty(context, "identityOf", { value });
+  // It has just got that method.
+  return context as BatchContext & BatchIdentity;
 }
 
 function traceOf({ record }: Task): string {

@@ -1,6 +1,6 @@
 /** Runs the messages that a worker holds. A lane runs one handler at a time, and all messages of a key share a lane. */
 import type { Scope } from "@devts/node";
-import { setBounded } from "@devts/node/internal";
+import { type EffectCommit, setBounded } from "@devts/node/internal";
 import { errorText } from "../../work/attempts/error_text.ts";
 import { RetryLater } from "../../work/attempts/errors.ts";
 import { TimedCall } from "../../work/attempts/timed_call.ts";
@@ -46,6 +46,8 @@ export class Lanes {
   /** The outcomes that the owner does not know yet. */
   done: number[] = [];
   failed: Failure[] = [];
+  /** The transactions of `once` of those that are done. */
+  commits: EffectCommit[] = [];
   /** The positions of the messages that it gives back after a handler has run for them. */
   begun: number[] = [];
   /** The positions of the messages whose handlers it has aborted, as its node closes. */
@@ -141,6 +143,7 @@ export class Lanes {
       this.#repeated.clear();
       this.done = [];
       this.failed = [];
+      this.commits = [];
       this.begun = [];
     }
     for (const lane of this.#lanes) {
@@ -194,12 +197,13 @@ export class Lanes {
       const call = lane.call = new TimedCall(clock);
       lane.state = "active";
       const start = lane.startedAt = now;
+      const age = (): number => clock.now() - start;
       const isRepeated = tasks.some((one) =>
         one.attempts > 0 || this.#repeated.has(one.position)
       );
       try {
         const handled = call.run(
-          () => invoke(tasks, call, isRepeated),
+          () => invoke(tasks, call, isRepeated, age),
           Infinity,
         );
         // A timer costs more than a handler that has returned at once.
@@ -211,6 +215,7 @@ export class Lanes {
         this.#returned(lane, now - start);
         size = Math.min(2 * size, rules.batchSize);
       } catch (error) {
+        call.thrown();
         now = clock.now();
         this.#thrown(lane, error, now - start);
         size = Math.ceil(tasks.length / 2);
@@ -246,7 +251,9 @@ export class Lanes {
   }
 
   #returned({ running, state, call }: Lane, duration: number): void {
+    const commit = call?.returned();
     const isDone = state !== "lost" && !call?.isCutShort;
+    if (isDone && commit) this.commits.push(commit);
     for (const { position } of running) {
       this.#context.metrics.add(isDone ? "done" : "aborted", duration);
       if (!isDone) continue;

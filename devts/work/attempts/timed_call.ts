@@ -1,6 +1,11 @@
 /** One call of a handler of the application, with its signal and its time limit. */
 import type { Scope } from "@devts/node";
-import { outsideRequest } from "@devts/node/internal";
+import { type EffectCommit, outsideRequest } from "@devts/node/internal";
+import type { AttemptEffects } from "./effects.ts";
+import { RetryLater } from "./errors.ts";
+
+/** Further time for a handler whose `once` commits at its time limit, in ms. */
+const COMMIT_TIME = 5_000;
 
 /** Says why an attempt was aborted. */
 export function timedOut(runTimeout: number): string {
@@ -9,10 +14,13 @@ export function timedOut(runTimeout: number): string {
 
 /** Calls a handler once. */
 export class TimedCall {
+  /** The effects of the attempt. A short handler has none until it asks for them. */
+  effects: AttemptEffects | null = null;
   readonly #clock: Pick<Scope["clock"], "after">;
   /** Is created when the handler asks for the signal: it costs more than a short handler. */
   #controller: AbortController | null = null;
   #abortReason: Error | null = null;
+  #hasEnded = false;
   #cancelLimit: (() => void) | null = null;
 
   constructor(clock: Pick<Scope["clock"], "after">) {
@@ -34,21 +42,54 @@ export class TimedCall {
     return this.#controller !== null && this.#abortReason !== null;
   }
 
+  /** Why the attempt must not commit anything any more; `null` while it may. */
+  get endReason(): Error | null {
+    if (this.#abortReason || !this.#hasEnded) return this.#abortReason;
+    return new TypeError("Cannot run once(): its handler has ended");
+  }
+
   /** Returns what the handler returns. That rejects after `runTimeout` ms, whatever the handler does. */
   run(handler: () => unknown, runTimeout: number): unknown {
     const handled = outsideRequest(handler);
     if (runTimeout === Infinity) return handled;
     return new Promise((resolve, reject) => {
-      const cancel = this.#clock.after(runTimeout, () => {
+      const expire = (isLast: boolean): void => {
+        // An attempt must not fail while its transaction may commit.
+        const isInDoubt = this.effects?.isCommitting;
+        if (isInDoubt && !isLast) {
+          this.#cancelLimit = this.#clock.after(
+            COMMIT_TIME,
+            () => expire(true),
+          );
+          return;
+        }
         const error = new Error(timedOut(runTimeout));
         error.name = "TimeoutError";
         delete error.stack;
-        reject(error);
+        reject(isInDoubt ? new RetryLater(0, { cause: error }) : error);
         this.abort(error);
-      });
-      this.#cancelLimit = cancel;
-      Promise.resolve(handled).then(resolve, reject).finally(cancel);
+      };
+      this.#cancelLimit = this.#clock.after(runTimeout, () => expire(false));
+      Promise.resolve(handled).then(resolve, reject).finally(() =>
+        this.abandon()
+      );
     });
+  }
+
+  /**
+   * Ends the attempt after its handler has returned. Returns the transaction of its `once`.
+   *
+   * @throws {TypeError} If that still runs.
+   */
+  returned(): EffectCommit | undefined {
+    this.#hasEnded = true;
+    this.effects?.checkSettled();
+    return this.effects?.commit;
+  }
+
+  /** Ends the attempt after its handler has thrown. */
+  thrown(): void {
+    this.#hasEnded = true;
   }
 
   /** Aborts the signal. The handler decides whether it stops. */

@@ -1,6 +1,13 @@
 /** One attempt of a step: calls its function, and decides what follows. */
-import { hash } from "node:crypto";
-import { callHandler, internalsOf, reasonOf } from "@devts/node/internal";
+import {
+  callHandler,
+  type EffectCommit,
+  internalsOf,
+  reasonOf,
+} from "@devts/node/internal";
+import { AttemptEffects } from "../../work/attempts/effects.ts";
+import { RetryLater } from "../../work/attempts/errors.ts";
+import { digestOf, tagOf, uuidOf } from "../../work/attempts/receipts.ts";
 import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
 import { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { AttemptEnd } from "../../work/attempts/metrics.ts";
@@ -32,6 +39,8 @@ export interface Attempted {
 }
 
 export class Attempt {
+  /** The transaction of its `once`, after its function has returned. */
+  commit: EffectCommit | undefined;
   readonly #context: WorkflowContext;
   readonly #run: string;
   readonly #origin: Origin;
@@ -97,8 +106,11 @@ export class Attempt {
     let attempted: Attempted;
     try {
       const result = await this.#timed.run(() => this.#handle(), runTimeout);
+      const commit = this.commit = this.#timed.returned();
+      if (commit && !this.#context.rely(commit)) throw new RetryLater(0);
       attempted = this.#returned(result);
     } catch (error) {
+      this.#timed.thrown();
       attempted = this.#isAborted ? aborted : this.#thrown(error);
     }
     cancelAbort?.();
@@ -116,11 +128,20 @@ export class Attempt {
   }
 
   #handle(): unknown {
-    const { scope: { name }, tracer } = this.#context;
+    const { scope: { name, wallClock }, tracer, receipts } = this.#context;
     const { key, request: { work } } = this.#call;
     const { nonce, trace } = this.#origin;
     const timed = this.#timed;
-    const context: StepContext = {
+    const began = wallClock();
+    const effects = timed.effects = new AttemptEffects(receipts, timed, () => ({
+      pieces: [{
+        name: this.#run,
+        tag: tagOf(nonce),
+        hash: digestOf(`${nonce} ${key}`),
+      }],
+      age: () => wallClock() - began,
+    }));
+    const context = effects.addTo<StepContext>({
       get id() {
         return uuidOf(`${nonce} ${key}`);
       },
@@ -129,7 +150,7 @@ export class Attempt {
       get signal() {
         return timed.signal;
       },
-    };
+    });
     if (!tracer) return callHandler(work, context);
     const handle = (): unknown => callHandler(work, context);
     return tracer.resume(trace, name, handle, this.#run, this.#call.name);
@@ -193,12 +214,4 @@ export class Attempt {
   get #title(): string {
     return titleOfStep(this.#run, this.#call.key);
   }
-}
-
-/** Returns a UUID of version 8, which fits wherever a service takes an idempotency key. */
-function uuidOf(text: string): string {
-  return hash("sha256", text).replace(
-    /^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/,
-    "$1-$2-8$3-8$4-$5",
-  );
 }

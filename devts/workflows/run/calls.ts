@@ -5,9 +5,10 @@ import { checkText, MAX_DELAY, shown } from "../../work/attempts/checks.ts";
 import { checkRetryOptions } from "../../work/attempts/retries.ts";
 import { STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
 import type { StepRow } from "../rows.ts";
+import type { Effects } from "../../work/attempts/effect_types.ts";
 import type { Step, StepContext, StepOptions } from "../types.ts";
 
-export type Work = (context: StepContext) => unknown;
+export type Work = (context: StepContext & Effects) => unknown;
 
 /** A step as the function describes it. */
 export type Request =

@@ -1,10 +1,16 @@
 /** What all runs of a workflow on one node share. */
 import type { Scope } from "@devts/node";
-import type { Processes, Repeats, Tracer } from "@devts/node/internal";
+import type {
+  EffectCommit,
+  Processes,
+  Repeats,
+  Tracer,
+} from "@devts/node/internal";
 import type { ObjectCounters } from "@devts/node/objects";
 import type { AlarmLanes } from "@devts/node/objects/internal";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
 import type { Payloads } from "../../work/attempts/payloads.ts";
+import type { Receipts } from "../../work/attempts/receipts.ts";
 import type { AttemptMetrics } from "../../work/attempts/metrics.ts";
 import type { WorkflowRules } from "../options.ts";
 import type { Origin } from "../rows.ts";
@@ -52,6 +58,9 @@ export interface WorkflowContext {
   /** `null` unless the runs are in a database. */
   readonly starts: StartRows | null;
   readonly tracer: Tracer | null;
+  readonly receipts: Receipts;
+  /** Returns false if the database may have lost the transaction of a step. */
+  rely(commit: EffectCommit): boolean;
   readonly failureLog: FailureLog;
   readonly counts: Counts;
   readonly saturation: Saturation;

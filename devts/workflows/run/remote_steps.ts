@@ -149,12 +149,21 @@ export class RemoteSteps {
     }
   }
 
+  /** Turns the end of a step into an interruption if the database may have lost its transaction. */
+  #checked(end: AttemptReport, steps: Remote["steps"]): AttemptReport {
+    const { key, commit } = end;
+    const row = steps.get(key);
+    if (!row || !commit || this.#context.rely(commit)) return end;
+    return { key, row: { ...row, epoch: undefined }, abandoned: "failover" };
+  }
+
   #end({ executor, steps }: Remote, ends: readonly AttemptReport[]): void {
     const run = this.#run;
     let order = run.lastOrder();
     let hasLost = false;
     let returned: StoredValue | undefined;
-    for (const { key, row, next, result, abandoned } of ends) {
+    for (const end of ends) {
+      const { key, row, next, result, abandoned } = this.#checked(end, steps);
       if (!steps.delete(key)) continue;
       run.setRow(key, row.order ? { ...row, order: ++order } : row);
       // After the same ends, the same code asks for the same step. So other code shows, as it does in a replay.

@@ -101,6 +101,11 @@ export class Reporter {
   }
 
   #reportOf(end: End): AttemptReport {
+    const commit = end.attempt?.commit;
+    return { ...this.#outcomeOf(end), ...commit && { commit } };
+  }
+
+  #outcomeOf(end: End): AttemptReport {
     const { key, row, next, result, abandoned } = end;
     if (!this.#isInStep) return { key, row, abandoned };
     const fits = sizeOf(end) <= this.#context.payloads.max;

@@ -9,7 +9,7 @@
  *                                    └─────────────────────────► interrupted
  * ```
  */
-import type { RepeatReason } from "@devts/node/internal";
+import type { EffectCommit, RepeatReason } from "@devts/node/internal";
 import type { StepRow, StoredValue } from "../rows.ts";
 
 /** Interval between the reports of an executor, and the time limit of each, in ms. A short `lease` shortens both. */
@@ -27,6 +27,8 @@ export interface AttemptReport {
   readonly result?: StoredValue | undefined;
   /** Why the executor has aborted it without an outcome. */
   readonly abandoned?: RepeatReason | undefined;
+  /** The transaction of its `once`. */
+  readonly commit?: EffectCommit | undefined;
 }
 
 /** Renews the lease of an executor. It may arrive twice. */

@@ -1,0 +1,30 @@
+/** What tells a job from all others, also from those with its id: its **origin**, a number that it gets when it is added. */
+import type { Piece, Subject } from "@devts/node/internal";
+import { digestOf, tagOf } from "../work/attempts/receipts.ts";
+import type { FoundJob } from "./messages.ts";
+import type { JobRow } from "./rows.ts";
+
+/** The origin of a job whose id devts has chosen, and so never uses again. */
+export const UNIQUE_ID = 0;
+
+/** Returns the origin of a new job with an id of the application. */
+export function newOrigin(): number {
+  return parseInt(crypto.randomUUID().slice(-12), 16);
+}
+
+/** Returns the origin of a stored job. For those that 0.5.0 has added, it is the time of that. */
+export function originOf({ origin, added }: JobRow): number {
+  return origin ?? added;
+}
+
+/** Returns a job as `once` knows it. */
+export function pieceOf(id: string, origin: number): Piece {
+  const text = `${origin} ${id}`;
+  return { name: id, tag: tagOf(text), hash: digestOf(text) };
+}
+
+/** Returns true if the job that has the id of a receipt is that of the receipt, and can run again. */
+export function isOpen({ tag }: Subject, found: FoundJob | null): boolean {
+  return found !== null && found.state !== "done" &&
+    pieceOf(found.id, originOf(found.job)).tag === tag;
+}

@@ -1,0 +1,218 @@
+/** The table `effects`: runs the transactions of `once`. `../work/attempts/README.md` has the protocol. */
+import {
+  type AreOpen,
+  type BackendContext,
+  type EffectAnswer,
+  type EffectRequest,
+  type EffectResult,
+  type EffectStore,
+  propertiesOf,
+} from "@devts/node/internal";
+import { pause } from "@devts/routing/clock";
+import { inTransaction } from "./begin.ts";
+import { call, type Database } from "./database.ts";
+import { arrayOf, idOf, packName } from "./receipt_ids.ts";
+import { array, base64, bytes, nullable, string, tuple } from "./results.ts";
+import { Sweeper } from "./sweeper.ts";
+import { LIBRARIES, type Transaction, transactionOf } from "./transactions.ts";
+
+const RECEIPTS = array(tuple(string, nullable(bytes), nullable(bytes)));
+const CLAIM = tuple(string, RECEIPTS);
+const FOUND = nullable(RECEIPTS);
+/** Interval at which a commit without an answer is looked up, in ms. */
+const LOOKUP = 200;
+/** Longest `idle_in_transaction_session_timeout`, in ms. */
+const MAX_IDLE = 2 ** 31 - 1;
+
+/** Rolls a transaction back that the database has not admitted. */
+class Refusal extends Error {
+  readonly why: "elsewhere" | "fenced";
+
+  constructor(why: Refusal["why"]) {
+    super(why);
+    this.why = why;
+  }
+}
+
+/** The receipts of one node. */
+export class PostgresEffects implements EffectStore {
+  readonly counters = {
+    receiptsWritten: 0,
+    receiptsFound: 0,
+    receiptsDeleted: 0,
+  };
+  readonly #database: Database;
+  readonly #context: BackendContext;
+  readonly #statement: string;
+  readonly #sweeper: Sweeper;
+
+  /** `keep` is the time for which receipts stay, in ms. */
+  constructor(
+    database: Database,
+    schema: string,
+    context: BackendContext,
+    keep?: number,
+  ) {
+    this.#database = database;
+    this.#context = context;
+    this.#statement = `select "${schema}".effect($1::text) as result`;
+    this.#sweeper = new Sweeper(database, context, this.counters, keep);
+  }
+
+  async run(request: EffectRequest): Promise<EffectAnswer> {
+    for (let isRepeated = false;; isRepeated = true) {
+      try {
+        return await this.#transact(request);
+      } catch (error) {
+        if (!(error instanceof Refusal)) throw error;
+        if (error.why === "fenced") return "fenced";
+      }
+      if (isRepeated) {
+        throw new Error(
+          `Cannot run once(): its transaction is in another database than the storage, ${this.#database.title}. Pass a pool or an ORM that is connected to that one`,
+        );
+      }
+      // The database may have restarted. Any call attaches to the new instance.
+      await this.#database.once(call("find_effects", { ids: "{}" }, FOUND));
+    }
+  }
+
+  async rebuild(
+    given: unknown,
+    source: string,
+    seek: () => Promise<number>,
+  ): Promise<void> {
+    const transaction = transactionOf(given);
+    if (!transaction || transaction.isAutocommit()) {
+      throw new TypeError(
+        `Cannot rebuild a consumer: pass an open transaction of ${LIBRARIES}, such as the argument of its callback`,
+      );
+    }
+    await this.#query(transaction, { op: "rebuild", source, round: 0 });
+    const round = await seek();
+    await this.#query(transaction, { op: "rebuild", source, round });
+  }
+
+  sweep(source: string, areOpen: AreOpen, signal: AbortSignal): void {
+    this.#sweeper.add(source, areOpen, signal);
+  }
+
+  async #transact(request: EffectRequest): Promise<EffectAnswer> {
+    const { source, pieces, round, isolation } = request;
+    const ids = pieces.map((piece) => idOf(source, piece));
+    const instance = this.#database.instance.number;
+    /** The id of the transaction, once its commit may have been sent. */
+    let committing = "";
+    let fresh: readonly string[] = [];
+    let result: EffectResult;
+    try {
+      result = await inTransaction(request.database, async (given, own) => {
+        if (isolation) {
+          await own.query(`set transaction isolation level ${isolation}`);
+        }
+        const claim = JSON.parse(
+          await this.#query(own, {
+            op: "claim",
+            instance,
+            source,
+            round,
+            idle: Math.min(Math.ceil(request.idleTimeout), MAX_IDLE),
+            ids: arrayOf(ids),
+            subjects: arrayOf(pieces.map(({ name }) => packName(name))),
+          }),
+        );
+        if (claim === "elsewhere" || claim === "fenced") {
+          throw new Refusal(claim);
+        }
+        const [transaction, known] = CLAIM(claim);
+        const seen = new Set(known.map(([id]) => id));
+        fresh = ids.filter((id) => !seen.has(id));
+        if (fresh.length === 0) return resultIn(known);
+        const made = await request.work(given, ids.map((id) => !seen.has(id)));
+        await this.#store(own, transaction, fresh, made);
+        request.committing();
+        committing = transaction;
+        return made;
+      });
+    } catch (error) {
+      if (committing === "") throw error;
+      const found = await this.#lookUp(ids, instance, committing);
+      if (found.length < ids.length) throw error;
+      this.counters.receiptsWritten += fresh.length;
+      // Its instance may have ended. If so, the owner lets the handler run again.
+      return { result: resultIn(found), commit: { instance, receipts: ids } };
+    }
+    this.counters.receiptsWritten += fresh.length;
+    this.counters.receiptsFound += ids.length - fresh.length;
+    // Those that it has found were committed before its own.
+    const receipts = fresh.length > 0 ? fresh.slice(0, 1) : ids;
+    return { result, commit: { instance, receipts } };
+  }
+
+  /** Stores a result. This fails if the work has caught an error of SQL, after which `commit` rolls back without one. */
+  async #store(
+    own: Transaction,
+    transaction: string,
+    ids: readonly string[],
+    { bytes, notes }: EffectResult,
+  ): Promise<void> {
+    let current: string;
+    try {
+      current = bytes.length === 0
+        ? textOf(
+          await own.query(
+            "select pg_current_xact_id_if_assigned()::text as id",
+          ),
+        )
+        : await this.#query(own, {
+          op: "store",
+          transaction,
+          ids: arrayOf(ids),
+          result: base64(bytes),
+          notes: notes && base64(notes),
+        });
+    } catch (cause) {
+      throw new Error(
+        "Cannot commit once(): its transaction has failed or ended. If its work catches errors of SQL, use a savepoint; if it waits for other systems, do that outside of once()",
+        { cause },
+      );
+    }
+    if (current === transaction) return;
+    throw new TypeError(
+      "Cannot commit once(): its work has ended the transaction. Leave commit and rollback to once()",
+    );
+  }
+
+  /** Waits for the end of a transaction whose commit has no answer, and returns the receipts that exist then. */
+  async #lookUp(
+    ids: readonly string[],
+    instance: number,
+    transaction: string,
+  ): Promise<ReturnType<typeof RECEIPTS>> {
+    const { clock, signal } = this.#context;
+    const args = { ids: arrayOf(ids), instance, transaction };
+    for (;;) {
+      signal.throwIfAborted();
+      const found = await this.#database.once(call("find_effects", args, FOUND))
+        .catch(() => null);
+      if (found) return found;
+      await pause(clock, LOOKUP, signal);
+    }
+  }
+
+  async #query(transaction: Transaction, args: object): Promise<string> {
+    return textOf(
+      await transaction.query(this.#statement, JSON.stringify(args)),
+    );
+  }
+}
+
+/** Returns the first column of the first row. A library may have renamed it. */
+function textOf([row]: readonly unknown[]): string {
+  return String(Object.values(propertiesOf(row))[0]);
+}
+
+function resultIn([receipt]: ReturnType<typeof RECEIPTS>): EffectResult {
+  const [, bytes, notes] = receipt ?? [];
+  return { bytes: bytes ?? new Uint8Array(), notes: notes ?? undefined };
+}

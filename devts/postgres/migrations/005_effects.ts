@@ -1,0 +1,142 @@
+/** The part of schema version 5 for `once`. `../../work/attempts/README.md` has the reason for each rule. */
+import { type Part, REFUSE_IF_RENAMED } from "./part.ts";
+
+/** The function that `once` calls in transactions of the application, with its signature. */
+export const EFFECT_FUNCTION = "effect(text)";
+
+const TABLES = `
+-- The receipts of the jobs, messages and steps whose transaction has committed. An id has 6 bytes for the queue,
+-- consumer or workflow, a tag of 4 bytes, and a hash. "hour" counts from 1970, and "subject" names the work for its
+-- owner. Rows with the same source and hour share an entry of the index, which so takes 7 bytes for each.
+create table effects (id uuid primary key, hour int not null, subject bytea not null, result bytea, notes bytea);
+create index effects_by_age on effects (substring(uuid_send(id) for 6), hour);
+-- The latest round of each consumer that was moved.
+create table effect_rounds (source bytea primary key, round bigint not null);
+`;
+
+const HOUR = "floor(extract(epoch from now()) / 3600)::int";
+const SOURCE = "substring(uuid_send(id) for 6)";
+/** Each row of `effects` as JSON. */
+const RECEIPT =
+  "json_build_array(encode(uuid_send(id), 'hex'), encode(result, 'base64'), encode(notes, 'base64'))";
+
+const IN_TRANSACTIONS = `
+create function effect(args text) returns text language plpgsql security definer
+set search_path from current set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
+  _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
+  _idle interval = current_setting('idle_in_transaction_session_timeout');
+begin
+  ${REFUSE_IF_RENAMED}
+  case a->>'op'
+  when 'claim' then
+    perform from instance where one and number = (a->>'instance')::bigint and started = pg_postmaster_start_time()
+      and xid = xmin::text and database = (select oid from pg_database where datname = current_database());
+    if not found then return '"elsewhere"'; end if;
+    if _idle = '0' or _idle > (a->>'idle')::int * interval '1 ms' then
+      perform set_config('idle_in_transaction_session_timeout', a->>'idle', true);
+    end if;
+    if _round is not null then
+      perform pg_advisory_xact_lock_shared(_lock);
+      -- This fails if the snapshot is older than a rebuild.
+      if current_setting('transaction_isolation') <> 'read committed' then
+        insert into effect_rounds values (_source, 0) on conflict do nothing;
+      end if;
+      _fence = coalesce((select round from effect_rounds where source = _source), 0);
+      if _round < _fence or _round > _fence and _round % 2 = 1 then return '"fenced"'; end if;
+      if _round > _fence then
+        insert into effect_rounds values (_source, _round)
+          on conflict (source) do update set round = greatest(effect_rounds.round, _round);
+      end if;
+    end if;
+    -- In order, so that batches with common messages cannot deadlock.
+    with claimed as (
+      insert into effects (id, hour, subject)
+      select id, ${HOUR}, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id
+      on conflict (id) do nothing returning id)
+    select coalesce(array_agg(id), '{}') into _new from claimed;
+    if cardinality(_new) < cardinality(_ids) then
+      select json_agg(${RECEIPT}) into _known
+        from (select unnest(_ids) except select unnest(_new)) known (id) left join effects using (id);
+    end if;
+    return json_build_array(pg_current_xact_id()::text, _known);
+  when 'store' then
+    if pg_current_xact_id_if_assigned()::text = a->>'transaction' then
+      update effects set result = decode(a->>'result', 'base64'), notes = decode(a->>'notes', 'base64') where id = _ids[1];
+    end if;
+    return pg_current_xact_id_if_assigned()::text;
+  when 'rebuild' then
+    perform pg_advisory_xact_lock(_lock);
+    insert into effect_rounds values (_source, _round) on conflict (source) do update set round = _round;
+    return 'null';
+  end case;
+end $$;
+
+-- Roles that run servers can use it.
+declare _role text;
+begin
+  for _role in select grantee::regrole::text from pg_proc, aclexplode(proacl)
+    where oid = 'call(text, text)'::regprocedure and grantee not in (0, proowner)
+  loop
+    execute 'grant execute on function ${EFFECT_FUNCTION} to ' || _role;
+  end loop;
+end;
+`;
+
+const FOR_SERVERS = `
+-- Returns the receipts with some ids, or null while a transaction of this instance has not ended.
+create function find_effects(a jsonb) returns json language plpgsql as $$ begin
+  if a->'instance' = a #> '{stamp,instance}' and pg_xact_status((a->>'transaction')::xid8) = 'in progress' then
+    return 'null';
+  end if;
+  return (select coalesce(json_agg(${RECEIPT}), '[]') from effects where id = any ((a->>'ids')::uuid[]));
+end $$;
+
+-- Adds a receipt that no server can have to the arguments of "attach", if a transaction of "once" is lost.
+create function with_effects(a jsonb) returns jsonb language plpgsql as $$ begin
+  if exists (select from jsonb_array_elements_text(a->'effects') given
+    where not exists (select from effects where id = given::uuid))
+  then
+    return jsonb_set(a, '{receipts,effects}', '1');
+  end if;
+  return a;
+end $$;
+
+-- Returns the sources that have old receipts, each with the age of its oldest one beyond "keep", in hours.
+create function list_effects(a jsonb) returns json language plpgsql set enable_sort = off as $$
+declare _source bytea = ''; _hour int; _before int = ${HOUR} - (a->>'keep')::int; _found json[] = '{}';
+begin
+  loop
+    select ${SOURCE}, hour into _source, _hour from effects where ${SOURCE} > _source order by 1, 2 limit 1;
+    exit when not found;
+    if _hour < _before then _found = _found || json_build_array(encode(_source, 'hex'), _before - _hour); end if;
+  end loop;
+  return to_json(_found);
+end $$;
+
+-- Deletes the receipts in "over", renews those in "open", and returns their number and the next old ones of a source.
+create function sweep_effects(a jsonb) returns json language plpgsql set enable_bitmapscan = off as $$
+declare _source bytea = decode(a->>'source', 'hex'); _before int = ${HOUR} - (a->>'keep')::int; _count int;
+begin
+  delete from effects where id = any (array(
+    select id from effects where id = any ((a->>'over')::uuid[]) and hour < _before for update skip locked));
+  get diagnostics _count = row_count;
+  update effects set hour = ${HOUR} where id = any (array(
+    select id from effects where id = any ((a->>'open')::uuid[]) for update skip locked));
+  return json_build_array(_count, array(
+    select json_build_array(encode(uuid_send(id), 'hex'), encode(subject, 'base64')) from effects
+    where ${SOURCE} = _source and hour < _before order by hour limit (a->>'limit')::int));
+end $$;
+`;
+
+/** Runs with the schema as `search_path`. */
+export const EFFECTS: Part = {
+  sql: TABLES + IN_TRANSACTIONS + FOR_SERVERS,
+  operations: {
+    attach: "attach(with_effects(a))",
+    "find_effects": "find_effects(a)",
+    "list_effects": "list_effects(a)",
+    "sweep_effects": "sweep_effects(a)",
+  },
+};

@@ -1,0 +1,39 @@
+/** The public types of what the handlers of jobs, messages and steps have in common. */
+import type { TransactionOf } from "../../postgres/begin.ts";
+import type { Stored } from "./stored_type.ts";
+
+/** Options of `once`. */
+export interface OnceOptions {
+  /**
+   * Isolation level of the transaction. A serialization failure rejects, like any error.
+   *
+   * @default {that of the connection}
+   */
+  readonly isolation?: "read committed" | "repeatable read" | "serializable";
+}
+
+/**
+ * Runs `work` in a transaction of a pool or an ORM, unless an earlier attempt has committed it. Resolves to the stored
+ * result of the attempt that has. It needs the storage `postgres()`, and a handler can call it once.
+ */
+export type Once = <Database, Result>(
+  database: Database,
+  work: (transaction: TransactionOf<Database>) => Result | PromiseLike<Result>,
+  options?: OnceOptions,
+) => Promise<Stored<Result>>;
+
+/** The `once` of a batch. `unseen` has the messages that no earlier attempt has committed, in order, and at least one. */
+export type BatchOnce<Message> = <Database>(
+  database: Database,
+  work: (transaction: TransactionOf<Database>, unseen: Message[]) => unknown,
+  options?: OnceOptions,
+) => Promise<void>;
+
+/**
+ * The part of a handler's context for effects that happen once, however often the handler runs. A spread of the
+ * context does not copy it, and the types know that, as this is a class. It exists only as a type.
+ */
+export declare abstract class Effects<O = Once> {
+  /** Commits SQL exactly once. */
+  get once(): O;
+}

@@ -1,0 +1,146 @@
+/** The effects of one attempt that happen once, however often its handler runs. */
+import { type EffectCommit, propertiesOf, quoted } from "@devts/node/internal";
+import { checkChoice } from "./checks.ts";
+import type { Effects, Once, OnceOptions } from "./effect_types.ts";
+import type { Claim, Receipts } from "./receipts.ts";
+
+const WHAT = "Cannot run once(): ";
+const LEVELS = ["read committed", "repeatable read", "serializable"] as const;
+
+/** The call of the handler, as its effects see it. */
+export interface EffectsCall {
+  /** Why the attempt must not commit anything any more; `null` while it may. */
+  readonly endReason: Error | null;
+}
+
+/** Each attempt of a job, a message, a batch or a step has one. Its `TimedCall` holds it. */
+export class AttemptEffects {
+  /** The transaction of `once`. It travels with the success of the attempt. */
+  commit: EffectCommit | undefined;
+  readonly #receipts: Receipts;
+  readonly #call: EffectsCall;
+  readonly #claim: () => Claim | null;
+  #state: "unused" | "begun" | "committing" | "committed" = "unused";
+  #isWorking = false;
+  #last: Promise<unknown> | undefined;
+
+  /** `claim` returns `null` if the owner is a server of 0.5.0. */
+  constructor(
+    receipts: Receipts,
+    call: EffectsCall,
+    claim: () => Claim | null,
+  ) {
+    this.#receipts = receipts;
+    this.#call = call;
+    this.#claim = claim;
+  }
+
+  /** `true` while the work of `once` runs, which a retry may skip. */
+  get isWorking(): boolean {
+    return this.#isWorking;
+  }
+
+  /** `true` while it is unknown whether the transaction of `once` has committed. */
+  get isCommitting(): boolean {
+    return this.#state === "committing";
+  }
+
+  /** The `once` of a handler. Its result has the type that the application names. */
+  get once(): Once {
+    return (database, work, options) =>
+      this.run(
+        database,
+        work,
+        options,
+        (transaction) => work(transaction as never),
+      ) as Promise<never>;
+  }
+
+  /** Adds the effects to a context. They are not enumerable, so a copy of the context is still data. */
+  addTo<C extends object, O = Once>(context: C, once?: O): C & Effects<O> {
+    const value = once ?? this.once;
+    // This defines all that the type has.
+    return Object.defineProperty(context, "once", { value }) as C & Effects<O>;
+  }
+
+  /** Implements `once`. `given` is the function of the application, and `work` calls it. */
+  run(
+    database: unknown,
+    given: unknown,
+    options: OnceOptions | undefined,
+    work: (transaction: unknown, isNew: readonly boolean[]) => unknown,
+  ): Promise<unknown> {
+    return this.#last = this.#run(database, given, options, work);
+  }
+
+  /** @throws {TypeError} If the handler has returned before `once` has. Its transaction then rolls back. */
+  checkSettled(): void {
+    if (this.#state === "unused" || this.#state === "committed") return;
+    this.#last?.catch(() => {});
+    throw new TypeError("The handler has returned before once(): await it");
+  }
+
+  async #run(
+    database: unknown,
+    given: unknown,
+    options: OnceOptions | undefined,
+    work: (transaction: unknown, isNew: readonly boolean[]) => unknown,
+  ): Promise<unknown> {
+    const isolation = isolationOf(options);
+    if (typeof given !== "function") {
+      throw new TypeError(`${WHAT}pass a pool or an ORM, then a function`);
+    }
+    if (this.#state !== "unused") {
+      throw new TypeError(
+        `${WHAT}a handler can call it only once, as a retry may take another branch. Put all statements into one call, or use a step for each`,
+      );
+    }
+    this.#state = "begun";
+    try {
+      const [result, commit] = await this.#receipts.once({
+        database,
+        isolation,
+        claim: this.#claim,
+        work: async (transaction, isNew) => {
+          this.#throwIfEnded();
+          this.#isWorking = true;
+          try {
+            return await work(transaction, isNew);
+          } finally {
+            this.#isWorking = false;
+          }
+        },
+        committing: () => {
+          this.#throwIfEnded();
+          this.#state = "committing";
+        },
+      });
+      this.commit = commit;
+      this.#state = "committed";
+      return result;
+    } catch (error) {
+      this.#state = "unused";
+      throw error;
+    }
+  }
+
+  /** Others may know by now that the attempt has failed or was cancelled, and compensate for it. */
+  #throwIfEnded(): void {
+    const { endReason } = this.#call;
+    if (endReason) throw endReason;
+  }
+}
+
+/** @throws {TypeError} If the options are malformed. */
+function isolationOf(options: unknown): OnceOptions["isolation"] {
+  const { isolation, ...others } = propertiesOf(options);
+  const [other] = typeof options === "string" ? [options] : Object.keys(others);
+  if (other !== undefined) {
+    throw new TypeError(
+      `${WHAT}there is no option ${quoted(other)}, only { isolation }`,
+    );
+  }
+  if (isolation === undefined) return;
+  checkChoice(`${WHAT}isolation`, isolation, LEVELS);
+  return isolation;
+}

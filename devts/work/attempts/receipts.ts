@@ -1,0 +1,164 @@
+/** The receipts of a queue, a consumer or a workflow. `README.md` has the reason for each rule. */
+import { hash } from "node:crypto";
+import type { Scope } from "@devts/node";
+import type {
+  AreOpen,
+  DatabaseConnection,
+  EffectCommit,
+  EffectRequest,
+  EffectStore,
+  Piece,
+} from "@devts/node/internal";
+import { RetryLater } from "./errors.ts";
+import type { Payloads } from "./payloads.ts";
+import { readResult, storeResult } from "./results.ts";
+
+/** Age of an attempt from which the receipt of its successor could be gone, in ms: half the least `keepReceipts`. */
+const OLD = 1_800_000;
+/** Pause of work that has to wait, and the interval of the warning about that, in ms. */
+const PAUSE = 1_000;
+const WARN_INTERVAL = 60_000;
+
+/** The work of an attempt. */
+export interface Claim {
+  readonly pieces: readonly Piece[];
+  /** Of a consumer: rises with each seek, and is odd after a rebuild. */
+  readonly round?: number;
+  /** Time since the attempt has begun, in ms. */
+  age(): number;
+}
+
+/** The dependencies of {@linkcode Receipts}. */
+export interface ReceiptsContext {
+  readonly scope: Pick<
+    Scope,
+    "cluster" | "name" | "clock" | "logger" | "signal"
+  >;
+  readonly payloads: Payloads;
+  /** `null` unless the feature is in a database. */
+  readonly connection: Pick<DatabaseConnection, "backend"> | null;
+  readonly consumer?: string;
+  /** Time after which a silent worker loses its work, in ms. */
+  readonly lease: number;
+  readonly areOpen: AreOpen;
+}
+
+/** One call of `once`. */
+export interface OnceCall
+  extends Pick<EffectRequest, "database" | "isolation" | "committing"> {
+  /** Returns `null` if the owner is a server of 0.5.0, which does not say what the work is. */
+  claim(): Claim | null;
+  work(transaction: unknown, isNew: readonly boolean[]): Promise<unknown>;
+}
+
+/** Returns a UUID of version 8, which fits wherever a service takes an idempotency key. */
+export function uuidOf(text: string): string {
+  return hash("sha256", text).replace(
+    /^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/,
+    "$1-$2-8$3-8$4-$5",
+  );
+}
+
+/** Returns the tag of what a text identifies. */
+export function tagOf(text: string): number {
+  return parseInt(hash("sha256", text).slice(0, 8), 16);
+}
+
+/** Returns the `hash` of a {@linkcode Piece}. It shares no bits with the tag of the same text. */
+export function digestOf(identity: string | Uint8Array): string {
+  return hash("sha256", identity).slice(8, 20);
+}
+
+/** Runs the transactions of one source, each with the receipts of its work. */
+export class Receipts {
+  readonly #context: ReceiptsContext;
+  readonly #source: string;
+  #warnAt = -Infinity;
+
+  constructor(context: ReceiptsContext) {
+    const { scope: { cluster, name }, consumer = "" } = this.#context = context;
+    this.#source = digestOf(JSON.stringify([cluster, name, consumer]));
+  }
+
+  /** Deletes old receipts from now on. */
+  sweep(): this {
+    const { connection, areOpen, scope } = this.#context;
+    connection?.backend.effects?.sweep(this.#source, areOpen, scope.signal);
+    return this;
+  }
+
+  /** Does the work that has no receipt. Resolves to a copy of the first result. */
+  async once(call: OnceCall): Promise<readonly [unknown, EffectCommit]> {
+    const { payloads, lease, areOpen, consumer } = this.#context;
+    const store = this.#store(
+      "Cannot run once(): it needs the storage postgres(), in the database of the transaction. With another storage, keep the data in an object, or store the `identity` of the job or message, or the `id` of the step, in a unique column",
+    );
+    const claim = call.claim();
+    if (!claim) throw this.waitForOwner();
+    const { pieces, round } = claim;
+    const answer = await store.run({
+      ...call,
+      source: this.#source,
+      pieces,
+      round,
+      idleTimeout: lease,
+      async work(transaction, isNew) {
+        if (claim.age() > OLD) {
+          const fresh = pieces.filter((_, at) => isNew[at]);
+          if ((await areOpen(fresh)).includes(false)) {
+            throw new Error(
+              "Cannot run once(): another attempt has finished this work",
+            );
+          }
+        }
+        const result = await call.work(transaction, isNew);
+        return storeResult(payloads, result, "The result of once()");
+      },
+    });
+    if (answer !== "fenced") {
+      return [readResult(payloads, answer.result), answer.commit];
+    }
+    throw this.#wait(
+      `the consumer "${consumer}" waits, as its tables are those of another seek. If this lasts, a rebuild has rolled back or the topic was restored: repeat the seek`,
+    );
+  }
+
+  /** See {@linkcode EffectStore.rebuild}. `what` starts the message of an error. */
+  rebuild(
+    what: string,
+    transaction: unknown,
+    seek: () => Promise<number>,
+  ): Promise<void> {
+    return this.#store(`${what}a transaction needs the storage postgres()`)
+      .rebuild(transaction, this.#source, seek);
+  }
+
+  /** Returns the error that postpones work whose owner is a server of 0.5.0. */
+  waitForOwner(): RetryLater {
+    return this.#wait(
+      "handlers that use `once` or `identity` wait until all servers have devts 0.6 or later",
+    );
+  }
+
+  #store(ifMissing: string): EffectStore {
+    const store = this.#context.connection?.backend.effects;
+    if (store) return store;
+    throw new TypeError(ifMissing);
+  }
+
+  #wait(warning: string): RetryLater {
+    const { clock, logger } = this.#context.scope;
+    if (clock.now() >= this.#warnAt) {
+      this.#warnAt = clock.now() + WARN_INTERVAL;
+      logger.warn(warning);
+    }
+    return new RetryLater(PAUSE);
+  }
+}
+
+/** Returns the function with which an owner accepts the commit of a handler: see `Instance.rely`. */
+export function relianceOf(
+  connection: Pick<DatabaseConnection, "backend"> | null,
+): (commit: EffectCommit) => boolean {
+  return (commit) => connection?.backend.instance.rely(commit) ?? true;
+}

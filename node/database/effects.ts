@@ -1,0 +1,90 @@
+/**
+ * The receipts of `once`. A transaction of the application inserts one for each job, message or step before it does
+ * their work, so only one transaction commits that work.
+ */
+
+/** A transaction of `once` that has committed. */
+export interface EffectCommit {
+  /** Number of the instance of the database that has it. */
+  readonly instance: number;
+  /** Ids of receipts that another instance has only if it has that work. */
+  readonly receipts: readonly string[];
+}
+
+/** What the owner of a job, a message or a step needs to find it. */
+export interface Subject {
+  readonly name: string;
+  /** 32 bits that tell it from others with that name. */
+  readonly tag: number;
+}
+
+/** A job, a message or a step. */
+export interface Piece extends Subject {
+  /** 12 hexadecimal digits that tell it from all others with its tag. */
+  readonly hash: string;
+}
+
+/** The isolation levels of a transaction. */
+export type Isolation = "read committed" | "repeatable read" | "serializable";
+
+/** An encoded result, as a receipt stores it. */
+export interface EffectResult {
+  readonly bytes: Uint8Array;
+  readonly notes?: Uint8Array | undefined;
+}
+
+/** A transaction to run. */
+export interface EffectRequest {
+  /** The pool or the ORM of the application. */
+  readonly database: unknown;
+  /** 12 hexadecimal digits that name a queue, a consumer or a workflow. */
+  readonly source: string;
+  readonly pieces: readonly Piece[];
+  /** Of a consumer: rises with each seek, and is odd after a rebuild. */
+  readonly round?: number | undefined;
+  readonly isolation?: Isolation | undefined;
+  /** Time without a statement after which the database ends the transaction, in ms. */
+  readonly idleTimeout: number;
+  /** Does the work of the pieces that have no receipt. It is not called if there are none. */
+  work(transaction: unknown, isNew: readonly boolean[]): Promise<EffectResult>;
+  /** Is called right before the commit of that work, and throws to prevent it. */
+  committing(): void;
+}
+
+/** The result of the transaction that has done the work, or `fenced` if the round is not the current one. */
+export type EffectAnswer =
+  | { readonly result: EffectResult; readonly commit: EffectCommit }
+  | "fenced";
+
+/** Says for each subject whether it can still run again. */
+export type AreOpen = (
+  subjects: readonly Subject[],
+) => Promise<readonly boolean[]>;
+
+/** Counters of the receipts of one node. */
+export interface EffectCounters {
+  /** Number of receipts that `once` has committed. */
+  readonly receiptsWritten: number;
+  /** Number of jobs, messages and steps whose work it has skipped, as they had one. */
+  readonly receiptsFound: number;
+  /** Number of old receipts that this node has deleted. */
+  readonly receiptsDeleted: number;
+}
+
+/** The receipts in one database. */
+export interface EffectStore {
+  readonly counters: EffectCounters;
+  /** Runs a transaction. If this rejects while the node runs, the transaction has not committed. */
+  run(request: EffectRequest): Promise<EffectAnswer>;
+  /**
+   * Waits for the transactions of a source, and then calls `seek`. Those of the round that it returns wait for the
+   * commit of `transaction`, and those of earlier rounds are fenced.
+   */
+  rebuild(
+    transaction: unknown,
+    source: string,
+    seek: () => Promise<number>,
+  ): Promise<void>;
+  /** Deletes the old receipts of a source whose work is over, at intervals, until the signal aborts. */
+  sweep(source: string, areOpen: AreOpen, signal: AbortSignal): void;
+}
