@@ -67,3 +67,23 @@ export class InterruptedError extends ObjectError {
     this.name = "InterruptedError";
   }
 }
+
+/** Is thrown if a log does not have the place at which a reader begins or continues. */
+export class LogError extends Error {
+  static {
+    brand(this, "LogError");
+  }
+
+  /**
+   * `trimmed`: the next entries were deleted. `diverged`: the cursor or position belongs to another history of the
+   * key, as after `store.clear()` or a restore.
+   */
+  readonly reason: "trimmed" | "diverged";
+
+  /** Creates the error. `message` is a sentence that names the key. */
+  constructor(reason: LogError["reason"], message: string) {
+    super(message);
+    this.name = "LogError";
+    this.reason = reason;
+  }
+}

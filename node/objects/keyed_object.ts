@@ -1,5 +1,6 @@
 /** The base of the classes that users write. */
 import { atCall } from "../errors.ts";
+import type { ObjectLog } from "./log/object_log.ts";
 import type { Item } from "./outbox/addresses.ts";
 import type { AbstractPublisher, Publisher } from "./outbox/types.ts";
 import type { Store } from "./owner/key_store.ts";
@@ -22,6 +23,8 @@ export interface ObjectContext {
   setAlarm(at: number | null): void;
   exclusive<T>(work: () => T | Promise<T>): Promise<T>;
   readonly segments: Segments;
+  /** The log, if the class has one. */
+  readonly log?: ObjectLog | null;
   /** Resolves once all changes so far are committed, or to false if the object has ended before. */
   committed(): Promise<boolean>;
   /** Does the same, and then waits for a valid lease: an owner that was paused meanwhile may have a successor. */
@@ -40,7 +43,7 @@ export function nextContext(): ObjectContext {
 }
 
 /** Returns the context of an object. */
-let contextOf: (object: KeyedObject) => ObjectContext;
+export let contextOf: (object: KeyedObject<never>) => ObjectContext;
 
 /** Has the method `publish`, under a type that lets subclasses have their own: see {@linkcode Publisher}. */
 const Base: abstract new () => AbstractPublisher & Publisher = class {

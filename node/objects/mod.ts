@@ -14,6 +14,8 @@ export {
   removeServer,
   type RemoveServerOptions,
 } from "./remove_server.ts";
+export { LogObject } from "./log/log_object.ts";
+export type * from "./log/types.ts";
 export { objects } from "./objects.ts";
 export type * from "./sendable.ts";
 export type * from "./types.ts";

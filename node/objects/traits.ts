@@ -21,7 +21,7 @@ export interface ColdRules extends ColdLayout {
   /** Returns the derived cold rows that `derive` reads. */
   deriveNeeds?(rows: Rows): Iterable<string>;
   /** Adds the derived rows of some cold rows that a restore has stored. It gets each of them once, in order. */
-  derive(store: KeyStore, rows: Rows): void;
+  derive?(store: KeyStore, rows: Rows): void;
 }
 
 /** Items that are committed for a class, and still wait in an outbox. `admin/pending.ts` puts them into backups. */
@@ -65,6 +65,8 @@ export interface Traits {
     args: readonly unknown[],
     result: unknown,
   ) => boolean;
+  /** `true` if its objects have a log. */
+  readonly hasLog?: boolean;
   /** Lets its keys be partly loaded. */
   readonly cold?: ColdRules;
   readonly lanes?: AlarmLanes;
@@ -89,4 +91,12 @@ export function builtIn<C extends object>(Class: C, traits: Traits = {}): C {
 /** Returns the traits of a class; `undefined` for one of the application. */
 export function traitsOf(Class: object): Traits | undefined {
   return all.get(Class);
+}
+
+/** Names a static field with the traits that classes of the application inherit from a base class of devts. */
+export const INHERITED: unique symbol = Symbol("inherited");
+
+/** Returns the traits that say how the keys of a class are stored, whether it is built in or not. */
+export function storedTraitsOf(Class: object): Traits | undefined {
+  return all.get(Class) ?? Reflect.get(Class, INHERITED);
 }

@@ -5,6 +5,8 @@ import type { Storage } from "../storage/types.ts";
 import type { CallOptions } from "./client/calls.ts";
 import type { KeySize, ObjectCounters } from "./counters.ts";
 import type { KeyedObject } from "./keyed_object.ts";
+import type { LogObject } from "./log/log_object.ts";
+import type { LogEntry, LogReadOptions } from "./log/types.ts";
 import type { Sendable, SendableArguments } from "./sendable.ts";
 import type { WatchHandler } from "./client/watches.ts";
 
@@ -146,4 +148,25 @@ export interface Objects<T extends KeyedObject<never>> extends AsyncDisposable {
    * time to end.
    */
   close(): Promise<void>;
+}
+
+/** The entries of a class with a log. */
+export type EntryOf<T> = T extends LogObject<infer D, infer _> ? D : never;
+
+/**
+ * The objects of a class that extends {@linkcode LogObject}.
+ *
+ * @typeParam T The class.
+ */
+export interface LogObjects<T extends KeyedObject<never>> extends Objects<T> {
+  /**
+   * Iterates over the entries of a key, each once and in order, and then waits for new ones, through failovers. The loop
+   * rejects with a {@linkcode LogError} if its next entries were deleted or replaced, and ends when the node closes.
+   *
+   * @throws {TypeError} If the key or an option is malformed.
+   */
+  read(
+    key: string,
+    options?: LogReadOptions,
+  ): AsyncIterableIterator<LogEntry<EntryOf<T>>>;
 }

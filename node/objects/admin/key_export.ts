@@ -48,7 +48,7 @@ export function rowsInMemory(
 /** Returns the data of an object for a backup, as of now and without derived rows. It must be whole in memory. */
 export function entryOf(object: LiveObject): KeyEntry {
   const { key, store: { cold }, replicas } = object;
-  cold?.checkWhole("");
+  cold?.checkWhole(cold.rules.prefixes[0] ?? "");
   ObjectOutbox.markSaved(object.store);
   const rows = rowsInMemory(
     object,

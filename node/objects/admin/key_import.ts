@@ -13,7 +13,7 @@ import type { OwnedPartition } from "../owner/partition.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { MovedError } from "../replication/quorum.ts";
 import { MAX_SELECTED } from "../replica/selection.ts";
-import { RESERVED } from "../reserved_rows.ts";
+import { RECEIVED } from "../reserved_rows.ts";
 import type { KeyEntry, Rows } from "./entries.ts";
 import { rowsInMemory } from "./key_export.ts";
 import { numberOfItem, readItem } from "./pending.ts";
@@ -35,10 +35,7 @@ interface Progress {
 
 const START: Progress = { prefix: 0, after: null, rows: 0 };
 
-/** Name of the row with the {@linkcode Received}. Only keys with changes or items need it, which are built in. */
-const RECEIVED = `${RESERVED}received`;
-
-/** What a key has got from a file. */
+/** What a key has got from a file: the row {@linkcode RECEIVED}. Only keys with cold rows or items need it. */
 interface Received {
   /** Id of the file. */
   readonly id: string;
@@ -146,7 +143,7 @@ export function deriveRows(
   return change(context, key, freeze, async ({ store }, check) => {
     const { cold } = store;
     const rules = context.traits.cold;
-    if (!cold?.isPartial || !rules) return null;
+    if (!cold?.isPartial || !rules?.derive) return null;
     const bytes = store.bytesOf(RESTORED);
     const before = store.get<Progress>(RESTORED) ?? START;
     const prefix = savedPrefixes(rules)[before.prefix];
@@ -158,7 +155,7 @@ export function deriveRows(
       check();
       // A task that was given up may have been faster.
       if (store.bytesOf(RESTORED) !== bytes) return before.rows;
-      rules.derive(store, rows);
+      rules.derive?.(store, rows);
       const progress: Progress = {
         prefix: before.prefix + Number(page.next === null),
         after: page.next,

@@ -42,7 +42,7 @@ import {
 import { Exports } from "./exports.ts";
 import { exportSnapshot } from "./snapshot_export.ts";
 import { runTask } from "./tasks.ts";
-import { traitsOf } from "../traits.ts";
+import { storedTraitsOf, traitsOf } from "../traits.ts";
 import { Transfers } from "./transfers.ts";
 
 /** Name of the behaviour that all features of a node share. No guest has a right to it. */
@@ -154,7 +154,7 @@ export class AdminService {
     const { current } = table;
     const internals = internalsOf(scope);
     const without = internals.nodesWithout("m");
-    const { cold, restore, pending } = traitsOf(feature.Class) ?? {};
+    const { cold, restore, pending } = storedTraitsOf(feature.Class) ?? {};
     const why = cold && feature.whyNotLong();
     return {
       name: scope.name,
@@ -251,7 +251,7 @@ export class AdminService {
     task: ReceivedTask,
   ): Promise<TaskResult | null> {
     const { codec, wallClock } = this.scope;
-    const traits = traitsOf(Class) ?? {};
+    const traits = storedTraitsOf(Class) ?? {};
     const context = { name, codec, wallClock, traits, exports: this.#exports };
     return backupServiceOf(this.scope).snapshots.read(
       id,
@@ -270,7 +270,7 @@ export class AdminService {
       table,
       nameOf,
       codec: this.scope.codec,
-      traits: traitsOf(Class) ?? {},
+      traits: storedTraitsOf(Class) ?? {},
       exports: this.#exports,
     };
     try {

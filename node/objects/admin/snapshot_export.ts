@@ -56,7 +56,7 @@ export async function exportSnapshot(
   partition: number,
   { name, after, count }: ReceivedTask,
 ): Promise<TaskResult> {
-  const { exports, traits: { pending } } = context;
+  const { exports, traits: { cold, pending } } = context;
   const id = `snapshot/${name}`;
   const main = pending && (pending.key ?? (partition === 0 ? PENDING : null));
   const next = exports.next(id, count);
@@ -82,7 +82,8 @@ export async function exportSnapshot(
   for (const one of await source.keys.keys(partition, after ?? "")) {
     const { key, head, rows } = one;
     if (key !== main) {
-      const isWhole = rows !== null && !context.traits.cold;
+      const isWhole = rows !== null &&
+        (!cold || cold.partialFrom !== undefined);
       if (!isWhole && last === null) return await begin(key);
       if (!isWhole) break;
       entries.push({ key, alarm: head.alarm, rows: saved(source, head, rows) });
@@ -140,7 +141,9 @@ async function* piecesOf(
   const head = await keys.head(partition, key);
   // Only then are its derived rows up to date: see `loadPartly`.
   const isPartial = cold !== undefined &&
-    await valueOf(source, key, MARKER) === head.version[0];
+    (cold.partialFrom === undefined
+      ? await valueOf(source, key, MARKER) === head.version[0]
+      : head.size >= cold.partialFrom);
   const piece = piecesFor(key, isPartial);
   let hasItems = false;
   for await (const rows of itemsOf(source, key)) {

@@ -62,7 +62,8 @@ const TASKS: Record<
     const object = await own.access(key, (object) => object);
     const { cold } = object.store;
     const range = { prefix: "", after, limit: count, maxBytes: PAGE };
-    const partial = cold?.isPartial
+    // The entries of a log are reserved rows, which are not shown.
+    const partial = cold?.isPartial && !context.traits.hasLog
       ? await cold.select(range, (page) => page)
       : null;
     const { rows, next, alarm } = await own.access(key, (now) => ({
@@ -91,10 +92,11 @@ const TASKS: Record<
     const keys = (await nextKeys(context.own, freeze.id, task.after ?? "")).map(
       ({ key }) => key,
     );
-    for (const key of context.traits.cold ? keys : []) {
-      if (await clearColdRows(context, key, freeze)) continue;
-      return { entries: [], after: task.after ?? "" };
-    }
+    let hasColdRows = false;
+    await inParallel(context.traits.cold ? keys : [], AT_ONCE, async (key) => {
+      if (!await clearColdRows(context, key, freeze)) hasColdRows = true;
+    });
+    if (hasColdRows) return { entries: [], after: task.after ?? "" };
     const entries = keys.map((key) => ({ key, alarm: 0, rows: NO_ROWS }));
     await replaceAll(context, entries, freeze);
     return { entries: [], after: keys.at(-1) ?? null };
@@ -165,18 +167,33 @@ async function exportPage(
   if (first?.key === main && after !== null) {
     return { entries: [], after: main ?? null };
   }
-  if (first && (cold || first.size > PIECE)) {
-    const pieces = exportKey(context, first.key);
+  const inPieces = async (key: string): Promise<Page> => {
+    const pieces = exportKey(context, key);
     const page = await pageOf(context, await exports.begin(id, pieces));
     if (!page.piece) exports.end(id);
     return page;
+  };
+  const isSingle = cold && cold.partialFrom === undefined;
+  if (first && (isSingle || first.size > PIECE)) {
+    return await inPieces(first.key);
   }
   const entries: KeyEntry[] = [];
+  const partial = new Set<string>();
+  const whole = (object: LiveObject): KeyEntry | undefined =>
+    object.isPartial ? void partial.add(object.key) : entryOf(object);
   await inParallel(heads, AT_ONCE, async ({ key }) => {
-    const entry = key === main ? null : await own.access(key, entryOf);
+    const entry = key === main ? null : await own.access(key, whole);
     if (entry && hasData(entry)) entries.push(entry);
   });
-  return { entries, after: heads.at(-1)?.key ?? null };
+  // A partly loaded key needs a task of its own.
+  const at = heads.findIndex(({ key }) => partial.has(key));
+  if (first && at === 0) return await inPieces(first.key);
+  const keys = (at < 0 ? heads : heads.slice(0, at)).map(({ key }) => key);
+  const taken = new Set(keys);
+  return {
+    entries: entries.filter(({ key }) => taken.has(key)),
+    after: keys.at(-1) ?? null,
+  };
 }
 
 /** Returns the key that a backup reads first, as it names the other keys or has their pending data. They must not be older. */
@@ -282,6 +299,8 @@ function replaceAll(
         // A task that was given up may still run when the next stage has begun.
         checkFreeze(context, freeze);
         if (hasPending(context, freeze)) return;
+        // Clearing has made all keys whole, so this is a repetition, after the key was loaded again.
+        if (object.isPartial && freeze.stage === "loading") return;
         const { rows, isMerged } = mergeRows(context, object, entry.rows);
         object.store.clearAll();
         for (const [name, value] of rows) object.store.setBytes(name, value);

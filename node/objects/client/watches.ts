@@ -26,8 +26,12 @@ import {
 } from "../wire/encoded_values.ts";
 import {
   COUNT,
+  COUNT_PAGES,
   EVENT,
+  FOLLOW,
+  PAGE,
   readName,
+  UNFOLLOW,
   UNWATCH,
   WATCH,
   writeName,
@@ -44,6 +48,7 @@ import {
   writeWatch,
   writeWatched,
 } from "../wire/watch_messages.ts";
+import { VALUE } from "../wire/call_messages.ts";
 import type { NameOf } from "../counters.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import type { ObjectEvent } from "../owner/live_object.ts";
@@ -71,6 +76,20 @@ const CHECK = 2_000;
 /** Maximum number of events that wait for the state of a key. */
 const MAX_EARLY = 10_000;
 
+/** The kinds of the messages about events, and about the pages of logs. */
+const OF_EVENTS = {
+  watch: WATCH,
+  unwatch: UNWATCH,
+  event: EVENT,
+  count: COUNT,
+};
+const OF_LOGS = {
+  watch: FOLLOW,
+  unwatch: UNFOLLOW,
+  event: PAGE,
+  count: COUNT_PAGES,
+};
+
 /** Receives the state and the events of a key. */
 export interface WatchHandler<S, E> {
   /**
@@ -90,6 +109,8 @@ export interface WatchesContext {
   readonly owned: ReadonlyMap<number, OwnedPartition>;
   readonly owners: OwnerMonitor;
   readonly nameOf: NameOf;
+  /** `true` for the followers of logs. Their events are pages, and they get no state. */
+  readonly isOfLogs?: boolean;
 }
 
 /** The events of another node that have arrived: all after the number `from`. */
@@ -140,6 +161,7 @@ interface Watch {
 /** The watchers of the keys of this node, and the keys that it watches. */
 export class Watches {
   readonly #context: WatchesContext;
+  readonly #kinds: typeof OF_EVENTS;
   readonly #codec: Codec;
   readonly #encoder: Encoder;
   readonly #audiences = new Map<string, Audience>();
@@ -158,6 +180,7 @@ export class Watches {
   constructor(context: WatchesContext) {
     const { exchange, scope } = context;
     this.#context = context;
+    const kinds = this.#kinds = context.isOfLogs ? OF_LOGS : OF_EVENTS;
     this.#codec = scope.codec;
     this.#encoder = new Encoder(scope.codec);
     // Another run of this node begins elsewhere.
@@ -170,23 +193,23 @@ export class Watches {
       this.#stamp.change();
       for (const key of this.#audiences.keys()) this.#leave(key, id);
     });
-    exchange.on(WATCH, async (reader, from) => {
+    exchange.on(kinds.watch, async (reader, from) => {
       const { partition, epoch, table, key } = readWatch(reader);
       context.table.compare(from, table);
       const answer = await this.#join(partition, epoch, key, from);
       return (to) => writeWatched(to, answer);
     });
-    exchange.on(UNWATCH, (reader, from) => {
+    exchange.on(kinds.unwatch, (reader, from) => {
       this.#leave(readName(reader), from);
       return null;
     });
-    exchange.on(EVENT, (reader, from) => {
+    exchange.on(kinds.event, (reader, from) => {
       const event = readEvent(reader);
       this.#check(from, event, 1);
       this.#event(event.key, event.epoch, event.n, event.data, from);
       return null;
     });
-    exchange.on(COUNT, (_reader, from) => {
+    exchange.on(kinds.count, (_reader, from) => {
       // A guest must not learn how busy other features are.
       const stamp = internalsOf(scope).isGuest(from) ? null : this.#stamp.value;
       return (to) => writeCounted(to, { ...this.#sentTo(from), stamp });
@@ -247,6 +270,11 @@ export class Watches {
     }
   }
 
+  /** Returns true if a node watches a key of this node. */
+  isWatched(key: string): boolean {
+    return this.#audiences.has(key);
+  }
+
   /** Returns the number of a new event of a key, or `null` if nobody watches it. */
   numberEvent(key: string): number | null {
     const audience = this.#audiences.get(key);
@@ -269,7 +297,7 @@ export class Watches {
         this.#sent.set(node, sent);
         this.#stamp.change();
         const event = { ...sent, key, epoch, n, data };
-        exchange.tell(node, EVENT, (to) => writeEvent(to, event));
+        exchange.tell(node, this.#kinds.event, (to) => writeEvent(to, event));
       }
     }
   }
@@ -298,7 +326,7 @@ export class Watches {
     const last = (): number | null => this.#received.get(node)?.stamp ?? null;
     const shared = last() !== null && this.#stamp.of(node, clock.now());
     if (shared && (await shared ?? NaN) === last()) return;
-    const stamp = exchange.ask(node, COUNT, () => {}, TIMEOUT)
+    const stamp = exchange.ask(node, this.#kinds.count, () => {}, TIMEOUT)
       .then((answer) => {
         if (!answer) return null;
         const counted = readCounted(answer);
@@ -347,6 +375,10 @@ export class Watches {
       before = { ...sent, n };
       return true;
     };
+    if (this.#context.isOfLogs) {
+      const reply = register() ? this.#encoder.encode(null, VALUE) : "moved";
+      return { ...before, reply };
+    }
     // Watchers of several requests share the call of `onWatch`.
     const reply = await outsideRequest(() => own.watch(key, register));
     return { ...before, reply };
@@ -363,7 +395,7 @@ export class Watches {
   #unwatch(key: string, node = nodeOf(this.#entryOf(key)?.owner ?? "")): void {
     const { scope, exchange } = this.#context;
     if (node === scope.id) this.#leave(key, node);
-    else exchange.tell(node, UNWATCH, (to) => writeName(to, key));
+    else exchange.tell(node, this.#kinds.unwatch, (to) => writeName(to, key));
   }
 
   /**
@@ -527,7 +559,7 @@ export class Watches {
       const question = { partition, epoch, table: table.number, key };
       const reader = await owners.ask(
         partition,
-        WATCH,
+        this.#kinds.watch,
         (to) => writeWatch(to, question),
         TIMEOUT,
       );

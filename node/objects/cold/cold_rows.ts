@@ -3,6 +3,7 @@ import type { ColdStore } from "./store.ts";
 import { MovedError } from "../replication/quorum.ts";
 import type { Version } from "../wire/object_versions.ts";
 import type { Row, RowChanges } from "../wire/replica.ts";
+import { RESERVED } from "../reserved_rows.ts";
 import { MAX_SELECTED } from "../replica/selection.ts";
 import {
   type ColdObject,
@@ -288,9 +289,11 @@ export class ColdRows {
 
   /** @throws {TypeError} If the store may lack rows with a prefix. */
   checkWhole(prefix: string): void {
+    // Lists of the application omit reserved rows.
     const isAffected = this.isPartial &&
       this.rules.prefixes.some((cold) =>
-        cold.startsWith(prefix) || prefix.startsWith(cold)
+        cold.startsWith(RESERVED) === prefix.startsWith(RESERVED) &&
+        (cold.startsWith(prefix) || prefix.startsWith(cold))
       );
     if (!isAffected) return;
     throw new TypeError(
@@ -304,6 +307,7 @@ export class ColdRows {
 
   #mark(): void {
     this.#isMarked = true;
+    if (this.rules.partialFrom !== undefined) return;
     this.#store.set(MARKER, this.#context.quorum.epoch);
   }
 
@@ -319,6 +323,7 @@ export class ColdRows {
   }
 
   #deleteDerived(): void {
+    if (this.rules.partialFrom !== undefined) return;
     for (const name of this.#derivedInMemory()) this.#store.delete(name);
   }
 

@@ -60,17 +60,22 @@ export async function loadPartly(
   { version: [epoch], size }: Head,
 ): Promise<readonly Row[] | null> {
   const { quorum, limits, codec } = context;
-  if (size === 0 || !quorum.canSelect) return null;
-  const [marker] = await byNames(context, key, [MARKER]);
-  if (!marker?.[1] || codec.decode(marker[1]) !== epoch) return null;
+  if (size < (rules.partialFrom ?? 1) || !quorum.canSelect) return null;
   const cold = rules.prefixes.map((name) => DATA + name).sort(compareText);
+  const all: Row[] = [];
+  if (rules.partialFrom === undefined) {
+    const [marker] = await byNames(context, key, [MARKER]);
+    if (!marker?.[1] || codec.decode(marker[1]) !== epoch) return null;
+  } else {
+    for (const from of cold) all.push(...await lastOf(context, key, from));
+    if (all.length === 0) return null;
+  }
   const ends = [...cold, endOf(RESULT)];
   const hot = (await Promise.all(
     [DATA, ...cold.map(endOf)].map((from, i) =>
       between(context, key, from, ends[i] ?? from)
     ),
   )).flat();
-  const all: Row[] = [];
   const data = new Map<string, Uint8Array>();
   const known = new Set<string>();
   for (let rows = hot; rows.length > 0;) {
@@ -87,6 +92,16 @@ export async function loadPartly(
   if (limits.whyNotPartial() === null) return all;
   // A key that is too large keeps its replica, and must go on working.
   return whyTooLarge(rules, size, (name) => data.get(name)) ? all : null;
+}
+
+/** Resolves to the last row with a prefix, if there is one. */
+async function lastOf(
+  context: ColdContext,
+  key: string,
+  from: string,
+): Promise<readonly Row[]> {
+  const range = { from, to: endOf(from), limit: 1, isReversed: true };
+  return (await select(context, key, { ...range, maxBytes: PAGE_BYTES })).rows;
 }
 
 async function between(

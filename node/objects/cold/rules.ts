@@ -16,6 +16,11 @@ export interface ColdLayout {
   readonly prefixes: readonly string[];
   /** Prefixes of the rows that follow from the others, such as indexes. A whole load deletes them. */
   readonly derived: readonly string[];
+  /**
+   * For a class with many keys, and without derived rows: the length from which a key with cold rows is partly loaded,
+   * with the last of those, in bytes. It needs no marker.
+   */
+  readonly partialFrom?: number;
   /** Length up to which a partly loaded key may be loaded whole, as for more replicas, in bytes. */
   readonly maxWhole: number;
   /** Returns what such a key counts towards `maxWhole`, by the rows that are not cold, if that can exceed its length. */
@@ -36,7 +41,12 @@ export function isCold({ prefixes }: ColdLayout, name: string): boolean {
 }
 
 /** Returns true if a row exists only while its key is partly loaded. */
-export function isDerived({ derived }: ColdLayout, name: string): boolean {
+export function isDerived(
+  { derived, partialFrom }: ColdLayout,
+  name: string,
+): boolean {
+  // The rows of an application may have any name.
+  if (partialFrom !== undefined) return false;
   return name === MARKER || name === RESTORED ||
     derived.some((prefix) => name.startsWith(prefix));
 }

@@ -6,7 +6,7 @@ import { SortedKeys } from "../../common/sorted_keys.ts";
 import type { Logger } from "../../types.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { DATA, type Row, type RowChanges } from "../wire/replica.ts";
-import { RESERVED } from "../reserved_rows.ts";
+import { MAX_DATA, RESERVED } from "../reserved_rows.ts";
 import type { Sendable } from "../sendable.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
 import { refusal, UndoLog } from "./undo_log.ts";
@@ -54,7 +54,7 @@ export interface Store {
   list<T>(prefix?: string, range?: RowRange): T[];
   /** Returns the names and values of all rows whose names begin with a prefix, in order. */
   entries<T>(prefix?: string, range?: RowRange): [name: string, value: T][];
-  /** Deletes all rows and the alarm. An object without any takes no space. */
+  /** Deletes all rows, the alarm, and the log of a `LogObject`. An object without any takes no space. */
   clear(): void;
   /**
    * Runs `work`, and returns its result. If it throws, its rows, its alarm, its events and its published items are
@@ -66,8 +66,7 @@ export interface Store {
   transaction?<T>(work: () => T): T;
 }
 
-/** Maximum length of all data of a key, in bytes. A replica gets all of it in one change. */
-export const MAX_DATA = 1_073_741_824;
+export { MAX_DATA };
 
 const NO_AWAIT =
   "its function must not be async, or return a promise; await before or after it";
@@ -79,6 +78,7 @@ export interface StoredObject {
   /** Notes that the next version has a change. Returns false if the object may not change any more. */
   change(): boolean;
   setAlarm(at: null): void;
+  readonly log?: { clear(): void } | null;
   committed(): Promise<boolean>;
 }
 
@@ -111,6 +111,8 @@ export class KeyStore implements Store {
   /** Index of the names, from the first query on. */
   #names: SortedKeys | null = null;
   #changes = new Map<string, Uint8Array | null>();
+  /** Length of the rows in memory, in bytes. */
+  #held = 0;
 
   constructor(object: StoredObject, context: KeyStoreContext) {
     this.#object = object;
@@ -124,7 +126,10 @@ export class KeyStore implements Store {
 
   /** Brings a stored row into memory, or drops it there with `null`. The data stays the same. */
   cache(name: string, bytes: Uint8Array | null): void {
+    const before = this.#rows.get(name);
+    if (before) this.#held -= sizeOf(name, before.bytes);
     if (bytes) {
+      this.#held += sizeOf(name, bytes);
       this.#rows.set(name, { bytes, value: undefined, state: "encoded" });
     } else this.#rows.delete(name);
     this.#names?.changed(name);
@@ -139,10 +144,7 @@ export class KeyStore implements Store {
 
   /** Sets `size` to the length of the rows in memory. */
   measure(): void {
-    this.size = 0;
-    for (const [name, { bytes }] of this.#rows) {
-      this.size += sizeOf(name, bytes);
-    }
+    this.size = this.#held;
   }
 
   /** Returns true if a row is in memory. */
@@ -163,8 +165,14 @@ export class KeyStore implements Store {
   /** Sets a row to a value that is encoded already. */
   setBytes(name: string, bytes: Uint8Array): void {
     if (!this.#object.change()) return;
+    if (this.undo.isOpen) this.#remember(name);
     this.restore(name, bytes);
     this.#changes.set(name, bytes);
+  }
+
+  /** Marks an error as a refusal, which undoes its method, and returns it. */
+  refusal<T>(error: T): T {
+    return refusal(error);
   }
 
   /** Resolves once the changes of the running method are committed, or to false if the object has ended before. */
@@ -267,6 +275,7 @@ export class KeyStore implements Store {
     for (const name of [...this.#rows.keys()]) {
       if (!name.startsWith(RESERVED)) this.delete(name);
     }
+    this.#object.log?.clear();
     this.#object.setAlarm(null);
   }
 
@@ -306,7 +315,7 @@ export class KeyStore implements Store {
   }
 
   #remove(name: string): void {
-    this.size -= sizeOf(name, this.#rows.get(name)?.bytes);
+    this.#grow(-sizeOf(name, this.#rows.get(name)?.bytes));
     this.#rows.delete(name);
     this.#names?.changed(name);
   }
@@ -324,7 +333,9 @@ export class KeyStore implements Store {
     const freed = before ? sizeOf(name, before.bytes) : 0;
     const growth = sizeOf(name, bytes) - freed;
     if (growth <= 0 || this.size + growth <= MAX_DATA) return;
-    if (this.cold?.isPartial) return;
+    // Built-in classes limit the rows that they keep in memory.
+    const fits = !this.#object.log || this.#held + growth <= MAX_DATA;
+    if (this.cold?.isPartial && fits) return;
     throw new RangeError(
       `Cannot store "${name}" of ${this.#object.title}: all its rows would take more than 1 GiB; delete rows, or divide the data among several keys`,
     );
@@ -332,10 +343,15 @@ export class KeyStore implements Store {
 
   #put(name: string, row: StoredValue): void {
     const before = this.#rows.get(name);
-    if (before) this.size -= sizeOf(name, before.bytes);
+    if (before) this.#grow(-sizeOf(name, before.bytes));
     else this.#names?.changed(name);
-    this.size += sizeOf(name, row.bytes);
+    this.#grow(sizeOf(name, row.bytes));
     this.#rows.set(name, row);
+  }
+
+  #grow(length: number): void {
+    this.size += length;
+    this.#held += length;
   }
 
   #valueOf(row: StoredValue): unknown {

@@ -35,7 +35,8 @@ import {
 import type { Delivery, DeliveryResult } from "../outbox/inbox.ts";
 import { ObjectOutbox, type OutboxContext } from "../outbox/object_outbox.ts";
 import { isHolder } from "../result_holders.ts";
-import { type Traits, traitsOf } from "../traits.ts";
+import { type LogContext, ObjectLog } from "../log/object_log.ts";
+import { storedTraitsOf, type Traits, traitsOf } from "../traits.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
 import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
@@ -87,7 +88,8 @@ export interface LiveObjectContext
     KeyReplicationContext,
     ExclusiveContext,
     OutboxContext,
-    CalleeContext {
+    CalleeContext,
+    LogContext {
   readonly limits: ColdContext["limits"];
   readonly Class: ObjectClass<KeyedObject<never>>;
   readonly methods: ReadonlySet<string>;
@@ -167,6 +169,8 @@ export class LiveObject
   used: number;
   /** Number of backups and restores that keep the object in memory. */
   retained = 0;
+  /** The log of a class that has one, once code has run. */
+  log: ObjectLog | null = null;
   /** Time of the last call before `onIdle`. */
   #idledAfter = NaN;
   readonly #context: LiveObjectContext;
@@ -231,7 +235,7 @@ export class LiveObject
     { head, rows, held, expiryOf, isPartial }: LoadedKey,
   ) {
     this.#context = context;
-    this.#idempotent = traitsOf(context.Class)?.idempotent;
+    this.#idempotent = storedTraitsOf(context.Class)?.idempotent;
     this.#isDispensable = traitsOf(context.Class)?.isDispensable;
     this.#isUndoable = traitsOf(context.Class) === undefined;
     this.key = key;
@@ -256,7 +260,7 @@ export class LiveObject
       }
     }
     this.replicas = new KeyReplication(this, context, head, held);
-    const rules = traitsOf(context.Class)?.cold;
+    const rules = storedTraitsOf(context.Class)?.cold;
     if (rules) {
       this.store.cold = new ColdRows(this, context, rules, { isPartial, rows });
     }
@@ -308,6 +312,11 @@ export class LiveObject
 
   /** The alarm that the key stores. */
   get #storedAlarm(): number {
+    return this.log?.storedAlarm(this.#alarmWithOutbox) ??
+      this.#alarmWithOutbox;
+  }
+
+  get #alarmWithOutbox(): number {
     return this.#outbox?.storedAlarm(this.#alarm) ?? this.#alarm;
   }
 
@@ -517,6 +526,7 @@ export class LiveObject
       this.#repeatable--;
       this.#use();
     }
+    while (this.store.undo.isParked) await Promise.resolve();
     if (this.#isGone) return "moved";
     this.flush();
     return await this.#whenCurrent(result);
@@ -648,6 +658,7 @@ export class LiveObject
     while (this.store.undo.isParked) await Promise.resolve();
     this.openOutbox();
     this.#outbox?.fire(this.#alarm);
+    this.log?.fire();
     // The call that runs schedules the next alarm when it ends.
     if (this.#isFiring || this.#held) return true;
     const { ticks, onAlarmSet } = this.#context;
@@ -999,11 +1010,21 @@ export class LiveObject
 
   /** Takes up the items of an earlier owner. That waits until code runs, so a restore can replace the rows. */
   openOutbox(): void {
+    this.#openLog();
     if (this.#outbox || !ObjectOutbox.isIn(this.store)) return;
     const stored = this.#alarm;
     this.#outbox = new ObjectOutbox(this, this.#context);
     this.#alarm = this.#outbox.ownAlarm(stored);
     if (this.#storedAlarm !== stored) this.change();
+  }
+
+  #openLog(): void {
+    const { cold } = this.store;
+    if (this.log || !cold || !storedTraitsOf(this.#context.Class)?.hasLog) {
+      return;
+    }
+    this.log = new ObjectLog(this, cold, this.#context);
+    this.#alarm = this.log.ownAlarm(this.#alarm);
   }
 
   publish(args: readonly unknown[]): void {
@@ -1242,6 +1263,7 @@ export class LiveObject
     const { quorum, numbers, onAlarmSet } = this.#context;
     if (quorum.isLost) return;
     this.#outbox?.save(this.#alarm);
+    this.log?.beforeWrite(this.#alarmWithOutbox);
     const version = [quorum.epoch, numbers.next()] as const;
     this.store.cold?.beforeWrite(version);
     const rows: Row[] = [];

@@ -8,7 +8,7 @@ import { SCANNED } from "../keyed_object.ts";
 import { loadPartly } from "../cold/load.ts";
 import { whyTooLarge } from "../cold/rules.ts";
 import { StuckItems } from "../outbox/stuck_items.ts";
-import { traitsOf } from "../traits.ts";
+import { storedTraitsOf, traitsOf } from "../traits.ts";
 import type { KeySize } from "../counters.ts";
 import {
   AntiEntropy,
@@ -333,20 +333,32 @@ export class OwnedPartition {
    * is partly loaded, the epoch ends, or {@linkcode whyTooLarge} says that the key is too large.
    */
   async prepareMove(): Promise<boolean> {
-    const rules = traitsOf(this.#context.Class)?.cold;
+    const rules = storedTraitsOf(this.#context.Class)?.cold;
     if (!rules) return true;
-    // Such a class has a single key.
-    for (const key of this.#objects.size > 0 ? [] : await this.keys("", "")) {
-      await this.load(key);
+    if (rules.partialFrom !== undefined) await this.#loadAbove(rules.maxWhole);
+    // Any other such class has a single key.
+    else if (this.#objects.size === 0) {
+      for (const key of await this.keys("", "")) await this.load(key);
     }
     if (!this.hasPartialKey) return true;
     if (this.whyTooLarge === null) this.quorum.lose();
     return false;
   }
 
+  /** Loads a key above a length in bytes, unless there is none, or one is in memory. */
+  async #loadAbove(length: number): Promise<void> {
+    if (!this.quorum.canSelect || this.whyTooLarge !== null) return;
+    for (let after: string | undefined = ""; after !== undefined;) {
+      const heads = await this.heads("", after);
+      const [key] = heads.find(([, { size }]) => size > length) ?? [];
+      if (key !== undefined) return void await this.load(key);
+      after = heads.at(-1)?.[0];
+    }
+  }
+
   /** `true` if an object in memory has only some of its rows there. */
   get hasPartialKey(): boolean {
-    return traitsOf(this.#context.Class)?.cold !== undefined &&
+    return storedTraitsOf(this.#context.Class)?.cold !== undefined &&
       this.#objects.values().some(({ isPartial }) => isPartial);
   }
 
@@ -580,7 +592,7 @@ export class OwnedPartition {
     // Nothing is taken from new replicas that are still being filled.
     const head = newestOf(copies.flatMap((host) => heads.get(host) ?? []));
     const sources = copies.filter((host) => isAt(head, heads.get(host)));
-    const rules = traitsOf(this.#context.Class)?.cold;
+    const rules = storedTraitsOf(this.#context.Class)?.cold;
     const hot = rules && await loadPartly(this.#live, rules, key, head);
     const rows = hot ?? await readRows(this.#live, key, head.version, sources);
     if (rows === null) {

@@ -38,6 +38,11 @@ export const MISSED = 40;
 export const LEAVING = 41;
 /** Says, as text, why a partition gets no further replicas. */
 export const STAYS = 42;
+/** The same four as for watches, for those who follow the logs of keys. Each event is a page: see `../log/layout.ts`. */
+export const FOLLOW = 43;
+export const UNFOLLOW = 44;
+export const PAGE = 45;
+export const COUNT_PAGES = 46;
 /** Asks the gateway of a node for events that a client has missed. Question and answer are text: see `devts/gateway`. */
 export const RESUME = 50;
 
@@ -46,12 +51,25 @@ export const RESUME = 50;
  * own a partition, store a replica, or announce a table.
  */
 export const FROM_GUESTS: ReadonlySet<number> = new Set(
-  [NUMBER, WATCH, UNWATCH, COUNT, SUSPECT, KEYS, MISSED, RESUME],
+  [
+    NUMBER,
+    WATCH,
+    UNWATCH,
+    COUNT,
+    SUSPECT,
+    KEYS,
+    MISSED,
+    RESUME,
+    FOLLOW,
+    UNFOLLOW,
+    COUNT_PAGES,
+  ],
 );
 export const TO_GUESTS: ReadonlySet<number> = new Set([
   NUMBER,
   TABLE,
   EVENT,
+  PAGE,
   MISSED,
   RESUME,
 ]);
