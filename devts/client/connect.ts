@@ -1,9 +1,14 @@
 /** Turns the properties of a client into requests. */
 import { Failure } from "./failure.ts";
 import { EXACT_KEY } from "./names.ts";
-import { readTopic } from "./topic_reader.ts";
+import { readLog, readTopic } from "./topic_reader.ts";
 import { Transport } from "./transport.ts";
-import type { ClientOptions, ReadOptions, Watcher } from "./types.ts";
+import type {
+  ClientOptions,
+  LogReadOptions,
+  ReadOptions,
+  Watcher,
+} from "./types.ts";
 import { fieldsOf, UNDEFINED } from "./values.ts";
 import { Watches } from "./watches.ts";
 
@@ -113,7 +118,10 @@ export function connect(url: string | URL, options: ClientOptions): object {
       async publish(data: unknown, more?: object): Promise<unknown> {
         return (await submit(pathOf("topics", name), data, more)).position;
       },
-      read: (more?: ReadOptions) => readTopic(watches, name, more),
+      read: (first?: string | ReadOptions, more?: LogReadOptions) =>
+        typeof first === "string" || typeof first === "number"
+          ? readLog(watches, name, first, more)
+          : readTopic(watches, name, first),
       async start(data: unknown, more?: object): Promise<unknown> {
         return (await submit(pathOf("workflows", name), data, more)).id;
       },

@@ -1,6 +1,6 @@
-/** Reads a topic as a watch, at the pace of the application's loop. */
-import { AFTER, TOPIC } from "./names.ts";
-import type { ReadOptions } from "./types.ts";
+/** Reads a topic or a log as a watch, at the pace of the application's loop. */
+import { AFTER, LOG, TOPIC } from "./names.ts";
+import type { LogReadOptions, ReadOptions } from "./types.ts";
 import { fieldsOf } from "./values.ts";
 import type { Watches } from "./watches.ts";
 
@@ -8,22 +8,43 @@ import type { Watches } from "./watches.ts";
 const MAX_UNREAD = 10_000;
 const MAX_LENGTH = 2 ** 23;
 
-/** Returns the messages of a topic. Leaving the loop ends the watch, also while it waits. */
+/** Returns the messages of a topic. */
 export function readTopic(
   watches: Watches,
   name: string,
-  { from, after, signal, status }: ReadOptions = {},
+  options: ReadOptions = {},
+): AsyncIterableIterator<unknown> {
+  return readerOf(watches, "topic", TOPIC + name, options);
+}
+
+/** Returns the entries of the log of an object. */
+export function readLog(
+  watches: Watches,
+  name: string,
+  key: string,
+  options: LogReadOptions = {},
+): AsyncIterableIterator<unknown> {
+  const target = `${LOG}${encodeURIComponent(name)}/${key}`;
+  return readerOf(watches, "log", target, options);
+}
+
+/** Leaving the loop ends the watch, also while it waits. */
+function readerOf(
+  watches: Watches,
+  kind: "topic" | "log",
+  name: string,
+  { from, after, signal, status }: ReadOptions,
 ): AsyncIterableIterator<unknown> {
   if (from !== undefined && after !== undefined) {
     throw new TypeError(
-      "Cannot read a topic: pass `from` or `after`, not both",
+      `Cannot read a ${kind}: pass \`from\` or \`after\`, not both`,
     );
   }
   let start = after !== undefined
     ? AFTER + after
     : from instanceof Date
     ? from.toISOString()
-    : `${from ?? "end"}`;
+    : `${from ?? (kind === "log" ? "start" : "end")}`;
   let unread: unknown[] = [];
   let unreadLength = 0;
   let stop: (() => void) | null = null;
@@ -37,7 +58,7 @@ export function readTopic(
     wake();
   };
   const watch = (): () => void =>
-    watches.add(TOPIC + name, start, {
+    watches.add(name, start, {
       start() {},
       event() {},
       message(value, cursor, length) {

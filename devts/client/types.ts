@@ -155,6 +155,38 @@ export interface TopicClient<I, T> {
   read(options?: ReadOptions): AsyncIterableIterator<MessageView<T>>;
 }
 
+/** An entry of the log of an object, as its client sees it. */
+export interface EntryView<T> {
+  /** Its place in the log. */
+  readonly position: number;
+  /** Its data. */
+  readonly data: T;
+  /** Resumes after this entry: see {@linkcode ReadOptions.after}. */
+  readonly cursor: string;
+}
+
+/** Options of {@linkcode LogClient.read}. */
+export interface LogReadOptions extends Omit<ReadOptions, "from"> {
+  /**
+   * Where to begin: at the oldest entry, the next new one, or a position.
+   *
+   * @default {"start"}
+   */
+  readonly from?: "start" | "end" | number | undefined;
+}
+
+/** The logs of a class of objects, as their client sees them. */
+export interface LogClient<T> {
+  /**
+   * Iterates over the entries of a key, once and in order, through reconnects. The loop rejects if the gateway refuses
+   * the reader, as with the code `trimmed` or `diverged` after its next entries were deleted.
+   */
+  read(
+    key: string,
+    options?: LogReadOptions,
+  ): AsyncIterableIterator<EntryView<T>>;
+}
+
 /** A run of a workflow, as its client sees it. */
 export interface RunView<R> {
   /** Id of the run. */
@@ -250,8 +282,15 @@ export type ObjectClient<Route, X = false> =
 
 /** The client of the gateway with a definition. */
 export type Client<D, X = false> =
-  & (D extends { objects: infer O }
-    ? { readonly [N in keyof O]: (key: string) => ObjectClient<O[N], X> }
+  & (D extends { objects: infer O } ? {
+      readonly [N in keyof O]:
+        & ((key: string) => ObjectClient<O[N], X>)
+        & (O[N] extends {
+          read: unknown;
+          objects: { read(key: string): AsyncIterable<{ data: infer T }> };
+        } ? LogClient<Json<T, X>>
+          : unknown);
+    }
     : unknown)
   & (D extends { jobs: infer Q } ? {
       readonly [N in keyof Q]: Q[N] extends {

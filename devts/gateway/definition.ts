@@ -4,7 +4,12 @@
  */
 import type { StandardSchema } from "@devts/node";
 import { type Properties, propertiesOf } from "@devts/node/internal";
-import type { CallOptions, WatchHandler } from "@devts/node/objects";
+import type {
+  CallOptions,
+  LogReadOptions,
+  WatchHandler,
+} from "@devts/node/objects";
+import type { LogReader } from "@devts/node/objects/internal";
 import type { Jobs } from "../jobs/types.ts";
 import type { Topic } from "../topics/types.ts";
 import { isWorkflow, type KnownWorkflow } from "../workflows/admin/registry.ts";
@@ -23,8 +28,11 @@ export interface ListedObjects {
   readonly objects: {
     get(key: string, options?: CallOptions): object;
     watch(key: string, handler: WatchHandler<unknown, unknown>): Disposable;
+    read(key: string, options: LogReadOptions): LogReader<unknown>;
   };
   readonly watch: Rule | undefined;
+  /** Is set only if the class has a log. */
+  readonly read: Rule | undefined;
   readonly call: Rule | undefined;
   readonly methods: ReadonlyMap<string, Method>;
 }
@@ -166,23 +174,34 @@ function firstSegment(
 }
 
 function listedObjects(path: string, route: unknown): ListedObjects {
-  const { objects, watch, call, methods } = fieldsOf(path, route, {
+  const { objects, watch, read, call, methods } = fieldsOf(path, route, {
     objects: "object",
     watch: "function?",
+    read: "function?",
     call: "function?",
     methods: "object?",
   });
   if (typeof propertiesOf(objects).watch !== "function") {
     refuse(`${path}.objects must be the result of node.use(name, objects(…))`);
   }
+  if (read && propertiesOf(objects).hasLog !== true) {
+    refuse(`${path}.read needs a class that extends LogObject`);
+  }
   const listed = mapOf(`${path}.methods`, methods, methodOf);
   for (const name of RESERVED) {
     if (listed.has(name)) refuse(`${path}.methods.${name} needs another name`);
   }
-  const mayWatch = watch && ((user: unknown, key: unknown) => watch(user, key));
+  const rule = watch ?? read;
+  const maySee = rule && ((user: unknown, key: unknown) => rule(user, key));
   // The types of the options describe the rest of it.
   const checked = objects as ListedObjects["objects"];
-  return { objects: checked, watch, call: call ?? mayWatch, methods: listed };
+  return {
+    objects: checked,
+    watch,
+    read,
+    call: call ?? maySee,
+    methods: listed,
+  };
 }
 
 function methodOf(path: string, method: unknown): Method {

@@ -4,6 +4,7 @@
  *
  * @module
  */
+import { Slots } from "@devts/node/internal";
 import {
   demandOwnOrigin,
   listedOrigin,
@@ -29,6 +30,7 @@ import { NodeIncoming, NodeOutgoing } from "./node_http.ts";
 import { UserRequest } from "./request.ts";
 import { route } from "./routes.ts";
 import type { Shared } from "./shared.ts";
+import { MAX_OPENING } from "./watches/log_follower.ts";
 import { TopicReaders } from "./watches/topic_tail.ts";
 import { Turns } from "./turns.ts";
 import type { Gateway, GatewayCounters, GatewayOptions } from "./types.ts";
@@ -99,6 +101,7 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
         ) => [name, new TopicReaders(topic, definition.limits.buffer)],
       ),
     ),
+    opening: new Slots(MAX_OPENING),
     backlog: new Backlog(() => problems.of(tooSlow())),
     turns: new Turns(),
     running: new Map(),
@@ -127,7 +130,7 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
       if (target.segments.length === 0) {
         throw new Refusal(404, "There is no such route");
       }
-      const isForWatch = isWatch(target);
+      const isForWatch = isWatch(target, method);
       if (isForWatch) watched = target;
       const user = await definition.authorize(incoming.request(), context);
       const caller = callerOf(definition, user);

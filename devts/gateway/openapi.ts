@@ -55,6 +55,15 @@ const READ_PARAMETERS = [
   },
   { ...LAST_EVENT_ID, description: "Continues after the event with this id." },
 ];
+const ENTRIES = {
+  ...MESSAGES,
+  description: MESSAGES.description.replace("time, key, ", ""),
+};
+const LOG_PARAMETERS = READ_PARAMETERS.map((one) =>
+  one.name === "from"
+    ? { ...one, description: "start (the default), end, or a position." }
+    : one
+);
 const WATCH_PARAMETERS = [
   {
     name: "client",
@@ -112,7 +121,7 @@ export function openApiOf(definition: Definition, prefix: string): object {
 function objectPaths({ objects }: Definition, schemas: Schemas): Paths {
   const paths: Paths = {};
   const key = [inPath("key", { ...STRING, minLength: 1, maxLength: MAX_KEY })];
-  for (const [name, { methods, watch }] of objects) {
+  for (const [name, { methods, watch, read }] of objects) {
     const base = `/objects/${encodeURIComponent(name)}/{key}`;
     for (const [method, listed] of methods) {
       paths[`${base}/${encodeURIComponent(method)}`] = {
@@ -123,6 +132,14 @@ function objectPaths({ objects }: Definition, schemas: Schemas): Paths {
           argumentsOf(listed, schemas),
           requiredOf(listed) > 0,
         ),
+      };
+    }
+    if (read) {
+      paths[`${base}/log`] = {
+        ...paths[`${base}/log`],
+        get: operation(`${name}.log.read`, [...key, ...LOG_PARAMETERS], {
+          200: ENTRIES,
+        }),
       };
     }
     if (!watch) continue;

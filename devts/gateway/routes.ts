@@ -9,7 +9,7 @@ import { call } from "./object_routes.ts";
 import { openApiOf } from "./openapi.ts";
 import { listed, type UserRequest } from "./request.ts";
 import { publish } from "./topic_routes.ts";
-import { readTopic, watchAll, watchOne } from "./watch_routes.ts";
+import { readLog, readTopic, watchAll, watchOne } from "./watch_routes.ts";
 import { getRun, sendToRun, startRun } from "./workflow_routes.ts";
 
 /** @throws {Refusal} If the target is not listed, or the request is not allowed. */
@@ -22,6 +22,10 @@ export function route(
   const [kind, name = "", key = "", method = ""] = segments;
   switch (`${kind} ${segments.length}`) {
     case "objects 4":
+      // A method may have this name, too.
+      if (method === "log" && incoming.method === "GET") {
+        return readLog(shared, incoming, caller, name, key, query);
+      }
       if (method !== "events") return call(request, name, key, method);
       request.expect("GET");
       return watchOne(shared, incoming, caller, name, key);

@@ -1,3 +1,4 @@
+import type { Slots } from "@devts/node/internal";
 import type { Quotas } from "./access.ts";
 import type { Backlog } from "./watches/backlog.ts";
 import type { Definition } from "./definition.ts";
@@ -21,6 +22,8 @@ export interface Shared {
   readonly streams: Map<string | symbol, OpenStream>;
   /** The readers of each listed topic, by its name. */
   readonly readers: ReadonlyMap<string, TopicReaders>;
+  /** Limits the readers of logs that fetch their first page. */
+  readonly opening: Slots;
   readonly backlog: Backlog;
   readonly turns: Turns;
   readonly handovers: Handovers;

@@ -30,10 +30,12 @@ export interface ObjectsRoute<S, U> {
   readonly objects: S;
   /** Decides who may watch a key. Without it, nobody may. */
   readonly watch?: (user: U, key: string) => Verdict;
+  /** Decides who may read the whole log of a key, if the class extends `LogObject`. Without it, nobody may. */
+  readonly read?: (user: U, key: string) => Verdict;
   /**
    * Decides who may call a listed method of a key.
    *
-   * @default {`watch`, or without that every user}
+   * @default {`watch`, or else `read`, or without both every user}
    */
   readonly call?: (user: U, key: string, method: string) => Verdict;
   /** The methods that clients can call. */
@@ -153,7 +155,7 @@ export interface GatewayLimits {
    */
   readonly requests?: number;
   /**
-   * Maximum number of a user's watches, including readers of topics and waits for results.
+   * Maximum number of a user's watches, including readers of topics and logs, and waits for results.
    *
    * @default {100}
    */

@@ -1,6 +1,6 @@
-/** The routes for watches, and for readers of topics: reads what a client asks for, and picks the form in which it is answered. */
+/** The routes for watches, and for readers of topics and logs: reads what a client asks for, and picks the form in which it is answered. */
 import { watchSourceOf } from "@devts/node/objects/internal";
-import { AFTER, TOPIC } from "../client/names.ts";
+import { AFTER, LOG, TOPIC } from "../client/names.ts";
 import { type Caller, digestOf } from "./access.ts";
 import { parseBody } from "./body.ts";
 import { cursorOf } from "./watches/cursors.ts";
@@ -39,10 +39,11 @@ const CURSOR = 256;
 const MAX_CURSORS = 2 ** 22;
 
 /** Returns true if a request is for watches. */
-export function isWatch({ segments }: Target): boolean {
+export function isWatch({ segments }: Target, verb: string): boolean {
   const [kind, , key, method] = segments;
-  return kind === "watch" || kind === "objects" && method === "events" ||
-    kind === "topics" && key === "events";
+  return kind === "watch" || kind === "topics" && key === "events" ||
+    kind === "objects" &&
+      (method === "events" || method === "log" && verb === "GET");
 }
 
 /** Answers `GET /objects/NAME/KEY/events`. */
@@ -80,14 +81,51 @@ export async function readTopic(
 ): Promise<Answer> {
   checkAge(shared, incoming);
   if (shared.readers.get(name)?.isClosed) throw shuttingDown();
-  const parameters = new URLSearchParams(query);
-  // An `EventSource` repeats its URL, and cannot set the header of its first request.
-  const after = incoming.header("last-event-id") || parameters.get("after");
-  const key = after ? AFTER + after : parameters.get("from") ?? "end";
+  const key = placeIn(incoming, query) ?? "end";
   const options = { format: topicFormat(), mode: "stream" } as const;
   const stream = new WatchStream(shared, incoming, caller, options);
   stream.add(0, { name, key, cursor: null, isTopic: true });
   return await opened(stream);
+}
+
+/** Answers `GET /objects/NAME/KEY/log`. */
+export async function readLog(
+  shared: Shared,
+  incoming: Incoming,
+  caller: Caller,
+  name: string,
+  logOf: string,
+  query: string,
+): Promise<Answer> {
+  checkAge(shared, incoming);
+  const key = placeIn(incoming, query) ?? "start";
+  const options = { format: topicFormat(), mode: "stream" } as const;
+  const stream = new WatchStream(shared, incoming, caller, options);
+  stream.add(0, { name, key, cursor: null, logOf });
+  return await opened(stream);
+}
+
+/** Returns where a reader begins, if its request says so. */
+function placeIn(incoming: Incoming, query: string): string | null {
+  const parameters = new URLSearchParams(query);
+  // An `EventSource` repeats its URL, and cannot set the header of its first request.
+  const after = incoming.header("last-event-id") || parameters.get("after");
+  return after ? AFTER + after : parameters.get("from");
+}
+
+/** Returns a watch whose name may be that of a topic or a log. */
+function readerIn({ definition }: Shared, wanted: Wanted): Wanted {
+  const { name } = wanted;
+  if (!name.startsWith(TOPIC) || definition.objects.has(name)) return wanted;
+  const topic = name.slice(TOPIC.length);
+  if (name.startsWith(LOG) && !definition.topics.has(topic)) {
+    for (const objects of definition.objects.keys()) {
+      const start = `${LOG}${encodeURIComponent(objects)}/`;
+      if (!name.startsWith(start)) continue;
+      return { ...wanted, name: objects, logOf: name.slice(start.length) };
+    }
+  }
+  return { ...wanted, name: topic, isTopic: true };
 }
 
 /** Returns the answer of a stream with one watch, or throws its refusal. */
@@ -125,14 +163,7 @@ export async function watchAll(
   const all = wantedIn(
     parseBody(await incoming.body(body + room)),
     client !== null,
-  ).map((wanted): Wanted => {
-    const { name } = wanted;
-    const isTopic = client !== null && name.startsWith(TOPIC) &&
-      !shared.definition.objects.has(name);
-    return isTopic
-      ? { ...wanted, name: name.slice(TOPIC.length), isTopic }
-      : wanted;
-  });
+  ).map((wanted) => client === null ? wanted : readerIn(shared, wanted));
   const tooMany = (): Refusal =>
     new Refusal(
       400,
@@ -144,7 +175,7 @@ export async function watchAll(
   const isClosed = ({ name, isTopic }: Wanted): boolean => {
     if (isTopic) return shared.readers.get(name)?.isClosed === true;
     const route = shared.definition.objects.get(name);
-    return route?.watch !== undefined &&
+    return route !== undefined && (route.watch ?? route.read) !== undefined &&
       watchSourceOf(route.objects)?.signal.aborted === true;
   };
   if (all.length > 0 && all.every(isClosed)) throw shuttingDown();
@@ -189,7 +220,7 @@ export async function watchAll(
  */
 export function failedWatchAnswer(
   incoming: Incoming,
-  { segments: [kind] }: Target,
+  { segments: [kind, , , method] }: Target,
   problem: Problem,
   cause: unknown,
 ): Answer | null {
@@ -202,16 +233,15 @@ export function failedWatchAnswer(
     return json({ error }, error.status);
   }
   if (incoming.method !== "GET" || !isEventSource(incoming)) return null;
+  const isReader = kind === "topics" || method === "log";
   const isFinal = problem.status < 500 && problem.status !== 408 &&
     problem.status !== 429;
   // An `EventSource` shows no status. Its page would take a lost place for an outage, and try it forever.
-  const learnsCause = kind === "topics"
+  const learnsCause = isReader
     ? problem.status === 410 && acceptsEvents(incoming)
     : Boolean(incoming.header("last-event-id"));
   if (isFinal && !learnsCause) return null;
-  const body = kind === "topics"
-    ? topicEnd(problem)
-    : eventSourceEnd(problem, !isFinal);
+  const body = isReader ? topicEnd(problem) : eventSourceEnd(problem, !isFinal);
   return { status: 200, headers: FEED_HEADERS, body };
 }
 

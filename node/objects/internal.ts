@@ -77,6 +77,7 @@ export {
   type WatchSource,
   watchSourceOf,
 } from "./client/watch_source.ts";
+export type { LogReader } from "./log/reader.ts";
 export type { InternalObjects } from "./internal_objects.ts";
 export { SHARE, type SharedCallOptions } from "./client/shares.ts";
 export type { ColdRows } from "./cold/cold_rows.ts";

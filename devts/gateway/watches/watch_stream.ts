@@ -12,8 +12,13 @@ import type { Format, Pieces } from "./formats.ts";
 import { type Answer, type Incoming, tooSlow } from "../http.ts";
 import { checkKey } from "../input.ts";
 import type { OpenStream, Shared } from "../shared.ts";
+import { LogFollower, logStartOf } from "./log_follower.ts";
 import type { Texts } from "./texts.ts";
-import { startOf, TopicFollower } from "./topic_follower.ts";
+import {
+  startOf,
+  TopicFollower,
+  type TopicReceiver,
+} from "./topic_follower.ts";
 import { callerOf } from "../users.ts";
 
 /** Interval of heartbeats, in ms. `Bun.serve` closes connections that are idle for 10 s. */
@@ -42,8 +47,10 @@ export interface StreamOptions {
 /** A watch that a client asks for. */
 export interface Wanted {
   readonly name: string;
-  /** The key of an object, or where the reader of a topic begins. */
+  /** The key of an object, or where the reader of a topic or a log begins. */
   readonly key: string;
+  /** For the reader of a log, the key of its object. */
+  readonly logOf?: string;
   readonly isTopic?: boolean;
   readonly cursor: Cursor | null;
 }
@@ -53,7 +60,7 @@ interface Watch {
   readonly key: string;
   rule?: Rule;
   /** It has one while it counts for the limits. */
-  follower?: Follower | TopicFollower;
+  follower?: Follower | TopicFollower | LogFollower;
   hasBegun: boolean;
   /** Length of its last state and missed events, or of its last message, for which the buffer has extra room. */
   extra: number;
@@ -119,7 +126,9 @@ export class WatchStream implements OpenStream {
   add(index: number, wanted: Wanted): void {
     const watch: Watch = { index, key: wanted.key, hasBegun: false, extra: 0 };
     this.#watches.add(watch);
-    const followed = wanted.isTopic
+    const followed = wanted.logOf !== undefined
+      ? this.#readLog(watch, wanted, wanted.logOf)
+      : wanted.isTopic
       ? this.#read(watch, wanted)
       : this.#follow(watch, wanted);
     followed.catch((error) => this.#end(watch, error));
@@ -221,7 +230,7 @@ export class WatchStream implements OpenStream {
   }
 
   async #read(watch: Watch, { name, key }: Wanted): Promise<void> {
-    const { backlog, definition, quotas } = this.#shared;
+    const { definition, quotas } = this.#shared;
     const { read: rule, readKeys } = definition.topics.get(name) ?? {};
     const readers = this.#shared.readers.get(name);
     if (!rule || !readers) throw new Refusal(404, "There is no such topic");
@@ -231,28 +240,54 @@ export class WatchStream implements OpenStream {
     if (!this.#watches.has(watch)) return;
     if (this.#mode === "check") return this.#finish(watch);
     quotas.takeWatch(this.#caller);
-    const feed = this.#feed;
     watch.follower = new TopicFollower(
       readers,
       start,
       (message) => rule(this.#caller.user, message),
-      {
-        begin: (cursor) => this.#begin(watch, null, cursor, []),
-        message: (texts, cursor) => {
-          this.#send(watch, texts, cursor);
-          backlog.count(feed);
-        },
-        skipped: (cursor) =>
-          feed.add(this.#format.begin(watch.index, null, cursor)),
-        // A topic keeps its messages, so it waits for a slow reader. The other half is for the events of objects.
-        room: (length) =>
-          feed.length > definition.limits.buffer / 2
-            ? feed.progress()
-            : backlog.room(feed, length),
-        failed: (error) => this.#end(watch, error),
-      },
+      this.#receiverOf(watch),
       keys,
     );
+  }
+
+  async #readLog(watch: Watch, wanted: Wanted, key: string): Promise<void> {
+    const { definition, opening, quotas } = this.#shared;
+    const route = definition.objects.get(wanted.name);
+    if (!route?.read) throw new Refusal(404, "There is no such log");
+    checkKey(key);
+    if (!key.isWellFormed()) {
+      throw new Refusal(400, "The key is no valid Unicode");
+    }
+    const start = logStartOf(wanted.key);
+    await demand("read this log", route.read, this.#caller.user, key);
+    if (!this.#watches.has(watch)) return;
+    if (this.#mode === "check") return this.#finish(watch);
+    quotas.takeWatch(this.#caller);
+    watch.follower = new LogFollower(
+      (options) => route.objects.read(key, options),
+      opening,
+      start,
+      this.#receiverOf(watch),
+    );
+  }
+
+  #receiverOf(watch: Watch): TopicReceiver {
+    const { backlog, definition } = this.#shared;
+    const feed = this.#feed;
+    return {
+      begin: (cursor) => this.#begin(watch, null, cursor, []),
+      message: (texts, cursor) => {
+        this.#send(watch, texts, cursor);
+        backlog.count(feed);
+      },
+      skipped: (cursor) =>
+        feed.add(this.#format.begin(watch.index, null, cursor)),
+      // A topic keeps its messages, so it waits for a slow reader. The other half is for the events of objects.
+      room: (length) =>
+        feed.length > definition.limits.buffer / 2
+          ? feed.progress()
+          : backlog.room(feed, length),
+      failed: (error) => this.#end(watch, error),
+    };
   }
 
   #begin(
@@ -360,6 +395,8 @@ export class WatchStream implements OpenStream {
       if (watch.hasBegun) continue;
       const what = watch.follower instanceof TopicFollower
         ? "The topic has not answered"
+        : watch.follower instanceof LogFollower
+        ? "The log has not answered"
         : watch.follower
         ? "The state has not arrived"
         : "Your rights could not be checked";
