@@ -22,7 +22,7 @@ export const LOSSES = "losses";
 export const STEP = "step/";
 /** Begins the name of a row that marks a step whose failure `retry` has deleted. The name of its row follows. */
 export const RETRIED = "retried/";
-/** Begins the names of unread messages, and of the ids of all messages. */
+/** Begins the names of unread messages, and of the ids of all messages, each with the names that have had it. */
 export const MESSAGE = "message/";
 export const SENT = "sent/";
 
@@ -129,6 +129,8 @@ export interface StepRow {
   readonly ended?: number;
   /** Its result, or the data of its message. A wait that has timed out has none. */
   readonly value?: StoredValue | undefined;
+  /** Name of the message that a wait for an array of names has taken. */
+  readonly message?: string | undefined;
   /** `true` if `cancel` has ended it. */
   readonly isCancelled?: true;
   /** `true` if it has succeeded, but its result could not be stored. `error` says why. */
@@ -174,6 +176,11 @@ export function prefixOf(name: string): string {
 export function messageNameOf(row: string): string {
   const start = row.indexOf("/", MESSAGE.length) + 1;
   return row.slice(start, start + Number(row.slice(MESSAGE.length, start - 1)));
+}
+
+/** Returns the end of the row of a message, which `append` has chosen in rising order. */
+export function arrivalOf(row: string): string {
+  return row.slice(row.lastIndexOf("/"));
 }
 
 /** Returns the head of a run that begins. */

@@ -78,14 +78,22 @@ export interface StepContext {
   readonly signal: AbortSignal;
 }
 
+/** Options of {@linkcode Step.waitFor}. */
+export interface WaitOptions {
+  /** Time after which the wait resolves to `null`, in ms. By default, it has no limit. */
+  readonly timeout?: number;
+}
+
 /**
  * The steps of a run. The function of a workflow runs again from its start after each crash and long wait, and
  * finished steps then return their stored results. So it must await only steps, and read the time, random numbers
  * and databases only inside `do`.
  *
  * A step is identified by its name, and by how often the run has used that name before.
+ *
+ * @typeParam M The data of each message by its name, as in `Step<{ paid: number }>`. Other names then do not compile.
  */
-export interface Step {
+export interface Step<out M = unknown> {
   /** Calls a function whose result has instances of classes. It resolves to their {@linkcode Stored} form. */
   do<T>(
     name: string,
@@ -119,13 +127,31 @@ export interface Step {
   ): Promise<T>;
   /** Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory. */
   sleep(name: string, time: number | Date): Promise<void>;
+  /** Resolves to the oldest unread message with one of these names, or to `null` after `timeout` ms. The others stay unread. */
+  waitFor<const N extends (unknown extends M ? string : keyof M & string)>(
+    names: readonly N[],
+    options?: WaitOptions,
+  ): Promise<
+    | {
+      [K in N]: {
+        readonly name: K;
+        readonly data: (M & Record<string, unknown>)[K];
+      };
+    }[N]
+    | null
+  >;
+  /** Waits for a message that the workflow has declared. */
+  waitFor<N extends keyof M & string>(
+    name: N,
+    options?: WaitOptions,
+  ): Promise<{ readonly data: M[N] } | null>;
   /**
    * Resolves to the oldest unread message that was sent with this name, or to `null` after `timeout` ms. A wait
-   * that loses a `Promise.race` goes on, and takes the next message.
+   * that loses a `Promise.race` goes on, and takes the next message unless a later wait does.
    */
   waitFor<T = unknown>(
-    name: string,
-    options?: { readonly timeout?: number },
+    name: unknown extends M ? string : never,
+    options?: WaitOptions,
   ): Promise<{ readonly data: T } | null>;
 }
 
@@ -227,8 +253,9 @@ export interface WorkflowCounters extends ObjectCounters {
  *
  * @typeParam I The input of a run.
  * @typeParam R Its result.
+ * @typeParam M The messages that its function declares with the type of its {@linkcode Step}.
  */
-export interface Workflow<I, R> extends AsyncDisposable {
+export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
   /** The name under which the node uses the workflow. */
   readonly name: string;
   /** Resolves once runs have owners. */
@@ -237,16 +264,24 @@ export interface Workflow<I, R> extends AsyncDisposable {
   readonly counters: WorkflowCounters;
   /** Starts a run, unless its id is taken. Resolves to the id once the start is committed. */
   start(input: I, options?: StartOptions): Promise<string>;
+  /** Stores a message that the workflow has declared. */
+  send<N extends keyof M & string>(
+    id: string,
+    name: N,
+    ...rest: undefined extends M[N]
+      ? [data?: M[N], options?: { readonly id?: string }]
+      : [data: M[N], options?: { readonly id?: string }]
+  ): Promise<boolean>;
   /**
    * Stores a message for {@linkcode Step.waitFor}, also before the run waits or has started. A message with
-   * the `id` of an earlier one is dropped.
+   * the name and the `id` of an earlier one is dropped.
    *
    * @returns Resolves to false if the run is done or cancelled. Rejects with a {@linkcode WorkflowError} if it
    * has 10,000 unread messages.
    */
   send(
     id: string,
-    name: string,
+    name: unknown extends M ? string : never,
     data?: unknown,
     options?: { readonly id?: string },
   ): Promise<boolean>;

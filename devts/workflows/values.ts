@@ -30,9 +30,10 @@ export function readValue(payloads: Payloads, stored: StoredValue): unknown {
 /** Returns the value to which a step has resolved. */
 export function resultOf(
   payloads: Payloads,
-  { kind, value }: StepRow,
+  { kind, value, message: name }: StepRow,
 ): unknown {
   const data = value && readValue(payloads, value);
   if (kind !== "waitFor") return data;
-  return value ? { data } : null;
+  if (!value) return null;
+  return name === undefined ? { data } : { name, data };
 }

@@ -2,6 +2,7 @@
 import type { Remote } from "@devts/node/objects";
 import type { Payloads } from "../../work/attempts/payloads.ts";
 import {
+  arrivalOf,
   hasFailed,
   INPUT,
   MESSAGE,
@@ -64,11 +65,6 @@ export async function readRun(
       };
     }),
   };
-}
-
-/** Returns the end of the row of a message, which `append` has chosen in rising order. */
-function arrivalOf(row: string): string {
-  return row.slice(row.lastIndexOf("/"));
 }
 
 function stateOf(row: StepRow, run: RunState): StepRecord["state"] {

@@ -6,14 +6,19 @@ import { checkRetryOptions } from "../../work/attempts/retries.ts";
 import { STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
 import type { StepRow } from "../rows.ts";
 import type { Effects } from "../../work/attempts/effect_types.ts";
-import type { Step, StepContext, StepOptions } from "../types.ts";
+import type { Step, StepContext, StepOptions, WaitOptions } from "../types.ts";
 
 export type Work = (context: StepContext & Effects) => unknown;
 
 /** A step as the function describes it. */
 export type Request =
   | { readonly kind: "do"; readonly options: StepOptions; readonly work: Work }
-  | { readonly kind: "sleep" | "waitFor"; readonly time: number | Date };
+  | {
+    readonly kind: "sleep" | "waitFor";
+    readonly time: number | Date;
+    /** The names of a wait that was given an array. */
+    readonly names?: readonly string[] | undefined;
+  };
 
 /** A step that the function has asked for, and whose promise has not settled. */
 interface CallOf<R extends Request> {
@@ -22,6 +27,8 @@ interface CallOf<R extends Request> {
   readonly key: string;
   /** Its place among the steps that the function has asked for. */
   readonly n: number;
+  /** The `order` of the end in whose turn the function has asked for it; 0 for the first turn. */
+  readonly turn: number;
   /** `true` for the first step that its turn has asked for. */
   readonly isFirst: boolean;
   readonly request: R;
@@ -38,6 +45,23 @@ export function isDo(call: Call): call is DoCall {
   return call.request.kind === "do";
 }
 
+/** Returns the names of the messages that a step takes. */
+export function messageNamesOf({ name, request }: Call): readonly string[] {
+  return request.kind === "waitFor" ? request.names ?? [name] : [];
+}
+
+/** Returns the `name` in the result of a wait, which only one for an array has. `stored` is missing if earlier code had none. */
+export function messageNameFor(
+  { name, request }: Call,
+  stored: string | undefined,
+): string | undefined {
+  return request.kind === "waitFor" && request.names
+    ? stored ?? name
+    : undefined;
+}
+
+/** Maximum length of the name of a wait for several messages, which must fit into that of a row. */
+const MAX_JOINED = 900;
 const NO_OPTIONS: StepOptions = {};
 
 /** Returns the `step` for one execution. Its methods throw at once if an argument is wrong. */
@@ -45,8 +69,10 @@ export function stepOf(
   { logger, wallClock }: Scope,
   ask: (name: string, request: Request) => Promise<never>,
 ): Step {
-  const check = (method: string, name: string): void =>
+  const check = (method: string, name: unknown): string => {
     checkText(`The first argument of step.${method}(), its name,`, name, 1);
+    return name;
+  };
   const checkTime = (name: string, what: string, time: unknown): void => {
     const ms = time instanceof Date ? time.getTime() - wallClock() : time;
     if (typeof ms === "number" && ms <= MAX_DELAY) return;
@@ -79,8 +105,9 @@ export function stepOf(
       checkTime(name, "time must be a number of ms or a Date", time);
       return ask(name, { kind: "sleep", time });
     },
-    waitFor(name, options = {}) {
-      check("waitFor", name);
+    waitFor(given: string | readonly string[], options: WaitOptions = {}) {
+      const names = Array.isArray(given) ? sortedNames(given) : undefined;
+      const name = names?.join(" | ") ?? check("waitFor", given);
       if (typeof options !== "object") {
         throw new TypeError(
           `Cannot use the step ${
@@ -93,7 +120,18 @@ export function stepOf(
       if (time !== Infinity) {
         checkTime(name, "timeout must be a number of ms", time);
       }
-      return ask(name, { kind: "waitFor", time });
+      return ask(name, { kind: "waitFor", time, names });
     },
   };
+}
+
+/** Checks the names of a wait, and sorts them, so that their order is no part of the name of the step. */
+function sortedNames(given: readonly string[]): string[] {
+  for (const name of given) checkText("Each name of step.waitFor()", name, 1);
+  const names = [...new Set(given)].sort();
+  const { length } = names.join(" | ");
+  if (length > 0 && length <= MAX_JOINED) return names;
+  throw new RangeError(
+    `Cannot wait for ${names.length} names: pass at least one, and at most ${MAX_JOINED} characters in all`,
+  );
 }

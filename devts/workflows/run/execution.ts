@@ -49,7 +49,14 @@ import {
   storeValue,
 } from "../values.ts";
 import { Attempt } from "./attempt.ts";
-import { type Call, type DoCall, isDo, type Request, stepOf } from "./calls.ts";
+import {
+  type Call,
+  type DoCall,
+  isDo,
+  messageNameFor,
+  type Request,
+  stepOf,
+} from "./calls.ts";
 import type { WorkflowContext } from "./context.ts";
 import type { Inbox } from "./inbox.ts";
 import type { OwnSteps } from "./own_steps.ts";
@@ -65,6 +72,8 @@ const RENEWAL = OVERDUE / 6;
 const LEAVING_CHECK = 1_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
+/** Maximum number of names of messages whose races a node warns of. */
+const MAX_RACED = 10;
 
 const CANCELLED: RunError = {
   name: "AbortError",
@@ -132,7 +141,7 @@ export class Execution {
   readonly #open = new Set<Call>();
   #openWork = 0;
   #asked: Call[] = [];
-  #waits: Waits;
+  readonly #waits: Waits;
   readonly #ready = new Fifo<DoCall>();
   readonly #running = new Set<Attempt>();
   /** The steps that earlier owners execute, by their rows. */
@@ -170,7 +179,7 @@ export class Execution {
   constructor(context: WorkflowContext, run: ExecutedRun) {
     this.#context = context;
     this.#run = run;
-    this.#waits = new Waits(run.inbox);
+    this.#waits = new Waits(run.inbox, (name) => this.#warnOfRace(name));
     this.#unasked = new Map(run.store.entries<StepRow>(STEP));
     this.#lastEnded = lastOrderOf(this.#unasked);
     if (this.#unasked.size > 0) context.counts.replays++;
@@ -343,9 +352,12 @@ export class Execution {
     if (!next) return;
     const [call, row] = next;
     this.#lastSettled = row.order ?? 0;
+    this.#waits.settled(call);
     if (!hasFailed(row)) {
+      const message = messageNameFor(call, row.message);
+      const result = resultOf(this.#context.payloads, { ...row, message });
       // The application names the type of the result.
-      return call.resolve(resultOf(this.#context.payloads, row) as never);
+      return call.resolve(result as never);
     }
     if (row.isLost) return this.#lose(row.error);
     const error = errorOf(row.error);
@@ -408,6 +420,7 @@ export class Execution {
       name,
       key,
       n,
+      turn: this.#lastSettled,
       isFirst,
       request,
       row,
@@ -570,10 +583,17 @@ export class Execution {
     this.#asked = [];
     // The function has returned, so it would never see their messages.
     if (this.#outcome) this.#waits.dropReaders();
-    for (const { call, message } of this.#waits.take(now)) {
+    for (const { call, message } of this.#waits.take(now, this.#openWork > 0)) {
       if (isDo(call)) this.#ready.push(call);
-      else this.#end(call, { value: message && { bytes: message[1].bytes } });
-      if (message) this.#taken.push(message[0]);
+      else if (!message) this.#end(call, {});
+      else {
+        const { name, bytes, row } = message;
+        this.#end(call, {
+          value: { bytes },
+          message: messageNameFor(call, name),
+        });
+        this.#taken.push(row);
+      }
     }
     const { store, inbox } = this.#run;
     const grows = this.#ready.size + this.#taken.length > 0;
@@ -655,13 +675,24 @@ export class Execution {
     this.#hasProgressed ||= this.#repeats.size + this.#run.remote.size === 0;
   }
 
+  #warnOfRace(name: string): void {
+    const { scope, racedNames } = this.#context;
+    if (racedNames.has(name) || racedNames.size >= MAX_RACED) return;
+    racedNames.add(name);
+    scope.logger.warn(
+      `the run ${quoted(this.#run.id)} waits for ${
+        quoted(name)
+      } while an older wait for it is open. If that has lost a race, it can take a message that comes while no newer wait is open: use step.waitFor(names, { timeout }) instead of Promise.race`,
+    );
+  }
+
   #rejectOpen(): void {
     for (const call of [...this.#open]) {
       this.#end(call, { error: CANCELLED, isCancelled: true });
     }
     this.#asked = [];
     this.#ready.clear();
-    this.#waits = new Waits(this.#run.inbox);
+    this.#waits.clear();
     this.#save();
     this.#run.told();
   }

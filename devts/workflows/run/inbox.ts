@@ -29,9 +29,16 @@ export class Inbox {
     return this.#counted = { size: rows.length, bytes };
   }
 
-  /** Returns true if the run has got a message with this id, whether or not it has read it. */
-  has(id: string): boolean {
-    return this.#store.get(SENT + id) !== undefined;
+  /** Returns true if the run has got a message with this name and id, whether or not it has read it. */
+  has(name: string, id: string): boolean {
+    const names = this.#store.get<readonly string[] | true>(SENT + id);
+    // 0.5.0 stores no name, so the message may be a duplicate.
+    return names === true || names?.includes(name) === true;
+  }
+
+  /** Returns true if no step has taken the message in a row. */
+  isUnread(row: string): boolean {
+    return this.#store.has(row);
   }
 
   /** Returns false if there is no room. The limits of messages and of steps also bound the number of ids. */
@@ -39,18 +46,18 @@ export class Inbox {
     const { maxMessages, maxBytes } = this.#rules;
     const totals = this.#totals;
     if (totals.size >= maxMessages || totals.bytes > maxBytes / 2) return false;
+    if (id !== null) {
+      const names = this.#store.get<readonly string[]>(SENT + id) ?? [];
+      this.#store.set(SENT + id, [...names, name]);
+    }
     totals.bytes += this.#bytesOf(this.#store.append(prefixOf(name), message));
     totals.size++;
-    if (id !== null) this.#store.set(SENT + id, true);
     return true;
   }
 
-  /** Returns the oldest message with a name, and its row. With `after`, it returns the one that follows that row. */
-  next(name: string, after?: string): [string, MessageRow] | undefined {
-    return this.#store.entries<MessageRow>(prefixOf(name), {
-      first: 1,
-      after,
-    })[0];
+  /** Returns the oldest message with a name, and its row. */
+  next(name: string): [string, MessageRow] | undefined {
+    return this.#store.entries<MessageRow>(prefixOf(name), { first: 1 })[0];
   }
 
   delete(row: string): void {

@@ -173,7 +173,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   send(name: string, bytes: Uint8Array, id: string | null): boolean | "full" {
     const { scope, rules, counts } = this.#context;
-    if (id !== null && this.#inbox.has(id)) return true;
+    if (id !== null && this.#inbox.has(name, id)) return true;
     const { state } = this.#head ?? {};
     if (state === "done" || state === "cancelled") return false;
     const at = scope.wallClock();

@@ -1,16 +1,31 @@
-/** The steps of a run that wait: for a time, for a message, or for their next attempt. */
+/**
+ * The steps of a run that wait: for a time, for a message, or for their next attempt.
+ *
+ * A run cannot see that a promise has lost a race, so a wait that has lost stays open. These rules keep it from
+ * taking a message that the function expects elsewhere:
+ *
+ * - The waits of the latest turn come first, and among these the oldest.
+ * - The function sees each end before the next message is handed out, and so can ask again.
+ * - A wait is **overtaken** if a sleep or another wait of its turn has ended first. Once the function has asked again
+ *   beside such a wait, overtaken ones with that name get no message while the run has work that may lead to a new one.
+ */
 import TinyQueue from "tinyqueue";
-import type { MessageRow } from "../rows.ts";
-import type { Call } from "./calls.ts";
+import { arrivalOf, type MessageRow } from "../rows.ts";
+import { type Call, isDo, messageNamesOf } from "./calls.ts";
 import type { Inbox } from "./inbox.ts";
 
 /** The end of a wait. */
 export interface Wakeup {
   readonly call: Call;
-  /** Time at which the wait was over, in ms since 1970. */
-  readonly at: number;
-  /** The message that has ended it, with its row. */
-  readonly message?: readonly [string, MessageRow];
+  /** The message that has ended it. */
+  readonly message?: Offer;
+}
+
+/** The oldest unread message with a name. */
+interface Offer extends MessageRow {
+  readonly name: string;
+  /** Name of its row. */
+  readonly row: string;
 }
 
 interface Wait {
@@ -21,21 +36,40 @@ interface Wait {
   isOver: boolean;
 }
 
+/** The waits of one turn for one name, the oldest first. */
+interface Readers {
+  readonly turn: number;
+  readonly waits: Set<Wait>;
+}
+
 export class Waits {
   readonly #inbox: Inbox;
+  readonly #onRace: (name: string) => void;
   /** All waits and some that are over, by their time. */
   readonly #heap = new TinyQueue<Wait>(
     [],
     (a, b) => a.due === b.due ? a.n - b.n : a.due - b.due,
   );
-  /** The waits for each name of a message, the oldest first. */
-  readonly #readers = new Map<string, Set<Wait>>();
+  /** The waits for each name of a message, the latest turn last. That one has some. */
+  readonly #readers = new Map<string, Readers[]>();
   /** The names that have got a message or a reader since the last `take`. */
   readonly #changed = new Set<string>();
+  /** Messages that may have a reader, in the order of their arrival. */
+  readonly #offers = new TinyQueue<Offer>(
+    [],
+    (a, b) => arrivalOf(a.row) < arrivalOf(b.row) ? -1 : 1,
+  );
+  /** For each turn, the name of its first sleep or wait that has ended. */
+  readonly #winners = new Map<number, string>();
+  /** The names that the function has asked for beside an overtaken wait, and those whose message is held back. */
+  readonly #raced = new Set<string>();
+  readonly #held = new Set<string>();
   #count = 0;
 
-  constructor(inbox: Inbox) {
+  /** `onRace` gets the name of a message for which the function asks beside an overtaken wait. */
+  constructor(inbox: Inbox, onRace: (name: string) => void) {
     this.#inbox = inbox;
+    this.#onRace = onRace;
   }
 
   /** The earliest time at which a wait ends, in ms since 1970. */
@@ -44,18 +78,38 @@ export class Waits {
     return this.#heap.peek()?.due ?? Infinity;
   }
 
+  /** Adds a wait. Those for messages must come in the order of their turns. */
   add(call: Call, due: number): void {
     const wait = { call, due, n: this.#count++, isOver: false };
     this.#heap.push(wait);
-    if (call.request.kind !== "waitFor") return;
-    const readers = this.#readers.get(call.name) ?? new Set();
-    this.#readers.set(call.name, readers.add(wait));
-    this.#changed.add(call.name);
+    for (const name of messageNamesOf(call)) {
+      const before = this.#readerOf(name);
+      const all = this.#readers.get(name) ?? [];
+      if (before?.call.turn !== call.turn) {
+        all.push({ turn: call.turn, waits: new Set() });
+        if (before && this.#isOvertaken(before)) this.#noteRace(name);
+      }
+      all.at(-1)?.waits.add(wait);
+      this.#readers.set(name, all);
+      this.#changed.add(name);
+    }
+  }
+
+  /** Notes that the function has seen the end of a step, also in a replay. */
+  settled(call: Call): void {
+    if (isDo(call) || this.#winners.has(call.turn)) return;
+    this.#winners.set(call.turn, call.name);
   }
 
   /** Lets no present wait take a message any more. */
   dropReaders(): void {
     this.#readers.clear();
+  }
+
+  /** Removes all waits. */
+  clear(): void {
+    while (this.#heap.length > 0) this.#heap.pop();
+    this.dropReaders();
   }
 
   /** Notes that a message with this name has arrived. */
@@ -64,35 +118,69 @@ export class Waits {
   }
 
   /**
-   * Removes the waits that are over, and returns them in the order of their ends. So after downtime, a race has the
-   * winner that it would have had. The caller deletes their messages before the next call.
+   * Removes the next waits that are over, and returns them in the order of their ends. So after downtime, a race has
+   * the winner that it would have had. Only the last one can have a message, which the caller deletes before the next
+   * call. `hasWork`: a `do` is open.
    */
-  take(now: number): Wakeup[] {
+  take(now: number, hasWork: boolean): Wakeup[] {
     const wakeups: Wakeup[] = [];
+    const [message, reader] = this.#nextDelivery(hasWork) ?? [];
+    // The clock of an earlier owner may have been ahead.
+    const arrival = message ? Math.min(message.at, now) : Infinity;
+    while (this.next <= now && this.next < arrival) {
+      const wait = this.#heap.pop();
+      if (wait) wakeups.push({ call: this.#end(wait) });
+    }
+    if (message && reader && wakeups.every(({ call }) => isDo(call))) {
+      wakeups.push({ call: this.#end(reader), message });
+      this.#changed.add(message.name);
+    }
+    return wakeups;
+  }
+
+  /** Returns the oldest message that a wait may take, and that wait. */
+  #nextDelivery(hasWork: boolean): readonly [Offer, Wait] | null {
+    if (!hasWork && this.#held.size > 0) {
+      for (const name of this.#held) this.#changed.add(name);
+      this.#held.clear();
+    }
     for (const name of this.#changed) {
-      let message = this.#inbox.next(name);
-      for (const wait of this.#readers.get(name) ?? []) {
-        if (!message) break;
-        // The clock of an earlier owner may have been ahead.
-        const [row, at] = [message[0], Math.min(message[1].at, now)];
-        // It has come after the timeout of this wait.
-        if (at > wait.due) continue;
-        wakeups.push({ call: this.#end(wait), at, message });
-        message = this.#inbox.next(name, row);
-      }
+      const [row, message] = this.#inbox.next(name) ?? [];
+      if (row && message) this.#offers.push({ ...message, name, row });
     }
     this.#changed.clear();
-    while (this.next <= now) {
-      const wait = this.#heap.pop();
-      if (wait) wakeups.push({ call: this.#end(wait), at: wait.due });
+    for (let offer; (offer = this.#offers.peek()); this.#offers.pop()) {
+      const { name, row } = offer;
+      const reader = this.#readerOf(name);
+      if (!reader || !this.#inbox.isUnread(row)) continue;
+      const hasLost = this.#raced.has(name) && this.#isOvertaken(reader);
+      if (hasLost && hasWork) this.#held.add(name);
+      else return [offer, reader];
     }
-    return wakeups.sort((a, b) => a.at - b.at);
+    return null;
+  }
+
+  /** Returns the wait that gets the next message with a name. */
+  #readerOf(name: string): Wait | undefined {
+    return this.#readers.get(name)?.at(-1)?.waits.values().next().value;
+  }
+
+  #isOvertaken({ call: { turn, name } }: Wait): boolean {
+    return (this.#winners.get(turn) ?? name) !== name;
+  }
+
+  #noteRace(name: string): void {
+    this.#raced.add(name);
+    this.#onRace(name);
   }
 
   #end(wait: Wait): Call {
-    const { name } = wait.call;
-    const readers = this.#readers.get(name);
-    if (readers?.delete(wait) && readers.size === 0) this.#readers.delete(name);
+    for (const name of messageNamesOf(wait.call)) {
+      const all = this.#readers.get(name) ?? [];
+      all.findLast(({ turn }) => turn === wait.call.turn)?.waits.delete(wait);
+      while (all.at(-1)?.waits.size === 0) all.pop();
+      if (all.length === 0) this.#readers.delete(name);
+    }
     wait.isOver = true;
     return wait.call;
   }

@@ -3,6 +3,7 @@ import { createNode, type Node } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { type TestClock, testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
+import { TEST_TIME } from "@devts/node/internal";
 import { Log } from "../../../node/tests/_support.ts";
 import type { Step, Workflow, WorkflowOptions } from "../mod.ts";
 import { LIMITS, type Limits, rulesOf } from "../options.ts";
@@ -19,7 +20,12 @@ export class Lab implements AsyncDisposable {
   /** For the effects of steps. */
   readonly seen: unknown[] = [];
   readonly #storage = memoryStorage();
+  readonly #create: typeof workflowWith;
   node: Node | null = null;
+
+  constructor(create = workflowWith) {
+    this.#create = create;
+  }
 
   /** Drains the server, and starts another one on its storage. */
   async deploy<I = void, R = void>(
@@ -36,9 +42,14 @@ export class Lab implements AsyncDisposable {
       logger: this.log,
     });
     const rules = rulesOf(options, { ...LIMITS, ...limits });
-    const flow = node.use("flow", workflowWith<I, R>(run, options, rules));
+    const flow = node.use("flow", this.#create<I, R>(run, options, rules));
     await node.start();
     return flow;
+  }
+
+  /** Lets time pass in which nothing runs. */
+  skip(time: number): void {
+    TEST_TIME.now = Date.now() + time;
   }
 
   /** Returns the function of a step that notes an effect, and returns its name. */

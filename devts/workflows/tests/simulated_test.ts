@@ -65,7 +65,7 @@ const RULES: Readonly<
   ],
   "7: messages are deduplicated": [
     "runner.ts",
-    "id !== null && this.#inbox.has(id)",
+    "id !== null && this.#inbox.has(name, id)",
     "false",
     /mail .* is listed as done: 1,1/,
   ],

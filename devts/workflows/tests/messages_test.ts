@@ -1,0 +1,181 @@
+/** Which wait gets a message. */
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { memoryStorage } from "@devts/devts/storage";
+import { eventually } from "../../../node/tests/_support.ts";
+import { type Step, type Workflow, workflow, WorkflowError } from "../mod.ts";
+import { type Scenario, testRule } from "./_faults.ts";
+import { DAY, HOUR, Lab } from "./_lab.ts";
+
+/** Races a wait against a reminder on three days, and returns the day of the approval. */
+async function remind(step: Step): Promise<number | "expired"> {
+  for (let day = 0; day < 3; day++) {
+    const waits = [step.waitFor("approval"), step.sleep("remind", DAY)];
+    if (await Promise.race(waits)) return day;
+  }
+  return "expired";
+}
+
+const latestFirst: Scenario = async (lab) => {
+  const flow = await lab.deploy(remind, { keep: 9 * DAY });
+  const id = await flow.start();
+  await lab.clock.advance(2.5 * DAY);
+  await flow.send(id, "approval");
+  await lab.clock.advance(DAY);
+  assertEquals(await flow.result(id), 2);
+  assertEquals(lab.log.of("warn").length, 1);
+  assertMatch(lab.log.of("warn").join(), /"approval" while an older wait/);
+};
+
+const afterDowntime: Scenario = async (lab) => {
+  const gate = Promise.withResolvers<void>();
+  const flow = await lab.deploy(
+    (step, blocks: boolean): Promise<unknown> =>
+      blocks ? step.do("block", () => gate.promise) : remind(step),
+    { keep: 9 * DAY },
+    { maxExecuting: 1 },
+  );
+  const id = await flow.start(false);
+  await lab.clock.advance(0);
+  await flow.start(true);
+  await eventually(() => flow.counters.executingRuns === 1);
+  // The reminder and then the message are due before the run gets its turn.
+  lab.skip(1.5 * DAY);
+  await flow.send(id, "approval");
+  gate.resolve();
+  await lab.clock.advance(3 * DAY);
+  assertEquals(await flow.result(id), 1);
+};
+
+const duringWork: Scenario = async (lab) => {
+  const flow = await lab.deploy(async (step) => {
+    const all = [];
+    for (let round = 0; round < 5; round++) {
+      const waits = [step.waitFor("m"), step.sleep("remind", DAY)];
+      const message = await Promise.race(waits);
+      if (message) all.push(await step.do("handle", () => message.data));
+    }
+    return all;
+  }, { keep: 9 * DAY });
+  const id = await flow.start();
+  await lab.clock.advance(2.5 * DAY);
+  await Promise.all([1, 2, 3].map((n) => flow.send(id, "m", n)));
+  await lab.clock.advance(3 * DAY);
+  assertEquals(await flow.result(id), [1, 2, 3]);
+};
+
+const byNameAndId: Scenario = async (lab) => {
+  const flow = await lab.deploy((step) => step.waitFor("never"));
+  const id = await flow.start();
+  for (const name of ["paid", "shipped", "paid", "shipped"]) {
+    assertEquals(await flow.send(id, name, 1, { id: "order-7" }), true);
+  }
+  const { unread = [] } = await flow.get(id) ?? {};
+  assertEquals(unread.map(({ name }) => name), ["paid", "shipped"]);
+};
+
+testRule("a loop that races a wait gets its message", latestFirst, {
+  file: "waits.ts",
+  code: "?.at(-1)?.waits.values()",
+  fault: "?.at(0)?.waits.values()",
+});
+testRule("it also does if the run is late", afterDowntime, {
+  file: "waits.ts",
+  code: " && wakeups.every(({ call }) => isDo(call))",
+  fault: "",
+});
+testRule("its lost waits take nothing while it works", duringWork, {
+  file: "waits.ts",
+  code: "hasLost && hasWork",
+  fault: "false",
+});
+testRule("messages are duplicates by name and id", byNameAndId, {
+  file: "inbox.ts",
+  code: "names?.includes(name) === true",
+  fault: "names !== undefined",
+});
+
+Deno.test("a wait for several names takes only the oldest message, also in a replay", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => [
+    await step.waitFor(["yes", "no"]),
+    await step.waitFor(["no", "yes"]),
+    await step.waitFor(["yes", "no"], { timeout: HOUR }),
+    await step.waitFor(["no"]),
+  ]);
+  await flow.send("r", "other");
+  await flow.send("r", "yes", 1);
+  await flow.send("r", "no", 2);
+  await flow.start(undefined, { id: "r" });
+  await lab.clock.advance(HOUR);
+  await flow.send("r", "yes", 3);
+  await flow.send("r", "no", 4);
+  assertEquals(await flow.result("r"), [
+    { name: "yes", data: 1 },
+    { name: "no", data: 2 },
+    null,
+    { name: "no", data: 4 },
+  ]);
+  const run = await flow.get("r");
+  assertEquals(run?.unread.map(({ name }) => name), ["other", "yes"]);
+  assertEquals(run?.steps[1]?.name, "no | yes#2");
+});
+
+Deno.test("a wait needs a name", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy((step, names: string[]) => step.waitFor(names));
+  for (const names of [[], ["a", ""]]) {
+    const id = await flow.start(names);
+    await assertRejects(() => flow.result(id), WorkflowError, "name");
+  }
+});
+
+Deno.test("waits that the function still awaits all get their messages", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    const votes = [step.waitFor("vote"), step.waitFor("vote")];
+    await step.sleep("gap", HOUR);
+    votes.push(step.waitFor("vote"));
+    await step.do("mail", () => {});
+    return (await Promise.all(votes)).map((vote) => vote?.data);
+  });
+  const id = await flow.start();
+  await lab.clock.advance(HOUR);
+  for (const n of [1, 2, 3]) await flow.send(id, "vote", n);
+  assertEquals(await flow.result(id), [2, 3, 1]);
+});
+
+Deno.test("a workflow declares the names and the data of its messages", async () => {
+  interface Messages {
+    paid: number;
+    refused: string;
+    closed: void;
+  }
+  const note = (step: Step): Promise<void> => step.do("note", () => {});
+  const pay = workflow(async (step: Step<Messages>, isWrong: boolean) => {
+    // @ts-expect-error It is misspelled.
+    if (isWrong) await step.waitFor("payed");
+    // @ts-expect-error So is this one.
+    if (isWrong) await step.waitFor(["paid", "refuse"]);
+    await note(step);
+    const first: number | undefined = (await step.waitFor("paid"))?.data;
+    const next = await step.waitFor(["paid", "refused"]);
+    return [first, next?.name === "refused" && next.data.toUpperCase()];
+  });
+  const storage = memoryStorage();
+  await using node = createNode({ cluster: "test", storage, logLevel: "none" });
+  const flow = node.use("pay", pay);
+  await node.start({ listen: "tcp://127.0.0.1:0" });
+  // @ts-expect-error It is misspelled.
+  await flow.send("other", "payed", 1);
+  // @ts-expect-error Its data is a number.
+  await flow.send("other", "paid", "1");
+  // @ts-expect-error It needs data.
+  await flow.send("other", "paid");
+  await flow.send("r", "closed");
+  await flow.send("r", "paid", 5);
+  await flow.send("r", "refused", "no");
+  const loose: Workflow<boolean, unknown> = flow;
+  await loose.start(false, { id: "r" });
+  assertEquals(await flow.result("r"), [5, "NO"]);
+});
