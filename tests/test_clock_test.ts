@@ -226,3 +226,31 @@ Deno.test("three servers pass a month without a failover or a warning", async ()
   assertEquals(days, month);
   assertEquals(warnings, []);
 });
+
+Deno.test("Temporal.Now follows the clock, and disposing it restores the globals", async () => {
+  const globals =
+    (): unknown[] => [Temporal.Now.instant, Math.random, crypto.randomUUID];
+  const before = globals();
+  {
+    using clock = testClock(Date.UTC(2040, 0, 1));
+    await clock.advance(3_600_000);
+    const { Now } = Temporal;
+    assertEquals(
+      [
+        Now.instant(),
+        Now.zonedDateTimeISO().toInstant(),
+        Now.plainDateTimeISO("+02:00"),
+        Now.plainDateISO("-02:00"),
+        Now.plainTimeISO("UTC"),
+      ].map(String),
+      [
+        "2040-01-01T01:00:00Z",
+        "2040-01-01T01:00:00Z",
+        "2040-01-01T03:00:00",
+        "2039-12-31",
+        "01:00:00",
+      ],
+    );
+  }
+  assertEquals(globals(), before);
+});

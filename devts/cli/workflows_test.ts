@@ -6,6 +6,7 @@ import {
   WorkflowError,
 } from "@devts/devts/workflows";
 import { memoryStorage } from "@devts/node/storage";
+import { eventually } from "../../node/tests/_support.ts";
 import { type Result, run } from "./_run.ts";
 
 Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to them", async () => {
@@ -18,6 +19,7 @@ Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to th
   const orders = node.use(
     "orders",
     workflow(async (step, item: string) => {
+      step.progress({ of: step.runId });
       await step.do("reserve", () => [item, undefined, 7n]);
       await step.do("charge", () => {
         if (isDown && item.startsWith("tea")) {
@@ -64,6 +66,8 @@ Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to th
     shown.out,
     /^reserve +do +done +1 .*null,"7"\]\ncharge +do +failed /m,
   );
+  assertMatch(shown.out, /^progress +\{"of":"007"\}$/m);
+  assertEquals(JSON.parse(json.out).progress, { of: "007" });
   assert(!(open.out + shown.out + json.out).includes("\x1b"));
   const { input, steps } = JSON.parse(json.out);
   assertEquals([input, steps.length, steps[0].name], [
@@ -88,4 +92,51 @@ Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to th
   assertEquals(await orders.result("007"), { cents: 5 });
   await assertRejects(() => orders.result("a"), WorkflowError, "was cancelled");
   assertEquals(await orders.get("b"), null);
+});
+
+Deno.test("`workflows patches` says whether a run needs an old branch, also one that has not woken", async () => {
+  await using node = createNode({
+    cluster: "shop",
+    logLevel: "none",
+    storage: memoryStorage(),
+  });
+  let version = 1;
+  const orders = node.use(
+    "orders",
+    workflow(async (step) => {
+      const isNew = version === 3 || version === 2 && step.patched("fraud");
+      if (isNew) await step.do("check", () => {});
+      await step.waitFor("paid");
+    }),
+  );
+  const address = await node.listen("tcp://127.0.0.1:0");
+  const patches = (): Promise<Result> =>
+    run(
+      "workflows",
+      "patches",
+      "orders",
+      "--join",
+      address,
+      "--cluster",
+      "shop",
+    );
+  const start = async (id: string): Promise<void> => {
+    await orders.start(undefined, { id });
+    await eventually(async () =>
+      (await orders.get(id))?.steps.at(-1)?.name === "paid"
+    );
+  };
+  await start("old");
+  assertMatch((await patches()).out, /^No running, blocked or failed run/);
+  version = 2;
+  await start("new");
+  assertMatch((await patches()).out, /^fraud +1 +1 +keep .* "old"$/m);
+  version = 3;
+  const broken = await patches();
+  assertEquals(broken.code, 1);
+  assertMatch(broken.errors, /does not match the history of 2/);
+  version = 2;
+  await orders.send("old", "paid");
+  await orders.result("old");
+  assertMatch((await patches()).out, /^fraud +0 +1 +no run needs/m);
 });

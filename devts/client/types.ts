@@ -195,6 +195,8 @@ export interface RunView<R> {
   readonly state: "running" | "blocked" | "done" | "failed" | "cancelled";
   /** What the workflow has returned, or `null`. */
   readonly result: R | null;
+  /** Its last report with `step.progress`, if there is one. */
+  readonly progress?: unknown;
 }
 
 /**

@@ -82,7 +82,7 @@ const RUN = objectOf({
   id: STRING,
   state: { enum: ["running", "blocked", "done", "failed", "cancelled"] },
   result: {},
-});
+}, { progress: {} });
 const JOB = objectOf({
   id: STRING,
   state: { enum: ["waiting", "running", "done", "failed"] },
@@ -385,6 +385,7 @@ function submissionOf(properties: object): object {
   };
 }
 
-function objectOf(properties: object): object {
-  return { type: "object", properties, required: Object.keys(properties) };
+function objectOf(required: object, optional: object = {}): object {
+  const properties = { ...required, ...optional };
+  return { type: "object", properties, required: Object.keys(required) };
 }

@@ -46,6 +46,7 @@ export async function getRun(
     id,
     state: run.state,
     result: request.orNull(run.result),
+    ...run.progress !== undefined && { progress: run.progress },
   });
 }
 

@@ -1,6 +1,7 @@
 /** Workflows through the gateway. */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { z } from "zod";
+import { eventually } from "../../node/tests/_support.ts";
 import { client } from "../client/mod.ts";
 import { workflow } from "../workflows/mod.ts";
 import { type App, startApp } from "./_app.ts";
@@ -60,6 +61,27 @@ async function codeOf(call: Promise<unknown>): Promise<unknown> {
   assert(!error.message.includes("secret"));
   return Reflect.get(error, "code");
 }
+
+Deno.test("a client sees the progress of its run", async () => {
+  await using app = await startApp();
+  const exports = app.node.use(
+    "exports",
+    workflow(async (step) => {
+      step.progress({ page: 1 });
+      await step.waitFor("never");
+    }),
+  );
+  const handler = gateway({
+    authorize: () => "ada",
+    workflows: { exports: { workflow: exports, start: () => true } },
+  });
+  const api = client<typeof handler>("http://app.test", {
+    fetch: (url, init) => handler(new Request(url, init)),
+  });
+  const run = api.exports.run(await api.exports.start());
+  await eventually(async () => "progress" in await run.get());
+  assertEquals((await run.get()).progress, { page: 1 });
+});
 
 Deno.test("a client starts a run once, sends to it once, and gets its result", async () => {
   await using app = await startApp();

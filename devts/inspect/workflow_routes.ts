@@ -1,4 +1,4 @@
-/** The requests of the dashboard about runs. None returns the input of a run, or a result. */
+/** The requests of the dashboard about runs. None returns the input of a run, or a result, but its progress. */
 import { checkChoice } from "../work/attempts/checks.ts";
 import { FILTERS } from "../workflows/rows.ts";
 import type { ClusterWorkflows } from "../admin/workflows.ts";

@@ -4,6 +4,7 @@
  */
 import { systemClock } from "@devts/routing/clock";
 import { quoted, TEST_TIME, type TimedScope } from "@devts/node/internal";
+import { replaceGlobals } from "./globals.ts";
 
 /** Number of turns of the event loop without work after which no message is under way in `memory()`. */
 const QUIET_TURNS = 8;
@@ -27,7 +28,7 @@ export interface TestClock extends Disposable {
 }
 
 /**
- * Stops `Date` and the time of day of all nodes in this process, so that a test can pass days at once.
+ * Stops `Date`, `Temporal.Now` and the time of day of all nodes in this process, so that a test can pass days at once.
  *
  * @example
  * ```ts
@@ -62,24 +63,14 @@ export function testClock(start: number | Date = Date.now()): TestClock {
 }
 
 class StoppedClock implements TestClock {
-  readonly #realDate = Date;
+  readonly #restoreGlobals = replaceGlobals();
   readonly #real = systemClock();
   #isDisposed = false;
   /** Resolves once the calls of `advance` so far have ended. */
   #advancing: Promise<unknown> = Promise.resolve();
 
   constructor(start: number) {
-    const { now: realNow } = Date;
-    // Code may keep this function for longer than the clock.
-    const now = (): number => TEST_TIME.now ?? realNow();
     TEST_TIME.now = start;
-    globalThis.Date = new Proxy(Date, {
-      apply: (Real) => new Real(now()).toString(),
-      construct: (Real, args, target) =>
-        Reflect.construct(Real, args.length > 0 ? args : [now()], target),
-      get: (Real, name): unknown =>
-        name === "now" ? now : Reflect.get(Real, name),
-    });
   }
 
   advance(time: number): Promise<void> {
@@ -93,7 +84,7 @@ class StoppedClock implements TestClock {
     if (this.#isDisposed) return;
     this.#isDisposed = true;
     TEST_TIME.now = null;
-    globalThis.Date = this.#realDate;
+    this.#restoreGlobals();
   }
 
   async #advance(time: number): Promise<void> {

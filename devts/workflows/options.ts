@@ -64,6 +64,7 @@ export const START_OPTIONS: OptionNames<StartOptions> = {
 };
 export const SEND_OPTIONS = { id: true };
 export const RESULT_OPTIONS = { signal: true };
+export const PATCH_OPTIONS = { retired: true };
 export const WAIT_OPTIONS = { timeout: true };
 
 /**

@@ -16,6 +16,8 @@ export const HEAD = "head";
 /** The rows with the bytes of the input, and with the {@linkcode StoredValue} that the function has returned. */
 export const INPUT = "input";
 export const RESULT = "result";
+/** The row with the {@linkcode ProgressRow}. */
+export const PROGRESS = "progress";
 /** The row with the {@linkcode Losses}. It exists while the run executes, and so stays if the server is lost. */
 export const LOSSES = "losses";
 /** Begins the name of a {@linkcode StepRow}. The name of the step and its count follow, as in `step/poll#1`. */
@@ -109,6 +111,13 @@ export interface StoredValue extends StoredResult {
   readonly hasMarks?: true;
 }
 
+/** The last report of `step.progress`. */
+export interface ProgressRow {
+  /** The `order` of the last end that the function had seen. */
+  readonly turn: number;
+  readonly value: StoredValue;
+}
+
 /** A step that has begun, or is queued. */
 export interface StepRow {
   readonly kind: StepRecord["kind"];
@@ -124,13 +133,15 @@ export interface StepRow {
   /** Number of its finished attempts that count. */
   readonly attempts?: number | undefined;
   readonly error?: RunError | undefined;
-  /** Its place among the steps that have ended, from 1. */
+  /** Its place among the steps that have ended, from 1. A patch settles in no turn, and has 0. */
   readonly order?: number;
   readonly ended?: number;
   /** Its result, or the data of its message. A wait that has timed out has none. */
   readonly value?: StoredValue | undefined;
   /** Name of the message that a wait for an array of names has taken. */
   readonly message?: string | undefined;
+  /** `true` for a patch that later code need not ask for. */
+  readonly isRetired?: boolean;
   /** `true` if `cancel` has ended it. */
   readonly isCancelled?: true;
   /** `true` if it has succeeded, but its result could not be stored. `error` says why. */
@@ -188,9 +199,14 @@ export function firstHead(origin: Origin, now: number): Head {
   return { ...origin, version: VERSION, state: "running", started: now };
 }
 
+/** Returns the name of the row that says that a run has taken the new branch of a patch. */
+export function patchKeyOf(name: string): string {
+  return `${STEP}${name}#patched`;
+}
+
 /** Returns the name of a step as the history shows it. */
 export function titleOf(row: string): string {
-  return row.slice(STEP.length).replace(/#1$/, "");
+  return row.slice(STEP.length).replace(/#(1|patched)$/, "");
 }
 
 /** Names a step in the log. `run` is the id of its run. */

@@ -94,6 +94,8 @@ export interface WaitOptions {
  * @typeParam M The data of each message by its name, as in `Step<{ paid: number }>`. Other names then do not compile.
  */
 export interface Step<out M = unknown> {
+  /** Id of the run. */
+  readonly runId: string;
   /** Calls a function whose result has instances of classes. It resolves to their {@linkcode Stored} form. */
   do<T>(
     name: string,
@@ -150,9 +152,23 @@ export interface Step<out M = unknown> {
    * that loses a `Promise.race` goes on, and takes the next message unless a later wait does.
    */
   waitFor<T = unknown>(
-    name: unknown extends M ? string : never,
+    name: string & Record<keyof M, never>,
     options?: WaitOptions,
   ): Promise<{ readonly data: T } | null>;
+  /**
+   * Chooses between the new code of a change and the old. Returns false if the run has passed this point before
+   * the change was deployed. A run keeps its first answer for a name.
+   *
+   * Code without the call blocks the runs that have got true, except those that have passed it with `retired`.
+   */
+  patched(name: string, options?: { readonly retired?: boolean }): boolean;
+  /**
+   * Reports data for those who look at the run, in place of the last report. It is no step, so it also works
+   * inside one, and any deploy can add or remove it.
+   *
+   * @throws {RangeError} If it takes more than 16 KiB.
+   */
+  progress(value: unknown): void;
 }
 
 /** The state of a run. It is `blocked` while the code does not match its history. One that sleeps is `running`. */
@@ -182,7 +198,7 @@ export interface StepRecord {
   /** Its name. From the second use of a name on, the count follows, as in `poll#2`. */
   readonly name: string;
   /** The method of {@linkcode Step}. */
-  readonly kind: "do" | "sleep" | "waitFor";
+  readonly kind: "do" | "sleep" | "waitFor" | "patched";
   /** A step is `waiting` while it sleeps, waits for a message, or pauses between two attempts. */
   readonly state: "running" | "waiting" | "done" | "failed" | "cancelled";
   /** Time at which it began. */
@@ -205,6 +221,8 @@ export interface Run<I, R> extends RunSummary {
   readonly input: I;
   /** What the function has returned, once the run is done. */
   readonly result: R | undefined;
+  /** The last report of {@linkcode Step.progress}, if there is one. */
+  readonly progress?: unknown;
   /** Its steps, in the order in which the function has asked for them. One that waits for `concurrency` may be missing. */
   readonly steps: readonly StepRecord[];
   /** The messages that no `waitFor` has taken, the oldest first. */
@@ -281,7 +299,7 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
    */
   send(
     id: string,
-    name: unknown extends M ? string : never,
+    name: string & Record<keyof M, never>,
     data?: unknown,
     options?: { readonly id?: string },
   ): Promise<boolean>;

@@ -32,6 +32,7 @@ export function resultOf(
   payloads: Payloads,
   { kind, value, message: name }: StepRow,
 ): unknown {
+  if (kind === "patched") return true;
   const data = value && readValue(payloads, value);
   if (kind !== "waitFor") return data;
   if (!value) return null;

@@ -29,6 +29,7 @@ Deno.test({
       const name = input === "changes" ? `${Date.now()}` : "<b>mail</b>";
       await step.do(name, () => "a secret result");
       await step.waitFor("paid", { timeout: 3 * 86_400_000 });
+      step.progress("<u>packed</u>");
       await step.do("ship", () => {
         if (!isFixed) throw new PermanentError("<i>no stock</i>");
       });
@@ -63,6 +64,7 @@ Deno.test({
   await shows("run", /blocked.*its history has step.do/s);
   await click("#workflows td:nth-child(3) button");
   await shows("run", /orders \/ <s>7<\/s>\s+failed.*<i>no stock<\/i>/s);
+  await shows("run", /Progress: "<u>packed<\/u>"/);
   await shows("timeline", /3 d.*<b>mail<\/b>.*timed out after 3 d.*ship/s);
   await browser.until(`document.querySelector(".is-waited").clientWidth > 50`);
 

@@ -92,7 +92,7 @@ export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
     live = null;
     const run = await read<RunView>("run", { workflow, id });
     if (!run) return;
-    const { state, started, ended, error, omitted } = run;
+    const { state, started, ended, error, omitted, progress } = run;
     // Each request reads the whole history.
     if (ended === null && omitted === 0) live = [workflow, id];
     const time = `${ended === null ? "for" : "after"} ${
@@ -118,6 +118,7 @@ export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
     }: "devts workflows show" has them.`;
     find("run").replaceChildren(
       title,
+      ...progress ? [make("p", "", `Progress: ${progress}`)] : [],
       ...error ? [make("p", "bad", ...named(error.message))] : [],
       ...omitted > 0 ? [make("p", "empty", more)] : [],
     );

@@ -1033,6 +1033,7 @@ export const PAGE_SCRIPT: string = `(() => {
       const time = duration(endOf(step) - step.started);
       const left = due === null ? "" : due >= run.now ? \`in \${duration(due - run.now)}\` : \`\${duration(run.now - due)} ago\`;
       if (state === "cancelled") return \`cancelled after \${time}\`;
+      if (kind === "patched") return "took the new branch";
       if (kind === "sleep") return left ? \`ends \${left}\` : time;
       if (kind === "waitFor") {
         if (state === "waiting") {
@@ -1114,7 +1115,7 @@ export const PAGE_SCRIPT: string = `(() => {
       live = null;
       const run = await read("run", { workflow, id });
       if (!run) return;
-      const { state, started, ended, error, omitted } = run;
+      const { state, started, ended, error, omitted, progress } = run;
       if (ended === null && omitted === 0) live = [workflow, id];
       const time = \`\${ended === null ? "for" : "after"} \${duration((ended ?? run.now) - started)}\`;
       const isStuck = state === "failed" || state === "blocked";
@@ -1133,6 +1134,7 @@ export const PAGE_SCRIPT: string = `(() => {
       const more = \`\${counted(omitted, "more step")}: "devts workflows show" has them.\`;
       find("run").replaceChildren(
         title,
+        ...progress ? [make("p", "", \`Progress: \${progress}\`)] : [],
         ...error ? [make("p", "bad", ...named(error.message))] : [],
         ...omitted > 0 ? [make("p", "empty", more)] : []
       );

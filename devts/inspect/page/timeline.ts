@@ -89,6 +89,7 @@ export function timelineOf(
       ? `in ${duration(due - run.now)}`
       : `${duration(run.now - due)} ago`;
     if (state === "cancelled") return `cancelled after ${time}`;
+    if (kind === "patched") return "took the new branch";
     if (kind === "sleep") return left ? `ends ${left}` : time;
     if (kind === "waitFor") {
       if (state === "waiting") {

@@ -7,10 +7,11 @@ export const WORKFLOW: unique symbol = Symbol.for("devts.workflow");
 /** The method that reads a run without its history. */
 export const OUTCOME: unique symbol = Symbol.for("devts.workflow.outcome");
 
-/** The state of a run, and its result if it is done. */
+/** The state of a run, its last progress, and its result if it is done. */
 export interface RunOutcome {
   readonly state: RunState;
   readonly result: unknown;
+  readonly progress: unknown;
 }
 
 /** A workflow, with what only devts uses of it. */

@@ -16,6 +16,8 @@ export interface StepView extends Omit<StepRecord, "result"> {
 export interface RunView extends RunSummary {
   readonly input: string;
   readonly result: string;
+  /** The last report, also without `hasData`; missing if there is none. */
+  readonly progress?: string;
   readonly steps: readonly StepView[];
   /** Number of steps that `steps` leaves out. */
   readonly omitted: number;
@@ -34,7 +36,7 @@ export interface ViewOptions {
 }
 
 export function viewOf(
-  { unread: _, ...run }: Run<unknown, unknown>,
+  { unread: _, progress: reported, ...run }: Run<unknown, unknown>,
   { count, hasData, room, now }: ViewOptions,
 ): RunView {
   const data = (value: unknown, max: number): string =>
@@ -43,13 +45,14 @@ export function viewOf(
     data(run.input, MAX_DATA),
     data(run.result, MAX_DATA),
   ];
+  const progress = textOf(reported, MAX_STEP_DATA);
   const byImportance = [...run.steps.entries()].reverse()
     .sort(([, a], [, b]) =>
       Number(a.state === "done") - Number(b.state === "done")
     );
   const chosen: [number, StepView][] = [];
   // A character takes up to three bytes.
-  let left = room / 3 - input.length - result.length;
+  let left = room / 3 - input.length - result.length - progress.length;
   for (const [at, step] of byImportance.slice(0, count)) {
     const isTimedOut = step.kind === "waitFor" && step.result === null;
     const view = {
@@ -62,7 +65,15 @@ export function viewOf(
   }
   const steps = chosen.sort(([a], [b]) => a - b).map(([, step]) => step);
   const omitted = run.steps.length - steps.length;
-  return { ...run, input, result, steps, omitted, now };
+  return {
+    ...run,
+    input,
+    result,
+    ...progress && { progress },
+    steps,
+    omitted,
+    now,
+  };
 }
 
 function textOf(value: unknown, max: number): string {

@@ -224,8 +224,9 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     return this.#call("read", id, [], async (runner) => {
       const run = await this.#found(() => runner.outcome());
       if (!run) return null;
-      const result = run.value && readValue(this.#context.payloads, run.value);
-      return { state: run.state, result };
+      const [result, progress] = [run.value, run.progress]
+        .map((value) => value && readValue(this.#context.payloads, value));
+      return { state: run.state, result, progress };
     });
   }
 

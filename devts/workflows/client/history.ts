@@ -8,6 +8,8 @@ import {
   MESSAGE,
   messageNameOf,
   type MessageRow,
+  PROGRESS,
+  type ProgressRow,
   RESULT,
   STEP,
   type StepRow,
@@ -35,6 +37,7 @@ export async function readRun(
   // The name of a row tells its type, and the owner has checked the version.
   const bytes = rows.get(INPUT) as Uint8Array;
   const result = rows.get(RESULT) as StoredValue | undefined;
+  const progress = rows.get(PROGRESS) as ProgressRow | undefined;
   const steps = [...rows].filter(([name]) => name.startsWith(STEP))
     .map(([name, row]) => [name, row as StepRow] as const)
     .sort(([, a], [, b]) => a.n - b.n);
@@ -43,6 +46,7 @@ export async function readRun(
     ...summary,
     input: readValue(payloads, { bytes }),
     result: result && readValue(payloads, result),
+    ...progress && { progress: readValue(payloads, progress.value) },
     unread: [...rows].filter(([name]) => name.startsWith(MESSAGE))
       .sort(([a], [b]) => arrivalOf(a) < arrivalOf(b) ? -1 : 1)
       .map(([name, row]) => ({

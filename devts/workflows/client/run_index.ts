@@ -11,7 +11,7 @@ import {
 } from "../admin/health.ts";
 import { OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
 import type { Runner } from "../run/runner.ts";
-import type { RunFilter, RunSummary } from "../types.ts";
+import type { RunFilter, RunState, RunSummary } from "../types.ts";
 
 /** Number of partitions that are asked at the same time, and of runs that are loaded. */
 const AT_ONCE = 32;
@@ -52,6 +52,17 @@ export class RunIndex {
         for (const run of runs) if (run && matches(run)) yield run;
       }
     }
+  }
+
+  /** Returns the keys of the runs in some states, without loading any. */
+  async keysOf(states: readonly RunState[]): Promise<Set<string>> {
+    const keys = new Set<string>();
+    for (const state of states) {
+      for await (const entries of this.#entries(rangeOf(state, 0))) {
+        for (const [key] of entries) keys.add(key);
+      }
+    }
+    return keys;
   }
 
   /** Counts the runs that need attention, unless that was begun in the last `maxAge` ms. */

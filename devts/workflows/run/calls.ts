@@ -3,7 +3,7 @@ import type { Scope } from "@devts/node";
 import { quoted, warnOfUnknown } from "@devts/node/internal";
 import { checkText, MAX_DELAY, shown } from "../../work/attempts/checks.ts";
 import { checkRetryOptions } from "../../work/attempts/retries.ts";
-import { STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
+import { PATCH_OPTIONS, STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
 import type { StepRow } from "../rows.ts";
 import type { Effects } from "../../work/attempts/effect_types.ts";
 import type { Step, StepContext, StepOptions, WaitOptions } from "../types.ts";
@@ -64,10 +64,16 @@ export function messageNameFor(
 const MAX_JOINED = 900;
 const NO_OPTIONS: StepOptions = {};
 
+/** The execution behind a `step`. */
+export interface Stepper extends Pick<Step, "runId" | "progress"> {
+  ask(name: string, request: Request): Promise<never>;
+  patched(name: string, isRetired: boolean): boolean;
+}
+
 /** Returns the `step` for one execution. Its methods throw at once if an argument is wrong. */
 export function stepOf(
   { logger, wallClock }: Scope,
-  ask: (name: string, request: Request) => Promise<never>,
+  { runId, ask, patched, progress }: Stepper,
 ): Step {
   const check = (method: string, name: unknown): string => {
     checkText(`The first argument of step.${method}(), its name,`, name, 1);
@@ -83,6 +89,12 @@ export function stepOf(
     );
   };
   return {
+    runId,
+    progress,
+    patched(name, options = {}) {
+      warnOfUnknown(logger, options, PATCH_OPTIONS);
+      return patched(check("patched", name), options.retired === true);
+    },
     do(name: string, second: StepOptions | Work, third?: Work) {
       check("do", name);
       const work = third ?? second;

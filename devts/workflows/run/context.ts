@@ -62,8 +62,8 @@ export interface WorkflowContext {
   /** Returns false if the database may have lost the transaction of a step. */
   rely(commit: EffectCommit): boolean;
   readonly failureLog: FailureLog;
-  /** The names of messages whose races the log has warned of. */
-  readonly racedNames: Set<string>;
+  /** The habits of the function that the log has warned of. */
+  readonly warned: Set<string>;
   readonly counts: Counts;
   readonly saturation: Saturation;
   readonly attempts: AttemptMetrics;

@@ -23,6 +23,7 @@ import {
   Fifo,
   outsideRequest,
   quoted,
+  TEST_TIME,
 } from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
 import TinyQueue from "tinyqueue";
@@ -60,6 +61,8 @@ import {
 import type { WorkflowContext } from "./context.ts";
 import type { Inbox } from "./inbox.ts";
 import type { OwnSteps } from "./own_steps.ts";
+import { Patches } from "./patches.ts";
+import { Progress } from "./progress.ts";
 import { endTurns, guardTurn } from "./rejections.ts";
 import type { RemoteSteps } from "./remote_steps.ts";
 import { Waits } from "./waits.ts";
@@ -72,8 +75,8 @@ const RENEWAL = OVERDUE / 6;
 const LEAVING_CHECK = 1_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
-/** Maximum number of names of messages whose races a node warns of. */
-const MAX_RACED = 10;
+/** Maximum number of habits of a function that a node warns of. */
+const MAX_WARNINGS = 20;
 
 const CANCELLED: RunError = {
   name: "AbortError",
@@ -127,6 +130,13 @@ export interface ExecutedRun {
   strayed(error: RunError, order: number): void;
 }
 
+/** What a replay has got from `step.patched`, without the retired patches. */
+export interface Branches {
+  readonly answers: readonly (readonly [name: string, isPatched: boolean])[];
+  /** `false` if the function has not asked for all steps of the history. */
+  readonly matches: boolean;
+}
+
 export class Execution {
   readonly #context: WorkflowContext;
   readonly #run: ExecutedRun;
@@ -137,11 +147,15 @@ export class Execution {
   /** How often it has used each name, and all names. */
   readonly #counts = new Map<string, number>();
   #total = 0;
+  /** Number of steps that it was refused. */
+  #refused = 0;
   /** The steps that have not ended, and the number of those that have work. */
   readonly #open = new Set<Call>();
   #openWork = 0;
   #asked: Call[] = [];
   readonly #waits: Waits;
+  readonly #patches = new Patches();
+  readonly #progress: Progress;
   readonly #ready = new Fifo<DoCall>();
   readonly #running = new Set<Attempt>();
   /** The steps that earlier owners execute, by their rows. */
@@ -160,6 +174,10 @@ export class Execution {
   /** The highest `order` of the history, and the last one that has settled. */
   #lastEnded = 0;
   #lastSettled = 0;
+  /** The highest `order` that an earlier execution has stored; -1 without a history. */
+  readonly #lastReplayed: number;
+  /** Says which random value a replayed turn has drawn under the test clock. */
+  #randomness: string | null = null;
   /** The `order` of the last end in whose turn the function has asked for a step. */
   #lastFollowed = -1;
   /** `true` once it has reached a step whose result is lost. */
@@ -180,8 +198,14 @@ export class Execution {
     this.#context = context;
     this.#run = run;
     this.#waits = new Waits(run.inbox, (name) => this.#warnOfRace(name));
-    this.#unasked = new Map(run.store.entries<StepRow>(STEP));
+    this.#unasked = new Map(
+      run.store.entries<StepRow>(STEP).filter(([key, row]) =>
+        !this.#patches.takeRetired(key, row)
+      ),
+    );
     this.#lastEnded = lastOrderOf(this.#unasked);
+    this.#lastReplayed = this.#unasked.size > 0 ? this.#lastEnded : -1;
+    this.#progress = new Progress(context, run.store, this.#lastEnded);
     if (this.#unasked.size > 0) context.counts.replays++;
   }
 
@@ -218,6 +242,9 @@ export class Execution {
         await this.#pause(Infinity);
         continue;
       }
+      if (this.#randomness) {
+        this.#fail({ name: "TypeError", message: this.#randomness });
+      }
       const isOver = this.#isOver();
       const isCancelling = this.#run.isCancelling();
       const isHeld = isCancelling || isOver;
@@ -243,11 +270,13 @@ export class Execution {
   /**
    * Of a failed run: returns the failed steps after which the function has asked for no other. Any later step may
    * rest on a failure, if only through a variable. A lost result counts once the error of the run has explained it.
+   * It also returns the patches that follow these failures, which a retry may not reach.
    */
   retriable(): (readonly [string, StepRow])[] {
-    return this.#run.store.entries<StepRow>(STEP).filter(([, row]) =>
+    return this.#run.store.entries<StepRow>(STEP).filter(([key, row]) =>
       hasFailed(row) && !row.isCancelled &&
-      (row.isLost ? this.#hasLostResult : row.order > this.#lastFollowed)
+        (row.isLost ? this.#hasLostResult : row.order > this.#lastFollowed) ||
+      this.#patches.isAfter(key, this.#lastFollowed)
     );
   }
 
@@ -262,6 +291,7 @@ export class Execution {
     const call = this.#remote.get(key);
     this.#lastEnded = Math.max(this.#lastEnded, row.order ?? 0);
     this.#continue?.();
+    if (this.#patches.takeRetired(key, row)) return;
     if (!call) return void this.#unasked.set(key, row);
     this.#remote.delete(key);
     this.#close(call);
@@ -281,6 +311,7 @@ export class Execution {
   /** Ends the execution. It stores nothing from now on, and its open promises stay pending. */
   stop(reason: Error): void {
     this.#isStopped = true;
+    this.#progress.discard();
     for (const attempt of this.#running) {
       this.#run.own.forget(attempt);
       attempt.abandon(reason);
@@ -297,6 +328,13 @@ export class Execution {
   /** After `detach`: resolves once the function has seen all ends. */
   async catchUp(): Promise<void> {
     while (this.#hasTurn) await this.#takeTurns();
+  }
+
+  /** Replays the history in place of `advance`, and stores and begins nothing. */
+  async branches(): Promise<Branches> {
+    this.detach();
+    await this.catchUp();
+    return { answers: this.#patches.needed, matches: this.#unasked.size === 0 };
   }
 
   /** Number of steps that run, here or elsewhere. */
@@ -320,12 +358,16 @@ export class Execution {
 
   #inTasks(count: number, task: () => void): Promise<void> {
     const { clock } = this.#context.scope;
-    const guarded = (): void => guardTurn(this.#unhandled, task);
+    const guarded = (): void => {
+      TEST_TIME.onRandom = this.#drew;
+      guardTurn(this.#unhandled, task);
+    };
     return new Promise((resolve) =>
       outsideRequest(() => {
         for (let left = count; left > 0; left--) clock.soon(guarded);
         clock.soon(() => {
           endTurns();
+          TEST_TIME.onRandom = null;
           this.#isInTurn = false;
           resolve();
         });
@@ -342,6 +384,15 @@ export class Execution {
         quoted(this.#run.id)
       } was rejected while nothing awaited it: ${describeThrown(reason)}`,
     );
+  };
+
+  /** Under the test clock: notes a random value. It is a mistake at the latest when a replay gets another. */
+  readonly #drew = (source: string): void => {
+    if (!this.#isInTurn) return;
+    const message =
+      `the function calls ${source} outside a step, so each replay gets another value: move it into step.do(), or use step.runId`;
+    if (this.#lastSettled <= this.#lastReplayed) this.#randomness ??= message;
+    else this.#warnOnce(source, message);
   };
 
   #turn(): void {
@@ -371,7 +422,12 @@ export class Execution {
     let outcome: Outcome;
     try {
       const bytes = this.#run.store.get<Uint8Array>(INPUT) ?? new Uint8Array();
-      const step = stepOf(scope, (name, request) => this.#ask(name, request));
+      const step = stepOf(scope, {
+        runId: this.#run.id,
+        ask: (name, request) => this.#ask(name, request),
+        patched: (name, isRetired) => this.#patched(name, isRetired),
+        progress: (value) => this.#report(value),
+      });
       // `start` has checked the type of the input.
       const input = readValue(payloads, { bytes }) as never;
       const result: unknown = await callHandler(run, step, input);
@@ -407,8 +463,10 @@ export class Execution {
     const { promise, resolve, reject } = Promise.withResolvers<never>();
     // A step that fails before it is awaited must not end the process.
     promise.catch(() => {});
-    if (!this.#isInTurn) this.#refuse(name, reject);
-    if (!this.#isInTurn || !this.#hasRoom()) return promise;
+    if (!this.#isInTurn || !this.#hasRoom()) {
+      this.#rejectSoon(reject, this.#refuse(name));
+      return promise;
+    }
     const count = (this.#counts.get(name) ?? 0) + 1;
     this.#counts.set(name, count);
     const key = `${STEP}${name}#${count}`;
@@ -439,6 +497,27 @@ export class Execution {
     return promise;
   }
 
+  #patched(name: string, isRetired: boolean): boolean {
+    const { answers } = this.#patches;
+    const known = answers.get(name);
+    if (known !== undefined) return known;
+    if (!this.#isInTurn) throw this.#refuse(name);
+    const turn = this.#lastSettled;
+    const now = this.#context.scope.wallClock();
+    const place = { n: this.#total, turn, now, isRetired };
+    const added = this.#patches.decide(name, this.#unasked, place);
+    if (added) this.#run.own.patch(turn, added);
+    return answers.get(name) === true && this.#hasRoom();
+  }
+
+  #report(value: unknown): void {
+    const turn = this.#lastSettled;
+    if (this.#isInTurn) this.#progress.fromTurn(value, turn);
+    else if (!this.#isStopped && !this.#isDetached) {
+      this.#progress.fromStep(value, turn, () => this.#continue?.());
+    }
+  }
+
   /** Puts a step into the state of its row. */
   #place(call: Call): void {
     const { key, row } = call;
@@ -457,14 +536,20 @@ export class Execution {
     if (isDo(call)) this.#openWork--;
   }
 
-  /** Fails the run, as a replay would not ask for this step. Rejects it if another step may be waiting for it. */
-  #refuse(name: string, reject: (error: Error) => void): void {
-    const message = `the step ${
-      quoted(name)
-    } was asked for inside another step, or after awaiting something that is not a step: use \`step\` only in the function of the workflow, and await only steps there`;
+  /** Fails the run, as a replay would not ask for this step, or the history has no room for it. Returns the error of the step. */
+  #refuse(name: string): Error {
+    const why = this.#isInTurn
+      ? "does not fit into the history of its run"
+      : "was asked for inside another step, or after awaiting something that is not a step: use `step` only in the function of the workflow, and await only steps there";
+    const message = `the step ${quoted(name)} ${why}`;
     this.#fail({ name: "TypeError", message });
-    if (this.#running.size === 0) return;
-    this.#inTasks(1, () => reject(new PermanentError(message)));
+    return new PermanentError(message);
+  }
+
+  /** Rejects a refused step, so that `finally` frees what the function holds. A loop that catches this must still end. */
+  #rejectSoon(reject: (error: Error) => void, error: Error): void {
+    if (++this.#refused > this.#context.rules.maxSteps) return;
+    this.#inTasks(1, () => reject(error));
   }
 
   /** Counts a step, and fails the run if its history is too long. */
@@ -533,6 +618,8 @@ export class Execution {
     const { store, inbox, own } = this.#run;
     for (const { key, row } of this.#unsaved) store.set(key, row);
     for (const row of this.#taken) inbox.delete(row);
+    this.#patches.save(store);
+    this.#progress.save();
     this.#unsaved.clear();
     this.#taken = [];
     own.saved();
@@ -676,14 +763,19 @@ export class Execution {
   }
 
   #warnOfRace(name: string): void {
-    const { scope, racedNames } = this.#context;
-    if (racedNames.has(name) || racedNames.size >= MAX_RACED) return;
-    racedNames.add(name);
-    scope.logger.warn(
-      `the run ${quoted(this.#run.id)} waits for ${
-        quoted(name)
-      } while an older wait for it is open. If that has lost a race, it can take a message that comes while no newer wait is open: use step.waitFor(names, { timeout }) instead of Promise.race`,
+    const wait = `waits for ${quoted(name)}`;
+    this.#warnOnce(
+      wait,
+      `the function ${wait} while an older wait for it is open. If that has lost a race, it can take a message that comes while no newer wait is open: use step.waitFor(names, { timeout }) instead of Promise.race`,
     );
+  }
+
+  /** Warns of a habit of the function, unless another run has. */
+  #warnOnce(habit: string, message: string): void {
+    const { scope, warned } = this.#context;
+    if (warned.has(habit) || warned.size >= MAX_WARNINGS) return;
+    warned.add(habit);
+    scope.logger.warn(`in the run ${quoted(this.#run.id)}, ${message}`);
   }
 
   #rejectOpen(): void {

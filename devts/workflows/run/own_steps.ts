@@ -3,6 +3,7 @@ import type { RepeatReason } from "@devts/node/internal";
 import type { StepRow, StoredValue } from "../rows.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Call } from "./calls.ts";
+import type { KeyedRow } from "./patches.ts";
 
 /** The end of an attempt, or of a step without one. */
 export interface End {
@@ -13,6 +14,8 @@ export interface End {
   readonly abandoned?: RepeatReason;
   /** The first new step that the function has asked for in the turn of this end. */
   next?: Call;
+  /** The patches that it has taken in that turn. */
+  patches?: KeyedRow[];
   /** What the function has returned in that turn, if that ends the run. */
   result?: StoredValue | undefined;
 }
@@ -61,6 +64,12 @@ export class OwnSteps {
   follow(order: number, call: Call): void {
     const end = this.#ends.get(order);
     if (end) end.next = call;
+  }
+
+  /** Notes a patch that the function has taken after the end with an `order`. */
+  patch(order: number, row: KeyedRow): void {
+    const end = this.#ends.get(order);
+    if (end) (end.patches ??= []).push(row);
   }
 
   /** Notes the result of the run after the end with an `order`, or with `undefined`, that the run goes on. */

@@ -163,9 +163,15 @@ export class RemoteSteps {
     let hasLost = false;
     let returned: StoredValue | undefined;
     for (const end of ends) {
-      const { key, row, next, result, abandoned } = this.#checked(end, steps);
+      const { key, row, next, patches = [], result, abandoned } = this.#checked(
+        end,
+        steps,
+      );
       if (!steps.delete(key)) continue;
       run.setRow(key, row.order ? { ...row, order: ++order } : row);
+      for (const patch of order === row.order ? patches : []) {
+        if (!run.store.has(patch[0])) run.setRow(...patch);
+      }
       // After the same ends, the same code asks for the same step. So other code shows, as it does in a replay.
       if (next && order === row.order && !run.store.has(next[0])) {
         run.setRow(...next);

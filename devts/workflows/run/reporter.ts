@@ -106,14 +106,19 @@ export class Reporter {
   }
 
   #outcomeOf(end: End): AttemptReport {
-    const { key, row, next, result, abandoned } = end;
+    const { key, row, next, patches, result, abandoned } = end;
     if (!this.#isInStep) return { key, row, abandoned };
     const fits = sizeOf(end) <= this.#context.payloads.max;
-    if (result && fits) return { key, row, result };
-    if (!next) return { key, row, abandoned };
+    if (result && fits) return { key, row, patches, result };
+    if (!next) return { key, row, patches, abandoned };
     const { request: { kind }, n } = next;
     const started = this.#context.scope.wallClock();
-    return { key, row, next: [next.key, { kind, n, started, isQueued: true }] };
+    return {
+      key,
+      row,
+      patches,
+      next: [next.key, { kind, n, started, isQueued: true }],
+    };
   }
 
   /** An owner of 0.5.0 repeats the steps at once, and does not say so. */

@@ -11,6 +11,7 @@
  */
 import type { EffectCommit, RepeatReason } from "@devts/node/internal";
 import type { StepRow, StoredValue } from "../rows.ts";
+import type { KeyedRow } from "./patches.ts";
 
 /** Interval between the reports of an executor, and the time limit of each, in ms. A short `lease` shortens both. */
 export const REPORT_INTERVAL = 2_000;
@@ -23,6 +24,8 @@ export interface AttemptReport {
   readonly row: StepRow;
   /** The first step that the code of the executor has asked for after this one. */
   readonly next?: readonly [key: string, row: StepRow] | undefined;
+  /** The patches that it has taken on the way. Without them, the owner would take `next` for a step of the old branch. */
+  readonly patches?: readonly KeyedRow[] | undefined;
   /** What that code has returned instead, with no work left. */
   readonly result?: StoredValue | undefined;
   /** Why the executor has aborted it without an outcome. */

@@ -40,6 +40,8 @@ import {
   MESSAGE,
   type Origin,
   OVERDUE,
+  PROGRESS,
+  type ProgressRow,
   RESULT,
   RETRIED,
   RUN,
@@ -52,7 +54,12 @@ import type { RunError, RunState, RunSummary } from "../types.ts";
 import { errorOf } from "../values.ts";
 import { blockedPause } from "./blocked.ts";
 import type { Mistake, WorkflowContext } from "./context.ts";
-import { Execution, type Outcome } from "./execution.ts";
+import {
+  type Branches,
+  type ExecutedRun,
+  Execution,
+  type Outcome,
+} from "./execution.ts";
 import { Inbox } from "./inbox.ts";
 import { OwnSteps } from "./own_steps.ts";
 import { RemoteSteps } from "./remote_steps.ts";
@@ -73,6 +80,8 @@ export type RunEvent = {
   readonly state: RunState;
   readonly value?: StoredValue | undefined;
   readonly error?: RunError | undefined;
+  /** The last report, which only `outcome` has. */
+  readonly progress?: StoredValue | undefined;
 } | null;
 
 /** The answer to `retry`. `note` names the failed steps that are not repeated; it is empty without any. */
@@ -89,7 +98,11 @@ export interface RowPage {
 }
 
 /** The methods that a retry may run again. */
-export const IDEMPOTENT: ReadonlySet<string> = new Set(["receive", "index"]);
+export const IDEMPOTENT: ReadonlySet<string> = new Set([
+  "receive",
+  "index",
+  "branches",
+]);
 
 export abstract class Runner extends KeyedObject<RunEvent> {
   readonly #context: WorkflowContext;
@@ -256,11 +269,11 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     return { id: this.#id, state, started, ended, due, error };
   }
 
-  /** Returns the input, the unread messages, the result and the steps after a row: as many as fit into a reply. */
+  /** Returns the input, the unread messages, the progress, the result and the steps after a row: as many as fit into a reply. */
   rows(after: string): RowPage | null {
     const [summary, head] = [this.summary(), this.#head];
     if (!summary || !head) return null;
-    const names = [INPUT, MESSAGE, RESULT, STEP]
+    const names = [INPUT, MESSAGE, PROGRESS, RESULT, STEP]
       .flatMap((prefix) => this.#store.names(prefix, { after }));
     const rows: [string, unknown][] = [];
     const { nonce } = head;
@@ -275,6 +288,17 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       rows.push([name, this.#store.get(name)]);
     }
     return { summary, nonce, rows, isLast: true };
+  }
+
+  /** Replays a run that may go on, and returns its patches. The run does not notice. */
+  async branches(): Promise<Branches | null> {
+    const head = this.#head;
+    if (!head || head.state === "done" || head.state === "cancelled") {
+      return null;
+    }
+    const own = new OwnSteps(() => Promise.resolve(false));
+    const run = { ...this.#executedRun(head), own };
+    return await new Execution(this.#context, run).branches();
   }
 
   /** On any key of a partition: returns the next keys and alarms of that partition, up to `until`. */
@@ -294,7 +318,8 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const head = this.#head;
     if (!head) return null;
     const value = this.#store.get<StoredValue>(RESULT);
-    return { state: head.state, error: head.error, value };
+    const progress = this.#store.get<ProgressRow>(PROGRESS)?.value;
+    return { state: head.state, error: head.error, value, progress };
   }
 
   override async onAlarm(): Promise<void> {
@@ -330,6 +355,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   #reopen(): string {
     const kept: string[] = [];
     for (const [key, row] of this.#store.entries<StepRow>(STEP)) {
+      if (row.kind === "patched" && row.isRetriable) this.#store.delete(key);
       if (!hasFailed(row) || row.isCancelled) continue;
       if (row.isRetriable) {
         this.#store.delete(key);
@@ -443,9 +469,13 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   }
 
   #newExecution(origin: Origin): Execution {
+    return new Execution(this.#context, this.#executedRun(origin));
+  }
+
+  #executedRun(origin: Origin): ExecutedRun {
     const { scope: { wallClock }, fail } = this.#context;
     const [id, { nonce }] = [this.#id, origin];
-    return new Execution(this.#context, {
+    return {
       id,
       origin,
       store: this.#store,
@@ -480,7 +510,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       },
       wake: () => this.#wake(),
       strayed: (error, order) => void fail(id, { nonce, order, error }),
-    });
+    };
   }
 
   #finish({ state, value, error, thrown }: Outcome): void {

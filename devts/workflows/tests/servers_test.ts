@@ -190,6 +190,21 @@ Deno.test("a step outlives many owners, which count no lost server, and its sibl
   assertEquals(seen, ["short on s12", "long on s0"]);
 });
 
+Deno.test("the report of a remote step has the patches that follow it", async () => {
+  await using site = new Site();
+  const seen: string[] = [];
+  const run = async (step: Step): Promise<void> => {
+    await step.do("long", () => site.wait(10_000));
+    const name = step.patched("a") && step.patched("b") ? "new" : "old";
+    await step.do(name, () => void seen.push(name));
+  };
+  const old = await site.serve("a", run);
+  await site.start(old.flow, 1);
+  const { flow } = await replace(site, old, site.serve("b", run), 20_000);
+  await pass(site.clock, 15_000);
+  assertEquals([seen, flow.counters.doneRuns], [["new"], 1]);
+});
+
 Deno.test("a remote step keeps its runTimeout, and the new owner retries it", async () => {
   await using site = new Site();
   const seen: unknown[] = [];

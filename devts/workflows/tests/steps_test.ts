@@ -9,6 +9,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../../node/tests/_support.ts";
 import {
   PermanentError,
   RetryLater,
@@ -367,4 +368,52 @@ Deno.test("wrong options are refused or reported", async () => {
     TypeError,
     "only start() takes a transaction",
   );
+});
+
+Deno.test("a refused step rejects, so that finally runs, and a loop that catches it ends", async () => {
+  await using lab = new Lab();
+  const slot = Promise.withResolvers<void>();
+  const flow = await lab.deploy(
+    async (step, waits: boolean) => {
+      if (waits) await slot.promise;
+      for (;;) await step.do("again", () => {}).catch(lab.effect("rejected"));
+    },
+    {},
+    { maxSteps: 5 },
+  );
+  for (const waits of [true, false]) {
+    const id = await flow.start(waits);
+    await assertRejects(() => flow.result(id), WorkflowError);
+    slot.resolve();
+    await eventually(() => lab.seen.length >= 5);
+    await lab.clock.advance(0);
+    assertEquals(lab.seen.splice(0).length, 5);
+  }
+});
+
+Deno.test("under the test clock, a random value outside a step is logged, and fails a replay", async () => {
+  await using lab = new Lab();
+  const sources: Record<string, () => unknown> = {
+    "Math.random()": () => Math.random(),
+    "crypto.randomUUID()": () => crypto.randomUUID(),
+    "crypto.getRandomValues()": () => crypto.getRandomValues(new Uint8Array(1)),
+  };
+  const flow = await lab.deploy(async (step, source: string) => {
+    await step.do("inside", () => Object.values(sources).map((one) => one()));
+    sources[source]?.();
+    await step.sleep("rest", HOUR);
+  });
+  for (const id of ["none", ...Object.keys(sources)]) {
+    await flow.start(id, { id });
+  }
+  await lab.clock.advance(HOUR);
+  await flow.result("none");
+  for (const id of Object.keys(sources)) {
+    const text = `calls ${id} outside a step`;
+    await assertRejects(() => flow.result(id), WorkflowError, text);
+    assertStringIncludes(
+      lab.log.of("warn").join(),
+      `"${id}", the function ${text}`,
+    );
+  }
 });

@@ -1,0 +1,80 @@
+/** Replaces the global sources of time, and observes those of randomness, while a test clock is in use. */
+import { propertiesOf, TEST_TIME } from "@devts/node/internal";
+
+/** The part of `Temporal` that the clock uses. Not all runtimes have it. */
+interface TemporalApi {
+  readonly Now: { timeZoneId(): string };
+  readonly Instant: {
+    fromEpochMilliseconds(time: number): {
+      toZonedDateTimeISO(zone: unknown): Record<
+        `toPlain${"DateTime" | "Date" | "Time"}`,
+        () => unknown
+      >;
+    };
+  };
+}
+
+type Restore = () => void;
+
+/** Lets `Date` and `Temporal.Now` follow the test clock. Returns a function that restores all globals. */
+export function replaceGlobals(): Restore {
+  const { now: realNow } = Date;
+  // Code may keep this function for longer than the clock.
+  const now = (): number => TEST_TIME.now ?? realNow();
+  const all = [
+    replace(globalThis, "Date", dateOf(now)),
+    ...replaceTemporal(now),
+    observe(Math, "Math", "random"),
+    observe(crypto, "crypto", "randomUUID"),
+    observe(crypto, "crypto", "getRandomValues"),
+  ];
+  return () => all.forEach((restore) => restore());
+}
+
+function dateOf(now: () => number): DateConstructor {
+  return new Proxy(Date, {
+    apply: (Real) => new Real(now()).toString(),
+    construct: (Real, args, target) =>
+      Reflect.construct(Real, args.length > 0 ? args : [now()], target),
+    get: (Real, name): unknown =>
+      name === "now" ? now : Reflect.get(Real, name),
+  });
+}
+
+function replaceTemporal(now: () => number): Restore[] {
+  // The runtime or a polyfill follows the standard.
+  const api = propertiesOf(globalThis).Temporal as TemporalApi | undefined;
+  if (!api) return [];
+  const instant = () => api.Instant.fromEpochMilliseconds(now());
+  const zoned = (zone: unknown = api.Now.timeZoneId()) =>
+    instant().toZonedDateTimeISO(zone);
+  return Object.entries({
+    instant,
+    zonedDateTimeISO: zoned,
+    plainDateTimeISO: (zone?: unknown) => zoned(zone).toPlainDateTime(),
+    plainDateISO: (zone?: unknown) => zoned(zone).toPlainDate(),
+    plainTimeISO: (zone?: unknown) => zoned(zone).toPlainTime(),
+  }).map(([name, method]) => replace(api.Now, name, method));
+}
+
+function observe(object: object, title: string, name: string): Restore {
+  const real: unknown = Reflect.get(object, name);
+  if (typeof real !== "function") return () => {};
+  return replace(object, name, (...args: unknown[]): unknown => {
+    TEST_TIME.onRandom?.(`${title}.${name}()`);
+    return Reflect.apply(real, object, args);
+  });
+}
+
+function replace(object: object, name: string, value: unknown): Restore {
+  const before = Object.getOwnPropertyDescriptor(object, name);
+  Object.defineProperty(object, name, {
+    value,
+    writable: true,
+    configurable: true,
+  });
+  return () => {
+    if (before) Object.defineProperty(object, name, before);
+    else Reflect.deleteProperty(object, name);
+  };
+}
