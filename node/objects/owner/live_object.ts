@@ -23,15 +23,17 @@ import {
 import type { Version } from "../wire/object_versions.ts";
 import { DATA, type Head, RESULT, type Row } from "../wire/replica.ts";
 import { type Item, itemOf, titleOf } from "../outbox/addresses.ts";
-import { CallInbox, hasReceipts } from "../outbox/call_inbox.ts";
+import { hasReceipts } from "../outbox/call_inbox.ts";
 import {
-  type Callee,
-  type CalleeContext,
   DELIVER,
   DELIVERED,
   type DurableCall,
-  runCall,
 } from "../outbox/durable_calls.ts";
+import {
+  type Callee,
+  type CalleeContext,
+  CallReceiver,
+} from "./call_receiver.ts";
 import type { Delivery, DeliveryResult } from "../outbox/inbox.ts";
 import { ObjectOutbox, type OutboxContext } from "../outbox/object_outbox.ts";
 import { isHolder } from "../result_holders.ts";
@@ -90,6 +92,7 @@ export interface LiveObjectContext
     OutboxContext,
     CalleeContext,
     LogContext {
+  readonly scope: CalleeContext["scope"];
   readonly limits: ColdContext["limits"];
   readonly Class: ObjectClass<KeyedObject<never>>;
   readonly methods: ReadonlySet<string>;
@@ -197,7 +200,7 @@ export class LiveObject
   /** The alarm of the application, once `#outbox` is open. Until then, the stored one. */
   #alarm: number;
   #outbox: ObjectOutbox | null = null;
-  #inbox: CallInbox | null = null;
+  #receiver: CallReceiver | null = null;
   #isAlarmChanged = false;
   /** `true` if there are changes without a version. */
   #hasChanges = false;
@@ -543,12 +546,8 @@ export class LiveObject
   }
 
   #receive(delivery: Delivery<DurableCall>): DeliveryResult {
-    const context = this.#context;
-    this.#inbox ??= new CallInbox(this.store, context);
-    const result = this.#inbox.receive(
-      delivery,
-      (call) => runCall(this, context, call),
-    );
+    this.#receiver ??= new CallReceiver(this, this.#context);
+    const result = this.#receiver.receive(delivery);
     // The sweep of results then finds the key, if nobody confirms them.
     if (hasReceipts(this.store)) this.#results.hold(...RECEIPTS_HOLD);
     else this.#results.release(RECEIPTS_HOLD[0]);

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
-import { passFor } from "../../tests/_support.ts";
+import { Log, passFor } from "../../tests/_support.ts";
 import { ChangeQueue } from "../replication/change_queue.ts";
 import type { ComparableReplica } from "../wire/replica.ts";
 import { Encoder } from "../wire/encoded_values.ts";
@@ -50,7 +50,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
       ticks: { now: 0 },
       counters: { loaded: 0, alarmErrors: 0, repaired: 0 },
       timeout: 30_000,
-      scope: {},
+      scope: { codec, logger: new Log(), maxMessage: 1_000 },
       wallClock: () => 0,
       random: () => 0,
       failed: () => {},

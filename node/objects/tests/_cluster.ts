@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
-import { pass, passFor } from "../../tests/_support.ts";
+import { Log, pass, passFor } from "../../tests/_support.ts";
 import {
   backwardListOf,
   withBackwardList,
@@ -84,7 +84,7 @@ export class Cluster {
       counters: { loaded: 0, alarmErrors: 0, repaired: 0 },
       numberEvent: () => null,
       timeout: 30_000,
-      scope: {},
+      scope: { codec, logger: new Log(), maxMessage: 1_000 },
       wallClock: () => 0,
       random: () => 0,
       failed: () => {},

@@ -7,7 +7,7 @@ import { systemClock } from "@devts/routing/clock";
 import { VirtualClock } from "@devts/routing/testing";
 import type { Mutation } from "../../coordination/tests/_mutant.ts";
 import { msgpackr } from "@devts/protocol/msgpackr";
-import { pass, passFor, turns } from "../../tests/_support.ts";
+import { Log, pass, passFor, turns } from "../../tests/_support.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import type { Storage } from "../../storage/types.ts";
@@ -182,7 +182,7 @@ async function versionsAfterLoad(
       counters: { loaded: 0, alarmErrors: 0, repaired: 0 },
       numberEvent: () => null,
       timeout: 30_000,
-      scope: {},
+      scope: { codec, logger: new Log(), maxMessage: 1_000 },
       wallClock: () => 0,
       random: () => 0,
       failed: () => {},

@@ -1,0 +1,152 @@
+/** Runs the durable calls that reach an object. Each is a transaction, and commits with its receipt and its answer. */
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { hasBrand } from "../../common/brand.ts";
+import { isThenable } from "../../common/callbacks.ts";
+import { describeThrown, reasonOf } from "../../errors.ts";
+import { unpack } from "../../wire/carried_bytes.ts";
+import { decodeExact } from "../../wire/exact_data.ts";
+import type { Item } from "../outbox/addresses.ts";
+import { CallInbox, type CallInboxContext } from "../outbox/call_inbox.ts";
+import {
+  answerItem,
+  type CallScope,
+  type DurableCall,
+  isAsync,
+  maxArguments,
+  whyNotAsync,
+} from "../outbox/durable_calls.ts";
+import type { Delivery, DeliveryResult } from "../outbox/inbox.ts";
+import { bytesOf, type Encoder } from "../wire/encoded_values.ts";
+import { explainFrozen, type KeyStore } from "./key_store.ts";
+import { errorOf } from "./method_errors.ts";
+import { decodeResult, encodeError, encodeResult, isError } from "./replies.ts";
+
+/** Maximum length of an error that a source shows, in characters. */
+const MAX_WHY = 1_000;
+/** Room in an answer for the name of its step, in bytes. */
+const ANSWER_ROOM = 4_096;
+
+/** The object that durable calls run on. */
+export interface Callee {
+  readonly title: string;
+  readonly store: KeyStore;
+  /** Creates the object, and returns a method that others may call. */
+  methodOf(name: string): unknown;
+  /** Calls that method. */
+  apply(method: unknown, args: readonly unknown[]): unknown;
+  post(items: readonly Item[]): void;
+}
+
+/** What durable calls need from the node of their object. */
+export interface CalleeContext extends CallInboxContext {
+  readonly scope: CallScope;
+  readonly encoder: Encoder;
+  readonly Class: { readonly name: string };
+  warn(message: string): void;
+  /** Counts and logs that an item will never arrive. */
+  dropped(message: string): void;
+  /** Logs the error of a method. */
+  failed(method: string, error: unknown): void;
+}
+
+/** The receiving end of the durable calls of one object in memory. */
+export class CallReceiver {
+  readonly #callee: Callee;
+  readonly #context: CalleeContext;
+  readonly #scope: CallScope;
+  readonly #inbox: CallInbox;
+
+  constructor(callee: Callee, context: CalleeContext) {
+    this.#callee = callee;
+    this.#context = context;
+    this.#scope = context.scope;
+    this.#inbox = new CallInbox(callee.store, context);
+  }
+
+  receive(delivery: Delivery<DurableCall>): DeliveryResult {
+    return this.#inbox.receive(delivery, (call) => this.#accept(call));
+  }
+
+  /** Returns `null` if a call is over, and otherwise why its source must send it again. */
+  #accept(call: DurableCall): string | null {
+    const callee = this.#callee;
+    const { method: name, replyTo } = call;
+    if (name === "" && replyTo) {
+      // The call itself came first, and so did its answer, unless that is lost.
+      callee.post([answerItem(this.#scope, replyTo, { kind: "lost" })]);
+      return null;
+    }
+    const method = callee.methodOf(name);
+    if (typeof method !== "function") {
+      return `${callee.title} has no method ${name}() on its server; deploy it there`;
+    }
+    if (isAsync(method)) return whyNotAsync(name, callee.title);
+    try {
+      callee.store.undo.transaction(() => this.#run(method, call));
+      return null;
+    } catch (thrown) {
+      explainFrozen(thrown);
+      return this.#failed(call, errorOf(thrown, name));
+    }
+  }
+
+  #run(
+    method: unknown,
+    { method: name, args, trace, replyTo }: DurableCall,
+  ): void {
+    const { Class, encoder } = this.#context;
+    const scope = this.#scope;
+    const list = decodeExact(scope.codec, unpack(args));
+    const apply = (): unknown =>
+      this.#callee.apply(method, Array.isArray(list) ? list : []);
+    const { tracer } = internalsOf(scope).node;
+    const value = tracer && trace
+      ? tracer.resume(trace, `${Class.name}.${name}`, apply)
+      : apply();
+    const isPromise = isThenable(value);
+    if (isPromise) this.#promised(name, value);
+    if (!replyTo) return;
+    const max = maxArguments(scope) - ANSWER_ROOM;
+    const reply = isPromise
+      ? encodeError(new TypeError(whyNotAsync(name, this.#callee.title)))
+      : encodeResult(encoder, value, max, name, Class);
+    // It throws the error, which undoes the call.
+    if (!isPromise && isError(reply)) decodeResult(encoder, reply);
+    const answer = { kind: "reply", bytes: bytesOf(reply) } as const;
+    this.#callee.post([answerItem(scope, replyTo, answer)]);
+  }
+
+  /** Accepts a call that goes on. To undo and retry it would repeat what follows its promise. */
+  #promised(name: string, value: PromiseLike<unknown>): void {
+    const { warn, failed } = this.#context;
+    const title = `${name}() of ${this.#callee.title}`;
+    warn(
+      `${title} has returned a promise to a durable call. Only its changes until then are sure to commit; do the rest with this.publish()`,
+    );
+    if (value instanceof Promise) value.catch((error) => failed(title, error));
+  }
+
+  #failed({ method, replyTo }: DurableCall, error: unknown): string | null {
+    const { failed, dropped } = this.#context;
+    const title = `${method}() of ${this.#callee.title}`;
+    if (
+      !replyTo && error instanceof Error && hasBrand(error, "PermanentError")
+    ) {
+      dropped(
+        `a durable call of ${title} is dropped: ${describeThrown(error)}`,
+      );
+      return null;
+    }
+    failed(title, error);
+    const why = reasonOf(error).slice(0, MAX_WHY).toWellFormed();
+    if (!replyTo) return `${title} threw: ${why}`;
+    const whole = bytesOf(encodeError(error));
+    const bytes = whole.length <= maxArguments(this.#scope) - ANSWER_ROOM
+      ? whole
+      : bytesOf(encodeError(new Error(why)));
+    this.#callee.post([
+      answerItem(this.#scope, replyTo, { kind: "reply", bytes }),
+    ]);
+    return null;
+  }
+}
