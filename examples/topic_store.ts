@@ -14,11 +14,11 @@
  */
 import { createNode, type Scope } from "@devts/devts";
 import {
-  KeyedObject,
-  objects,
-  type ObjectsOptions,
-} from "@devts/devts/objects";
-import { topic, TopicError } from "@devts/devts/topics";
+  topic,
+  TopicError,
+  type TopicOptions,
+  type TopicView,
+} from "@devts/devts/topics";
 import {
   type Arguments,
   NODE_OPTIONS,
@@ -36,48 +36,31 @@ export interface KeyValues {
   update(key: string, change: (old?: string) => string): Promise<string>;
 }
 
-/** The entries after all messages before a position. */
-type State = [next: number, entries: Map<string, string>];
-
-/** Keeps the latest state, of up to 1 MiB. A larger one belongs into a file. */
-class Snapshot extends KeyedObject {
-  after(position: number): State | null {
-    const state = this.store.get<State>("state");
-    return state && state[0] > position ? state : null;
-  }
-  save(state: State): void {
-    if (!this.after(state[0])) this.store.set("state", state);
-  }
-}
-
-/** Adds the store to a node. Every `interval` writes, it saves a snapshot, at which new and slow servers continue. */
+/** Adds the store to a node. Its topic keeps the latest value of each key, so a new server loads little else. */
 export function keyValues(
   scope: Scope,
-  options: ObjectsOptions = {},
-  interval = 100,
+  options: TopicOptions<string> = {},
 ): KeyValues {
-  const log = scope.use("log", topic<string>({ ...options, maxAge: Infinity }));
-  const snapshot = scope.use("states", objects(Snapshot, options)).get("last");
-  let [next, entries]: State = [0, new Map()];
+  const log = scope.use("log", topic<string>({ ...options, compact: true }));
+  let opened: Promise<TopicView<string>> | null = null;
 
-  const get: KeyValues["get"] = async (key) => {
-    const saved = await snapshot.after(next + interval);
-    if (saved && saved[0] > next) [next, entries] = structuredClone(saved);
-    for await (const one of log.read({ from: next, follow: false })) {
-      // Another call may have applied it.
-      if (one.position !== next) continue;
-      entries.set(one.key, one.data);
-      next++;
-    }
-    return entries.get(key);
-  };
+  /** Resolves to all entries, with every write that has finished. */
+  async function current(): Promise<TopicView<string>> {
+    const view = await (opened ??= log.view().catch((error) => {
+      opened = null; // after an outage, the next call tries again
+      throw error;
+    }));
+    await view.sync();
+    return view;
+  }
+
+  const get: KeyValues["get"] = async (key) => (await current()).get(key);
 
   const update: KeyValues["update"] = async (key, change) => {
-    await get(key);
-    const value = change(entries.get(key));
+    const view = await current();
+    const value = change(view.get(key));
     try {
-      const at = await log.publish(value, { key, expect: next });
-      if (at % interval === 0) snapshot.save([next, entries]).catch(() => {});
+      await log.publish(value, { key, expect: view.cursor });
       return value;
     } catch (error) {
       if (!(error instanceof TopicError && error.reason === "conflict")) {

@@ -1,10 +1,11 @@
-/** A server of 0.5.0 reads the records of messages from SQL, which keep their original. */
-import { assert, assertEquals } from "@std/assert";
+/** Topics beside a server of 0.5.0: messages from SQL, which keep their original, and `compact`. */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { postgres } from "@devts/devts/storage/postgres";
 import { topic } from "@devts/devts/topics";
 import { z } from "zod";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
+import { eventually, Log } from "../node/tests/_support.ts";
 import { checkoutOf } from "./harness/released.ts";
 
 const root = await checkoutOf("0.5.0");
@@ -67,5 +68,66 @@ Deno.test({
     await node.start({ listen: "tcp://127.0.0.1:0" });
     const failed = orders.consumer("billing").failed();
     assertEquals(await Array.fromAsync(failed, ({ data }) => data), given);
+  },
+});
+
+/** Runs until its input ends, and then prints what a reader gets. */
+const OLD_READER = `
+import { createNode } from "@devts/devts";
+import { postgres } from "@devts/devts/storage/postgres";
+import { topic } from "@devts/devts/topics";
+await using node = createNode({ cluster: "shop", id: "old", storage: postgres(Deno.args[0]), logLevel: "none" });
+const users = node.use("users", topic({ timeout: 5_000 }));
+await node.start({ listen: "tcp://127.0.0.1:0" });
+await users.ready;
+console.log("ready");
+await new Response(Deno.stdin.readable).text();
+console.log(await Array.fromAsync(users.read({ follow: false }), ({ data }) => data).then(String, String));
+`;
+
+Deno.test({
+  name:
+    "compact waits for a server of 0.5.0, and one that returns fails instead of misreading",
+  ignore: root === null || !POSTGRES_BIN,
+  async fn() {
+    assert(root !== null);
+    await using server = await Postgres.start();
+    await Deno.writeTextFile(new URL("old_reader.js", root), OLD_READER);
+    /** Starts the old server. Resolves to a function that lets it read and exit. */
+    const startOld = async (): Promise<() => Promise<string>> => {
+      const child = new Deno.Command(Deno.execPath(), {
+        args: ["run", "-A", "old_reader.js", server.url],
+        cwd: root,
+        stdin: "piped",
+        stdout: "piped",
+      }).spawn();
+      const reader = child.stdout.getReader();
+      await reader.read();
+      reader.releaseLock();
+      return async () => {
+        await child.stdin.close();
+        return new TextDecoder().decode((await child.output()).stdout).trim();
+      };
+    };
+    const stopOld = await startOld();
+    const log = new Log();
+    const storage = postgres(server.url);
+    await using node = createNode({ cluster: "shop", storage, logger: log });
+    const users = node.use(
+      "users",
+      topic<string>({ compact: true, maxAge: 1_000 }),
+    );
+    await node.start({ listen: "tcp://127.0.0.1:0" });
+    for (const key of ["ada", "bob", "ada"]) await users.publish(key, { key });
+    await eventually(() => log.of("warn").join().includes("compact waits"));
+    const { maxAge, compacted } = await users.stats();
+    assertEquals([maxAge, compacted], [Infinity, undefined]);
+    using view = await users.view();
+    assertEquals(await stopOld(), "ada,bob,ada");
+
+    await eventually(async () => (await users.stats()).compacted === 3);
+    await view.sync();
+    assertEquals([...view.keys()], ["ada", "bob"]);
+    assertStringIncludes(await (await startOld())(), "upgrade devts");
   },
 });

@@ -6,11 +6,15 @@
  * batch    format u8 · first position u48 · time u48 · generation u48 · count u32 · length u32 · record …
  * record   flags u8 · key? · id? · trace? · length · data
  * ```
+ *
+ * A batch of a compacted base has format 2. Its count includes the removed messages that follow its records.
  */
 import { Reader, Writer } from "@devts/node/internal";
 
 /** The version of all rows and messages of topics. */
 export const FORMAT = 1;
+/** The version of the batches of a base, and of the log of a compacted topic. 0.5.0 refuses both. */
+export const COMPACTED = 2;
 const HEADER = 27;
 /** The flags of the texts that a record has. */
 const KEY = 1;
@@ -37,10 +41,10 @@ export interface Encoded {
 }
 
 /** @throws {Error} If a later release has written a row or a message. */
-export function checkFormat(format: unknown): void {
-  if (format === FORMAT) return;
+export function checkFormat(format: unknown, latest = FORMAT): void {
+  if (format === FORMAT || format === latest) return;
   throw new Error(
-    `Cannot read a topic of format ${format}: this release knows format ${FORMAT}; upgrade devts on this node`,
+    `Cannot read a topic of format ${format}: this release knows format ${latest}; upgrade devts on this node`,
   );
 }
 
@@ -108,9 +112,10 @@ export function recordsOf(batch: Batch): Encoded[] {
 export function newBatch(
   { first, time, generation, count }: Omit<Batch, "bytes">,
   body: Uint8Array,
+  format = FORMAT,
 ): Batch {
   const writer = new Writer(HEADER + body.length);
-  writer.u8(FORMAT);
+  writer.u8(format);
   writer.u48(first);
   writer.u48(time);
   writer.u48(generation);
@@ -125,7 +130,7 @@ export function readBatches(source: Uint8Array): Batch[] {
   const batches: Batch[] = [];
   for (const reader = readerOf(source); !reader.done;) {
     const start = reader.at;
-    checkFormat(reader.u8());
+    checkFormat(reader.u8(), COMPACTED);
     const first = reader.u48();
     const time = reader.u48();
     const generation = reader.u48();

@@ -65,6 +65,6 @@ Deno.test("any other bytes are read, or refused as malformed", () => {
 
 Deno.test("a later format is refused with its remedy", () => {
   for (const read of [readTasks, readBatches]) {
-    assertThrows(() => read(Uint8Array.of(2)), Error, "upgrade devts");
+    assertThrows(() => read(Uint8Array.of(3)), Error, "upgrade devts");
   }
 });

@@ -3,7 +3,7 @@ import { brand } from "@devts/node/internal";
 
 /** Says why a topic takes no further message. */
 export const TOPIC_FULL =
-  'it has reached maxBytes, and a consumer still needs its oldest messages; "devts topics list" shows which';
+  'it has reached maxBytes, and a consumer still needs its oldest messages; "devts topics list" shows which. If the keys of a compacted topic take that much, delete some or raise maxBytes';
 /** Says why a topic with room takes no message at the moment. */
 export const TOPIC_BUSY =
   "it gets messages faster than its storage takes them; they follow once it has caught up";
@@ -14,7 +14,7 @@ export type TopicFailure =
   | "conflict"
   /** A limit is reached, such as `maxBytes` while a consumer still needs the oldest messages. */
   | "full"
-  /** Retention has deleted messages that were to be read, or they are lost. */
+  /** Retention or compaction has deleted messages that were to be read, or they are lost. */
   | "trimmed"
   /** The cursor or position belongs to another history of the topic, as after a restore. */
   | "diverged"

@@ -48,6 +48,8 @@ export interface Page {
   readonly gapEnd: number | null;
   readonly start: number;
   readonly end: number;
+  /** Position before which compaction has removed messages. An owner of 0.5.0 does not say. */
+  readonly compacted?: number;
 }
 
 /** The event of the owner. */
@@ -62,6 +64,11 @@ export interface Announcement {
 export interface RetentionRules {
   readonly maxAge?: number;
   readonly maxBytes?: number;
+  /**
+   * The options that take the place of the others once the topic is compacted. Until then, `maxAge` is `Infinity`, so
+   * an owner of 0.5.0, which ignores this field, deletes nothing by age.
+   */
+  readonly compact?: Omit<RetentionRules, "compact"> | false;
 }
 
 /** An attempt that has thrown. */

@@ -2,6 +2,7 @@
 import { type OptionNames, propertiesOf } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
 import {
+  checkChoice,
   checkCount,
   checkNumber,
   MAX_DELAY,
@@ -21,6 +22,7 @@ import type {
   PublishOptions,
   ReadOptions,
   TopicOptions,
+  ViewOptions,
 } from "./types.ts";
 
 /** Maximum `concurrency` and `batchSize`. */
@@ -33,6 +35,7 @@ const MAX_LEASE = 86_400_000;
 export const OPTIONS: OptionNames<TopicOptions> = {
   maxAge: true,
   maxBytes: true,
+  compact: true,
   lease: true,
   schema: true,
   ...OBJECTS_OPTIONS,
@@ -62,6 +65,8 @@ export const READ_OPTIONS: OptionNames<ReadOptions> = {
   follow: true,
   signal: true,
 };
+
+export const VIEW_OPTIONS: OptionNames<ViewOptions> = { maxBytes: true };
 
 export const CONSUME_OPTIONS: OptionNames<ConsumeOptions> = {
   from: true,
@@ -93,11 +98,19 @@ export interface WorkerRules extends RetryRules {
 
 /** @throws {TypeError | RangeError} If an option is malformed. */
 export function rulesOf(
-  { maxAge, maxBytes, lease = 30_000, schema }: TopicOptions,
+  { maxAge, maxBytes, compact, lease = 30_000, schema }: TopicOptions,
 ): TopicRules {
   const what = "Cannot use a topic: ";
   if (maxAge !== undefined) {
     checkNumber(`${what}maxAge`, maxAge, 1_000, Infinity, " of ms");
+  }
+  if (compact !== undefined) {
+    checkChoice(`${what}compact`, compact, [true, false]);
+  }
+  if (compact && (maxAge ?? 0) >= MAX_DELAY) {
+    throw new RangeError(
+      `${what}with compact, maxAge is the time for which replaced and deleted values stay, and must be finite. The latest value of each key stays anyway`,
+    );
   }
   // The index of the segments stays in memory.
   if (maxBytes !== undefined) {
@@ -110,10 +123,13 @@ export function rulesOf(
       `${what}schema must be a Standard Schema, as those of Zod, Valibot and ArkType are`,
     );
   }
-  const retention = {
+  const limits = {
     ...maxAge !== undefined && { maxAge: Math.min(maxAge, MAX_DELAY) },
     ...maxBytes !== undefined && { maxBytes },
   };
+  const retention: RetentionRules = compact
+    ? { maxAge: MAX_DELAY, compact: limits }
+    : { ...limits, ...compact === false && { compact } };
   return { retention, lease };
 }
 

@@ -9,7 +9,8 @@ import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
  */
 export interface TopicOptions<T = unknown, I = T> extends ObjectsOptions {
   /**
-   * Age after which messages are deleted once all consumers have handled them, in ms, or `Infinity`.
+   * Age after which messages are deleted once all consumers have handled them, in ms, or `Infinity`. With `compact`,
+   * only replaced and deleted values are, within 2.2 times this time and one hour.
    *
    * @default {604_800_000}
    */
@@ -20,6 +21,13 @@ export interface TopicOptions<T = unknown, I = T> extends ObjectsOptions {
    * @default {10 * 2 ** 30}
    */
   readonly maxBytes?: number;
+  /**
+   * Keeps the latest message of each key for ever. Each message needs a key, and the data `undefined` or `null`
+   * deletes it. The topic stores this option, and it cannot be turned off.
+   *
+   * @default {false}
+   */
+  readonly compact?: boolean;
   /**
    * Time after which the messages of a silent worker of this node go to others, in ms.
    *
@@ -44,8 +52,8 @@ export interface MessageInput<I> {
 export interface PublishManyOptions {
   /**
    * Publishes only if no message after this cursor, or from this position on, has one of the keys, or without a key,
-   * if there is no such message. Otherwise, the call rejects with the reason `conflict`. So may one that is far
-   * behind. Unlike a position, a cursor also conflicts if a restore has replaced the messages before it.
+   * if there is no such message. Otherwise, the call rejects with the reason `conflict`. Without `compact`, so
+   * may one that is far behind. Unlike a position, a cursor also conflicts if a restore has replaced the messages before it.
    */
   readonly expect?: string | number | undefined;
 }
@@ -62,7 +70,7 @@ export interface InTransaction {
 
 /** A message of a topic. */
 export interface Message<T> {
-  /** Its place in the topic. Positions rise by one from 0. */
+  /** Its place in the topic. Positions rise by one from 0, and compaction leaves gaps. */
   readonly position: number;
   /** Time at which the topic has stored it, in ms since 1970. Times never fall. */
   readonly time: number;
@@ -104,6 +112,38 @@ export interface ReadOptions {
   readonly follow?: boolean | undefined;
   /** Ends the loop: it rejects with the reason of the signal. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of {@linkcode Topic.view}. */
+export interface ViewOptions {
+  /**
+   * Limit of {@linkcode TopicView.bytes}. Above it, the view stops, and its methods throw a {@linkcode TopicError}.
+   *
+   * @default {64 * 2 ** 20}
+   */
+  readonly maxBytes?: number | undefined;
+}
+
+/** A change of a {@linkcode TopicView}. */
+export interface ViewChange<V> {
+  /** The key that has changed. */
+  readonly key: string;
+  /** Its value; `undefined` if it was deleted. */
+  readonly value: V | undefined;
+  /** Its value before; `undefined` if it is new. */
+  readonly previous: V | undefined;
+}
+
+/** The latest value of each key of a compacted topic, in memory. It follows the topic until it is disposed. */
+export interface TopicView<V> extends ReadonlyMap<string, V>, Disposable {
+  /** Its size, in bytes: the encoded values, the keys, and 100 for each entry. */
+  readonly bytes: number;
+  /** The cursor after the last message that it has applied, for `expect` or `read`. */
+  readonly cursor: string;
+  /** Resolves once the view has all that was published before this call, on any node. */
+  sync(): Promise<void>;
+  /** Calls a function after each change, until the result is disposed. After a reload, it gets the differences. */
+  onChange(listener: (change: ViewChange<V>) => unknown): Disposable;
 }
 
 /** Options of {@linkcode Topic.consume}. */
@@ -274,6 +314,8 @@ export interface TopicStats {
   readonly maxAge: number;
   /** The `maxBytes` in force. */
   readonly maxBytes: number;
+  /** Position before which only the latest message of each key is left. It is absent unless `compact` is in force. */
+  readonly compacted?: number;
   /** Its consumers, in the order of their names. */
   readonly consumers: readonly ConsumerStats[];
 }
@@ -349,6 +391,8 @@ export interface Topic<T, I = T> {
    * Retention does not wait for a reader: its loop then rejects with a {@linkcode TopicError}.
    */
   read(options?: ReadOptions): AsyncIterableIterator<ReadMessage<T>>;
+  /** Resolves to the latest value of each key, once it has all that was published before. It needs `compact`. */
+  view(options?: ViewOptions): Promise<TopicView<NonNullable<T>>>;
   /** Resolves to the cursor from which `read` returns the messages from a place on. It checks a given cursor. */
   cursorAt(from: From | { readonly after: string }): Promise<string>;
   /** Returns the controls of a consumer. */

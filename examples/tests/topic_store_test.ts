@@ -5,13 +5,13 @@ import { linearizable, simulateStore } from "@devts/devts/testing";
 import { type Process, start } from "./_process.ts";
 import { type KeyValues, keyValues } from "../topic_store.ts";
 
-Deno.test("the store on a topic is linearizable through partitions, crashes and wrong clocks", async () => {
+Deno.test("the store on a topic is linearizable through compaction, partitions, crashes and wrong clocks", async () => {
   const seeds = Number(Deno.env.get("SEEDS") ?? 2);
   const report = await simulateStore<KeyValues>({ nodes: 3, seeds }, {
     start: ({ createNode, storage, ids: voters }) =>
       createNode().use(
         "store",
-        (scope) => keyValues(scope, { storage, voters }, 5),
+        (scope) => keyValues(scope, { storage, voters, maxAge: 1_000 }),
       ),
     write: (store, key, value) => store.update(key, () => value),
     read: (store, key) => store.get(key),

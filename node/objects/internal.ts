@@ -59,6 +59,7 @@ export {
 } from "./admin/pieces.ts";
 export { isItem, numberOfItem, PENDING, readItem } from "./admin/pending.ts";
 export {
+  type BackupPins,
   builtIn,
   type ColdRules,
   type PendingData,

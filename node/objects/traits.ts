@@ -47,6 +47,14 @@ export interface PendingData<T = unknown> {
   add(store: KeyStore, items: readonly T[]): number | null;
 }
 
+/** Lets the key of {@linkcode RestoreRules} keep the keys that it names, while a backup without a snapshot reads them. */
+export interface BackupPins {
+  /** Is called before that key is read. `now` is in ms since 1970. */
+  begin(store: KeyStore, backup: string, now: number): void;
+  /** Is called after each read of any key. Throws if the backup may have missed one. */
+  renew(store: KeyStore, backup: string, now: number, isLast: boolean): void;
+}
+
 /** The traits of a built-in class. The command line does not call its methods, as they check no arguments. */
 export interface Traits {
   /** `true` if the data is short-lived, and no part of a backup. */
@@ -78,6 +86,7 @@ export interface Traits {
     codec: Codec,
   ) => Uint8Array | undefined;
   readonly pending?: PendingData;
+  readonly pins?: BackupPins;
 }
 
 const all = new WeakMap<object, Traits>();

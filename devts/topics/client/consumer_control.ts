@@ -36,7 +36,7 @@ export function rejectionError(what: string, why: Rejection): TopicError {
     case "outside":
       return new TopicError(
         "trimmed",
-        `${what}the topic does not have that position; stats() shows its start and end`,
+        `${what}the topic does not have that position; stats() shows its start and end. Before the position in \`compacted\`, a consumer can only begin at "start"`,
       );
     case "removed":
       return new TopicError("consumer", `${what}it was removed`);

@@ -48,7 +48,7 @@ export function parseCursor(
  */
 export function checkPage(
   what: string,
-  { from, before, gapEnd, start, end }: Page,
+  { from, before, gapEnd, start, end, compacted = 0 }: Page,
   expected: number | null,
 ): number {
   if (before !== null && (expected ?? before) === before) {
@@ -58,6 +58,12 @@ export function checkPage(
       `${what}the messages ${from} to ${
         gapEnd - 1
       } are lost, and the log of the owner says why; continue from position ${gapEnd}`,
+    );
+  }
+  if (before === null && from < compacted) {
+    throw new TopicError(
+      "trimmed",
+      `${what}compaction has passed position ${from}, so a deletion may be missing; discard what was read, and begin again, or use view()`,
     );
   }
   if (from < start) {

@@ -25,6 +25,14 @@ export interface Fields extends ParsedOptions {
   readonly id?: unknown;
 }
 
+/** Returns a function that tells whether the data of a record is `undefined` or `null`, without decoding it. */
+export function deletionTest(payloads: Payloads): (record: Encoded) => boolean {
+  const none = payloads.encode(null, "null");
+  return ({ data }) =>
+    data.length === 0 ||
+    data.length === none.length && none.every((byte, i) => data[i] === byte);
+}
+
 /** The encoder of one topic. */
 export class MessageEncoder {
   /** Maximum length of the data of a message, in bytes. */
@@ -32,16 +40,20 @@ export class MessageEncoder {
   readonly #payloads: Payloads;
   readonly #schema: StandardSchema | undefined;
   readonly #tracer: Tracer | null;
+  readonly #isCompact: boolean;
 
+  /** With `isCompact`, each message needs a key, and `null` or `undefined` is a deletion, which no schema sees. */
   constructor(
     payloads: Payloads,
     schema: StandardSchema | undefined,
     tracer: Tracer | null,
+    isCompact = false,
   ) {
     this.max = payloads.max - ROOM;
     this.#payloads = payloads;
     this.#schema = schema;
     this.#tracer = tracer;
+    this.#isCompact = isCompact;
   }
 
   /** `true` if this node has given the topic a schema. */
@@ -66,6 +78,11 @@ export class MessageEncoder {
   /** Checks the key and the id of a message. */
   fields(what: string, { key = "", id }: Fields): Pick<Encoded, "key" | "id"> {
     checkText(`${what}its key`, key, 0);
+    if (key === "" && this.#isCompact) {
+      throw new TypeError(
+        `${what}a message of a compacted topic needs a key, as in publish(data, { key })`,
+      );
+    }
     if (id === undefined) return { key, id: "" };
     checkText(`${what}its id`, id, 1);
     return { key, id };
@@ -97,10 +114,13 @@ export class MessageEncoder {
         // Another schema has accepted it. So it arrives as if a node with that one had published it.
       }
     }
-    return decode<T>(payloads, record.data);
+    const data = decode<T>(payloads, record.data);
+    // The type of a compacted topic includes `undefined`.
+    return data === null && this.#isCompact ? undefined as T : data;
   }
 
   #parse(what: string, data: unknown): unknown {
+    if (this.#isCompact && (data ?? null) === null) return undefined;
     try {
       return this.#schema ? parsed(this.#schema, data) : data;
     } catch (error) {

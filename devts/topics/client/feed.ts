@@ -26,7 +26,7 @@ export class Feed {
   #isFollowing = false;
   #end = 0;
   #heard: Heard = [0, 0];
-  readonly #shared = new Map<number, Promise<Read>>();
+  readonly #shared = new Map<string, Promise<Read>>();
   readonly #reads = new Slots(MAX_READS);
 
   constructor(scope: Pick<Scope, "defer" | "signal">, objects: Objects<Head>) {
@@ -56,20 +56,21 @@ export class Feed {
       this.#heard[0] > announcements && this.#end > next;
   }
 
-  /** Reads a page. It may lack what was published since an earlier call for the same position. */
-  readShared(from: number): Promise<Read> {
-    let reading = this.#shared.get(from);
+  /** Reads a page. It may lack what was published since an earlier call for the same cursor. */
+  readShared(from: number, before: number | null): Promise<Read> {
+    const key = `${from}-${before}`;
+    let reading = this.#shared.get(key);
     if (!reading) {
-      reading = this.read(from).finally(() => this.#shared.delete(from));
-      this.#shared.set(from, reading);
+      reading = this.read(from, before).finally(() => this.#shared.delete(key));
+      this.#shared.set(key, reading);
     }
     return reading;
   }
 
-  read(place: Place): Promise<Read> {
+  read(place: Place, before: number | null): Promise<Read> {
     return this.#reads.run(async () => {
       const heard = this.#heard;
-      return [await this.#head.read(place), heard];
+      return [await this.#head.read(place, before), heard];
     });
   }
 

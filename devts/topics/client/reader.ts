@@ -50,7 +50,9 @@ export class TopicReader<T> implements AsyncIterableIterator<ReadMessage<T>> {
   #heard: Heard = [0, 0];
   /** The further batches of the page, the last one first. */
   #batches: Batch[] = [];
-  #batch: { records: Reader; time: number; suffix: string } | null = null;
+  #batch:
+    | { records: Reader; time: number; suffix: string; end: number }
+    | null = null;
   /** The last call of `next` that has to wait. */
   #pending: Promise<unknown> | null = null;
   #interrupt: (() => void) | null = null;
@@ -107,15 +109,21 @@ export class TopicReader<T> implements AsyncIterableIterator<ReadMessage<T>> {
 
   /** Moves on to the next batch if necessary. */
   #hasMessage(): boolean {
-    if (this.#batch && !this.#batch.records.done) return true;
-    const batch = this.#batches.pop();
-    this.#batch = null;
-    if (!batch) return false;
-    const records = readerOf(bodyOf(batch));
-    for (let at = batch.first; at < this.#position; at++) readRecord(records);
-    const { time, generation } = batch;
-    this.#batch = { records, time, suffix: suffixOf(generation) };
-    this.#before = generation;
+    while (!this.#batch || this.#batch.records.done) {
+      // Compaction may have removed the last messages of the batch.
+      if (this.#batch) this.#position = this.#batch.end;
+      const batch = this.#batches.pop();
+      this.#batch = null;
+      if (!batch) return false;
+      const records = readerOf(bodyOf(batch));
+      for (let at = batch.first; at < this.#position && !records.done; at++) {
+        readRecord(records);
+      }
+      const { time, generation } = batch;
+      const suffix = suffixOf(generation);
+      this.#batch = { records, time, suffix, end: endOf(batch) };
+      this.#before = generation;
+    }
     return true;
   }
 
@@ -140,7 +148,9 @@ export class TopicReader<T> implements AsyncIterableIterator<ReadMessage<T>> {
     const { follow, cursor } = this.#rules;
     const isFirst = this.#before === null;
     if (follow) feed.follow();
-    const reading = isFirst ? this.#first() : feed.readShared(this.#position);
+    const reading = isFirst
+      ? this.#first()
+      : feed.readShared(this.#position, this.#before);
     let read: Read | null;
     try {
       read = await this.#interruptible<Read>((done) => void done(reading));
@@ -163,7 +173,8 @@ export class TopicReader<T> implements AsyncIterableIterator<ReadMessage<T>> {
   async #first(): Promise<Read> {
     const { feed, outbox } = this.#context;
     if (outbox) await outbox.flush();
-    return await feed.read(this.#rules.cursor.place);
+    const { place, before } = this.#rules.cursor;
+    return await feed.read(place, before);
   }
 
   async #failed(error: unknown): Promise<void> {

@@ -23,7 +23,8 @@ export interface AppenderContext {
   readonly maxLength: number;
   readonly counters: { published: number; duplicates: number };
   wallClock(): number;
-  isFull(): boolean;
+  /** Returns true if the topic has no room for these records. */
+  isFull(records: readonly Encoded[]): boolean;
 }
 
 /** What becomes of some records, unless the log changes first. */
@@ -73,6 +74,8 @@ export class Appender {
   largeOf(parts: readonly Part[]): Part | undefined {
     const [part] = parts;
     const large = Math.min(LARGE, this.#context.maxLength / 2);
+    // Its turn may come after a seal, when the tail no longer proves its `expect`.
+    if (part?.[1] && this.#context.log.isCompacted) return undefined;
     const isLarge = part && parts.length === 1 && part[0].length >= large;
     return isLarge && this.#contended-- <= 0 ? part : undefined;
   }
@@ -113,7 +116,7 @@ export class Appender {
     }
     const isConflict = expect !== null &&
       log.mayHaveChanged(expect, new Set(records.map(({ key }) => key)));
-    if (isConflict || !isForced && isFull()) {
+    if (isConflict || !isForced && isFull(records)) {
       const result = isConflict ? "conflict" : "full";
       return { result, records: [], batch: null, duplicates: 0 };
     }

@@ -15,6 +15,7 @@ import {
   type Processes,
   type Repeats,
 } from "@devts/node/internal";
+import { pause } from "@devts/routing/clock";
 import {
   type Batch,
   type Receipt,
@@ -44,8 +45,10 @@ import type {
 } from "../messages.ts";
 import type { TopicStats } from "../types.ts";
 import { Appender } from "./appender.ts";
+import { Compaction } from "./compaction.ts";
 import { Consumers, type Move } from "./consumers.ts";
 import type { DeadLetters } from "./dead_letters.ts";
+import { advance, isBehind } from "./expectations.ts";
 import type { Group, GroupContext } from "./group.ts";
 import { LastCalls } from "./last_calls.ts";
 import { Log, readTail } from "./log.ts";
@@ -75,6 +78,10 @@ export interface HeadContext {
   readonly repeats: Pick<Repeats, "add">;
   readonly rely?: GroupContext["rely"];
   readonly retention: RetentionRules;
+  /** Returns true if a message deletes its key in a compacted topic. */
+  isDeletion(record: Encoded): boolean;
+  /** Returns the nodes that may have topics, and know no compaction. */
+  oldNodes(): string[];
   /** Maximum length of the messages in a row, a call or a reply, in bytes. */
   readonly maxLength: number;
   /** Time after which an unused head is evicted, in ms. */
@@ -105,6 +112,7 @@ export class Head extends KeyedObject<Announcement> {
   readonly #appender: Appender;
   readonly #consumers: Consumers;
   readonly #retention: Retention;
+  readonly #compaction: Compaction;
   readonly #wakes: Wakes;
   /** The last seal. One runs at a time. */
   #sealing: Promise<unknown> = Promise.resolve();
@@ -145,8 +153,21 @@ export class Head extends KeyedObject<Announcement> {
       now: () => clock.now(),
       hasExited: heartbeats.hasExited,
     });
-    this.#retention = new Retention({ ...common, log, consumers });
-    const isFull = (): boolean => this.#retention.isFull;
+    const retention = new Retention({ ...common, log, consumers });
+    this.#retention = retention;
+    this.#compaction = new Compaction({
+      ...common,
+      log,
+      segments,
+      consumers,
+      retention,
+      committed: () => own.committed(),
+      inTurn: (run) => this.#inTurn(run),
+      yieldTurn: () => pause(clock, 0, signal),
+      onEnd: () => this.#changed(),
+    });
+    const isFull = (records: readonly Encoded[]): boolean =>
+      retention.isFull(log.isCompacted && records.every(context.isDeletion));
     this.#appender = new Appender({ ...common, log, ids, calls, isFull });
     const onSilence = (): void => this.#changed();
     this.#wakes = new Wakes({ consumers, clock, signal, onSilence });
@@ -164,6 +185,10 @@ export class Head extends KeyedObject<Announcement> {
     parts: readonly Part[],
   ): Promise<readonly Appended[] | null> {
     const appender = this.#appender;
+    const log = this.#log;
+    while (parts.some((part) => isBehind(log, part))) {
+      parts = await Promise.all(parts.map((part) => advance(log, part)));
+    }
     const large = appender.largeOf(parts);
     const results = large
       ? await this.#inTurn(() => appender.appendLarge(call, large))
@@ -194,19 +219,19 @@ export class Head extends KeyedObject<Announcement> {
     );
   }
 
-  /** Returns true if consumers need more than `maxBytes`. */
+  /** Returns true if consumers and the base need more than `maxBytes`. */
   isFull(): boolean {
-    return this.#retention.isFull;
+    return this.#retention.isFull();
   }
 
-  /** Returns the next batches for a reader. */
-  async read(place: Place): Promise<Page> {
-    return await this.#page(place, true);
+  /** Returns the next batches for a reader. `before` is the generation of its cursor. */
+  async read(place: Place, before: number | null = null): Promise<Page> {
+    return await this.#page(place, before, true);
   }
 
   /** Returns the position of a place, without batches. */
-  async locate(place: Place): Promise<Page> {
-    return await this.#page(place, false);
+  async locate(place: Place, before: number | null = null): Promise<Page> {
+    return await this.#page(place, before, false);
   }
 
   /** Takes the report of a worker, and gives it further messages. */
@@ -298,14 +323,22 @@ export class Head extends KeyedObject<Announcement> {
     return true;
   }
 
-  /** Stores the options of a node that has started. */
-  configure(rules: RetentionRules, node: string): void {
-    this.#retention.configure(rules, node);
+  /** Stores the options of a node that has started. Returns the nodes for which `compact` waits; an owner of 0.5.0 returns nothing. */
+  configure(rules: RetentionRules, node: string): string[] | undefined {
+    const retention = this.#retention;
+    const { compact } = rules;
+    const isNew = compact && !this.#log.isCompacted;
+    const old = isNew ? this.#context.oldNodes() : [];
+    const isCompacting = compact && old.length === 0;
+    if (isCompacting) retention.compact();
+    retention.configure(isCompacting ? compact : rules, node);
     this.#changed();
+    return old;
   }
 
   async stats(): Promise<TopicStats> {
-    const { start, end, size: bytes } = this.#log;
+    const { start, end, size: bytes, isCompacted, bases } = this.#log;
+    const compaction = isCompacted && { compacted: bases.end };
     const retention = this.#retention;
     const { maxAge, maxBytes } = retention;
     const now = this.#context.scope.wallClock();
@@ -314,14 +347,14 @@ export class Head extends KeyedObject<Announcement> {
     const consumers = await Promise.all(
       all.map((one) => retention.statsOf(one, now)),
     );
-    return { start, end, bytes, maxAge, maxBytes, consumers };
+    return { start, end, bytes, maxAge, maxBytes, ...compaction, consumers };
   }
 
   override onWatch(): number {
     return this.#log.end;
   }
 
-  /** Ends delays and leases, seals, and trims. It runs once at a time, and again after a failure or a failover. */
+  /** Ends delays and leases, seals, and trims or compacts. It runs once at a time, and again after a failure or a failover. */
   override async onAlarm(): Promise<void> {
     const log = this.#log;
     const retention = this.#retention;
@@ -329,8 +362,11 @@ export class Head extends KeyedObject<Announcement> {
     this.#tick();
     try {
       await this.#inTurn(() => log.seal(retention.sealAt <= now));
-      retention.trim(now);
-      if (log.hasGarbage) await log.collect();
+      if (log.isCompacted) await this.#compaction.step(now);
+      else {
+        retention.trim(now);
+        if (log.hasGarbage) await log.collect();
+      }
       await retention.report(now);
     } catch (error) {
       if (!(error instanceof MovedError)) throw error;
@@ -343,7 +379,7 @@ export class Head extends KeyedObject<Announcement> {
 
   /** Appends the messages that an outbox passes to `accept`, as one batch. That returns false if there is no room. */
   #offer<R>(take: (accept: (record: Encoded) => boolean) => R): R {
-    const hasRoom = !this.#log.isBusy && !this.#retention.isFull;
+    const hasRoom = !this.#log.isBusy && !this.#retention.isFull();
     const records: Encoded[] = [];
     const result = take((record) => hasRoom && records.push(record) > 0);
     this.#appender.force(encodeRecords(records));
@@ -378,23 +414,31 @@ export class Head extends KeyedObject<Announcement> {
     return await this.#log.positionAt(place.time);
   }
 
-  async #page(place: Place, hasBatches: boolean): Promise<Page> {
+  async #page(
+    place: Place,
+    generation: number | null,
+    hasBatches: boolean,
+  ): Promise<Page> {
     const log = this.#log;
     for (;;) {
       const from = await this.#positionOf(place);
-      const found = await log.read(from, hasBatches);
+      const found = typeof place === "number"
+        ? await log.readAfter(from, generation, hasBatches)
+        : await log.read(from, hasBatches);
       // Retention has passed the place meanwhile.
       if (!found && typeof place !== "number") continue;
       const bytes = joinBatches(found && hasBatches ? found.batches : []);
       const { start, end } = log;
       const { before = null, gapEnd = null } = found ?? {};
-      return { from, before, bytes, gapEnd, start, end };
+      const compacted = log.bases.end;
+      return { from, before, bytes, gapEnd, start, end, compacted };
     }
   }
 
   #move(name: string, position: number, move: Move): Rejection | null {
-    const { start, end } = this.#log;
+    const { start, end, bases } = this.#log;
     if (position < start || position > end) return "outside";
+    if (position > 0 && position < bases.end) return "outside";
     return this.#consumers.seek(name, position, move) ? null : "full";
   }
 
@@ -429,7 +473,9 @@ export class Head extends KeyedObject<Announcement> {
     const { scope, idle } = this.#context;
     const log = this.#log;
     const now = scope.wallClock();
-    let at = log.needsSeal || log.hasGarbage ? now : this.#retention.next(now);
+    let at = log.needsSeal ? now : this.#retention.next(now);
+    if (log.isCompacted) at = Math.min(at, this.#compaction.next(now));
+    else if (log.hasGarbage) at = now;
     for (const { nextTick, isLeased } of this.#groups()) {
       // Leases pause while the head is not loaded.
       at = Math.min(at, nextTick, isLeased ? now + idle / 2 : Infinity);

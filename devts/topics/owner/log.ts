@@ -1,11 +1,13 @@
 /**
  * A segmented log in an object. Its tail is rows of the object, and older batches are immutable segments. A segment
- * is committed before the index names it, and deleted after the index has dropped it.
+ * is committed before the index names it, and deleted after the index has dropped it. In a compacted topic, a base
+ * stands for the oldest segments.
  */
 import { setBounded } from "@devts/node/internal";
 import type { Segments } from "@devts/node/objects/internal";
 import {
   type Batch,
+  COMPACTED,
   endOf,
   joinBatches,
   lengthOf,
@@ -14,6 +16,8 @@ import {
   recordsOf,
 } from "../batch.ts";
 import type { CallName, Expected } from "../messages.ts";
+import type { Base } from "./base.ts";
+import { Bases } from "./bases.ts";
 import { type HeadStore, lowerBound, padded, TAIL } from "./rows.ts";
 import { type Segment, SegmentIndex } from "./segment_index.ts";
 
@@ -51,6 +55,12 @@ export function readTail(store: HeadStore): TailBatch[] {
   ) => readBatches(bytes).map((batch): TailBatch => [batch, call]));
 }
 
+/** The position after a segment, and the time of its last batch. */
+export interface SegmentEnd {
+  readonly end: number;
+  readonly time: number;
+}
+
 /** The batches from the one with a position on. */
 export interface Found {
   readonly batches: readonly Batch[];
@@ -62,26 +72,50 @@ export interface Found {
 
 /** The messages of a topic. */
 export class Log {
+  readonly bases: Bases;
+  /** Length of a segment, in bytes. */
+  readonly segmentBytes: number;
   readonly #context: LogContext;
   readonly #index: SegmentIndex;
-  readonly #segmentBytes: number;
   readonly #tail: Batch[] = [];
   #tailSize = 0;
   /** The numbers of the segments that were found missing. */
   readonly #missing = new Set<number>();
+  /** The ends of the chunks that were found missing. */
+  readonly #lostChunks = new Set<number>();
   /** The segments that were used last, by number. */
   readonly #cache = new Map<number, Promise<readonly Batch[] | null>>();
 
   constructor(context: LogContext, tail: readonly TailBatch[]) {
     this.#context = context;
     this.#index = new SegmentIndex(context.store);
-    this.#segmentBytes = Math.min(SEGMENT.bytes, context.maxLength);
+    this.bases = new Bases(context.store, context.segments);
+    this.segmentBytes = Math.min(SEGMENT.bytes, context.maxLength);
     for (const [batch] of tail) this.#push(batch);
   }
 
-  /** Position of the first retained message. */
+  get isCompacted(): boolean {
+    return this.#index.isCompacted;
+  }
+
+  /** Position at which a new reader begins. */
   get start(): number {
-    return this.#index.start;
+    return this.bases.current ? 0 : this.#index.start;
+  }
+
+  /** Position from which on no message is removed. */
+  get completeFrom(): number {
+    return Math.max(this.bases.end, this.#index.start);
+  }
+
+  /** Position at which the tail begins. */
+  get sealed(): number {
+    return this.#index.end;
+  }
+
+  /** Number of the next segment. */
+  get nextSegment(): number {
+    return this.#index.next;
   }
 
   /** Position of the next message. */
@@ -95,9 +129,12 @@ export class Log {
     return this.#tail.at(-1)?.time ?? this.#index.time;
   }
 
-  /** Length of all retained batches, in bytes. */
+  /** Length of all retained batches, without those that a pass has replaced, in bytes. */
   get size(): number {
-    return this.#index.sizeFrom(this.#index.oldest) + this.#tailSize;
+    const index = this.#index;
+    const { current } = this.bases;
+    const first = current ? index.find(current.end) : index.oldest;
+    return (current?.size ?? 0) + index.sizeFrom(first) + this.#tailSize;
   }
 
   /** The batches that are not sealed. */
@@ -114,13 +151,9 @@ export class Log {
     return this.#hasSegments(this.#tailSize, this.#tail.length, 1 + KEPT);
   }
 
-  /** The position after the oldest segment, and the time of its last batch. */
-  get oldest(): { readonly end: number; readonly time: number } | undefined {
-    const { oldest, end } = this.#index;
-    return oldest && {
-      end: this.#index.get(oldest.number + 1)?.first ?? end,
-      time: oldest.time,
-    };
+  /** The oldest segment that is in no base. */
+  get oldest(): SegmentEnd | undefined {
+    return this.segmentAt(this.completeFrom);
   }
 
   get hasGarbage(): boolean {
@@ -128,9 +161,18 @@ export class Log {
     return first < end;
   }
 
-  /** Returns the length of the segments and batches with messages from a position on, in bytes. */
+  segmentAt(position: number): SegmentEnd | undefined {
+    const index = this.#index;
+    const segment = index.find(position);
+    return segment && {
+      end: index.get(segment.number + 1)?.first ?? index.end,
+      time: segment.time,
+    };
+  }
+
+  /** Returns the length of the segments and batches with messages from a position on, without the base, in bytes. */
   sizeFrom(position: number): number {
-    const segment = this.#index.find(Math.max(position, this.start));
+    const segment = this.#index.find(Math.max(position, this.completeFrom));
     return segment
       ? this.#index.sizeFrom(segment) + this.#tailSize
       : lengthOf(this.#tailFrom(position));
@@ -171,9 +213,50 @@ export class Log {
   }
 
   /** Returns about a segment of batches: none at the end, and `null` if the position is outside of the log. */
-  async read(from: number, isAhead = false): Promise<Found | null> {
-    if (from < this.start || from > this.end) return null;
+  read(from: number, isAhead = false): Promise<Found | null> {
+    const { current } = this.bases;
+    return current && from < current.end
+      ? this.#readBase(current, from, isAhead)
+      : this.#readSegments(from, isAhead);
+  }
+
+  /** Does the same for a reader, which continues in a base only with its generation. It could miss a deletion otherwise. */
+  async readAfter(
+    from: number,
+    before: number | null,
+    isAhead: boolean,
+  ): Promise<Found | null> {
+    const base = this.bases.of(from, before);
+    if (base && from < base.end) {
+      return await this.#readBase(base, from, isAhead);
+    }
+    const found = await this.#readSegments(from, isAhead);
+    return base && found ? { ...found, before: base.row.generation } : found;
+  }
+
+  async #readBase(
+    base: Base,
+    from: number,
+    isAhead: boolean,
+  ): Promise<Found | null> {
+    const before = from === 0 ? 0 : base.row.generation;
+    const found = await base.read(from, isAhead);
+    if (typeof found !== "number") return { batches: found, before };
+    if (!this.bases.has(base)) return null;
+    if (!this.#lostChunks.has(found)) {
+      this.#context.warn(
+        `the compacted messages ${from} to ${
+          found - 1
+        } are lost, and consumers skip them: they were lost with their disks; restore a backup`,
+      );
+    }
+    this.#lostChunks.add(found);
+    return { batches: [], before, gapEnd: found };
+  }
+
+  async #readSegments(from: number, isAhead: boolean): Promise<Found | null> {
     const index = this.#index;
+    if (from < index.start || from > this.end) return null;
     const segment = index.find(from);
     const earlier = index.generationBefore(segment?.number ?? index.next);
     if (!segment) return this.#pick(this.#tail, from, earlier);
@@ -184,16 +267,19 @@ export class Log {
     if (batches) return this.#pick(batches, from, earlier);
     if (!index.get(segment.number)) return null;
     const gapEnd = await this.#gapEnd(segment);
-    await this.#dropMissing(segment.number);
-    return from < this.start ? null : { batches: [], before: earlier, gapEnd };
+    if (!this.isCompacted) await this.#dropMissing(segment.number);
+    return from < index.start ? null : { batches: [], before: earlier, gapEnd };
   }
 
   /** Returns the position of the first retained message from a time on, or the end. */
   async positionAt(time: number): Promise<number> {
+    const { current } = this.bases;
+    const inBase = current && await current.positionAt(time);
+    if (inBase !== null) return inBase;
     const segment = this.#index.findTime(time);
     const batches = segment ? await this.#load(segment) : this.#tail;
     const first = batches?.find((batch) => batch.time >= time)?.first;
-    return Math.max(this.start, first ?? segment?.first ?? this.end);
+    return Math.max(this.completeFrom, first ?? segment?.first ?? this.end);
   }
 
   /** Moves the oldest batches into segments, or all. One call of this or of `sealWith` runs at a time. */
@@ -225,6 +311,18 @@ export class Log {
     this.#index.dropThrough(this.#index.oldest?.number ?? -1);
   }
 
+  /** Makes the log a compacted one, for good. */
+  setCompacted(): void {
+    if (!this.isCompacted) this.#index.save({ format: COMPACTED });
+  }
+
+  /** Drops what the last pass has replaced: the previous base, and the segments that are in the current one. */
+  release(): void {
+    const last = this.#index.find(this.bases.end - 1);
+    if (last) this.#index.dropThrough(last.number);
+    this.bases.release();
+  }
+
   /** Deletes some of the segments that the index has dropped. */
   async collect(): Promise<void> {
     const { segments, committed } = this.#context;
@@ -232,7 +330,7 @@ export class Log {
     const length = Math.min(ROUND, end - first);
     if (!await committed()) return;
     await Promise.all(
-      Array.from({ length }, (_, i) => segments.delete(keyOf(first + i))),
+      Array.from({ length }, (_, i) => segments.delete(segmentKey(first + i))),
     );
     this.#index.save({ garbage: first + length });
   }
@@ -272,7 +370,7 @@ export class Log {
   }
 
   #hasSegments(size: number, count: number, segments: number): boolean {
-    return size >= segments * this.#segmentBytes ||
+    return size >= segments * this.segmentBytes ||
       count >= segments * SEGMENT.batches;
   }
 
@@ -296,7 +394,7 @@ export class Log {
     const most = batches.slice(start, start + SEGMENT.batches);
     let size = 0;
     const end = most.findIndex(({ bytes }, i) =>
-      (size += bytes.length) > this.#segmentBytes && i > 0
+      (size += bytes.length) > this.segmentBytes && i > 0
     );
     return end < 0 ? most : most.slice(0, end);
   }
@@ -307,7 +405,9 @@ export class Log {
     const { segments } = this.#context;
     // No write may be under way when the next round reuses its key.
     const results = await Promise.allSettled(
-      cuts.map((cut, i) => segments.put(keyOf(next + i), joinBatches(cut))),
+      cuts.map((cut, i) =>
+        segments.put(segmentKey(next + i), joinBatches(cut))
+      ),
     );
     for (const result of results) {
       if (result.status === "rejected") throw result.reason;
@@ -331,7 +431,7 @@ export class Log {
     const { number, first, length, generation } = segment;
     let loading = this.#cache.get(number);
     if (!loading) {
-      loading = this.#context.segments.get(keyOf(number)).then((bytes) => {
+      loading = this.#context.segments.get(segmentKey(number)).then((bytes) => {
         const batches = bytes?.length === length ? readBatches(bytes) : [];
         // Old disks that `acceptLoss` has let in may have another segment under this key.
         const isSame = batches[0]?.first === first &&
@@ -360,6 +460,6 @@ export class Log {
 }
 
 /** A backup reads keys in order. Segments follow the key `head`, so it finds all that its copy of the head names. */
-function keyOf(segment: number): string {
+export function segmentKey(segment: number): string {
   return `segment/${padded(segment)}`;
 }

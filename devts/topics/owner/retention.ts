@@ -17,6 +17,15 @@ const MAX_AHEAD = 60_000;
 /** Part of `maxBytes` from which a topic that keeps messages for ever is reported. */
 const NEARLY_FULL = 0.75;
 
+/** Time after which the tail is sealed while the base is too large, in ms. Deletions then make room soon. */
+const SEAL_OVERFULL = 1_000;
+
+/** The row with the options. */
+interface RetentionRow extends Omit<RetentionRules, "compact"> {
+  /** Outlasts a restore, which replaces the row of the log. */
+  readonly isCompacted?: true;
+}
+
 /** The dependencies of {@linkcode Retention}. */
 export interface RetentionContext {
   readonly store: HeadStore;
@@ -46,17 +55,23 @@ export class Retention {
     this.#apply();
   }
 
-  /** `true` if consumers need more than `maxBytes`, so that publishers have to stop. */
-  get isFull(): boolean {
+  /** `true` if the latest messages of all keys take more than `maxBytes`. */
+  get isOverfull(): boolean {
+    return (this.#context.log.bases.current?.size ?? 0) > this.maxBytes;
+  }
+
+  /** Returns true if consumers and the base need more than `maxBytes`. For deletions, which shrink it, the base does not count. */
+  isFull(isDeleting = false): boolean {
     const { log, consumers } = this.#context;
+    const base = isDeleting ? 0 : log.bases.current?.size ?? 0;
     return log.size > this.maxBytes &&
-      log.sizeFrom(consumers.floor) > this.maxBytes;
+      base + log.sizeFrom(consumers.floor) > this.maxBytes;
   }
 
   /** Time at which the whole tail is sealed, in ms since 1970. */
   get sealAt(): number {
     const time = this.#context.log.tail[0]?.time ?? Infinity;
-    return time + SEAL_AFTER * this.maxAge;
+    return time + (this.isOverfull ? SEAL_OVERFULL : SEAL_AFTER * this.maxAge);
   }
 
   /** Time at which the oldest segment is dropped, in ms since 1970; `Infinity` while a consumer needs it. */
@@ -69,8 +84,9 @@ export class Retention {
   /** Returns the time at which this has something to do, in ms since 1970. */
   next(now: number): number {
     const { log, consumers } = this.#context;
+    const trimAt = log.isCompacted ? Infinity : this.trimAt;
     const check = consumers.floor < log.end ? now + STALLED : Infinity;
-    return Math.min(this.sealAt, this.trimAt, check);
+    return Math.min(this.sealAt, trimAt, check);
   }
 
   /** Drops the segments that are due. If messages were meant to stay for ever, it warns before and after that. */
@@ -93,14 +109,34 @@ export class Retention {
     );
   }
 
+  /** Turns compaction on, for good. It ends a `maxAge` of `Infinity`, with which the topic has waited for that. */
+  compact(): void {
+    const { store } = this.#context;
+    const { maxAge = MAX_DELAY, ...rest } =
+      store.get<RetentionRow>(RETENTION) ?? {};
+    const finite = maxAge < MAX_DELAY && { maxAge };
+    store.set(RETENTION, { ...rest, ...finite, isCompacted: true });
+    this.#apply();
+  }
+
   /** Stores the options of a node that has started. Those that it lacks stay. */
   configure(rules: RetentionRules, node: string): void {
-    const { store, warn } = this.#context;
-    const before = store.get<RetentionRules>(RETENTION) ?? {};
+    const { store, log, warn } = this.#context;
+    const before = store.get<RetentionRow>(RETENTION) ?? {};
+    if (log.isCompacted && rules.compact === false) {
+      warn(
+        `the node "${node}" has compact: false, but a compacted topic stays so; use a topic with a new name`,
+      );
+    }
+    if (log.isCompacted && rules.maxAge === MAX_DELAY) {
+      warn(
+        `the node "${node}" has set maxAge to Infinity, so the compacted topic erases deleted keys only at maxBytes; pass a finite maxAge`,
+      );
+    }
     for (const name of ["maxAge", "maxBytes"] as const) {
       const [old, value] = [before[name], rules[name]];
       if (value === undefined || value === old) continue;
-      const stored = store.get<RetentionRules>(RETENTION);
+      const stored = store.get<RetentionRow>(RETENTION);
       store.set(RETENTION, { ...stored, [name]: value });
       if (old === undefined || value > old) continue;
       warn(
@@ -116,10 +152,12 @@ export class Retention {
     const { log } = this.#context;
     const { name, rows: { row }, dead } = consumer;
     const position = Math.max(row.floor, log.start);
+    const { current } = log.bases;
+    const removed = current ? await current.removedFrom(row.next) : 0;
     const stats = {
       name,
       position,
-      lag: row.open + log.end - Math.max(row.next, log.start),
+      lag: row.open + log.end - Math.max(row.next, log.start) - removed,
       bytes: log.sizeFrom(position),
       retrying: row.retrying,
       error: row.error,
@@ -172,8 +210,9 @@ export class Retention {
         : workers.length > 0
         ? `add workers, or see whether the handler of message ${floor} hangs`
         : "start workers, or remove the consumer";
+      const erasure = log.isCompacted ? " erases no deleted key," : "";
       warn(
-        `the consumer "${name}" is ${lag} messages and ${minutes} minutes behind. Retention keeps ${share} % of maxBytes for it, and publish() rejects at 100 %; ${advice}`,
+        `the consumer "${name}" is ${lag} messages and ${minutes} minutes behind. Retention keeps ${share} % of maxBytes for it,${erasure} and publish() rejects at 100 %; ${advice}`,
       );
     }
   }
@@ -189,8 +228,10 @@ export class Retention {
   }
 
   #apply(): void {
-    const { store, retention } = this.#context;
-    const stored = store.get<RetentionRules>(RETENTION);
+    const { store, log, retention: own } = this.#context;
+    const stored = store.get<RetentionRow>(RETENTION);
+    if (stored?.isCompacted) log.setCompacted();
+    const retention = log.isCompacted && own.compact || own;
     ({ maxAge: this.maxAge, maxBytes: this.maxBytes } = {
       ...DEFAULTS,
       ...retention,

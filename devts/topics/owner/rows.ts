@@ -5,11 +5,14 @@
  * | --------------------- | ---------------------------------------------- | ------------------ |
  * | `log`                 | the format, and the ends of the sealed log     | `segment_index.ts` |
  * | `index/PAGE`          | four numbers for each of 128 segments          | `segment_index.ts` |
+ * | `bases`               | the current and the previous base              | `bases.ts`         |
+ * | `chunks/BASE/PAGE`    | four numbers for each of 128 chunks            | `base.ts`          |
+ * | `pins`                | the backups that are under way                 | `pins.ts`          |
  * | `tail/POSITION`       | a batch, and its call                          | `log.ts`           |
  * | `ids/POSITION`        | the recent ids of sealed batches               | `recent_ids.ts`    |
  * | `publisher/NAME`      | the results of a node's last call              | `last_calls.ts`    |
  * | `pending/NUMBER`      | records that a backup has found in the outbox  | `backup.ts`        |
- * | `retention`           | `maxAge` and `maxBytes`                        | `retention.ts`     |
+ * | `retention`           | `maxAge`, `maxBytes` and `compact`             | `retention.ts`     |
  * | `consumer/NAME`       | its cursor, open messages and leases           | `group_rows.ts`    |
  * | `removed`             | the names of the last removed consumers        | `consumers.ts`     |
  * | `tries/NAME/POSITION` | the attempts of an open message                | `group_rows.ts`    |
@@ -20,6 +23,9 @@ import type { KeyStore } from "@devts/node/objects/internal";
 
 export const LOG = "log";
 export const INDEX = "index/";
+export const BASES = "bases";
+export const CHUNKS = "chunks/";
+export const PINS = "pins";
 export const TAIL = "tail/";
 export const IDS = "ids/";
 export const PUBLISHER = "publisher/";

@@ -3,6 +3,7 @@ import { Writer } from "@devts/node/internal";
 import {
   type Batch,
   checkFormat,
+  COMPACTED,
   endOf,
   FORMAT,
   lengthOf,
@@ -37,6 +38,11 @@ export interface Segment {
   readonly offset: number;
 }
 
+/** Returns true if the head with these rows keeps the latest message of each key. */
+export function isCompacted(store: HeadStore): boolean {
+  return store.get<LogRow>(LOG)?.format === COMPACTED;
+}
+
 /** The index of the segments, all of which is in memory. */
 export class SegmentIndex {
   readonly #store: HeadStore;
@@ -56,12 +62,16 @@ export class SegmentIndex {
       sealed: 0,
       time: 0,
     };
-    checkFormat(this.#row.format);
+    checkFormat(this.#row.format, COMPACTED);
     for (const page of store.list<Uint8Array>(INDEX)) {
       for (const reader = readerOf(page); !reader.done;) {
         this.#push(reader.u48(), reader.u48(), reader.u48(), reader.u32());
       }
     }
+  }
+
+  get isCompacted(): boolean {
+    return this.#row.format === COMPACTED;
   }
 
   /** Position of the first retained message. */

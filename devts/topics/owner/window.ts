@@ -305,6 +305,8 @@ export class Window {
           this.setParked(record.key, { ...parked, count: parked.count + 1 });
         } else this.admit(position, batch.time, record);
       }
+      // Compaction may have removed the last messages of the batch.
+      this.next = endOf(batch);
       // The check takes longer than a short batch.
       const isChecked = batch.count > 16 || n % 16 === 15;
       if (isChecked && this.#has(want, slots)) return;

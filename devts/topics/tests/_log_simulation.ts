@@ -27,7 +27,7 @@ export interface HeadParts {
 }
 
 const MAX_LENGTH = 8_192;
-const MAX_BYTES = 40 * MAX_LENGTH;
+export const MAX_BYTES = 40 * MAX_LENGTH;
 const codec = msgpackr();
 
 /** One life of the head. */
@@ -46,8 +46,12 @@ export class HeadWorld {
   readonly segments = new Map<string, KeyStore>();
   /** Time before which no segment is read or written, in ms. */
   stalledUntil = 0;
+  /** `true` while no change of the rows commits. */
+  isHeld = false;
   /** Error of the clocks of all heads, in ms. */
   step = 0;
+  /** The nodes that run 0.5.0. */
+  oldNodes: string[] = [];
   life: Life;
   readonly #parts: HeadParts;
   readonly #rows = new Map<string, Uint8Array>();
@@ -111,6 +115,8 @@ export class HeadWorld {
       heartbeats: { hasExited: () => false, onExit() {} },
       repeats: { add() {} },
       retention: { maxBytes: MAX_BYTES },
+      isDeletion: ({ data }) => data.length === 0,
+      oldNodes: () => this.oldNodes,
       maxLength: MAX_LENGTH,
       idle: 60_000,
       counters: { published: 0, duplicates: 0, lostWorkers: 0 },
@@ -123,6 +129,8 @@ export class HeadWorld {
       setAlarm: (at: number | null) => void (context.alarm = at),
       emit() {},
       publish() {},
+      post() {},
+      checkOutbox() {},
       exclusive: () => Promise.reject(new Error("unused")),
       segments: this.#parts.segmentsOf({ clock, access }, signal),
       committed,
@@ -150,6 +158,7 @@ export class HeadWorld {
     signal: AbortSignal,
   ): Promise<void> {
     await Promise.all([before, this.#delay()]);
+    while (this.isHeld && !signal.aborted) await this.sleep(10);
     for (const [name, bytes] of signal.aborted ? [] : changes) {
       if (bytes) this.#rows.set(name.slice(1), bytes);
       else this.#rows.delete(name.slice(1));

@@ -47,7 +47,26 @@ const TASKS: Record<
   Task["kind"],
   (context: TaskContext, task: ReceivedTask) => Promise<Page>
 > = {
-  export: exportPage,
+  async export(context, task) {
+    const { own, traits: { pins, restore } } = context;
+    const { name, after, count, freeze } = task;
+    const key = restore?.key;
+    if (!pins || key === undefined || freeze) {
+      return await exportPage(context, task);
+    }
+    if (after === null && count === 0) {
+      await own.access(
+        key,
+        (one) => pins.begin(one.store, name, one.timeOfDay),
+      );
+    }
+    const page = await exportPage(context, task);
+    await own.access(
+      key,
+      (one) => pins.renew(one.store, name, one.timeOfDay, page.after === null),
+    );
+    return page;
+  },
 
   async keys(context, { name, after }) {
     const keys = await context.own.keys(name, after ?? "");

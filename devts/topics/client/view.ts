@@ -1,0 +1,364 @@
+/** Keeps the latest value of each key of a compacted topic in memory. */
+import { isDeepStrictEqual } from "node:util";
+import type { Scope } from "@devts/node";
+import { outsideRequest, reasonOf } from "@devts/node/internal";
+import { pause } from "@devts/routing/clock";
+import { endOf, readBatches, recordsOf } from "../batch.ts";
+import { TOPIC_FULL, TopicError } from "../errors.ts";
+import type { Page } from "../messages.ts";
+import type { TopicView, ViewChange } from "../types.ts";
+import { checkPage, suffixOf } from "./cursor.ts";
+import type { MessageEncoder } from "./encoder.ts";
+import type { Feed, Heard } from "./feed.ts";
+import type { TopicOutbox } from "./topic_outbox.ts";
+
+/** Pause before a read that has failed is repeated, in ms. */
+const RETRY = 500;
+/** What an entry counts for besides its key and its data, in bytes. */
+const ENTRY = 100;
+/** Part of `maxBytes` from which a view is reported. */
+const NEARLY_FULL = 0.75;
+
+/** The dependencies of a {@linkcode View}. */
+export interface ViewContext {
+  readonly scope: Pick<
+    Scope,
+    "clock" | "name" | "signal" | "logger" | "forProgram"
+  >;
+  readonly feed: Feed;
+  readonly encoder: MessageEncoder;
+  readonly outbox: TopicOutbox | null;
+  /** Reports that views wait for the topic. */
+  warnOfOutage(reason: string): void;
+}
+
+/** The state of a topic at a cursor. */
+class Table<V> {
+  readonly values = new Map<string, V>();
+  readonly #sizes = new Map<string, number>();
+  bytes = 0;
+  position = 0;
+  /** Generation of the message before the position; `null` before the first page. */
+  before: number | null = null;
+  /** The end of the topic at the first page. The table is not shown before it is there. */
+  firstEnd = Infinity;
+
+  /** Sets or deletes the value of a key, whose encoded form has a length in bytes. */
+  set(key: string, value: V | undefined, length: number): void {
+    this.bytes -= this.#sizes.get(key) ?? 0;
+    if (value === undefined) {
+      this.values.delete(key);
+      this.#sizes.delete(key);
+      return;
+    }
+    const size = ENTRY + key.length + length;
+    this.values.set(key, value);
+    this.#sizes.set(key, size);
+    this.bytes += size;
+  }
+}
+
+/** A call of `sync`, with the end of the topic in the first read that has begun after it. */
+interface Sync extends PromiseWithResolvers<void> {
+  end: number | null;
+}
+
+/** A view. One loop reads for it, so pages apply in order. */
+export class View<V> implements TopicView<V> {
+  readonly #context: ViewContext;
+  readonly #maxBytes: number;
+  readonly #what: string;
+  /** The table that the application sees, and the one that is read into. They differ while the view loads. */
+  #shown = new Table<V>();
+  #table = new Table<V>();
+  readonly #syncs = new Set<Sync>();
+  readonly #listeners = new Set<(change: ViewChange<V>) => unknown>();
+  /** Aborts with the error of later calls of `sync`. */
+  readonly #stop = new AbortController();
+  #failure: Error | null = null;
+  #wake: (() => void) | null = null;
+  #hasWarned = false;
+
+  private constructor(context: ViewContext, maxBytes: number) {
+    this.#context = context;
+    this.#maxBytes = maxBytes;
+    this.#what = `Cannot keep a view of "${context.scope.name}": `;
+  }
+
+  /** Resolves to a view that has all that was published before. */
+  static async open<V>(
+    context: ViewContext,
+    maxBytes: number,
+  ): Promise<View<V>> {
+    const view = new View<V>(context, maxBytes);
+    await context.outbox?.flush();
+    const loaded = view.#catchUp();
+    outsideRequest(() => view.#follow());
+    try {
+      await loaded;
+    } catch (error) {
+      view[Symbol.dispose]();
+      throw error;
+    }
+    return view;
+  }
+
+  get size(): number {
+    return this.#values.size;
+  }
+
+  get bytes(): number {
+    return this.#shown.bytes;
+  }
+
+  get cursor(): string {
+    return this.#shown.position + suffixOf(this.#shown.before ?? 0);
+  }
+
+  get(key: string): V | undefined {
+    return this.#values.get(key);
+  }
+
+  has(key: string): boolean {
+    return this.#values.has(key);
+  }
+
+  keys(): MapIterator<string> {
+    return this.#values.keys();
+  }
+
+  values(): MapIterator<V> {
+    return this.#values.values();
+  }
+
+  entries(): MapIterator<[string, V]> {
+    return this.#values.entries();
+  }
+
+  [Symbol.iterator](): MapIterator<[string, V]> {
+    return this.entries();
+  }
+
+  forEach(
+    visit: (value: V, key: string, map: ReadonlyMap<string, V>) => void,
+    thisArg?: unknown,
+  ): void {
+    for (const [key, value] of this) visit.call(thisArg, value, key, this);
+  }
+
+  onChange(listener: (change: ViewChange<V>) => unknown): Disposable {
+    if (typeof listener !== "function") {
+      throw new TypeError(`${this.#what}pass a function to onChange()`);
+    }
+    // The same function may listen twice.
+    const own = (change: ViewChange<V>): unknown => listener(change);
+    this.#listeners.add(own);
+    return { [Symbol.dispose]: () => void this.#listeners.delete(own) };
+  }
+
+  sync(): Promise<void> {
+    return this.#context.scope.forProgram(this.#sync());
+  }
+
+  [Symbol.dispose](): void {
+    this.#end(new TypeError(`${this.#what}it was disposed`));
+  }
+
+  /** @throws {Error} If the view has failed. It would otherwise answer with old values for ever. */
+  get #values(): ReadonlyMap<string, V> {
+    if (this.#failure) throw this.#failure;
+    return this.#shown.values;
+  }
+
+  async #sync(): Promise<void> {
+    const { outbox } = this.#context;
+    this.#stop.signal.throwIfAborted();
+    if (outbox && !await outbox.flush()) {
+      throw new TopicError(
+        "full",
+        `${this.#what}messages wait in the outbox, as ${TOPIC_FULL}`,
+      );
+    }
+    await this.#catchUp();
+  }
+
+  #catchUp(): Promise<void> {
+    this.#stop.signal.throwIfAborted();
+    const sync = { ...Promise.withResolvers<void>(), end: null };
+    this.#syncs.add(sync);
+    this.#wake?.();
+    return sync.promise;
+  }
+
+  async #follow(): Promise<void> {
+    const { feed } = this.#context;
+    const { signal } = this.#stop;
+    feed.follow();
+    while (!signal.aborted) {
+      const table = this.#table;
+      // A read that is under way may lack what was published before a call of `sync`.
+      const syncs = [...this.#syncs];
+      const place = table.before === null ? "start" : table.position;
+      const read = await feed.read(place, table.before)
+        .catch((error) => this.#retryLater(syncs, error));
+      if (!read || signal.aborted) continue;
+      const [page, heard] = read;
+      try {
+        this.#take(page, syncs);
+      } catch (error) {
+        return this.#fail(error);
+      }
+      if (this.#table === table && table.position >= page.end) {
+        await this.#waitForNews(heard);
+      }
+    }
+  }
+
+  async #retryLater(syncs: readonly Sync[], error: unknown): Promise<void> {
+    const { scope, warnOfOutage } = this.#context;
+    if (scope.signal.aborted) return this.#end(error);
+    this.#reject(syncs, error);
+    if (syncs.length === 0) warnOfOutage(reasonOf(error));
+    await pause(scope.clock, RETRY, scope.signal);
+  }
+
+  #take(page: Page, syncs: readonly Sync[]): void {
+    const table = this.#table;
+    if (page.before !== (table.before ?? page.before)) {
+      // Compaction or a restore has passed the cursor, so a deletion may be missing.
+      this.#table = new Table();
+      for (const sync of this.#syncs) sync.end = null;
+      return;
+    }
+    table.before = checkPage(this.#what, page, table.before);
+    table.position = page.from;
+    table.firstEnd = Math.min(table.firstEnd, page.end);
+    let changes = this.#apply(page, table);
+    this.#checkSize(table);
+    // A restore may have lowered the end.
+    for (const one of syncs) one.end = Math.min(one.end ?? Infinity, page.end);
+    if (table !== this.#shown) {
+      if (table.position < table.firstEnd) return;
+      const isHeard = this.#listeners.size > 0;
+      changes = isHeard ? differences(this.#shown.values, table.values) : [];
+      this.#shown = table;
+    }
+    for (const change of changes) this.#notify(change);
+    for (const sync of this.#syncs) {
+      if (sync.end === null || sync.end > table.position) continue;
+      this.#syncs.delete(sync);
+      sync.resolve();
+    }
+  }
+
+  /** Applies a whole page, so that the application never sees a part of a commit. Returns the changes to report. */
+  #apply(page: Page, table: Table<V>): ViewChange<V>[] {
+    const { encoder } = this.#context;
+    const isHeard = table === this.#shown && this.#listeners.size > 0;
+    const changes: ViewChange<V>[] = [];
+    // The position is always between two batches.
+    for (const batch of readBatches(page.bytes)) {
+      for (const record of recordsOf(batch)) {
+        const { key, data } = record;
+        if (key === "") continue;
+        // A value with bytes would otherwise keep the whole page in memory.
+        const own = { ...record, data: data.slice() };
+        const value = encoder.decode<V | undefined>(own);
+        const previous = isHeard ? table.values.get(key) : undefined;
+        table.set(key, value, data.length);
+        if (isHeard && (value !== undefined || previous !== undefined)) {
+          changes.push({ key, value, previous });
+        }
+      }
+      table.position = endOf(batch);
+      table.before = batch.generation;
+    }
+    return changes;
+  }
+
+  #checkSize({ bytes }: Table<V>): void {
+    const max = this.#maxBytes;
+    const advice = "raise maxBytes of view(), or delete keys";
+    if (bytes > max) {
+      throw new TopicError(
+        "full",
+        `${this.#what}it takes more than ${max} bytes; ${advice}`,
+      );
+    }
+    if (this.#hasWarned || bytes < NEARLY_FULL * max) return;
+    this.#hasWarned = true;
+    this.#context.scope.logger.warn(
+      `a view takes ${bytes} of ${max} bytes, and fails above that; ${advice}`,
+    );
+  }
+
+  #notify(change: ViewChange<V>): void {
+    const report = (error: unknown): void =>
+      void this.#context.scope.logger.error(
+        `a listener of a view has failed: ${reasonOf(error)}`,
+      );
+    for (const listener of this.#listeners) {
+      try {
+        const result = listener(change);
+        if (result instanceof Promise) result.catch(report);
+      } catch (error) {
+        report(error);
+      }
+    }
+  }
+
+  /** Resolves once a read may find something, or is needed. */
+  async #waitForNews(heard: Heard): Promise<void> {
+    const { feed, scope } = this.#context;
+    const isDue = (): boolean =>
+      this.#syncs.size > 0 || this.#stop.signal.aborted ||
+      feed.hasNews(this.#table.position, heard);
+    while (!scope.signal.aborted && !isDue()) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      feed.waiting.add(this.#wake = resolve);
+      await promise;
+      feed.waiting.delete(resolve);
+    }
+  }
+
+  #reject(syncs: Iterable<Sync>, error: unknown): void {
+    for (const sync of syncs) {
+      this.#syncs.delete(sync);
+      sync.reject(error);
+    }
+  }
+
+  #fail(error: unknown): void {
+    const isOpen = this.#shown.before !== null;
+    this.#failure = error instanceof TopicError
+      ? error
+      : new Error(this.#what + reasonOf(error), { cause: error });
+    if (isOpen) this.#context.scope.logger.error(this.#failure.message);
+    this.#shown = this.#table = new Table();
+    this.#end(this.#failure);
+  }
+
+  #end(error: unknown): void {
+    this.#stop.abort(error);
+    this.#reject(this.#syncs, error);
+    this.#listeners.clear();
+    this.#wake?.();
+  }
+}
+
+function differences<V>(
+  before: ReadonlyMap<string, V>,
+  after: ReadonlyMap<string, V>,
+): ViewChange<V>[] {
+  const changes: ViewChange<V>[] = [];
+  for (const [key, previous] of before) {
+    if (!after.has(key)) changes.push({ key, value: undefined, previous });
+  }
+  for (const [key, value] of after) {
+    const previous = before.get(key);
+    if (!isDeepStrictEqual(previous, value)) {
+      changes.push({ key, value, previous });
+    }
+  }
+  return changes;
+}
