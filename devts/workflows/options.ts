@@ -1,4 +1,5 @@
 /** Checks the options of `workflow()`, and names its limits. */
+import { getHeapStatistics } from "node:v8";
 import type { OptionNames } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
 import { checkNumber } from "../work/attempts/checks.ts";
@@ -9,6 +10,7 @@ import {
 import type { StartOptions, StepOptions, WorkflowOptions } from "./types.ts";
 
 const DAY = 86_400_000;
+const MIB = 2 ** 20;
 
 /** The rules of a workflow, the same on all nodes. `WorkflowOptions` describes the first ones. */
 export interface WorkflowRules extends RetryRules {
@@ -24,11 +26,13 @@ export interface WorkflowRules extends RetryRules {
   readonly maxBytes: number;
   /** Maximum number of runs that execute on one node. */
   readonly maxExecuting: number;
+  /** Size of the histories of those runs from which further ones wait, in bytes. */
+  readonly maxMemory: number;
   /** Number of partitions of the runs, at the first start. */
   readonly partitions: number;
 }
 
-/** The limits that are no options. */
+/** The limits. Only `maxExecuting` is also an option. */
 export type Limits = Pick<
   WorkflowRules,
   `max${string}` & keyof WorkflowRules | "partitions"
@@ -37,8 +41,13 @@ export type Limits = Pick<
 export const LIMITS: Limits = {
   maxSteps: 50_000,
   maxMessages: 10_000,
-  maxBytes: 256 * 2 ** 20,
+  maxBytes: 256 * MIB,
   maxExecuting: 10_000,
+  // A history takes several times its size, and as much again may rest in memory.
+  maxMemory: Math.max(
+    8 * MIB,
+    Math.min(getHeapStatistics().heap_size_limit / 16, 256 * MIB),
+  ),
   // Each takes 5 KB on its owner, and an application may have hundreds of workflows.
   partitions: 64,
 };
@@ -55,6 +64,7 @@ export const OPTIONS: OptionNames<WorkflowOptions> = {
   keep: true,
   keepFailed: true,
   lease: true,
+  maxExecuting: true,
   ...OBJECTS_OPTIONS,
 };
 
@@ -78,14 +88,23 @@ export function rulesOf(
 ): WorkflowRules {
   const { attempts = 3, backoff = 1_000, runTimeout = 600_000 } = options;
   const { concurrency = 10, keep = DAY, keepFailed = 7 * DAY } = options;
-  const { lease = 30_000 } = options;
+  const { lease = 30_000, maxExecuting = limits.maxExecuting } = options;
   const what = "Cannot use a workflow: ";
   checkRetryOptions(what, options);
   checkNumber(`${what}concurrency`, concurrency, 1);
+  checkNumber(`${what}maxExecuting`, maxExecuting, 1, LIMITS.maxExecuting);
   // A result has to be there for those who wait for it.
   checkNumber(`${what}keep`, keep, 1_000, Infinity, " of ms");
   checkNumber(`${what}keepFailed`, keepFailed, 1_000, Infinity, " of ms");
   checkNumber(`${what}lease`, lease, 1_000, DAY, " of ms");
   const retries = { attempts, backoff, runTimeout };
-  return { ...retries, concurrency, keep, keepFailed, lease, ...limits };
+  return {
+    ...retries,
+    concurrency,
+    keep,
+    keepFailed,
+    lease,
+    ...limits,
+    maxExecuting,
+  };
 }

@@ -1,7 +1,13 @@
 /** The stored layout of a run: one key, whose alarm also has its state. Times are in ms since 1970. */
 import { alarmIn, LANE, NEVER } from "@devts/node/internal";
 import type { StoredResult } from "../work/attempts/results.ts";
-import type { RunError, RunFilter, RunState, StepRecord } from "./types.ts";
+import type {
+  RunError,
+  RunFilter,
+  RunState,
+  RunSummary,
+  StepRecord,
+} from "./types.ts";
 
 /** Version of the rows, and of the starts in the outbox. */
 export const VERSION = 1;
@@ -192,6 +198,14 @@ export function messageNameOf(row: string): string {
 /** Returns the end of the row of a message, which `append` has chosen in rising order. */
 export function arrivalOf(row: string): string {
   return row.slice(row.lastIndexOf("/"));
+}
+
+/** Returns what a list shows of a run. */
+export function summaryOf(id: string, head: Head, alarm: number): RunSummary {
+  const { state, started, ended = null, error = null } = head;
+  const time = alarm % LANE;
+  const due = ended !== null || time === NEVER ? null : time;
+  return { id, state, started, ended, due, error };
 }
 
 /** Returns the head of a run that begins. */

@@ -38,6 +38,13 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly concurrency?: number;
   /**
+   * Maximum number of runs that execute on one server. Further ones wait. A run does not count while it only sleeps or
+   * waits.
+   *
+   * @default {10_000}
+   */
+  readonly maxExecuting?: number;
+  /**
    * Time for which a run that is done or cancelled is kept, in ms. Its id is taken for as long.
    *
    * @default {86_400_000, a day}
@@ -253,7 +260,7 @@ export interface WorkflowCounters extends ObjectCounters {
   readonly cancelledRuns: number;
   /** Number of runs that have become blocked. */
   readonly blockedRuns: number;
-  /** Number of runs that execute now. At 10,000, further ones wait. */
+  /** Number of runs that execute now. At `maxExecuting`, further ones wait. */
   readonly executingRuns: number;
   /** Number of times that a function ran again from its start. */
   readonly replays: number;

@@ -8,7 +8,7 @@
 export { nextContext, type ObjectContext, SCANNED } from "./keyed_object.ts";
 export type { Segments } from "./owner/segments.ts";
 export { MovedError } from "./replication/quorum.ts";
-export { AlarmLanes } from "./owner/alarm_lanes.ts";
+export { AlarmLanes, type Expiry } from "./owner/alarm_lanes.ts";
 export { isKey, KeyStore, MAX_DATA } from "./owner/key_store.ts";
 export { newCounts } from "./counters.ts";
 export { checkObjectsOptions, OBJECTS_OPTIONS } from "./options.ts";

@@ -45,6 +45,8 @@ export interface ClientContext extends WorkflowContext {
   readonly index: RunIndex;
   /** `null` unless the runs are in a database. */
   readonly pump: OutboxPump | null;
+  /** Moves the committed starts with an id out of the outbox, ahead of the others. */
+  readonly moveAhead: (id: string) => Promise<unknown>;
   /** Time limit of a call, in ms. */
   readonly timeout: number;
 }
@@ -96,7 +98,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     if (!isTransactional) {
       const call = async (signal?: AbortSignal): Promise<void> => {
         // A committed start with the same id comes first.
-        if (id !== nonce && pump) await pump.flush();
+        if (id !== nonce && pump) await this.#flushFor(id);
         await runners.get(RUN + id, signal && { signal }).start(input, origin);
       };
       await (pump?.callOrInsert(call, rowsOf) ?? call());
@@ -143,7 +145,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     return this.#call("await", id, [options], async () => {
       const { scope, payloads } = this.#context;
       warnOfUnknown(scope.logger, options, RESULT_OPTIONS);
-      const end = await this.#found(() => this.#end(id, options.signal));
+      const end = await this.#found(id, () => this.#end(id, options.signal));
       // The application names the type of the result.
       if (end?.value) return readValue(payloads, end.value) as R;
       throw this.#errorOf(id, end);
@@ -215,14 +217,14 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   get(id: string): Promise<Run<I, R> | null> {
     const { payloads } = this.#context;
     const read = (runner: Remote<Runner>): Promise<unknown> =>
-      this.#found(() => readRun(runner, payloads));
+      this.#found(id, () => readRun(runner, payloads));
     // The application names the types of the input and the result.
     return this.#call("read", id, [], read) as Promise<Run<I, R> | null>;
   }
 
   [OUTCOME](id: string): Promise<RunOutcome | null> {
     return this.#call("read", id, [], async (runner) => {
-      const run = await this.#found(() => runner.outcome());
+      const run = await this.#found(id, () => runner.outcome());
       if (!run) return null;
       const [result, progress] = [run.value, run.progress]
         .map((value) => value && readValue(this.#context.payloads, value));
@@ -243,7 +245,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
       "cancel",
       id,
       others,
-      async (runner) => await this.#found(() => runner.cancel()) ?? false,
+      async (runner) => await this.#found(id, () => runner.cancel()) ?? false,
     );
   }
 
@@ -259,9 +261,9 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   remove(id: string, ...others: unknown[]): Promise<boolean> {
-    const { scope, pump, starts, timeout } = this.#context;
+    const { scope, starts, timeout } = this.#context;
     return this.#call("remove", id, others, async (runner) => {
-      await pump?.flush();
+      await this.#flushFor(id);
       let answer = await runner.remove(null);
       while (typeof answer === "number") {
         const limit = new AbortController();
@@ -286,12 +288,21 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   /** Looks for a run. If there is none, it looks again after the starts that are committed by now. */
-  async #found<T>(look: () => Promise<T | null>): Promise<T | null> {
+  async #found<T>(
+    id: string,
+    look: () => Promise<T | null>,
+  ): Promise<T | null> {
     const { pump } = this.#context;
     const found = await look();
     if (found !== null || !pump) return found;
-    await pump.flush();
+    await this.#flushFor(id);
     return await look();
+  }
+
+  /** Moves the starts with an id that are committed by now. It does not wait for a long backlog of others. */
+  async #flushFor(id: string): Promise<void> {
+    const { pump, moveAhead } = this.#context;
+    if (await pump?.flushUnlessLong() === "moving") await moveAhead(id);
   }
 
   /** Checks the arguments of a method that takes effect at once, and uses the run. */

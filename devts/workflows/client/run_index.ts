@@ -10,6 +10,7 @@ import {
   rangesAt,
 } from "../admin/health.ts";
 import { OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
+import type { Listed } from "../run/listing.ts";
 import type { Runner } from "../run/runner.ts";
 import type { RunFilter, RunState, RunSummary } from "../types.ts";
 
@@ -36,18 +37,20 @@ export class RunIndex {
     this.#runners = runners;
   }
 
-  /** Iterates over some runs. It loads each, as an index can be outdated. */
+  /** Iterates over some runs. It reads the head of each, as an index can be outdated. */
   async *list(filter: RunFilter): AsyncGenerator<RunSummary> {
     const now = this.#scope.wallClock();
     const matches = ({ state, due }: RunSummary): boolean =>
       filter === "overdue"
         ? state === "running" && due !== null && due <= now - OVERDUE
         : state === filter;
-    for await (const entries of this.#entries(rangeOf(filter, now))) {
+    for await (const entries of this.#entries(rangeOf(filter, now), true)) {
       for (let at = 0; at < entries.length; at += AT_ONCE) {
         const runs = await Promise.all(
           entries.slice(at, at + AT_ONCE)
-            .map(([key]) => this.#runners.get(key).summary()),
+            .map(([key, , run]) =>
+              run === undefined ? this.#runners.get(key).summary() : run
+            ),
         );
         for (const run of runs) if (run && matches(run)) yield run;
       }
@@ -88,17 +91,24 @@ export class RunIndex {
   }
 
   /** Iterates over pages of the keys whose alarms are in a range. Each key appears once. */
-  async *#entries([from, until]: Range): AsyncGenerator<readonly Entry[]> {
+  async *#entries(
+    [from, until]: Range,
+    hasSummaries = false,
+  ): AsyncGenerator<readonly Listed[]> {
     const keys = await this.#partitionKeys();
-    const read = (partition: number, after: Entry): Promise<readonly Entry[]> =>
+    const read = (
+      partition: number,
+      after: Entry,
+    ): Promise<readonly Listed[]> =>
       this.#runners.get(keys[partition] ?? INDEX).index(
         partition,
         after,
         until,
+        hasSummaries,
       );
     for (let first = 0; first < keys.length; first += AT_ONCE) {
       const seen = new Set<string>();
-      const isNew = ([key]: Entry): boolean =>
+      const isNew = ([key]: Listed): boolean =>
         key.startsWith(RUN) && seen.size < seen.add(key).size;
       let cursors = keys.slice(first, first + AT_ONCE)
         .map((
@@ -110,7 +120,7 @@ export class RunIndex {
         yield pages.flat().filter(isNew);
         cursors = cursors.flatMap(([partition], at) => {
           const last = pages[at]?.at(-1);
-          return last ? [[partition, last] as const] : [];
+          return last ? [[partition, [last[0], last[1]]] as const] : [];
         });
       }
     }

@@ -15,7 +15,6 @@ import {
   internalsOf,
   isUnderTestClock,
   LANE,
-  NEVER,
   quoted,
 } from "@devts/node/internal";
 import { KeyedObject } from "@devts/node/objects";
@@ -48,6 +47,7 @@ import {
   STEP,
   type StepRow,
   type StoredValue,
+  summaryOf,
   titleOf,
 } from "../rows.ts";
 import type { RunError, RunState, RunSummary } from "../types.ts";
@@ -61,6 +61,7 @@ import {
   type Outcome,
 } from "./execution.ts";
 import { Inbox } from "./inbox.ts";
+import { type Listed, withSummaries } from "./listing.ts";
 import { OwnSteps } from "./own_steps.ts";
 import { RemoteSteps } from "./remote_steps.ts";
 import { Reporter } from "./reporter.ts";
@@ -262,11 +263,8 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   summary(): RunSummary | null {
     const head = this.#head;
-    if (!head) return null;
-    const { state, started, ended = null, error = null } = head;
-    const time = (this.alarm ?? this.#context.scope.wallClock()) % LANE;
-    const due = ended !== null || time === NEVER ? null : time;
-    return { id: this.#id, state, started, ended, due, error };
+    const alarm = this.alarm ?? this.#context.scope.wallClock();
+    return head ? summaryOf(this.#id, head, alarm) : null;
   }
 
   /** Returns the input, the unread messages, the progress, the result and the steps after a row: as many as fit into a reply. */
@@ -301,13 +299,16 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     return await new Execution(this.#context, run).branches();
   }
 
-  /** On any key of a partition: returns the next keys and alarms of that partition, up to `until`. */
-  index(
+  /** On any key of a partition: returns the next keys and alarms of that partition, up to `until`. A server of 0.5.0 adds no summaries. */
+  async index(
     partition: number,
     after: readonly [string, number],
     until: number,
-  ): Promise<readonly (readonly [string, number])[]> {
-    return this.#context.lanes.read(partition, after, until);
+    hasSummaries = false,
+  ): Promise<readonly Listed[]> {
+    const entries = await this.#context.lanes.read(partition, after, until);
+    if (!hasSummaries) return entries;
+    return await withSummaries(this.#context, partition, entries);
   }
 
   override onWatch(): RunEvent {

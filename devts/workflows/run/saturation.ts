@@ -9,6 +9,7 @@ export class Saturation {
   readonly #limit: number;
   readonly #counts: { executingRuns: number };
   #cancelWarning = (): void => {};
+  #cancelMemoryWarning = (): void => {};
 
   constructor(scope: Scope, limit: number, counts: { executingRuns: number }) {
     this.#scope = scope;
@@ -25,6 +26,19 @@ export class Saturation {
         `${this.#limit} runs execute, which is the limit of a server, and none has ended or paused for ${
           STALLED / 1000
         } s: others wait. If steps await the \`result\` of other runs, let those \`send\` a message instead`,
+      ));
+  }
+
+  /** Notes that large runs have begun to wait for memory, or that one has made room. */
+  memoryChanged(isFull: boolean): void {
+    const { clock, logger } = this.#scope;
+    this.#cancelMemoryWarning();
+    if (!isFull) return;
+    this.#cancelMemoryWarning = clock.after(STALLED, () =>
+      logger.warn(
+        `runs with large histories wait for memory, and none of those that execute has ended or paused for ${
+          STALLED / 1000
+        } s: store large results elsewhere, or add servers`,
       ));
   }
 

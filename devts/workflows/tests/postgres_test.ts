@@ -28,6 +28,8 @@ class Shop extends AsyncDisposableStack {
   readonly pool: pg.Pool;
   /** The steps that have run, each with its server. */
   readonly seen: string[] = [];
+  /** Length of all that the servers have read. */
+  read = 0;
   /** Is called before each statement of a server. It can delay that, or throw. */
   before: (server: string, operation: string, args: string) => unknown =
     () => {};
@@ -45,6 +47,7 @@ class Shop extends AsyncDisposableStack {
         "first",
         () => void this.seen.push(`${input} on ${server}`),
       );
+      if (input === "large") await step.do("make", () => "x".repeat(200_000));
       if (input === "fail") throw new Error("no");
       if (input === "sleep") await step.sleep("rest", DAY);
       if (input === "wait") return `${(await step.waitFor("go"))?.data}`;
@@ -59,7 +62,9 @@ class Shop extends AsyncDisposableStack {
       values: string[] = [],
     ): Promise<unknown> => {
       await this.before(id, values[0] ?? "", values[1] ?? "");
-      return await this.pool.query(text, values);
+      const result = await this.pool.query(text, values);
+      this.read += JSON.stringify(result.rows ?? []).length;
+      return result;
     };
     const callOnly = id.startsWith("web");
     const storage = postgres({ query }, { schema: this.schema, callOnly });
@@ -245,6 +250,51 @@ Deno.test({
       deleted.join(),
       new RegExp(`"taken":\\[${row?.n ?? "\\d+"}\\]`),
     );
+  });
+
+  await test.step("large runs are listed and expire without a read of their histories", async () => {
+    using clock = testClock();
+    await using shop = new Shop(database);
+    const old = await shop.serve("old");
+    await old.orders.start("large", { id: "a" });
+    await shop.transaction((transaction) =>
+      old.orders.start("large", { id: "b", transaction })
+    );
+    await clock.advance(0);
+    const before = await Array.fromAsync(old.orders.list("done"));
+    await old.node.drain();
+    const { node, orders } = await shop.serve("new");
+    shop.read = 0;
+    const all = await Array.fromAsync(orders.list("done"));
+    assertEquals(all.length, 2);
+    assertEquals(all, before);
+    await clock.advance(DAY);
+    await node.drain();
+    const next = await shop.serve("next");
+    assertEquals([await next.orders.get("a"), await next.orders.get("b")], [
+      null,
+      null,
+    ]);
+    assert(shop.read < 150_000, `${shop.read} bytes were read`);
+  });
+
+  await test.step("a call about one run does not wait for a backlog of other starts", async () => {
+    await using shop = new Shop(database);
+    const { orders } = await shop.serve("worker");
+    await shop.sql(
+      `select devts.add_job('shop', 'orders', '"wait"', 'r' || n)
+       from generate_series(1, 50000) n`,
+    );
+    await orders.start("late", { id: "r50000" });
+    assertEquals((await orders.get("r50000"))?.input, "wait");
+    assertEquals(await orders.cancel("r49999"), true);
+    assertEquals(await orders.remove("r49998"), true);
+    assertEquals(await orders.get("r49998"), null);
+    assertEquals(
+      await orders.result(await orders.start("own", { id: "ada" })),
+      "own",
+    );
+    assert(orders.counters.startedRuns < 49_000);
   });
 
   await test.step("a web server reports failed and overdue runs while no worker is up", async () => {

@@ -5,10 +5,29 @@
  */
 import type { Alarm } from "../wire/replica.ts";
 import { MovedError, OutageError } from "../replication/quorum.ts";
+import { AlarmMemory } from "./alarm_memory.ts";
+
+/** A row of a key that is not in memory, and the alarm of that key. */
+export interface PeekedRow {
+  /** `undefined` if there is no such row. */
+  readonly value: unknown;
+  readonly alarm: number;
+}
+
+/** Lets the owner clear large keys whose time is over without loading them. `onAlarm` then finds no rows. */
+export interface Expiry {
+  /** The lanes whose alarms clear their keys. */
+  readonly lanes: readonly number[];
+  /** Name of the row that `prepare` gets. */
+  readonly row: string;
+  /** Does what must precede the deletion. Resolves to false if the key must be loaded instead. */
+  prepare(value: unknown): Promise<boolean>;
+}
 
 /** A partition that this node owns. */
 interface OwnedPartition {
   alarms(after: Alarm, until: number): Promise<readonly Alarm[]>;
+  peek(key: string, name: string): Promise<PeekedRow | null>;
 }
 
 /**
@@ -21,10 +40,20 @@ export class AlarmLanes {
   readonly count: number;
   /** Maximum number of alarms that run on one node. Further ones wait in the storage. */
   readonly maxRunning: number;
+  readonly memory: AlarmMemory;
+  readonly expiry: Expiry | undefined;
   /** The partitions of this node. Its `Alarms` set them. */
   owned: ReadonlyMap<number, OwnedPartition> = new Map();
 
-  constructor(count: number, maxRunning: number) {
+  /** `maxBytes` is the length of the keys whose alarms run on one node. */
+  constructor(
+    count: number,
+    maxRunning: number,
+    maxBytes = Infinity,
+    expiry?: Expiry,
+  ) {
+    this.memory = new AlarmMemory(maxBytes);
+    this.expiry = expiry;
     this.count = count;
     this.maxRunning = maxRunning;
   }
@@ -35,14 +64,34 @@ export class AlarmLanes {
    *
    * @throws {MovedError} If this node does not own the partition, or the caller should try again.
    */
-  async read(
+  read(
     partition: number,
     after: Alarm,
     until: number,
   ): Promise<readonly Alarm[]> {
+    return this.#with(partition, (own) => own.alarms(after, until));
+  }
+
+  /**
+   * Returns one row of a key without loading it; `null` if the key is in memory, or no replica can do that.
+   *
+   * @throws {MovedError} As `read` does.
+   */
+  peek(
+    partition: number,
+    key: string,
+    name: string,
+  ): Promise<PeekedRow | null> {
+    return this.#with(partition, (own) => own.peek(key, name));
+  }
+
+  async #with<T>(
+    partition: number,
+    use: (own: OwnedPartition) => Promise<T>,
+  ): Promise<T> {
     const own = this.owned.get(partition);
     if (!own) throw new MovedError();
-    return await own.alarms(after, until).catch((error) => {
+    return await use(own).catch((error) => {
       throw error instanceof OutageError ? new MovedError() : error;
     });
   }

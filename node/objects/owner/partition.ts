@@ -47,6 +47,9 @@ import {
   type Replica,
   type Term,
 } from "../wire/replica.ts";
+import { LANE } from "../../common/lanes.ts";
+import type { AlarmLanes, PeekedRow } from "./alarm_lanes.ts";
+import { SMALL_KEY } from "./alarm_memory.ts";
 import { alarmReadsOf } from "./alarm_reads.ts";
 import {
   type Fired,
@@ -55,6 +58,7 @@ import {
 } from "./live_object.ts";
 import { ResultSweep } from "./result_sweep.ts";
 import type { CallId, ExpiryOf } from "./results.ts";
+import { bareHead, UnloadedKey } from "./unloaded_keys.ts";
 
 /** Maximum number of calls of a key that wait until it is loaded, or until a majority answers. */
 const MAX_WAITING = 1_000;
@@ -110,6 +114,7 @@ export class OwnedPartition {
   readonly #context: PartitionContext;
   readonly #live: LiveObjectContext & AntiEntropyContext;
   readonly #antiEntropy: AntiEntropy;
+  readonly #lanes: AlarmLanes | undefined;
   readonly #evicted = new Map<string, EvictedResults>();
   readonly #objects = new Map<string, LiveObject>();
   /** Objects of a {@linkcode SCANNED} class that were called once, the oldest first. */
@@ -131,6 +136,7 @@ export class OwnedPartition {
     isFree: boolean,
   ) {
     this.#context = context;
+    this.#lanes = traitsOf(context.Class)?.lanes;
     const quorum = this.quorum = new Quorum(
       context.hosts,
       partition,
@@ -229,11 +235,90 @@ export class OwnedPartition {
   }
 
   /** Calls `onAlarm` of a key. `evicts` frees its object afterwards. */
-  async fire(
+  fire(key: string, at: number, evicts = false, attempt = 1): Promise<Fired> {
+    const object = this.#objects.get(key);
+    const isFree = object &&
+      (object.store.size <= SMALL_KEY || object.isRunning);
+    if (!this.#lanes || isFree) return this.#fire(key, at, evicts, attempt);
+    return this.#fireWithRoom(
+      this.#lanes,
+      key,
+      at,
+      () => this.#fire(key, at, evicts, attempt),
+    );
+  }
+
+  /** Returns a row of a key without loading it: see {@linkcode AlarmLanes.peek}. */
+  async peek(key: string, name: string): Promise<PeekedRow | null> {
+    if (this.#objects.has(key)) return null;
+    const stored = await this.#unloaded(key);
+    const row = await stored.read(name);
+    if (!row || this.#objects.has(key)) return null;
+    return { ...row, alarm: stored.head.alarm };
+  }
+
+  /** Fires the alarm of a key that may be large, once the memory has room for it. */
+  async #fireWithRoom(
+    lanes: AlarmLanes,
     key: string,
     at: number,
-    evicts = false,
-    attempt = 1,
+    fire: () => Promise<Fired>,
+  ): Promise<Fired> {
+    while (this.#admits(null, false)) {
+      const object = this.#objects.get(key);
+      if (object) this.#rest(object);
+      try {
+        const size = object?.store.size ??
+          await this.#sizeForAlarm(lanes, key, at);
+        return await lanes.memory.run(
+          size,
+          async () => !this.#context.isDraining() && await fire(),
+        );
+      } catch (error) {
+        nullIfUnavailable(error);
+      }
+    }
+    return await fire();
+  }
+
+  /** Returns the length of a key that is not in memory. If its alarm is its expiry, it clears the key first. */
+  async #sizeForAlarm(
+    { expiry }: AlarmLanes,
+    key: string,
+    at: number,
+  ): Promise<number> {
+    const stored = await this.#unloaded(key);
+    const { size, alarm, version } = stored.head;
+    const expires = alarm === at &&
+      expiry?.lanes.includes(Math.floor(at / LANE));
+    const row = expiry && expires && size > SMALL_KEY &&
+      await stored.read(expiry.row);
+    if (!row || !await expiry.prepare(row.value)) return size;
+    if (!this.#admits(null, false)) return size;
+    return (await this.load(key, version)).store.size;
+  }
+
+  async #unloaded(key: string): Promise<UnloadedKey> {
+    await this.#opened();
+    return new UnloadedKey(this.#live, key, await this.#headsOf(key, true));
+  }
+
+  /** Lets the memory of a class with lanes evict an object early. */
+  #rest(object: LiveObject): void {
+    if (object.store.size <= SMALL_KEY || object.isRunning) return;
+    this.#lanes?.memory.rest(object, () => {
+      // An object whose first call has not run yet would be loaded again.
+      if (this.#waiting.has(object.key) || object.isEmpty) return;
+      // If this fails, the regular eviction tries again.
+      this.#evict(object, object.used).catch(() => {});
+    });
+  }
+
+  async #fire(
+    key: string,
+    at: number,
+    evicts: boolean,
+    attempt: number,
   ): Promise<Fired> {
     if (this.isFrozen) return true;
     if (!this.#admits(null, false)) return this.quorum.isLost;
@@ -241,7 +326,9 @@ export class OwnedPartition {
       try {
         const object = await this.#loadWithLease(key);
         if (!object || this.#objects.get(key) !== object) continue;
+        this.#lanes?.memory.forget(object);
         const fired = await object.fire(at, attempt);
+        if (this.#lanes) this.#rest(object);
         if (evicts) object.evictSoon();
         return fired;
       } catch (error) {
@@ -251,13 +338,13 @@ export class OwnedPartition {
     }
   }
 
-  /** Returns the object of a key. */
-  load(key: string): Promise<LiveObject> {
+  /** Returns the object of a key. If it must be read and has the version `expired`, it is cleared instead. */
+  load(key: string, expired?: Version): Promise<LiveObject> {
     const object = this.#objects.get(key);
     if (object) return Promise.resolve(object);
     let loading = this.#loading.get(key);
     if (loading) return loading;
-    loading = this.#read(key).finally(() => this.#loading.delete(key));
+    loading = this.#read(key, expired).finally(() => this.#loading.delete(key));
     loading.catch(() => {});
     this.#loading.set(key, loading);
     return loading;
@@ -583,18 +670,22 @@ export class OwnedPartition {
   }
 
   /** Reads a key from a majority of its replicas. */
-  async #read(key: string): Promise<LiveObject> {
+  async #read(key: string, expired?: Version): Promise<LiveObject> {
     await this.#opened();
     const { counters, clock, signal } = this.#context;
     counters.loaded++;
-    const heads = await this.#headsOf(key);
+    const heads = await this.#headsOf(key, expired !== undefined);
     const { copies } = this.quorum;
     // Nothing is taken from new replicas that are still being filled.
     const head = newestOf(copies.flatMap((host) => heads.get(host) ?? []));
     const sources = copies.filter((host) => isAt(head, heads.get(host)));
     const rules = storedTraitsOf(this.#context.Class)?.cold;
     const hot = rules && await loadPartly(this.#live, rules, key, head);
-    const rows = hot ?? await readRows(this.#live, key, head.version, sources);
+    const kept = expired && compareVersions(expired, head.version) === 0
+      ? await new UnloadedKey(this.#live, key, heads).keptRows()
+      : null;
+    const rows = hot ?? kept ??
+      await readRows(this.#live, key, head.version, sources);
     if (rows === null) {
       await pause(clock, RETRY, signal);
       throw new OutageError();
@@ -603,11 +694,16 @@ export class OwnedPartition {
     // Replicas were added meanwhile.
     if (hot && !this.quorum.canSelect) throw new OutageError();
     const held = new Map<string, Version>();
-    for (const [host, { version }] of heads) held.set(host, version);
+    // A replica whose version is unknown gets all rows, in place of those that it has.
+    for (const [host, { version }] of kept ? [] : heads) {
+      held.set(host, version);
+    }
     const expiryOf = this.#resultExpiry(key, head);
     const loaded = { head, rows, held, expiryOf, isPartial: Boolean(hot) };
     const object = new LiveObject(this.#live, key, loaded);
+    if (kept && object.change()) object.flush();
     this.#objects.set(key, object);
+    if (this.#lanes) this.#rest(object);
     this.#evicted.delete(key);
     this.sweep.loaded(key);
     this.#context.onLoaded?.(this);
@@ -634,12 +730,17 @@ export class OwnedPartition {
     probation.add(object);
   }
 
-  /** Returns the heads of a key on a majority of its replicas, at least. */
-  async #headsOf(key: string): Promise<ReadonlyMap<string, Head>> {
+  /** Returns the heads of a key on a majority of its replicas, at least. `isBare`: its rows will not be read. */
+  async #headsOf(
+    key: string,
+    isBare: boolean,
+  ): Promise<ReadonlyMap<string, Head>> {
     const { quorum } = this;
     const { self } = this.#live;
     const question = (replica: Replica, term: Term): Promise<Answer<Head>> =>
-      replica.head(term, key);
+      isBare && quorum.canSelect
+        ? bareHead(replica, term, key)
+        : replica.head(term, key);
     if (this.#antiEntropy.isInSync && quorum.copies.includes(self)) {
       const own = await quorum.ask(self, question);
       if (isOk(own) && this.#antiEntropy.isInSync) {

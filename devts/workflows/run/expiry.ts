@@ -1,0 +1,22 @@
+/** Lets the owner delete a large run whose retention is over without reading its history. */
+import { propertiesOf } from "@devts/node/internal";
+import type { Expiry } from "@devts/node/objects/internal";
+import { HEAD, LANES, VERSION } from "../rows.ts";
+import type { StartRows } from "./context.ts";
+
+export function expiryOf(
+  starts: StartRows | null,
+  signal: AbortSignal,
+): Expiry {
+  return {
+    lanes: [LANES.done, LANES.cancelled, LANES.failed],
+    row: HEAD,
+    async prepare(head) {
+      const { version, ended, outbox } = propertiesOf(head);
+      if (version !== VERSION || ended === undefined) return false;
+      if (typeof outbox !== "number" || !starts) return true;
+      // A run is never deleted before its row of the outbox. If that fails, its own alarm reports why.
+      return await starts.delete(outbox, signal).then(() => true, () => false);
+    },
+  };
+}
