@@ -766,7 +766,7 @@ export class Execution {
     const wait = `waits for ${quoted(name)}`;
     this.#warnOnce(
       wait,
-      `the function ${wait} while an older wait for it is open. If that has lost a race, it can take a message that comes while no newer wait is open: use step.waitFor(names, { timeout }) instead of Promise.race`,
+      `the function ${wait} again, although an older wait for it has stayed open. If that has lost a race, it takes a message that comes while no newer wait is open: use step.waitFor(names, { timeout }) instead of Promise.race`,
     );
   }
 

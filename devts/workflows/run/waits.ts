@@ -64,9 +64,11 @@ export class Waits {
   /** The names that the function has asked for beside an overtaken wait, and those whose message is held back. */
   readonly #raced = new Set<string>();
   readonly #held = new Set<string>();
+  /** The names whose message an overtaken wait has taken while the run had work. It may be swallowed. */
+  readonly #doubtful = new Set<string>();
   #count = 0;
 
-  /** `onRace` gets the name of a message for which the function asks beside an overtaken wait. */
+  /** `onRace` gets the name of a message for which the function asks beside or after an overtaken wait. */
   constructor(inbox: Inbox, onRace: (name: string) => void) {
     this.#inbox = inbox;
     this.#onRace = onRace;
@@ -89,6 +91,7 @@ export class Waits {
         all.push({ turn: call.turn, waits: new Set() });
         if (before && this.#isOvertaken(before)) this.#noteRace(name);
       }
+      if (this.#doubtful.delete(name)) this.#noteRace(name);
       all.at(-1)?.waits.add(wait);
       this.#readers.set(name, all);
       this.#changed.add(name);
@@ -134,6 +137,9 @@ export class Waits {
     if (message && reader && wakeups.every(({ call }) => isDo(call))) {
       wakeups.push({ call: this.#end(reader), message });
       this.#changed.add(message.name);
+      if (hasWork && this.#isOvertaken(reader)) {
+        this.#doubtful.add(message.name);
+      }
     }
     return wakeups;
   }

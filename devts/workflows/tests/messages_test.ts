@@ -24,7 +24,7 @@ const latestFirst: Scenario = async (lab) => {
   await lab.clock.advance(DAY);
   assertEquals(await flow.result(id), 2);
   assertEquals(lab.log.of("warn").length, 1);
-  assertMatch(lab.log.of("warn").join(), /"approval" while an older wait/);
+  assertMatch(lab.log.of("warn").join(), /"approval" again, although an older/);
 };
 
 const afterDowntime: Scenario = async (lab) => {
@@ -93,6 +93,24 @@ testRule("messages are duplicates by name and id", byNameAndId, {
   file: "inbox.ts",
   code: "names?.includes(name) === true",
   fault: "names !== undefined",
+});
+
+Deno.test("the log warns if the first wait that has lost a race takes a message", async () => {
+  await using lab = new Lab();
+  const gate = Promise.withResolvers<void>();
+  const flow = await lab.deploy(async (step) => {
+    while (!await Promise.race([step.waitFor("m"), step.sleep("gap", 0)])) {
+      await step.do("remind", () => (lab.seen.push("remind"), gate.promise));
+      await step.waitFor("m");
+    }
+  });
+  const id = await flow.start();
+  await eventually(() => lab.seen.length > 0);
+  await flow.send(id, "m");
+  await eventually(async () => (await flow.get(id))?.unread.length === 0);
+  gate.resolve();
+  await lab.clock.advance(0);
+  assertMatch(lab.log.of("warn").join(), /"m" again, although an older wait/);
 });
 
 Deno.test("a wait for several names takes only the oldest message, also in a replay", async () => {
