@@ -78,11 +78,9 @@ export class EntryRows {
 
   /** Returns the first rows of a range that are in memory, up to a length in bytes. */
   inMemory(from: number, to: number, room: number): Uint8Array[] {
-    const { store } = this.#owner;
     const rows: Uint8Array[] = [];
     for (let n = from; n < to && rows.length < PAGE_ROWS; n++) {
-      const name = rowOf(n);
-      const bytes = store.has(name) && store.bytesOf(name);
+      const bytes = this.#bytesOf(n);
       if (!bytes || (room -= bytes.length + OVERHEAD) < 0) break;
       rows.push(bytes);
     }
@@ -91,8 +89,7 @@ export class EntryRows {
 
   /** Resolves to the first rows of a range, up to a length in bytes: at least one, unless that was deleted. */
   async read(from: number, to: number, room: number): Promise<Uint8Array[]> {
-    const { store } = this.#owner;
-    const first = store.has(rowOf(from)) && store.bytesOf(rowOf(from));
+    const first = this.#bytesOf(from);
     if (first) {
       const left = room - first.length - OVERHEAD;
       return [first, ...this.inMemory(from + 1, to, left)];
@@ -116,7 +113,7 @@ export class EntryRows {
     this.end = end;
     if (this.hasTrimmed && !this.#isSweeping) {
       if (this.first < this.#cached) this.#sweep();
-      else while (this.hasTrimmed) store.delete(rowOf(this.first++));
+      else this.#deleteTrimmed();
     }
     this.#cached = Math.max(this.#cached, this.first);
     if (this.first === end) {
@@ -124,14 +121,29 @@ export class EntryRows {
     } else if (end > added && store.size >= LONG) this.#evict(added);
   }
 
+  /** Returns a row if it is in memory. */
+  #bytesOf(n: number): Uint8Array | null {
+    const { store } = this.#owner;
+    const name = rowOf(n);
+    return store.has(name) ? store.bytesOf(name) : null;
+  }
+
+  /** Deletes the trimmed rows in this commit, as all are in memory. */
+  #deleteTrimmed(): void {
+    for (; this.hasTrimmed; this.first++) {
+      if (this.#bytesOf(this.first)) {
+        this.#owner.store.delete(rowOf(this.first));
+      }
+    }
+  }
+
   /** Evicts all rows, each time that they have reached a length. `from` is the number of the first new one. */
   #evict(from: number): void {
-    const { store } = this.#owner;
     const cold = this.#cold;
     if (cold.whyNotLong !== null) return;
     if (cold.isPartial) {
       for (let n = Math.max(from, this.#cached); n < this.end; n++) {
-        this.#added += ROW + (store.bytesOf(rowOf(n))?.length ?? 0);
+        this.#added += ROW + (this.#bytesOf(n)?.length ?? 0);
       }
       if (this.#added < LONG) return;
     }
