@@ -48,6 +48,8 @@ export class Cluster {
   parts: (id: string) => Partial<NodeParts> = () => ({});
   /** Returns the queue of the servers that start next. */
   mails = (): Behaviour<Jobs<string, void>> => jobs();
+  /** Adds further features to the servers that start next. */
+  more: (node: Node) => void = () => {};
   readonly #voters: readonly string[];
   readonly #partitions: number;
   readonly disks = new Map<string, Disk>();
@@ -100,6 +102,7 @@ export class Cluster {
             "books",
             smallObjects(Book, this.#partitions),
           );
+          this.more(node);
           this.#running.set(id, {
             node,
             books,

@@ -25,6 +25,11 @@ class Describer extends KeyedObject {
   async resultOf(id: string): Promise<string> {
     return describe(await own?.queue.result(id));
   }
+  /** Returns the names of all rows, after it has set one. */
+  mark(name: string): string[] {
+    this.store.set(name, true);
+    return this.store.entries().map(([name]) => name);
+  }
   fail(): void {
     throw Object.assign(new PermanentError("no funds"), { status: 402 });
   }
