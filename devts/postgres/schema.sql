@@ -564,7 +564,7 @@ begin
     when 'heartbeat' then return heartbeat(a);
     when 'seal' then return change_mark(seal_keeping_results(a));
     when 'stage' then return stage(a);
-    when 'page' then return bounded_page(a);
+    when 'page' then return whole_page(a);
     when 'list' then return list(a);
     when 'alarms' then return alarms(a);
     when 'forget' then return forget(a);
@@ -1568,6 +1568,17 @@ CREATE FUNCTION devts.void_before(_number bigint, _features jsonb) RETURNS void
   update registers set version = _number, value = case when not starts_with(key, 's/') then value end;
 end $$;
 
+CREATE FUNCTION devts.whole_page(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  if (select size > 1073741824 from keys where id = key_id(a->>'feature', a->>'key')) then
+    raise program_limit_exceeded using message = format(
+      'a key of %s takes more than 1 GiB, which this server cannot load. Upgrade devts on it; if the key has a log, its class must extend LogObject',
+      a->>'feature');
+  end if;
+  return page(a);
+end $$;
+
 CREATE FUNCTION devts.with_effects(a jsonb) RETURNS jsonb
     LANGUAGE plpgsql
     AS $$ begin
@@ -1743,6 +1754,7 @@ REVOKE ALL ON FUNCTION devts.take_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unlist_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.void_before(_number bigint, _features jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.whole_page(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.with_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.write(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.write_one(a jsonb) FROM PUBLIC;

@@ -23,6 +23,7 @@ import { COUNTS } from "./migrations/005_counts.ts";
 import { EFFECT_FUNCTION, EFFECTS } from "./migrations/005_effects.ts";
 import { EXITS } from "./migrations/005_exits.ts";
 import { LOADS } from "./migrations/005_loads.ts";
+import { LOGS } from "./migrations/005_logs.ts";
 import { RESULTS } from "./migrations/005_results.ts";
 import { RETRIES, RETRYING_FUNCTION } from "./migrations/005_retries.ts";
 import { SNAPSHOTS } from "./migrations/005_snapshots.ts";
@@ -49,6 +50,7 @@ const FIFTH: readonly Part[] = [
   SNAPSHOTS,
   SHARED_COMMITS,
   LOADS,
+  LOGS,
   EFFECTS,
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
