@@ -208,7 +208,7 @@ export class World {
     return this.network.machines.find((machine) => machine.id === id);
   }
 
-  async #run(machine: VirtualMachine): Promise<void> {
+  #run(machine: VirtualMachine): void {
     const { id } = machine;
     const { voters } = this;
     const log = new Log();
