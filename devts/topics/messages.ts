@@ -1,5 +1,6 @@
 /** The arguments, results and events of the owner of a topic. */
 import { type EffectCommit, Writer } from "@devts/node/internal";
+import type { Published } from "../work/attempts/published.ts";
 import {
   checkFormat,
   type Encoded,
@@ -81,6 +82,15 @@ export interface Failure {
   readonly delay: number | null;
 }
 
+/** The messages of a handler that has succeeded, and what it has published. */
+export type HandlerItems<I = Published> = readonly [
+  positions: readonly number[],
+  items: I,
+];
+
+/** The method that takes a report with items. An owner of 0.5.0 lacks it, and would drop them otherwise. */
+export const EXCHANGE_ITEMS = "devts: exchange";
+
 /** The whole state of a worker. So a report is idempotent, and the next one makes up for a lost one. */
 export interface Report {
   readonly consumer: string;
@@ -98,6 +108,8 @@ export interface Report {
   readonly failed: readonly Failure[];
   /** The transactions of `once` of the handlers in `done`. */
   readonly commits?: readonly EffectCommit[];
+  /** What those handlers have published. Only {@linkcode EXCHANGE_ITEMS} takes it. */
+  readonly published?: readonly HandlerItems[];
   /** The messages that it still has. It gives all others back. */
   readonly held: readonly number[];
   /** Those that it gives back, although a handler has run for them. A worker of 0.5.0 does not say. */

@@ -72,7 +72,7 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
 
 /** The argument of the function of a step. */
 export interface StepContext {
-  /** A UUID that is the same for all attempts of this step, and for no other step. Use it as an idempotency key. */
+  /** A UUID that is the same for all attempts of this step, and for no other step. Use it as an idempotency key for other systems. */
   readonly id: string;
   /** Number of this attempt, from 1. */
   readonly attempt: number;
@@ -283,6 +283,12 @@ export interface WorkflowCounters extends ObjectCounters {
 export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
   /** The name under which the node uses the workflow. */
   readonly name: string;
+  /** Exists only as a type, from which `publish` and `step.call` learn the others. */
+  readonly "~types"?: {
+    readonly input: I;
+    readonly result: R;
+    readonly messages: M;
+  };
   /** Resolves once runs have owners. */
   readonly ready: Promise<void>;
   /** The counters of this node. */

@@ -98,6 +98,12 @@ export {
 } from "./outbox/addresses.ts";
 export { answerForHolders, holdResults } from "./result_holders.ts";
 export { commitOfCaller } from "./owner/outgoing_calls.ts";
-export { callItem } from "./outbox/durable_calls.ts";
+export {
+  ANSWER,
+  answerItem,
+  type CallAnswer,
+  callItem,
+  type ReplyTo,
+} from "./outbox/durable_calls.ts";
 export { itemIn, offerTarget } from "./outbox/targets.ts";
 export type { Publisher } from "./outbox/types.ts";

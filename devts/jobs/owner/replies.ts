@@ -3,6 +3,7 @@
  * second time. So `null` is stored instead, and a worker that gets it gives those jobs back, and asks again.
  */
 import { propertiesOf } from "@devts/node/internal";
+import { EXCHANGE_ITEMS } from "../messages.ts";
 import type { QueueRules } from "../options.ts";
 
 /** Returns the function that tells which replies of a queue are not stored. */
@@ -12,6 +13,7 @@ export function dispensableReplies(
   // A rate has counted the starts, so jobs that are given back might wait for a whole window.
   if (rate || ratePerKey) return () => false;
   return (method, [, , , demand], reply) =>
-    method === "exchange" && propertiesOf(demand).acceptsNull === true &&
+    (method === "exchange" || method === EXCHANGE_ITEMS) &&
+    propertiesOf(demand).acceptsNull === true &&
     Array.isArray(reply) && reply.length > 0;
 }

@@ -14,6 +14,7 @@ import { type Receipts, uuidOf } from "../../work/attempts/receipts.ts";
 import { pieceOf } from "../identity.ts";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
+import { sizeOfItems } from "../../work/attempts/published.ts";
 import { storeResult } from "../../work/attempts/results.ts";
 import { verdictOf } from "../../work/attempts/retries.ts";
 import { withCauses } from "../../work/attempts/stored_errors.ts";
@@ -162,8 +163,14 @@ export class Attempt {
     const { id, added } = this.task;
     try {
       const { bytes, notes } = storeResult(payloads, result, "its result");
+      const items = this.#call.effects?.published;
+      if (items) {
+        const size = bytes.length + (notes?.length ?? 0) + sizeOfItems(items);
+        payloads.checkLength(size, "its result with what it has published");
+      }
       this.end = "done";
       return {
+        ...items && { items },
         id,
         added,
         result: bytes,

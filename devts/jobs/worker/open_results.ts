@@ -142,6 +142,8 @@ export class OpenResults {
     const results = (): readonly Result[] => {
       let left = this.#maxLength;
       return open().filter((outcome) => "result" in outcome)
+        // A node of 0.5.0 would report the result without them.
+        .filter(({ items }) => !items)
         .filter((result) => (left -= sizeOfOutcome(result)) >= -MARGIN);
     };
     this.#own.add(results);

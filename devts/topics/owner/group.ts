@@ -8,6 +8,7 @@ import type {
   Repeats,
   ReportFailure,
 } from "@devts/node/internal";
+import type { Item } from "@devts/node/objects/internal";
 import {
   MAX_LOSSES,
   pauseAfterLoss,
@@ -20,6 +21,7 @@ import {
   encodeTasks,
   type Failure,
   type Grant,
+  type HandlerItems,
   type Report,
   sizeOfTask,
 } from "../messages.ts";
@@ -51,6 +53,8 @@ export interface GroupContext {
   random(): number;
   hasExited(process: string): boolean;
   warn(message: string): void;
+  /** Adds items to the outbox of the topic. */
+  post(items: readonly Item[]): void;
   readonly reportFailure?: ReportFailure;
   /** Returns false if the database may have lost the transaction of a handler. */
   readonly rely?: ((commit: EffectCommit) => boolean) | undefined;
@@ -155,7 +159,7 @@ export class Group {
   }
 
   /** Records the outcomes of a worker, and gives it further messages. */
-  exchange(report: Report): Grant {
+  exchange(report: Report, items: readonly HandlerItems<Item[]>[] = []): Grant {
     const fresh = randomId(this.#context.random);
     const lease = this.#leaseOf([report.worker, -1, report.lease, 0, fresh]);
     const { session } = lease;
@@ -175,7 +179,11 @@ export class Group {
     const valid = isCurrent
       ? report
       : { ...report, done: [], failed: [], begun: [], stopped: [] };
-    this.#settle(lease, valid, isLost ? new Set() : held);
+    this.#settle(
+      lease,
+      this.#posted(lease, valid, isCurrent ? items : []),
+      isLost ? new Set() : held,
+    );
     this.#predecessors.hear(report);
     this.#expire(lease);
     this.#window.park();
@@ -269,6 +277,22 @@ export class Group {
 
   #isDiscarded({ isRevived, position }: Entry): boolean {
     return isRevived && !this.#dead.has(position);
+  }
+
+  /** Puts the items of handlers into the outbox. Returns the report without the handlers that have lost a message. */
+  #posted(
+    lease: Lease,
+    report: Report,
+    all: readonly HandlerItems<Item[]>[],
+  ): Report {
+    const lost = new Set<number>();
+    for (const [positions, items] of all) {
+      if (positions.every((at) => this.#entryOf(lease, at))) {
+        this.#context.post(items);
+      } else for (const at of positions) lost.add(at);
+    }
+    if (lost.size === 0) return report;
+    return { ...report, done: report.done.filter((at) => !lost.has(at)) };
   }
 
   #settle(lease: Lease, report: Report, held: ReadonlySet<number>): void {

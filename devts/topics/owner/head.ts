@@ -5,9 +5,11 @@ import {
   type Delivery,
   type DeliveryResult,
   Inbox,
+  type Item,
   KeyStore,
   MovedError,
   nextContext,
+  type ObjectContext,
   SCANNED,
 } from "@devts/node/objects/internal";
 import {
@@ -29,21 +31,24 @@ import {
   readerOf,
   readRecord,
 } from "../batch.ts";
-import type {
-  Announcement,
-  Appended,
-  CallName,
-  Committed,
-  DeadTask,
-  Grant,
-  Page,
-  Part,
-  Place,
-  Rejection,
-  Report,
-  RetentionRules,
+import {
+  type Announcement,
+  type Appended,
+  type CallName,
+  type Committed,
+  type DeadTask,
+  EXCHANGE_ITEMS,
+  type Grant,
+  type HandlerItems,
+  type Page,
+  type Part,
+  type Place,
+  type Rejection,
+  type Report,
+  type RetentionRules,
 } from "../messages.ts";
 import type { TopicStats } from "../types.ts";
+import { itemsOf } from "../../work/attempts/published.ts";
 import { Appender } from "./appender.ts";
 import { Compaction } from "./compaction.ts";
 import { Consumers, type Move } from "./consumers.ts";
@@ -66,13 +71,17 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set<keyof Head>([
   "read",
   "locate",
   "exchange",
+  EXCHANGE_ITEMS,
   "areOpen",
   "stats",
 ]);
 
 /** What a head needs from its node. */
 export interface HeadContext {
-  readonly scope: Pick<Scope, "clock" | "wallClock" | "random" | "logger">;
+  readonly scope: Pick<
+    Scope,
+    "clock" | "codec" | "wallClock" | "random" | "logger"
+  >;
   /** Tells which processes have exited. */
   readonly heartbeats: Pick<Processes, "hasExited" | "onExit">;
   readonly repeats: Pick<Repeats, "add">;
@@ -107,6 +116,7 @@ export function headClass(context: HeadContext): ObjectClass<Head> {
 /** The owner of a topic. */
 export class Head extends KeyedObject<Announcement> {
   readonly #context: HeadContext;
+  readonly #object: ObjectContext;
   readonly #log: Log;
   readonly #calls: LastCalls;
   readonly #appender: Appender;
@@ -122,6 +132,7 @@ export class Head extends KeyedObject<Announcement> {
   constructor(context: HeadContext) {
     const own = nextContext();
     super();
+    this.#object = own;
     this.#context = context;
     const { scope: { clock, wallClock, random, logger }, heartbeats } = context;
     const { store, signal, segments } = own;
@@ -152,6 +163,7 @@ export class Head extends KeyedObject<Announcement> {
       log,
       now: () => clock.now(),
       hasExited: heartbeats.hasExited,
+      post: (items) => own.post(items),
     });
     const retention = new Retention({ ...common, log, consumers });
     this.#retention = retention;
@@ -235,7 +247,24 @@ export class Head extends KeyedObject<Announcement> {
   }
 
   /** Takes the report of a worker, and gives it further messages. */
-  async exchange(report: Report): Promise<Grant | Rejection> {
+  exchange(report: Report): Promise<Grant | Rejection> {
+    return this.#exchange(report, []);
+  }
+
+  /** Does the same, and puts what the handlers have published into the outbox. While that is full, the worker waits. */
+  [EXCHANGE_ITEMS](report: Report): Promise<Grant | Rejection> {
+    this.#object.checkOutbox("Cannot finish messages that have published: ");
+    const { codec } = this.#context.scope;
+    return this.#exchange(
+      report,
+      report.published?.map(([at, items]) => [at, itemsOf(codec, items)]) ?? [],
+    );
+  }
+
+  async #exchange(
+    report: Report,
+    items: readonly HandlerItems<Item[]>[],
+  ): Promise<Grant | Rejection> {
     const consumers = this.#consumers;
     const { consumer: name, worker } = report;
     for (;;) {
@@ -244,7 +273,7 @@ export class Head extends KeyedObject<Announcement> {
         const group = consumer.group ?? await consumers.load(consumer);
         await group.fill(report);
         if (consumers.get(name) !== consumer) continue;
-        const grant = group.exchange(report);
+        const grant = group.exchange(report, items);
         this.#wakes.heard(group, worker);
         this.#changed();
         return grant;

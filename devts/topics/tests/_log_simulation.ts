@@ -111,7 +111,7 @@ export class HeadWorld {
     const offset = 1e12 + 20_000 * random();
     const wallClock = (): number => offset + this.step + clock.now();
     const Class = this.#parts.headClass({
-      scope: { clock, wallClock, random, logger: this.log },
+      scope: { clock, codec, wallClock, random, logger: this.log },
       heartbeats: { hasExited: () => false, onExit() {} },
       repeats: { add() {} },
       retention: { maxBytes: MAX_BYTES },

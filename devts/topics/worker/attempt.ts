@@ -122,6 +122,11 @@ class Context implements MessageContext, Effects, MessageIdentity {
     return effectsOf(this.#consumer, [this.#task], this.#call, this.#age).once;
   }
 
+  get publish(): Effects["publish"] {
+    return effectsOf(this.#consumer, [this.#task], this.#call, this.#age)
+      .publish;
+  }
+
   get identity(): string {
     return identityOf(this.#consumer, this.#task);
   }

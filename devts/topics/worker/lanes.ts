@@ -5,7 +5,7 @@ import { errorText } from "../../work/attempts/error_text.ts";
 import { RetryLater } from "../../work/attempts/errors.ts";
 import { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { AttemptMetrics } from "../../work/attempts/metrics.ts";
-import type { Failure, Task } from "../messages.ts";
+import type { Failure, HandlerItems, Task } from "../messages.ts";
 import type { WorkerRules } from "../options.ts";
 import { type AttemptContext, type Invoke, judge } from "./attempt.ts";
 import { checkResult } from "./generators.ts";
@@ -48,6 +48,8 @@ export class Lanes {
   failed: Failure[] = [];
   /** The transactions of `once` of those that are done. */
   commits: EffectCommit[] = [];
+  /** What their handlers have published. */
+  published: HandlerItems[] = [];
   /** The positions of the messages that it gives back after a handler has run for them. */
   begun: number[] = [];
   /** The positions of the messages whose handlers it has aborted, as its node closes. */
@@ -144,6 +146,7 @@ export class Lanes {
       this.done = [];
       this.failed = [];
       this.commits = [];
+      this.published = [];
       this.begun = [];
     }
     for (const lane of this.#lanes) {
@@ -254,6 +257,8 @@ export class Lanes {
     const commit = call?.returned();
     const isDone = state !== "lost" && !call?.isCutShort;
     if (isDone && commit) this.commits.push(commit);
+    const items = isDone && call?.effects?.published;
+    if (items) this.published.push([running.map((one) => one.position), items]);
     for (const { position } of running) {
       this.#context.metrics.add(isDone ? "done" : "aborted", duration);
       if (!isDone) continue;

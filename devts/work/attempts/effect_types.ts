@@ -1,4 +1,5 @@
 /** The public types of what the handlers of jobs, messages and steps have in common. */
+import type { Publisher } from "@devts/node/objects/internal";
 import type { TransactionOf } from "../../postgres/begin.ts";
 import type { Stored } from "./stored_type.ts";
 
@@ -36,4 +37,9 @@ export type BatchOnce<Message> = <Database>(
 export declare abstract class Effects<O = Once> {
   /** Commits SQL exactly once. */
   get once(): O;
+  /**
+   * Adds a job, publishes a message, calls a method, starts a run or sends to one, if the handler succeeds: exactly
+   * once, and in order for each target. It takes the arguments of `this.publish()` in an object, and returns at once.
+   */
+  get publish(): Publisher["publish"];
 }

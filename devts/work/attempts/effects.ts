@@ -2,6 +2,8 @@
 import { type EffectCommit, propertiesOf, quoted } from "@devts/node/internal";
 import { checkChoice } from "./checks.ts";
 import type { Effects, Once, OnceOptions } from "./effect_types.ts";
+import { PermanentError } from "./errors.ts";
+import { type Published, PublishedItems } from "./published.ts";
 import type { Claim, Receipts } from "./receipts.ts";
 
 const WHAT = "Cannot run once(): ";
@@ -11,17 +13,22 @@ const LEVELS = ["read committed", "repeatable read", "serializable"] as const;
 export interface EffectsCall {
   /** Why the attempt must not commit anything any more; `null` while it may. */
   readonly endReason: Error | null;
+  /** `true` once the handler has returned or thrown. */
+  readonly hasEnded: boolean;
 }
 
 /** Each attempt of a job, a message, a batch or a step has one. Its `TimedCall` holds it. */
 export class AttemptEffects {
   /** The transaction of `once`. It travels with the success of the attempt. */
   commit: EffectCommit | undefined;
+  /** Throws if the outbox of the owner is full, where the attempt can know that. */
+  checkRoom: (() => void) | undefined;
   readonly #receipts: Receipts;
   readonly #call: EffectsCall;
   readonly #claim: () => Claim | null;
   #state: "unused" | "begun" | "committing" | "committed" = "unused";
   #isWorking = false;
+  #items: PublishedItems | null = null;
   #last: Promise<unknown> | undefined;
 
   /** `claim` returns `null` if the owner is a server of 0.5.0. */
@@ -33,11 +40,6 @@ export class AttemptEffects {
     this.#receipts = receipts;
     this.#call = call;
     this.#claim = claim;
-  }
-
-  /** `true` while the work of `once` runs, which a retry may skip. */
-  get isWorking(): boolean {
-    return this.#isWorking;
   }
 
   /** `true` while it is unknown whether the transaction of `once` has committed. */
@@ -56,9 +58,32 @@ export class AttemptEffects {
       ) as Promise<never>;
   }
 
+  /** What the handler has published, if anything. */
+  get published(): Published | undefined {
+    return this.#items?.all.length ? this.#items.all : undefined;
+  }
+
+  /** The `publish` of a handler. */
+  readonly publish = (...args: unknown[]): void => {
+    if (this.#call.hasEnded) {
+      throw new TypeError(
+        "Cannot publish: the handler has ended; await the work that publishes",
+      );
+    }
+    if (this.#isWorking) {
+      throw new PermanentError(
+        "Cannot publish inside once(), which a retry skips: return what you need from it, and publish after it",
+      );
+    }
+    this.checkRoom?.();
+    const { scope, payloads } = this.#receipts.feature;
+    (this.#items ??= new PublishedItems(scope, payloads)).add(args);
+  };
+
   /** Adds the effects to a context. They are not enumerable, so a copy of the context is still data. */
   addTo<C extends object, O = Once>(context: C, once?: O): C & Effects<O> {
     const value = once ?? this.once;
+    Object.defineProperty(context, "publish", { value: this.publish });
     // This defines all that the type has.
     return Object.defineProperty(context, "once", { value }) as C & Effects<O>;
   }

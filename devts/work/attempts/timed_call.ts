@@ -42,6 +42,11 @@ export class TimedCall {
     return this.#controller !== null && this.#abortReason !== null;
   }
 
+  /** `true` once the handler has returned or thrown, unless it was aborted: then it may still run, and nothing of it counts. */
+  get hasEnded(): boolean {
+    return this.#hasEnded && !this.#abortReason;
+  }
+
   /** Why the attempt must not commit anything any more; `null` while it may. */
   get endReason(): Error | null {
     if (this.#abortReason || !this.#hasEnded) return this.#abortReason;

@@ -12,7 +12,12 @@ import {
   type Remote,
   TimeoutError,
 } from "@devts/node/objects";
-import { watchSourceOf } from "@devts/node/objects/internal";
+import {
+  ADDRESSEE,
+  type Addressee,
+  commitOfCaller,
+  watchSourceOf,
+} from "@devts/node/objects/internal";
 import {
   checkChoice,
   checkText,
@@ -35,6 +40,7 @@ import type {
   WorkflowCounters,
 } from "../types.ts";
 import { errorOf, readValue } from "../values.ts";
+import { addresseeOf } from "./addressee.ts";
 import { readRun } from "./history.ts";
 import type { RunIndex } from "./run_index.ts";
 import { outboxRowOf } from "./starts.ts";
@@ -53,6 +59,7 @@ export interface ClientContext extends WorkflowContext {
 
 export class WorkflowClient<I, R> implements Workflow<I, R> {
   readonly [WORKFLOW] = true;
+  readonly [ADDRESSEE]: Addressee;
   readonly name: string;
   readonly #context: ClientContext;
   /** The functions that end the calls of `result` that wait. */
@@ -62,6 +69,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     const { scope } = context;
     this.name = scope.name;
     this.#context = context;
+    this[ADDRESSEE] = addresseeOf(context);
     scope.defer(() => {
       for (const reject of this.#waiting) reject(this.#closed());
     });
@@ -96,6 +104,8 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     const origin = { nonce, trace: tracer?.inject() };
     const rowsOf = (): NewOutboxRow[] => [outboxRowOf({ id, input, origin })];
     if (!isTransactional) {
+      const commit = commitOfCaller(scope);
+      if (commit) await commit;
       const call = async (signal?: AbortSignal): Promise<void> => {
         // A committed start with the same id comes first.
         if (id !== nonce && pump) await this.#flushFor(id);
@@ -124,6 +134,8 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
         checkText(`${what}the id of the message`, options.id, 1);
       }
       const bytes = payloads.encode(data, `${what}the data`);
+      const commit = commitOfCaller(scope);
+      if (commit) await commit;
       const answer = await runner.send(name, bytes, options.id ?? null);
       if (answer !== "full") return answer;
       throw new WorkflowError(

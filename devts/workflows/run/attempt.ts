@@ -5,7 +5,9 @@ import {
   internalsOf,
   reasonOf,
 } from "@devts/node/internal";
+import { holdResults } from "@devts/node/objects/internal";
 import { AttemptEffects } from "../../work/attempts/effects.ts";
+import { type Published, sizeOfItems } from "../../work/attempts/published.ts";
 import { RetryLater } from "../../work/attempts/errors.ts";
 import { digestOf, tagOf, uuidOf } from "../../work/attempts/receipts.ts";
 import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
@@ -38,7 +40,19 @@ export interface Attempted {
   readonly delay?: number;
 }
 
+/** The run, as its attempts use it. */
+export interface AttemptedRun {
+  readonly id: string;
+  readonly origin: Origin;
+  readonly checkOutbox: () => void;
+}
+
 export class Attempt {
+  /** What its function has published, once that has succeeded. */
+  items: Published | undefined;
+  readonly #checkOutbox: () => void;
+  /** Ends the hold on the results of calls, once the function has read its id. */
+  #release: (() => void) | undefined;
   /** The transaction of its `once`, after its function has returned. */
   commit: EffectCommit | undefined;
   readonly #context: WorkflowContext;
@@ -50,21 +64,21 @@ export class Attempt {
   readonly #before: number;
   readonly #isRepeated: boolean;
   #isAborted = false;
+  #isOver = false;
   /** `true` until it has called the function of a step that a crash has interrupted. */
   #mustRun: boolean;
   /** The reason of an `abort` that waits for that call. */
   #earlyAbort: Error | null = null;
 
-  /** `run` is the id of the run. */
   constructor(
     context: WorkflowContext,
-    run: string,
-    origin: Origin,
+    { id, origin, checkOutbox }: AttemptedRun,
     call: DoCall,
     isRepeated: boolean,
   ) {
     this.#context = context;
-    this.#run = run;
+    this.#run = id;
+    this.#checkOutbox = checkOutbox;
     this.#origin = origin;
     this.#call = call;
     this.#isRepeated = isRepeated;
@@ -114,6 +128,8 @@ export class Attempt {
       attempted = this.#isAborted ? aborted : this.#thrown(error);
     }
     cancelAbort?.();
+    this.#isOver = true;
+    this.#release?.();
     attempts.add(attempted.end, clock.now() - start);
     return attempted;
   }
@@ -141,9 +157,16 @@ export class Attempt {
       }],
       age: () => wallClock() - began,
     }));
+    effects.checkRoom = this.#checkOutbox;
+    const idOf = (): string => {
+      const id = uuidOf(`${nonce} ${key}`);
+      if (this.#isOver) return id;
+      this.#release ??= holdResults(id, [name, this.#run, nonce, key]);
+      return id;
+    };
     const context = effects.addTo<StepContext>({
       get id() {
-        return uuidOf(`${nonce} ${key}`);
+        return idOf();
       },
       attempt: this.#before + 1,
       isRepeated: this.#isRepeated,
@@ -161,6 +184,13 @@ export class Attempt {
     const attempts = this.#before + 1;
     try {
       const value = storeValue(payloads, result, "its result");
+      const items = this.#timed.effects?.published;
+      if (items) {
+        const size = value.bytes.length + (value.notes?.length ?? 0);
+        const what = "its result with what it has published";
+        payloads.checkLength(size + sizeOfItems(items), what);
+      }
+      this.items = items;
       return { end: "done", attempts, value };
     } catch (cause) {
       const advice = cause instanceof TypeError

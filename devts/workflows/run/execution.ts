@@ -28,6 +28,7 @@ import {
 import type { KeyStore } from "@devts/node/objects/internal";
 import TinyQueue from "tinyqueue";
 import { PermanentError } from "../../work/attempts/errors.ts";
+import type { Published } from "../../work/attempts/published.ts";
 import {
   hasFailed,
   INPUT,
@@ -107,6 +108,9 @@ export interface ExecutedRun {
   readonly epoch: number;
   readonly own: OwnSteps;
   readonly remote: Pick<RemoteSteps, "size" | "has">;
+  /** Adds what a step has published to the outbox. `checkOutbox` throws if that is full. */
+  post(items: Published): void;
+  checkOutbox(): void;
   /** Resolves once all rows are committed, and to false unless this node still owns the run. */
   confirmed(): Promise<boolean>;
   /** Is called if it does not. */
@@ -171,6 +175,8 @@ export class Execution {
   /** The steps whose rows have changed, and the rows of the messages that they have taken. */
   readonly #unsaved = new Set<Call>();
   #taken: string[] = [];
+  /** What those steps have published. */
+  readonly #published: Published[] = [];
   /** The highest `order` of the history, and the last one that has settled. */
   #lastEnded = 0;
   #lastSettled = 0;
@@ -618,6 +624,7 @@ export class Execution {
     const { store, inbox, own } = this.#run;
     for (const { key, row } of this.#unsaved) store.set(key, row);
     for (const row of this.#taken) inbox.delete(row);
+    for (const items of this.#published.splice(0)) this.#run.post(items);
     this.#patches.save(store);
     this.#progress.save();
     this.#unsaved.clear();
@@ -713,10 +720,10 @@ export class Execution {
   }
 
   #newAttempt(call: DoCall): Attempt {
-    const { id, origin, store, epoch, own } = this.#run;
+    const { store, epoch, own } = this.#run;
     const isRepeated = isUnderWay(call.row) || call.row?.error !== undefined ||
       store.has(RETRIED + call.key);
-    const attempt = new Attempt(this.#context, id, origin, call, isRepeated);
+    const attempt = new Attempt(this.#context, this.#run, call, isRepeated);
     // A step that a crash interrupts may have had its effect, so the history must have it, too.
     const changes = { due: undefined, isQueued: undefined, epoch };
     own.begin(attempt, call.key, this.#change(call, changes));
@@ -749,6 +756,7 @@ export class Execution {
     this.#continue?.();
     if (end !== "aborted" && delay === undefined) {
       this.#noteProgress();
+      if (attempt.items) this.#published.push(attempt.items);
       return this.#end(call, { ...result, epoch: undefined }, attempt);
     }
     const due = this.#context.scope.wallClock() + (delay ?? 0);

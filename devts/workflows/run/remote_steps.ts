@@ -2,6 +2,7 @@
 import type { RepeatReason } from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
 import { pause } from "@devts/routing/clock";
+import type { Published } from "../../work/attempts/published.ts";
 import { LeaseTimer } from "../../work/workers/lease_timer.ts";
 import {
   type Executor,
@@ -30,6 +31,8 @@ export interface FollowingRun {
   lastOrder(): number;
   /** Stores the row of a step that is not remote, or no longer. */
   setRow(key: string, row: StepRow): void;
+  /** Adds what a step has published to the outbox. */
+  post(items: Published): void;
   /** Stores `executors`. `hasLost`: steps have ended without an outcome. */
   changed(hasLost: boolean): void;
   /** Is called if the function of an executor has returned after all ends so far. */
@@ -98,11 +101,14 @@ export class RemoteSteps {
   }
 
   /** Stores the ends in a report. Returns true if its executor has further steps. */
-  receive({ process, epoch, ends }: Report): boolean {
+  receive(
+    { process, epoch, ends }: Report,
+    items: readonly Published[],
+  ): boolean {
     const remote = this.#all.get(epoch);
     if (remote?.executor.process !== process) return false;
     remote.lease.renew(this.#context.scope.clock.now());
-    if (ends.length > 0) this.#end(remote, ends);
+    if (ends.length > 0) this.#end(remote, ends, items);
     this.check();
     return this.#all.has(epoch);
   }
@@ -157,17 +163,22 @@ export class RemoteSteps {
     return { key, row: { ...row, epoch: undefined }, abandoned: "failover" };
   }
 
-  #end({ executor, steps }: Remote, ends: readonly AttemptReport[]): void {
+  #end(
+    { executor, steps }: Remote,
+    ends: readonly AttemptReport[],
+    items: readonly Published[] = [],
+  ): void {
     const run = this.#run;
     let order = run.lastOrder();
     let hasLost = false;
     let returned: StoredValue | undefined;
-    for (const end of ends) {
+    for (const [at, end] of ends.entries()) {
       const { key, row, next, patches = [], result, abandoned } = this.#checked(
         end,
         steps,
       );
       if (!steps.delete(key)) continue;
+      if (row.value) run.post(items[at] ?? []);
       run.setRow(key, row.order ? { ...row, order: ++order } : row);
       for (const patch of order === row.order ? patches : []) {
         if (!run.store.has(patch[0])) run.setRow(...patch);

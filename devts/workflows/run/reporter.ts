@@ -1,5 +1,6 @@
 /** Finishes the steps of a run that this node no longer owns, and reports them to its owner: see `reports.ts`. */
 import { Sleep } from "@devts/node/internal";
+import { sizeOfItems } from "../../work/attempts/published.ts";
 import { countFitting } from "../../work/fitting.ts";
 import { type StoredValue, titleOfStep } from "../rows.ts";
 import type { WorkflowContext } from "./context.ts";
@@ -101,8 +102,12 @@ export class Reporter {
   }
 
   #reportOf(end: End): AttemptReport {
-    const commit = end.attempt?.commit;
-    return { ...this.#outcomeOf(end), ...commit && { commit } };
+    const { commit, items } = end.attempt ?? {};
+    return {
+      ...this.#outcomeOf(end),
+      ...commit && { commit },
+      ...items && { items },
+    };
   }
 
   #outcomeOf(end: End): AttemptReport {
@@ -135,9 +140,10 @@ function aborted(reason: string): Error {
   return new DOMException(reason, "AbortError");
 }
 
-function sizeOf({ row: { value, error }, result }: End): number {
+function sizeOf({ row: { value, error }, result, attempt }: End): number {
   const text = error ? JSON.stringify(error) : "";
-  return lengthOf(value) + lengthOf(result) + 3 * text.length + OVERHEAD;
+  return lengthOf(value) + lengthOf(result) + 3 * text.length + OVERHEAD +
+    sizeOfItems(attempt?.items);
 }
 
 function lengthOf(value: StoredValue | undefined): number {

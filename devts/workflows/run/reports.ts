@@ -10,12 +10,16 @@
  * ```
  */
 import type { EffectCommit, RepeatReason } from "@devts/node/internal";
+import type { Published } from "../../work/attempts/published.ts";
 import type { StepRow, StoredValue } from "../rows.ts";
 import type { KeyedRow } from "./patches.ts";
 
 /** Interval between the reports of an executor, and the time limit of each, in ms. A short `lease` shortens both. */
 export const REPORT_INTERVAL = 2_000;
 export const REPORT_TIMEOUT = 10_000;
+
+/** The method of a run that takes a report with items. */
+export const REPORT_ITEMS = "devts: report";
 
 /** The end of an attempt. */
 export interface AttemptReport {
@@ -32,6 +36,8 @@ export interface AttemptReport {
   readonly abandoned?: RepeatReason | undefined;
   /** The transaction of its `once`. */
   readonly commit?: EffectCommit | undefined;
+  /** What it has published. Only {@linkcode REPORT_ITEMS} takes it. */
+  readonly items?: Published | undefined;
 }
 
 /** Renews the lease of an executor. It may arrive twice. */

@@ -23,6 +23,7 @@ import {
   nextContext,
   type ObjectContext,
 } from "@devts/node/objects/internal";
+import { itemsOf, type Published } from "../../work/attempts/published.ts";
 import { MAX_LOSSES } from "../../work/attempts/losses.ts";
 import {
   checkVersion,
@@ -65,7 +66,7 @@ import { type Listed, withSummaries } from "./listing.ts";
 import { OwnSteps } from "./own_steps.ts";
 import { RemoteSteps } from "./remote_steps.ts";
 import { Reporter } from "./reporter.ts";
-import type { Answer, Report } from "./reports.ts";
+import { type Answer, type Report, REPORT_ITEMS } from "./reports.ts";
 
 /**
  * Number of losses from which a run pauses for a random time, and the longest first pause, in ms. Otherwise the runs of
@@ -140,6 +141,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
         this.#store.set(key, row);
         this.#execution?.adopt(key, row);
       },
+      post: (items) => this.#post(items),
       changed: (hasLost) => this.#remoteChanged(hasLost),
       returned: (value) => this.#remoteReturned(value),
     });
@@ -201,6 +203,31 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     return true;
   }
 
+  /** Does the same for an outbox, which retries if this throws. */
+  sendOrThrow(name: string, bytes: Uint8Array): void {
+    const { counts, failureLog } = this.#context;
+    const answer = this.send(name, bytes, null);
+    if (answer === "full") {
+      throw new RangeError(`${this.#title} has too many unread messages`);
+    }
+    if (answer) return;
+    counts.unreadMessages++;
+    failureLog.warn(
+      "failed",
+      `the published message ${
+        quoted(name)
+      } is dropped, as ${this.#title} has ended`,
+    );
+  }
+
+  /** Returns true if a step may call its function again, also after `retry`. */
+  mayRepeat(nonce: string, step: string): boolean {
+    const head = this.#head;
+    if (head?.nonce !== nonce) return false;
+    if (head.state === "done" || head.state === "cancelled") return false;
+    return this.#store.get<StepRow>(step)?.value === undefined;
+  }
+
   /** Returns `null` if there is no run, as do the following methods. */
   cancel(): boolean | null {
     const head = this.#head;
@@ -237,10 +264,18 @@ export abstract class Runner extends KeyedObject<RunEvent> {
    * as its call would wait for a server of 0.5.0 to be replaced. Such a server answers this one with nothing.
    */
   recheck(report?: Report): Answer | undefined {
-    const { state, isCancelling } = this.#head ?? {};
-    if (!report) return state === "blocked" ? void this.#wake() : undefined;
-    if (!this.#remote.receive(report)) return "stop";
-    return isCancelling ? "cancel" : "continue";
+    if (report) return this.#take(report, []);
+    if (this.#head?.state === "blocked") this.#wake();
+  }
+
+  /** Takes a report with items, which an owner of 0.5.0 would drop. */
+  [REPORT_ITEMS](report: Report): Answer {
+    return this.#take(report, report.ends.map(({ items = [] }) => items));
+  }
+
+  #take(report: Report, items: readonly Published[]): Answer {
+    if (!this.#remote.receive(report, items)) return "stop";
+    return this.#head?.isCancelling ? "cancel" : "continue";
   }
 
   /** Fails the run, unless it has gone on. A later execution shows the same mistake, if that still matters. */
@@ -484,6 +519,9 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       epoch: this.token,
       own: this.#own,
       remote: this.#remote,
+      post: (items) => this.#post(items),
+      checkOutbox: () =>
+        this.#object.checkOutbox(`Cannot publish from ${this.#title}: `),
       confirmed: () => this.#object.confirmed(),
       moved: () => this.#move(),
       isLeaving: () => this.#object.isLeaving,
@@ -579,6 +617,10 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   #stop(reason: string): void {
     this.#execution?.stop(new DOMException(reason, "AbortError"));
     this.#execution = null;
+  }
+
+  #post(items: Published): void {
+    this.#object.post(itemsOf(this.#context.scope.codec, items));
   }
 
   #update(changes: Partial<Head>): void {

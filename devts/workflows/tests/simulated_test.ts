@@ -173,7 +173,7 @@ const RULES: Readonly<
   ],
   "19: cancel reaches a remote step": [
     "runner.ts",
-    'isCancelling ? "cancel" : "continue"',
+    'this.#head?.isCancelling ? "cancel" : "continue"',
     '"continue"',
     /has missed its cancel/,
   ],

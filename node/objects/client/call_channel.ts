@@ -4,6 +4,8 @@
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { FOR_SERVERS } from "../outbox/durable_calls.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 import {
@@ -274,6 +276,7 @@ export class CallChannel {
     const caller = readCaller(reader);
     const now = ownerClock.now();
     const refusal = exchange.old.has(from) ? tooOld([from]) : null;
+    const isGuest = internalsOf(this.#context.scope).isGuest(from);
     while (!reader.done) {
       let call = readCall(reader, caller);
       const carrier = call.method === TRACE_METHOD ? call : null;
@@ -284,6 +287,8 @@ export class CallChannel {
         const args = encoder.decodeList(call.args);
         reply = refusal !== null
           ? runner.refuse(call, refusal)
+          : isGuest && call.method.includes(FOR_SERVERS)
+          ? runner.refuse(call, "a guest cannot publish from a handler")
           : carrier
           ? this.#executeTraced(carrier, call, args, now)
           : runner.run(call, args, now);

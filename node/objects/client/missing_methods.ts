@@ -10,6 +10,7 @@ import type { Scope } from "../../behaviours/scope.ts";
 import { isFeatureReport } from "../admin/messages.ts";
 import { serviceOf } from "../admin/service.ts";
 import type { ExchangeEvents } from "../exchange.ts";
+import { DELIVER, DELIVERED } from "../outbox/durable_calls.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import { nodeOf } from "../placement/table.ts";
 
@@ -127,9 +128,11 @@ export class MissingMethods {
   }
 
   #describe(
-    { owner }: RefusedMethod,
+    { owner, method }: RefusedMethod,
   ): { readonly lacks: string; readonly remedy: string } {
-    if (this.#context.isOwnClass) {
+    if (
+      this.#context.isOwnClass || method === DELIVER || method === DELIVERED
+    ) {
       return {
         lacks: `node "${owner}" runs a version of devts without this method`,
         remedy: "upgrade devts on all servers first",

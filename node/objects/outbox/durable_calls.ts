@@ -9,8 +9,13 @@ import type { Item } from "./addresses.ts";
  * The methods that devts adds to every class. The first takes a delivery of calls, and the second waits until the outbox
  * has delivered its items. An owner of 0.5.0 lacks them, so their calls wait.
  */
-export const DELIVER = "durable calls";
-export const DELIVERED = "delivered items";
+export const DELIVER = "devts: deliver";
+export const DELIVERED = "devts delivered";
+/** The method of a run that takes the answer to a step. */
+export const ANSWER = "devts: answer";
+
+/** Marks the methods of devts that pass items on. Guests cannot call them, as items reach features beyond their rights. */
+export const FOR_SERVERS = "devts: ";
 
 /** Room in a message for all that surrounds the arguments of a durable call, in bytes. */
 const ROOM = 24_576;
@@ -89,7 +94,7 @@ export function callItem(
   return [address, call];
 }
 
-/** Returns the item that calls the method `answer` of a run. */
+/** Returns the item that passes an answer to a run. */
 export function answerItem(
   scope: CallScope,
   [address, step, token]: ReplyTo,
@@ -97,7 +102,7 @@ export function answerItem(
 ): Item {
   const what = "Cannot pass the result to the step: ";
   try {
-    return callItem(scope, what, address, "answer", [step, token, answer]);
+    return callItem(scope, what, address, ANSWER, [step, token, answer]);
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
     const error = { name: cause.name, message: cause.message };

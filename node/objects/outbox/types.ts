@@ -23,10 +23,36 @@ export type PublishArguments<To> = [
 
 /** The arguments of `this.publish()` for a durable call. */
 export type CallArguments<To, Method> = [
-  to: object,
+  to: To extends { readonly ready: Promise<unknown> } ? never : object,
   method: keyof To & string,
   ...args: To[Method & keyof To] extends (...args: infer A) => unknown ? A
     : unknown[],
+];
+
+/** The types of a workflow. */
+export type TypesOf<To> = To extends { readonly "~types"?: infer T }
+  ? T & { input: unknown; result: unknown; messages: unknown }
+  : never;
+
+/** The options of `this.publish()` that send a message of a workflow, and its data. */
+export type MessageArguments<Messages> = unknown extends Messages
+  ? [data: unknown, options: { readonly id: string; readonly message: string }]
+  : {
+    [Name in keyof Messages]: [
+      data: Messages[Name],
+      options: { readonly id: string; readonly message: Name },
+    ];
+  }[keyof Messages];
+
+/** The arguments of `this.publish()` for a workflow. */
+export type RunArguments<To> = [
+  to: { readonly name: string; start(input: never): unknown },
+  ...rest:
+    | [
+      input: TypesOf<To>["input"],
+      options?: { readonly id?: string; readonly message?: undefined },
+    ]
+    | MessageArguments<TypesOf<To>["messages"]>,
 ];
 
 /**
@@ -48,6 +74,8 @@ export interface Publisher {
    * `PermanentError` drops it.
    */
   publish<const A extends CallArguments<A[0], A[1]>>(...args: A): void;
+  /** Starts a run in the same way, or sends it a message: `publish(orders, data, { id, message: "paid" })`. */
+  publish<A extends RunArguments<A[0]>>(...args: A): void;
   /** Cannot be called. */
   publish(...args: never): void;
 }

@@ -1,7 +1,13 @@
 /** What each method of a queue touches. A long queue reads that first, so that the method can stay synchronous. */
 import type { Delivery } from "@devts/node/objects/internal";
 import type { Batch } from "../../../work/outbox/receipt.ts";
-import type { BulkCursor, Held, NewJob, Outcome } from "../../messages.ts";
+import {
+  type BulkCursor,
+  EXCHANGE_ITEMS,
+  type Held,
+  type NewJob,
+  type Outcome,
+} from "../../messages.ts";
 import type { JobFilter } from "../../types.ts";
 import { bulkScan, pageScan, retryScan, type Scan, scanOf } from "../scan.ts";
 
@@ -21,6 +27,9 @@ const nothing = (): Touched => ({ ids: [] });
 const oneJob = (id: string): Touched => ({ ids: [id] });
 const received = (_: unknown, batch: Batch<NewJob>): Touched =>
   newJobs(batch.map(([, job]) => job));
+const exchanged = (_: string, outcomes: readonly Outcome[]): Touched => ({
+  ids: outcomes.map(({ id }) => id),
+});
 
 function newJobs(jobs: readonly NewJob[]): Touched {
   return {
@@ -37,9 +46,8 @@ export const TOUCHED = {
   receiveCancelled: received,
   deliver: ({ entries }: Delivery<NewJob>): Touched =>
     newJobs(entries.map(([, job]) => job)),
-  exchange: (_: string, outcomes: readonly Outcome[]): Touched => ({
-    ids: outcomes.map(({ id }) => id),
-  }),
+  exchange: exchanged,
+  [EXCHANGE_ITEMS]: exchanged,
   renew: (_: string, held: readonly Held[]): Touched => ({
     ids: held.map(([id]) => id),
   }),

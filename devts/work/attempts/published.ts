@@ -1,0 +1,57 @@
+/** What a handler publishes. The items travel with its success, and enter the outbox of their owner in that commit. */
+import type { Scope } from "@devts/node";
+import { decodeExact } from "@devts/node/internal";
+import { type Item, itemIn } from "@devts/node/objects/internal";
+import type { Payloads } from "./payloads.ts";
+
+/** Upper bound for what an item takes in a message besides its bytes. */
+const OVERHEAD = 8;
+
+/** Encoded items, in the order of their calls. */
+export type Published = readonly Uint8Array[];
+
+/** Returns an upper bound for the length of some items in a message, in bytes. */
+export function sizeOfItems(items: Published = []): number {
+  return items.reduce((sum, { length }) => sum + length + OVERHEAD, 0);
+}
+
+/** Decodes the items of a handler on another server. */
+export function itemsOf(codec: Scope["codec"], all: Published): Item[] {
+  return all.map((bytes) => {
+    const item = decodeExact(codec, bytes);
+    if (Array.isArray(item) && typeof item[0] === "string") {
+      return [item[0], item[1]];
+    }
+    throw new SyntaxError("a published item is malformed");
+  });
+}
+
+/** Collects the items of one attempt. */
+export class PublishedItems {
+  readonly all: Uint8Array[] = [];
+  readonly #scope: Pick<Scope, "name">;
+  readonly #payloads: Payloads;
+  #size = 0;
+
+  constructor(scope: Pick<Scope, "name">, payloads: Payloads) {
+    this.#scope = scope;
+    this.#payloads = payloads;
+  }
+
+  /** @throws {TypeError | RangeError} If the arguments of `publish` are refused, or the items do not fit into a message. */
+  add(args: readonly unknown[]): void {
+    const from = `a handler of "${this.#scope.name}"`;
+    const item = itemIn(this.#scope, from, args);
+    const bytes = this.#payloads.encode(item, "the item", Infinity);
+    const size = this.#size + bytes.length + OVERHEAD;
+    if (size > this.#payloads.max) {
+      throw new RangeError(
+        `Cannot publish from ${from}: its ${
+          this.all.length + 1
+        } items take ${size} bytes, and the limit is ${this.#payloads.max}; publish less in one handler, and let each item publish further ones`,
+      );
+    }
+    this.#size = size;
+    this.all.push(bytes);
+  }
+}
