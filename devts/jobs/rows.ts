@@ -20,7 +20,7 @@
  * optional, and `state` gets no further values. Times are in ms since 1970. Data and results are encoded by the codec
  * once more, and `undefined` takes no bytes.
  */
-import type { KeyStore } from "@devts/node/objects/internal";
+import type { KeyStore, ReplyTo } from "@devts/node/objects/internal";
 
 /** Key of the object that owns all jobs of a queue. */
 export const QUEUE_KEY = "queue";
@@ -84,6 +84,8 @@ export interface JobRow extends JobSettings {
   readonly thrown?: readonly [ended: number, error: Uint8Array] | undefined;
   /** Time at which the job was added. It tells the job from an earlier one with the same id. */
   readonly added: number;
+  /** The step that awaits the job. */
+  readonly replyTo?: ReplyTo | undefined;
   /** Time at which the job finished; 0 before. */
   readonly ended: number;
   /** Start time and node of the last attempt that has finished, or that a suspect has lost. */

@@ -1,9 +1,16 @@
 /** The stored layout of a run: one key, whose alarm also has its state. Times are in ms since 1970. */
 import { alarmIn, LANE, NEVER } from "@devts/node/internal";
+import {
+  addressOf,
+  type Child,
+  partsOf,
+  type ReplyTo,
+} from "@devts/node/objects/internal";
 import type { StoredResult } from "../work/attempts/results.ts";
 import type {
   RunError,
   RunFilter,
+  RunParent,
   RunState,
   RunSummary,
   StepRecord,
@@ -74,6 +81,10 @@ export interface Origin {
   readonly trace?: string | undefined;
   /** Number of the row of the outbox from which it has started. */
   readonly outbox?: number | undefined;
+  /** The step that awaits the run, and its id. */
+  readonly parent?:
+    | { readonly replyTo: ReplyTo; readonly step: string }
+    | undefined;
 }
 
 /** The state of a run. */
@@ -87,6 +98,8 @@ export interface Head extends Origin {
   readonly isCancelling?: true | undefined;
   /** Time since which it is blocked. */
   readonly blocked?: number | undefined;
+  /** Time at which it asks its children for their answers. Without it, it has none. */
+  readonly askAt?: number | undefined;
 }
 
 export interface Losses {
@@ -124,6 +137,16 @@ export interface ProgressRow {
   readonly value: StoredValue;
 }
 
+/** What a `call` has started. */
+export interface ChildRow extends Child {
+  readonly address: string;
+  /** Tells its answer from that to an earlier start. */
+  readonly token: string;
+  readonly cancelledBy?: "run" | "timeout";
+  /** `true` if it has ended without a result, and the run has not rejected its steps yet. */
+  readonly hasStopped?: true;
+}
+
 /** A step that has begun, or is queued. */
 export interface StepRow {
   readonly kind: StepRecord["kind"];
@@ -146,6 +169,7 @@ export interface StepRow {
   readonly value?: StoredValue | undefined;
   /** Name of the message that a wait for an array of names has taken. */
   readonly message?: string | undefined;
+  readonly child?: ChildRow;
   /** `true` for a patch that later code need not ask for. */
   readonly isRetired?: boolean;
   /** `true` if `cancel` has ended it. */
@@ -206,6 +230,18 @@ export function summaryOf(id: string, head: Head, alarm: number): RunSummary {
   const time = alarm % LANE;
   const due = ended !== null || time === NEVER ? null : time;
   return { id, state, started, ended, due, error };
+}
+
+/** Returns the address of a run, for outboxes. */
+export function addressOfRun(workflow: string, id: string): string {
+  return addressOf(`${workflow}/${FEATURE}`, RUN + id);
+}
+
+/** Returns the step that awaits a run, as applications see it. */
+export function parentOf([address, step]: ReplyTo): RunParent {
+  const [feature, key = ""] = partsOf(address);
+  const workflow = feature.slice(0, -FEATURE.length - 1);
+  return { workflow, id: key.slice(RUN.length), step: titleOf(step) };
 }
 
 /** Returns the head of a run that begins. */

@@ -85,6 +85,22 @@ export interface StepContext {
   readonly signal: AbortSignal;
 }
 
+/** Options of {@linkcode Step.call} for a job or a run. */
+export interface CallStepOptions {
+  /** Time after which the child is cancelled, in ms. Once it has stopped without a result, the step rejects with a `TimeoutError`. */
+  readonly timeout?: number;
+}
+
+/** Options of {@linkcode Step.call} for a run. */
+export interface ChildRunOptions extends CallStepOptions {
+  /**
+   * Id of the child. If another run has it, the step fails.
+   *
+   * @default {the id of the step}
+   */
+  readonly id?: string;
+}
+
 /** Options of {@linkcode Step.waitFor}. */
 export interface WaitOptions {
   /** Time after which the wait resolves to `null`, in ms. By default, it has no limit. */
@@ -134,6 +150,39 @@ export interface Step<out M = unknown> {
     options: StepOptions,
     work: (context: StepContext & Effects) => T | PromiseLike<T>,
   ): Promise<T>;
+  /**
+   * Starts a run of another workflow, exactly once, and resolves to its result. It rejects with the error of the child.
+   * Meanwhile, this run takes no memory. `cancel` and `retry` pass down to the child.
+   */
+  call<I, R>(
+    name: string,
+    workflow: {
+      readonly "~types"?: { readonly input: I; readonly result: R };
+      start: unknown;
+    },
+    ...rest: undefined extends I
+      ? [input?: NoInfer<I>, options?: ChildRunOptions]
+      : [input: NoInfer<I>, options?: ChildRunOptions]
+  ): Promise<R>;
+  /** Does the same with a job. The options are those of `add`, but the job has the id of the step. */
+  call<T, Options, R>(
+    name: string,
+    queue: {
+      add(data: T, options?: Options): unknown;
+      result(id: string): Promise<R>;
+    },
+    data: NoInfer<T>,
+    options?:
+      & NoInfer<Omit<Options, "id" | "replace" | "transaction">>
+      & CallStepOptions,
+  ): Promise<R>;
+  /** Does the same with a method that is not `async`. If it throws, its changes are undone, and the step rejects. */
+  call<O extends object, Method extends keyof O & string>(
+    name: string,
+    object: O & { readonly ready?: (...args: never[]) => unknown },
+    method: Method,
+    ...args: O[Method] extends (...args: infer A) => unknown ? A : never
+  ): O[Method] extends (...args: never[]) => infer R ? R : never;
   /** Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory. */
   sleep(name: string, time: number | Date): Promise<void>;
   /** Resolves to the oldest unread message with one of these names, or to `null` after `timeout` ms. The others stay unread. */
@@ -200,13 +249,37 @@ export interface RunSummary {
   readonly error: RunError | null;
 }
 
+/** What a step awaits. */
+export interface StepChild {
+  /** Its kind. */
+  readonly kind: "method" | "job" | "run";
+  /** The name of its objects, its queue or its workflow. */
+  readonly name: string;
+  /** The key of the object, or the id of the job or the run. */
+  readonly id: string;
+  /** The name of the method. */
+  readonly method?: string;
+}
+
+/** The step that awaits a run. */
+export interface RunParent {
+  /** The name of its workflow. */
+  readonly workflow: string;
+  /** Id of its run. */
+  readonly id: string;
+  /** Its name. */
+  readonly step: string;
+}
+
 /** A step in the history of a run. Times are in ms since 1970. */
 export interface StepRecord {
   /** Its name. From the second use of a name on, the count follows, as in `poll#2`. */
   readonly name: string;
   /** The method of {@linkcode Step}. */
-  readonly kind: "do" | "sleep" | "waitFor" | "patched";
-  /** A step is `waiting` while it sleeps, waits for a message, or pauses between two attempts. */
+  readonly kind: "do" | "call" | "sleep" | "waitFor" | "patched";
+  /** What a `call` has started. */
+  readonly child?: StepChild;
+  /** A step is `waiting` while it sleeps, waits for a message or a child, or pauses between two attempts. */
   readonly state: "running" | "waiting" | "done" | "failed" | "cancelled";
   /** Time at which it began. */
   readonly started: number;
@@ -224,6 +297,8 @@ export interface StepRecord {
 
 /** A run with its history. */
 export interface Run<I, R> extends RunSummary {
+  /** The step that has started it with {@linkcode Step.call}. */
+  readonly parent?: RunParent;
   /** The input of `start`. */
   readonly input: I;
   /** What the function has returned, once the run is done. */
@@ -328,7 +403,7 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
   /** Iterates over the runs in a state, in no particular order. Those that take a step or get a message meanwhile may be missing. */
   list(filter: RunFilter): AsyncIterable<RunSummary>;
   /**
-   * Aborts the steps that run, waits for them, and then rejects all open steps with an `AbortError`. The
+   * Aborts the steps that run, cancels the children, waits for both, and then rejects all open steps with an `AbortError`. The
    * function can catch that, and clean up in further steps. A further call cancels those, too.
    *
    * @returns Resolves to false if the run has ended, still awaits its steps for an earlier call, or does not exist.

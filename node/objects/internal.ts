@@ -93,17 +93,25 @@ export {
 export {
   ADDRESSEE,
   type Addressee,
+  addresseeOf,
   addressOf,
+  type Child,
   type Item,
+  partsOf,
+  type ReplyTo,
 } from "./outbox/addresses.ts";
 export { answerForHolders, holdResults } from "./result_holders.ts";
+export { decodeReply } from "./owner/replies.ts";
 export { commitOfCaller } from "./owner/outgoing_calls.ts";
 export {
   ANSWER,
   answerItem,
+  argumentsOf,
   type CallAnswer,
   callItem,
-  type ReplyTo,
+  type CallScope,
+  DELIVER,
+  type DurableCall,
 } from "./outbox/durable_calls.ts";
 export { itemIn, offerTarget } from "./outbox/targets.ts";
 export type { Publisher } from "./outbox/types.ts";

@@ -20,6 +20,11 @@ export interface ObjectContext {
   post(items: readonly Item[]): void;
   /** @throws {RangeError} If the outbox is full. `what` starts the message. */
   checkOutbox(what: string): void;
+  /** `true` while the outbox has items, and while it is full. */
+  readonly isPublishing: boolean;
+  readonly isOutboxFull: boolean;
+  /** Time for which the object stays in memory beyond `idle`, in ms. */
+  linger: number;
   setAlarm(at: number | null): void;
   exclusive<T>(work: () => T | Promise<T>): Promise<T>;
   readonly segments: Segments;

@@ -131,6 +131,7 @@ export class HeadWorld {
       publish() {},
       post() {},
       checkOutbox() {},
+      ...{ isPublishing: false, isOutboxFull: false, linger: 0 },
       exclusive: () => Promise.reject(new Error("unused")),
       segments: this.#parts.segmentsOf({ clock, access }, signal),
       committed,

@@ -1,28 +1,23 @@
-/** Turns `publish(workflow, …)` into a durable call of a run. */
+/** Turns `publish` and `step.call` into durable calls of a run. */
 import { internalsOf, propertiesOf, warnOfUnknown } from "@devts/node/internal";
 import {
   type Addressee,
-  addressOf,
   callItem,
   type Item,
 } from "@devts/node/objects/internal";
 import { checkText, hasTransaction } from "../../work/attempts/checks.ts";
-import { FEATURE, RUN } from "../rows.ts";
+import { CHILD } from "../../work/children.ts";
+import { addressOfRun } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import type { Runner } from "../run/runner.ts";
 
-const PUBLISH_OPTIONS = { id: true, message: true };
-
-/** Returns the address of a run, for outboxes. */
-export function addressOfRun(workflow: string, id: string): string {
-  return addressOf(`${workflow}/${FEATURE}`, RUN + id);
-}
+const PUBLISH_OPTIONS = { id: true, message: true } as const;
 
 /** Returns the addressee of a workflow. */
 export function addresseeOf(
   { scope, payloads }: Pick<WorkflowContext, "scope" | "payloads">,
 ): Addressee {
-  function itemOf<M extends "start" | "sendOrThrow">(
+  function itemOf<M extends "start" | "sendOrThrow" | typeof CHILD>(
     what: string,
     id: unknown,
     method: M,
@@ -32,12 +27,28 @@ export function addresseeOf(
     const address = addressOfRun(scope.name, String(id));
     return callItem(scope, what, address, method, args);
   }
+  function check(
+    what: string,
+    options: unknown,
+    names: Record<string, true>,
+  ): void {
+    if (hasTransaction(what, options)) {
+      throw new TypeError(`${what}its commit is the transaction`);
+    }
+    warnOfUnknown(scope.logger, options, names);
+  }
   return {
+    hasOptions: true,
+    child(what, [input, options = {}], step, replyTo) {
+      check(what, options, { id: true });
+      const { id = step } = propertiesOf(options);
+      const start = payloads.encode(input, `${what}its input`);
+      const request = { op: "start", id: step, replyTo, start } as const;
+      const item = itemOf(what, id, CHILD, request);
+      return { item, kind: "run", name: scope.name, id: String(id) };
+    },
     item(what, [data, options = {}]) {
-      if (hasTransaction(what, options)) {
-        throw new TypeError(`${what}its commit is the transaction`);
-      }
-      warnOfUnknown(scope.logger, options, PUBLISH_OPTIONS);
+      check(what, options, PUBLISH_OPTIONS);
       const { id, message } = propertiesOf(options);
       const bytes = payloads.encode(data, `${what}the data`);
       if (message === undefined) {

@@ -3,6 +3,7 @@ import type { Remote } from "@devts/node/objects";
 import type { Payloads } from "../../work/attempts/payloads.ts";
 import {
   arrivalOf,
+  type ChildRow,
   hasFailed,
   INPUT,
   MESSAGE,
@@ -17,7 +18,7 @@ import {
   titleOf,
 } from "../rows.ts";
 import type { Runner } from "../run/runner.ts";
-import type { Run, RunState, StepRecord } from "../types.ts";
+import type { Run, RunState, StepChild, StepRecord } from "../types.ts";
 import { readValue, resultOf } from "../values.ts";
 
 /** Returns a run, or `null`. One that is too long for a message is read in pages, between which it may go on. */
@@ -44,6 +45,7 @@ export async function readRun(
   const { summary } = first;
   return {
     ...summary,
+    ...first.parent && { parent: first.parent },
     input: readValue(payloads, { bytes }),
     result: result && readValue(payloads, result),
     ...progress && { progress: readValue(payloads, progress.value) },
@@ -59,6 +61,7 @@ export async function readRun(
       return {
         name: titleOf(name),
         kind,
+        ...row.child && { child: childOf(row.child) },
         state,
         started,
         ended: row.ended ?? (state === "cancelled" ? summary.ended : null),
@@ -71,11 +74,16 @@ export async function readRun(
   };
 }
 
+function childOf({ kind, name, id, method }: ChildRow): StepChild {
+  return { kind, name, id, ...method !== undefined && { method } };
+}
+
 function stateOf(row: StepRow, run: RunState): StepRecord["state"] {
   if (row.isCancelled) return "cancelled";
   if (row.order !== undefined) return hasFailed(row) ? "failed" : "done";
   // The loser of a race ends with its run.
   if (run === "done" || run === "cancelled") return "cancelled";
-  const waits = row.due !== undefined || row.isQueued || run !== "running";
+  const waits = row.due !== undefined || row.isQueued || row.kind === "call" ||
+    run !== "running";
   return waits ? "waiting" : "running";
 }

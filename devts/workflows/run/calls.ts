@@ -1,7 +1,13 @@
 /** The argument `step` of a workflow: it checks what the function asks for. */
 import type { Scope } from "@devts/node";
-import { quoted, warnOfUnknown } from "@devts/node/internal";
-import { checkText, MAX_DELAY, shown } from "../../work/attempts/checks.ts";
+import { propertiesOf, quoted, warnOfUnknown } from "@devts/node/internal";
+import { type Addressee, addresseeOf } from "@devts/node/objects/internal";
+import {
+  checkNumber,
+  checkText,
+  MAX_DELAY,
+  shown,
+} from "../../work/attempts/checks.ts";
 import { checkRetryOptions } from "../../work/attempts/retries.ts";
 import { PATCH_OPTIONS, STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
 import type { StepRow } from "../rows.ts";
@@ -13,6 +19,12 @@ export type Work = (context: StepContext & Effects) => unknown;
 /** A step as the function describes it. */
 export type Request =
   | { readonly kind: "do"; readonly options: StepOptions; readonly work: Work }
+  | {
+    readonly kind: "call";
+    readonly to: Addressee;
+    readonly args: readonly unknown[];
+    readonly timeout?: number;
+  }
   | {
     readonly kind: "sleep" | "waitFor";
     readonly time: number | Date;
@@ -39,7 +51,15 @@ interface CallOf<R extends Request> {
 }
 
 export type DoCall = CallOf<Extract<Request, { kind: "do" }>>;
-export type Call = DoCall | CallOf<Exclude<Request, { kind: "do" }>>;
+export type ChildCall = CallOf<Extract<Request, { kind: "call" }>>;
+export type Call =
+  | DoCall
+  | ChildCall
+  | CallOf<Exclude<Request, { kind: "do" | "call" }>>;
+
+export function isChild(call: Call): call is ChildCall {
+  return call.request.kind === "call";
+}
 
 export function isDo(call: Call): call is DoCall {
   return call.request.kind === "do";
@@ -111,6 +131,32 @@ export function stepOf(
         warnOfUnknown(logger, options, STEP_OPTIONS);
       }
       return ask(name, { kind: "do", options, work });
+    },
+    call(name: string, target: unknown, ...args: unknown[]) {
+      check("call", name);
+      const to = addresseeOf(target);
+      if (!to) {
+        throw new TypeError(
+          `Cannot use the step ${
+            quoted(name)
+          }: pass a workflow, a queue, or an object from get(key) after its name`,
+        );
+      }
+      const { timeout, ...options } = propertiesOf(to.hasOptions && args[1]);
+      if (timeout === undefined) return ask(name, { kind: "call", to, args });
+      checkNumber(
+        `The timeout of the step ${quoted(name)}`,
+        timeout,
+        0,
+        MAX_DELAY,
+        " of ms",
+      );
+      const request = {
+        to,
+        args: [args[0], options],
+        timeout: Number(timeout),
+      };
+      return ask(name, { kind: "call", ...request });
     },
     sleep(name, time) {
       check("sleep", name);

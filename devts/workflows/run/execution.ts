@@ -25,7 +25,7 @@ import {
   quoted,
   TEST_TIME,
 } from "@devts/node/internal";
-import type { KeyStore } from "@devts/node/objects/internal";
+import type { KeyStore, ObjectContext } from "@devts/node/objects/internal";
 import TinyQueue from "tinyqueue";
 import { PermanentError } from "../../work/attempts/errors.ts";
 import type { Published } from "../../work/attempts/published.ts";
@@ -54,11 +54,13 @@ import { Attempt } from "./attempt.ts";
 import {
   type Call,
   type DoCall,
+  isChild,
   isDo,
   messageNameFor,
   type Request,
   stepOf,
 } from "./calls.ts";
+import { Children } from "./children.ts";
 import type { WorkflowContext } from "./context.ts";
 import type { Inbox } from "./inbox.ts";
 import type { OwnSteps } from "./own_steps.ts";
@@ -74,6 +76,8 @@ const MAX_TURNS = 100;
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
+/** Interval at which a run checks whether its full outbox has room for a call, in ms. */
+const OUTBOX_CHECK = 5_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
 /** Maximum number of habits of a function that a node warns of. */
@@ -111,6 +115,9 @@ export interface ExecutedRun {
   /** Adds what a step has published to the outbox. `checkOutbox` throws if that is full. */
   post(items: Published): void;
   checkOutbox(): void;
+  readonly outbox: Pick<ObjectContext, "post" | "isOutboxFull">;
+  /** Is called when children have started. */
+  hasChildren(): void;
   /** Resolves once all rows are committed, and to false unless this node still owns the run. */
   confirmed(): Promise<boolean>;
   /** Is called if it does not. */
@@ -158,6 +165,7 @@ export class Execution {
   #openWork = 0;
   #asked: Call[] = [];
   readonly #waits: Waits;
+  readonly #children: Children;
   readonly #patches = new Patches();
   readonly #progress: Progress;
   readonly #ready = new Fifo<DoCall>();
@@ -204,6 +212,13 @@ export class Execution {
     this.#context = context;
     this.#run = run;
     this.#waits = new Waits(run.inbox, (name) => this.#warnOfRace(name));
+    const parent = { id: run.id, nonce: run.origin.nonce };
+    this.#children = new Children(context.scope, parent, {
+      change: (call, changes) => this.#change(call, changes),
+      end: (call, changes) => this.#end(call, changes),
+      post: (item) => run.outbox.post([item]),
+      isOutboxFull: () => run.outbox.isOutboxFull,
+    });
     this.#unasked = new Map(
       run.store.entries<StepRow>(STEP).filter(([key, row]) =>
         !this.#patches.takeRetired(key, row)
@@ -222,6 +237,11 @@ export class Execution {
   /** The highest `order` so far. */
   get lastOrder(): number {
     return this.#lastEnded;
+  }
+
+  /** Number of steps that await the answer of a child. */
+  get openCalls(): number {
+    return this.#children.size;
   }
 
   /** Lets the function ask for its first steps ahead of `advance`. None begins yet. */
@@ -260,17 +280,58 @@ export class Execution {
         if (!this.#run.isLeaving()) this.#repeatInterrupted();
         else if (this.#underWay === 0) return scope.wallClock();
       }
-      if (isOver && this.#underWay === 0) return this.#outcome;
-      if (isCancelling && this.#underWay === 0) this.#rejectOpen();
+      if (isOver && this.#underWay === 0) return this.#conclude();
+      if (isCancelling && !isOver) this.#stopChildren();
+      const isStill = this.#underWay + this.#children.size === 0;
+      if (isCancelling && isStill) this.#rejectOpen();
       else if (!isHeld) this.#begin();
       if (this.#hasTurn || this.#unsaved.size > 0) continue;
       if (this.#isOver() !== isOver) continue;
-      const due = isHeld ? Infinity : this.#waits.next;
+      const due = isHeld ? Infinity : this.#due;
       if (this.#underWay > 0) await this.#pause(due - scope.wallClock());
-      else if (this.#ready.size > 0) return scope.wallClock();
+      else if (this.#ready.size > 0 && !isHeld) return scope.wallClock();
       else if (this.#open.size > 0) return due;
       else this.#fail(ONLY_STEPS);
     }
+  }
+
+  /** Time at which a step can go on without an event. */
+  get #due(): number {
+    const { size, hasUnstarted } = this.#children;
+    const now = this.#context.scope.wallClock();
+    const hasNoRoom = hasUnstarted && size === 0;
+    return Math.min(
+      this.#waits.next,
+      hasNoRoom ? now + OUTBOX_CHECK : Infinity,
+    );
+  }
+
+  /** Returns the outcome. A call that the function has not awaited is still made, as a `do` is. */
+  #conclude(): Outcome | null {
+    if (this.#outcome?.state !== "done") return this.#outcome;
+    for (const { name, row } of this.#startChildren()) {
+      if (row?.child?.kind === "method") continue;
+      this.#warnOnce(
+        `returns beside ${name}`,
+        `the function returns without awaiting the step ${
+          quoted(name)
+        }, so its child is cancelled: await it, or start the child with the publish of a step`,
+      );
+    }
+    this.#save();
+    return this.#outcome;
+  }
+
+  #startChildren(): readonly Call[] {
+    const started = this.#children.start();
+    if (started.length > 0) this.#run.hasChildren();
+    return started;
+  }
+
+  /** Cancels the children. The open steps are rejected once all have answered. */
+  #stopChildren(): void {
+    this.#children.cancelAll();
+    this.#save();
   }
 
   /**
@@ -292,9 +353,9 @@ export class Execution {
     this.#continue?.();
   }
 
-  /** Takes a row that was stored for a remote step, or for the step that follows it. */
+  /** Takes a row that was stored for a remote step, for the step that follows it, or for an answer. */
   adopt(key: string, row: StepRow): void {
-    const call = this.#remote.get(key);
+    const call = this.#remote.get(key) ?? this.#children.take(key);
     this.#lastEnded = Math.max(this.#lastEnded, row.order ?? 0);
     this.#continue?.();
     if (this.#patches.takeRetired(key, row)) return;
@@ -530,6 +591,7 @@ export class Execution {
     if (row?.order !== undefined) return this.#ended.push([call, row]);
     this.#open.add(call);
     if (isDo(call)) this.#openWork++;
+    if (isChild(call)) this.#children.add(call);
     if (isDo(call) && isUnderWay(row)) {
       if (this.#run.remote.has(key)) return void this.#remote.set(key, call);
       this.#interrupted.add(call);
@@ -667,7 +729,7 @@ export class Execution {
     for (const call of asked) {
       if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
       else if (isDo(call)) this.#ready.push(call);
-      else {
+      else if (!isChild(call)) {
         const { time } = call.request;
         const due = time instanceof Date ? time.getTime() : now + time;
         this.#change(call, { due, isQueued: undefined });
@@ -675,10 +737,16 @@ export class Execution {
       }
     }
     this.#asked = [];
+    const started = this.#startChildren();
+    for (const call of started) {
+      if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
+    }
     // The function has returned, so it would never see their messages.
     if (this.#outcome) this.#waits.dropReaders();
-    for (const { call, message } of this.#waits.take(now, this.#openWork > 0)) {
+    const hasWork = this.#openWork + this.#children.size > 0;
+    for (const { call, message } of this.#waits.take(now, hasWork)) {
       if (isDo(call)) this.#ready.push(call);
+      else if (isChild(call)) this.#children.cancel(call, "timeout");
       else if (!message) this.#end(call, {});
       else {
         const { name, bytes, row } = message;
@@ -689,8 +757,10 @@ export class Execution {
         this.#taken.push(row);
       }
     }
+    // A request is in the outbox already, so its row must not wait for the next turn.
+    if (this.#children.size > 0) this.#save();
     const { store, inbox } = this.#run;
-    const grows = this.#ready.size + this.#taken.length > 0;
+    const grows = this.#ready.size + this.#taken.length + started.length > 0;
     if (grows && store.size - inbox.bytes > rules.maxBytes) {
       return this.#exceed(
         `${rules.maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`,
@@ -792,6 +862,7 @@ export class Execution {
     }
     this.#asked = [];
     this.#ready.clear();
+    this.#children.clear();
     this.#waits.clear();
     this.#save();
     this.#run.told();

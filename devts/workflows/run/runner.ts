@@ -19,11 +19,17 @@ import {
 } from "@devts/node/internal";
 import { KeyedObject } from "@devts/node/objects";
 import {
+  ANSWER,
   KeyStore,
   nextContext,
   type ObjectContext,
 } from "@devts/node/objects/internal";
 import { itemsOf, type Published } from "../../work/attempts/published.ts";
+import {
+  CHILD,
+  type ChildAnswer,
+  type ChildRequest,
+} from "../../work/children.ts";
 import { MAX_LOSSES } from "../../work/attempts/losses.ts";
 import {
   checkVersion,
@@ -40,6 +46,7 @@ import {
   MESSAGE,
   type Origin,
   OVERDUE,
+  parentOf,
   PROGRESS,
   type ProgressRow,
   RESULT,
@@ -51,7 +58,7 @@ import {
   summaryOf,
   titleOf,
 } from "../rows.ts";
-import type { RunError, RunState, RunSummary } from "../types.ts";
+import type { RunError, RunParent, RunState, RunSummary } from "../types.ts";
 import { errorOf } from "../values.ts";
 import { blockedPause } from "./blocked.ts";
 import type { Mistake, WorkflowContext } from "./context.ts";
@@ -61,6 +68,7 @@ import {
   Execution,
   type Outcome,
 } from "./execution.ts";
+import { Family } from "./family.ts";
 import { Inbox } from "./inbox.ts";
 import { type Listed, withSummaries } from "./listing.ts";
 import { OwnSteps } from "./own_steps.ts";
@@ -95,6 +103,7 @@ export interface Retried {
 export interface RowPage {
   readonly summary: RunSummary;
   readonly nonce: string;
+  readonly parent?: RunParent;
   readonly rows: readonly (readonly [name: string, value: unknown])[];
   readonly isLast: boolean;
 }
@@ -113,7 +122,10 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   readonly #inbox: Inbox;
   readonly #own: OwnSteps;
   readonly #remote: RemoteSteps;
+  readonly #family: Family;
   #execution: Execution | null = null;
+  /** The highest `order` of the history, while there is no execution. */
+  #storedOrder: number | undefined;
   #hasMoved = false;
   /** Number of runs that this object has begun. */
   #begun = 0;
@@ -134,16 +146,18 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       id: this.#id,
       epoch: this.token,
       store: this.#store,
-      lastOrder: () =>
-        this.#execution?.lastOrder ??
-          lastOrderOf(this.#store.entries<StepRow>(STEP)),
-      setRow: (key, row) => {
-        this.#store.set(key, row);
-        this.#execution?.adopt(key, row);
-      },
+      lastOrder: () => this.#lastOrder,
+      setRow: (key, row) => this.#setRow(key, row),
       post: (items) => this.#post(items),
       changed: (hasLost) => this.#remoteChanged(hasLost),
       returned: (value) => this.#remoteReturned(value),
+    });
+    this.#family = new Family(context, {
+      id: this.#id,
+      store: this.#store,
+      object,
+      update: (changes) => this.#update(changes),
+      lastOrder: () => this.#lastOrder,
     });
     this.signal.addEventListener("abort", () => this.#move());
   }
@@ -158,6 +172,11 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   get #head(): Head | undefined {
     return this.#store.get<Head>(HEAD);
+  }
+
+  get #lastOrder(): number {
+    return this.#execution?.lastOrder ??
+      (this.#storedOrder ??= lastOrderOf(this.#store.entries<StepRow>(STEP)));
   }
 
   get #losses(): Losses {
@@ -218,6 +237,38 @@ export abstract class Runner extends KeyedObject<RunEvent> {
         quoted(name)
       } is dropped, as ${this.#title} has ended`,
     );
+  }
+
+  /** Starts, cancels or asks for this run, for the step that awaits it. */
+  [CHILD](request: ChildRequest<Uint8Array>): void {
+    const { op, id: step, replyTo } = request;
+    const [head, family] = [this.#head, this.#family];
+    const isOwn = head?.parent?.step === step;
+    if (op === "cancel") return void (isOwn && this.cancel());
+    if (op !== "start") {
+      if (isOwn) return family.answerIfEnded(replyTo);
+      return family.answer(replyTo, { kind: "lost" });
+    }
+    if (head && !isOwn) return family.refuse(replyTo);
+    const parent = { step, replyTo };
+    if (head && head.state !== "cancelled") {
+      this.#update({ parent });
+      if (head.state === "failed") this.retry();
+      return family.answerIfEnded();
+    }
+    // The steps of a cancelled run may have been compensated, so those of its successor need other ids.
+    const nonce = head ? `${step} ${replyTo[2]}` : step;
+    if (head) this.#clear();
+    const trace = this.#context.tracer?.inject();
+    this.start(request.start, { nonce, trace, parent });
+  }
+
+  /** Ends a step with the first answer of its child. */
+  [ANSWER](key: string, token: string, answer: ChildAnswer): void {
+    const row = this.#family.rowAfter(key, token, answer);
+    if (!row) return;
+    this.#setRow(key, row);
+    if (this.#head?.state === "running") this.#wake();
   }
 
   /** Returns true if a step may call its function again, also after `retry`. */
@@ -310,17 +361,18 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       .flatMap((prefix) => this.#store.names(prefix, { after }));
     const rows: [string, unknown][] = [];
     const { nonce } = head;
+    const parent = head.parent && { parent: parentOf(head.parent.replyTo) };
     let room = this.#context.payloads.max;
     for (const name of names) {
       const bytes = this.#store.bytesOf(name);
       if (bytes === null) continue;
       room -= bytes.length + 3 * name.length + 8;
       if (room < 0 && rows.length > 0) {
-        return { summary, nonce, rows, isLast: false };
+        return { summary, nonce, ...parent, rows, isLast: false };
       }
       rows.push([name, this.#store.get(name)]);
     }
-    return { summary, nonce, rows, isLast: true };
+    return { summary, nonce, ...parent, rows, isLast: true };
   }
 
   /** Replays a run that may go on, and returns its patches. The run does not notice. */
@@ -430,7 +482,8 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     }
     if (typeof outcome !== "number") return this.#finish(outcome);
     this.#store.delete(LOSSES);
-    this.#plan("running", outcome);
+    const askAt = this.#family.ask(execution.openCalls);
+    this.#plan("running", Math.min(outcome, askAt));
   }
 
   /** Counts this server as lost, until it shows otherwise. Returns false if the run may not execute now. */
@@ -522,6 +575,8 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       post: (items) => this.#post(items),
       checkOutbox: () =>
         this.#object.checkOutbox(`Cannot publish from ${this.#title}: `),
+      outbox: this.#object,
+      hasChildren: () => this.#family.started(),
       confirmed: () => this.#object.confirmed(),
       moved: () => this.#move(),
       isLeaving: () => this.#object.isLeaving,
@@ -568,6 +623,9 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       this.#update({ state, error, ended: now });
       const keep = state === "failed" ? rules.keepFailed : rules.keep;
       this.#plan(state, now + keep);
+      // Those of a failed run go on, as `retry` needs their results.
+      if (state !== "failed") this.#family.cancelChildren();
+      this.#family.answerIfEnded();
     }
     if (state === before?.state) return;
     counts[`${state}Runs`]++;
@@ -609,6 +667,11 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     this.#stop("the run was removed");
     this.#own.clear();
     this.#remote.clear();
+    this.#family.cancelChildren();
+    const { ended, parent } = this.#head ?? {};
+    if (parent && ended === undefined) {
+      this.#family.answer(parent.replyTo, { kind: "lost" });
+    }
     this.#store.clear();
     this.#inbox.cleared();
     this.emit(null);
@@ -617,6 +680,15 @@ export abstract class Runner extends KeyedObject<RunEvent> {
   #stop(reason: string): void {
     this.#execution?.stop(new DOMException(reason, "AbortError"));
     this.#execution = null;
+    this.#storedOrder = undefined;
+  }
+
+  /** Stores the row of a step that has changed outside of the execution. */
+  #setRow(key: string, row: StepRow): void {
+    this.#store.set(key, row);
+    this.#execution?.adopt(key, row);
+    if (this.#storedOrder === undefined) return;
+    this.#storedOrder = Math.max(this.#storedOrder, row.order ?? 0);
   }
 
   #post(items: Published): void {

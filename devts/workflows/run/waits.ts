@@ -1,5 +1,5 @@
 /**
- * The steps of a run that wait: for a time, for a message, or for their next attempt.
+ * The steps of a run that wait: for a time, for a message, or for their next attempt. A `call` waits for its timeout.
  *
  * A run cannot see that a promise has lost a race, so a wait that has lost stays open. These rules keep it from
  * taking a message that the function expects elsewhere:
@@ -11,7 +11,7 @@
  */
 import TinyQueue from "tinyqueue";
 import { arrivalOf, type MessageRow } from "../rows.ts";
-import { type Call, isDo, messageNamesOf } from "./calls.ts";
+import { type Call, isChild, isDo, messageNamesOf } from "./calls.ts";
 import type { Inbox } from "./inbox.ts";
 
 /** The end of a wait. */
@@ -100,7 +100,7 @@ export class Waits {
 
   /** Notes that the function has seen the end of a step, also in a replay. */
   settled(call: Call): void {
-    if (isDo(call) || this.#winners.has(call.turn)) return;
+    if (isDo(call) || isChild(call) || this.#winners.has(call.turn)) return;
     this.#winners.set(call.turn, call.name);
   }
 
@@ -123,7 +123,7 @@ export class Waits {
   /**
    * Removes the next waits that are over, and returns them in the order of their ends. So after downtime, a race has
    * the winner that it would have had. Only the last one can have a message, which the caller deletes before the next
-   * call. `hasWork`: a `do` is open.
+   * call. `hasWork`: a `do` or a `call` is open.
    */
   take(now: number, hasWork: boolean): Wakeup[] {
     const wakeups: Wakeup[] = [];
@@ -134,7 +134,10 @@ export class Waits {
       const wait = this.#heap.pop();
       if (wait) wakeups.push({ call: this.#end(wait) });
     }
-    if (message && reader && wakeups.every(({ call }) => isDo(call))) {
+    if (
+      message && reader &&
+      wakeups.every(({ call }) => isDo(call) || isChild(call))
+    ) {
       wakeups.push({ call: this.#end(reader), message });
       this.#changed.add(message.name);
       if (hasWork && this.#isOvertaken(reader)) {

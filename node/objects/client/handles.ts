@@ -3,7 +3,13 @@ import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { quoted } from "../../common/options.ts";
 import type { Tracer } from "../../common/tracer.ts";
 import { atCall } from "../../errors.ts";
-import { ADDRESSEE, type Addressee, addressOf } from "../outbox/addresses.ts";
+import {
+  ADDRESSEE,
+  type Addressee,
+  addressOf,
+  type Item,
+  type ReplyTo,
+} from "../outbox/addresses.ts";
 import {
   callItem,
   type CallScope,
@@ -100,27 +106,40 @@ function addresseeOf(
   { scope, Class, title, methods }: RemoteContext,
   handle: RemoteObject,
 ): Addressee {
+  function item(
+    what: string,
+    [method, ...args]: readonly unknown[],
+    replyTo?: ReplyTo,
+  ): Item {
+    if (typeof method !== "string" || !methods.has(method)) {
+      throw new TypeError(
+        `${what}pass the name of a method of ${title} after the object, not ${
+          quoted(method)
+        }`,
+      );
+    }
+    if (isAsync(Reflect.get(Class.prototype, method))) {
+      throw new TypeError(what + whyNotAsync(method, title));
+    }
+    const [option] = Object.keys(handle[OPTIONS]);
+    if (option !== undefined) {
+      throw new TypeError(
+        `${what}a durable call takes effect once and waits as long as it takes, so write get(key) without \`${option}\``,
+      );
+    }
+    const address = addressOf(scope.name, handle[KEY]);
+    return callItem(scope, what, address, method, args, replyTo);
+  }
   return {
-    item(what, [method, ...args]) {
-      if (typeof method !== "string" || !methods.has(method)) {
-        throw new TypeError(
-          `${what}pass the name of a method of ${title} after the object, not ${
-            quoted(method)
-          }`,
-        );
-      }
-      if (isAsync(Reflect.get(Class.prototype, method))) {
-        throw new TypeError(what + whyNotAsync(method, title));
-      }
-      const [option] = Object.keys(handle[OPTIONS]);
-      if (option !== undefined) {
-        throw new TypeError(
-          `${what}a durable call takes effect once and waits as long as it takes, so write get(key) without \`${option}\``,
-        );
-      }
-      const address = addressOf(scope.name, handle[KEY]);
-      return callItem(scope, what, address, method, args);
-    },
+    item,
+    hasOptions: false,
+    child: (what, args, _, replyTo) => ({
+      item: item(what, args, replyTo),
+      kind: "method",
+      name: scope.name,
+      id: handle[KEY],
+      method: String(args[0]),
+    }),
   };
 }
 

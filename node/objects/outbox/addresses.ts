@@ -12,13 +12,33 @@ const MAX_LANE = 600;
 /** What an outbox sends, and where to. `address` is the name of a queue or a topic, or a result of {@linkcode addressOf}. */
 export type Item = readonly [address: string, item: unknown];
 
-/** The property under which the handle of an object, or a workflow, has its {@linkcode Addressee}. */
+/** The step that awaits an answer. The token tells its requests apart, if its run is retried. */
+export type ReplyTo = readonly [address: string, step: string, token: string];
+
+/** The property under which the handle of an object, a queue or a workflow has its {@linkcode Addressee}. */
 export const ADDRESSEE: unique symbol = Symbol("addressee");
 
-/** A target of `publish` that is one key of a feature. */
+/** What a step awaits. `name` is that of its feature, and `id` the key of an object, or the id of a job or a run. */
+export interface Child {
+  readonly kind: "method" | "job" | "run";
+  readonly name: string;
+  readonly id: string;
+  readonly method?: string;
+}
+
+/** Checks and encodes the arguments after the target of `publish` or `step.call`. `what` starts the message of an error. */
 export interface Addressee {
-  /** Checks and encodes the arguments after the target. `what` starts the message of an error. */
-  item(what: string, args: readonly unknown[]): Item;
+  /** A queue has none, as it takes published jobs in batches. */
+  item?(what: string, args: readonly unknown[]): Item;
+  /** `true` if the last argument has options. */
+  readonly hasOptions: boolean;
+  /** `step` is the id of the step. */
+  child(
+    what: string,
+    args: readonly unknown[],
+    step: string,
+    replyTo: ReplyTo,
+  ): Child & { readonly item: Item };
 }
 
 /** Says why a node cannot send to an address. */
@@ -51,7 +71,7 @@ export function titleOf(address: string): string {
   return key === undefined ? `"${feature}"` : `${quoted(key)} of "${feature}"`;
 }
 
-/** Returns the addressee of a handle or a workflow. */
+/** Returns the addressee of a target. */
 export function addresseeOf(to: unknown): Addressee | undefined {
   // Only devts has the symbol.
   return propertiesOf(to)[ADDRESSEE] as Addressee | undefined;
@@ -67,8 +87,8 @@ export function itemOf(
   targetOf: (name: string) => OutboxTarget<unknown> | undefined,
   [to, ...args]: readonly unknown[],
 ): Item {
-  const addressee = addresseeOf(to);
-  if (addressee) return addressee.item(`Cannot publish from ${from}: `, args);
+  const item = addresseeOf(to)?.item?.(`Cannot publish from ${from}: `, args);
+  if (item) return item;
   const { name } = propertiesOf(to);
   if (typeof name !== "string") {
     throw new TypeError(

@@ -1,9 +1,9 @@
 /** The items that call a method of a key, and that answer such a call. */
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { Packer, type Wire } from "../../wire/carried_bytes.ts";
-import { encodeExact } from "../../wire/exact_data.ts";
-import type { Item } from "./addresses.ts";
+import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
+import { decodeExact, encodeExact } from "../../wire/exact_data.ts";
+import type { Item, ReplyTo } from "./addresses.ts";
 
 /**
  * The methods that devts adds to every class. The first takes a delivery of calls, and the second waits until the outbox
@@ -22,9 +22,6 @@ const ROOM = 24_576;
 
 const packers = new WeakMap<object, Packer>();
 
-/** The step that awaits an answer. The token tells its requests apart, if its run is retried. */
-export type ReplyTo = readonly [address: string, step: string, token: string];
-
 /** An item for the key of an object. */
 export interface DurableCall {
   /** Is empty if the caller only asks whether its answer is lost. */
@@ -35,17 +32,11 @@ export interface DurableCall {
   readonly replyTo?: ReplyTo | undefined;
 }
 
-/** How a method, a job or a run has ended. */
+/** The answers of objects. Jobs and runs have further kinds. */
 export type CallAnswer =
   /** The result or the error of a method, as its reply has it. */
   | { readonly kind: "reply"; readonly bytes: Uint8Array }
-  /** The encoded result of a job or a run. */
-  | { readonly kind: "value"; readonly bytes: Uint8Array }
-  | {
-    readonly kind: "failed" | "cancelled";
-    readonly error: { readonly name: string; readonly message: string };
-  }
-  /** It was removed, or a restore has lost it. */
+  /** The call was discarded, or a restore has lost it. */
   | { readonly kind: "lost" };
 
 /** The parts of a scope that encode calls. */
@@ -94,11 +85,20 @@ export function callItem(
   return [address, call];
 }
 
-/** Returns the item that passes an answer to a run. */
+/** Returns the arguments of a call. */
+export function argumentsOf(
+  codec: Scope["codec"],
+  { args }: DurableCall,
+): readonly unknown[] {
+  const list = decodeExact(codec, unpack(args));
+  return Array.isArray(list) ? list : [];
+}
+
+/** Returns the item that passes an answer to a run. One that is too long fails its step. */
 export function answerItem(
   scope: CallScope,
   [address, step, token]: ReplyTo,
-  answer: CallAnswer,
+  answer: object,
 ): Item {
   const what = "Cannot pass the result to the step: ";
   try {
@@ -106,7 +106,8 @@ export function answerItem(
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
     const error = { name: cause.name, message: cause.message };
-    return answerItem(scope, [address, step, token], { kind: "failed", error });
+    const failed = { kind: "failed", error };
+    return callItem(scope, what, address, ANSWER, [step, token, failed]);
   }
 }
 

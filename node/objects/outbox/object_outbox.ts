@@ -119,6 +119,14 @@ export class ObjectOutbox {
     });
   }
 
+  get isEmpty(): boolean {
+    return this.#count === 0;
+  }
+
+  get isFull(): boolean {
+    return this.#count >= MAX_ITEMS || this.#bytes >= MAX_BYTES;
+  }
+
   /** `true` while items are under way. */
   get isSending(): boolean {
     return this.#sending.size > 0;
@@ -158,7 +166,7 @@ export class ObjectOutbox {
 
   /** @throws {RangeError} If too many items wait. `what` starts the message. */
   checkRoom(what: string): void {
-    if (this.#count < MAX_ITEMS && this.#bytes < MAX_BYTES) return;
+    if (!this.isFull) return;
     throw new RangeError(
       `${what}its outbox is full, as ${this.#count} items of ${
         this.#bytes >> 20

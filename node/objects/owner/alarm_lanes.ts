@@ -5,6 +5,7 @@
  */
 import type { Alarm } from "../wire/replica.ts";
 import { MovedError, OutageError } from "../replication/quorum.ts";
+import { compareAlarms } from "../replication/replica_reads.ts";
 import { AlarmMemory } from "./alarm_memory.ts";
 
 /** A row of a key that is not in memory, and the alarm of that key. */
@@ -27,6 +28,7 @@ export interface Expiry {
 /** A partition that this node owns. */
 interface OwnedPartition {
   alarms(after: Alarm, until: number): Promise<readonly Alarm[]>;
+  alarmsBehindOutboxes(): Alarm[];
   peek(key: string, name: string): Promise<PeekedRow | null>;
 }
 
@@ -69,7 +71,15 @@ export class AlarmLanes {
     after: Alarm,
     until: number,
   ): Promise<readonly Alarm[]> {
-    return this.#with(partition, (own) => own.alarms(after, until));
+    return this.#with(partition, async (own) => {
+      const hidden = own.alarmsBehindOutboxes()
+        .filter((one) => compareAlarms(one, after) > 0 && one[1] <= until);
+      const page = await own.alarms(after, until);
+      if (hidden.length === 0) return page;
+      const last = page.at(-1);
+      return hidden.filter((one) => !last || compareAlarms(one, last) < 0)
+        .concat(page).sort(compareAlarms);
+    });
   }
 
   /**

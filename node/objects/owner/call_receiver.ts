@@ -3,12 +3,11 @@ import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { hasBrand } from "../../common/brand.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { describeThrown, reasonOf } from "../../errors.ts";
-import { unpack } from "../../wire/carried_bytes.ts";
-import { decodeExact } from "../../wire/exact_data.ts";
 import type { Item } from "../outbox/addresses.ts";
 import { CallInbox, type CallInboxContext } from "../outbox/call_inbox.ts";
 import {
   answerItem,
+  argumentsOf,
   type CallScope,
   type DurableCall,
   isAsync,
@@ -23,8 +22,8 @@ import { decodeResult, encodeError, encodeResult, isError } from "./replies.ts";
 
 /** Maximum length of an error that a source shows, in characters. */
 const MAX_WHY = 1_000;
-/** Room in an answer for the name of its step, in bytes. */
-const ANSWER_ROOM = 4_096;
+/** Room around a result in an answer and in the row of its step, in bytes. */
+const ANSWER_ROOM = 49_152;
 
 /** The object that durable calls run on. */
 export interface Callee {
@@ -63,6 +62,11 @@ export class CallReceiver {
     this.#inbox = new CallInbox(callee.store, context);
   }
 
+  get #maxAnswer(): number {
+    const max = maxArguments(this.#scope);
+    return Math.max(max - ANSWER_ROOM, max >> 1);
+  }
+
   receive(delivery: Delivery<DurableCall>): DeliveryResult {
     return this.#inbox.receive(delivery, (call) => this.#accept(call));
   }
@@ -90,15 +94,12 @@ export class CallReceiver {
     }
   }
 
-  #run(
-    method: unknown,
-    { method: name, args, trace, replyTo }: DurableCall,
-  ): void {
+  #run(method: unknown, call: DurableCall): void {
+    const { method: name, trace, replyTo } = call;
     const { Class, encoder } = this.#context;
     const scope = this.#scope;
-    const list = decodeExact(scope.codec, unpack(args));
-    const apply = (): unknown =>
-      this.#callee.apply(method, Array.isArray(list) ? list : []);
+    const args = argumentsOf(scope.codec, call);
+    const apply = (): unknown => this.#callee.apply(method, args);
     const { tracer } = internalsOf(scope).node;
     const value = tracer && trace
       ? tracer.resume(trace, `${Class.name}.${name}`, apply)
@@ -106,7 +107,7 @@ export class CallReceiver {
     const isPromise = isThenable(value);
     if (isPromise) this.#promised(name, value);
     if (!replyTo) return;
-    const max = maxArguments(scope) - ANSWER_ROOM;
+    const max = this.#maxAnswer;
     const reply = isPromise
       ? encodeError(new TypeError(whyNotAsync(name, this.#callee.title)))
       : encodeResult(encoder, value, max, name, Class);
@@ -141,7 +142,7 @@ export class CallReceiver {
     const why = reasonOf(error).slice(0, MAX_WHY).toWellFormed();
     if (!replyTo) return `${title} threw: ${why}`;
     const whole = bytesOf(encodeError(error));
-    const bytes = whole.length <= maxArguments(this.#scope) - ANSWER_ROOM
+    const bytes = whole.length <= this.#maxAnswer
       ? whole
       : bytesOf(encodeError(new Error(why)));
     this.#callee.post([

@@ -170,6 +170,7 @@ export class LiveObject
   readonly replicas: KeyReplication;
   /** Time of the last call, in ms. */
   used: number;
+  linger = 0;
   /** Number of backups and restores that keep the object in memory. */
   retained = 0;
   /** The log of a class that has one, once code has run. */
@@ -664,7 +665,7 @@ export class LiveObject
     if (this.#alarm === at) {
       // It would stop at once, and set the alarm again. The next owner fires it.
       if (this.#drain?.signal.aborted) return false;
-      this.used = ticks.now;
+      this.used = ticks.now + this.linger;
       const until = this.#countAlarm(at);
       if (until !== null) return until;
       const hasSucceeded = await this.#onCommittedData(() => {
@@ -992,7 +993,9 @@ export class LiveObject
   /** Notes that the object is in use. Returns the time of the last tick, in ms. */
   #use(): number {
     this.#wasCalled = true;
-    return this.used = this.#context.ticks.now;
+    const { now } = this.#context.ticks;
+    this.used = now + this.linger;
+    return now;
   }
 
   #instance(): KeyedObject<never> {
@@ -1039,6 +1042,19 @@ export class LiveObject
     } catch (error) {
       throw refusal(error);
     }
+  }
+
+  get isPublishing(): boolean {
+    return this.#outbox?.isEmpty === false;
+  }
+
+  get isOutboxFull(): boolean {
+    return this.#outbox?.isFull === true;
+  }
+
+  /** The alarm of the class, if the key may have stored that of its outbox instead; otherwise 0. */
+  get alarmBehindOutbox(): number {
+    return this.#outbox ? this.#alarm : 0;
   }
 
   checkOutbox(what: string): void {

@@ -404,6 +404,13 @@ export class OwnedPartition {
     });
   }
 
+  /** Returns the alarms of the objects in memory that have published. The index may have that of the outbox instead. */
+  alarmsBehindOutboxes(): Alarm[] {
+    return [...this.#objects.values()]
+      .filter(({ alarmBehindOutbox }) => alarmBehindOutbox > 0)
+      .map(({ key, alarmBehindOutbox }) => [key, alarmBehindOutbox]);
+  }
+
   /** Changes the hosts. */
   configure(hosts: Hosts): void {
     // Its rows cannot be sent to another replica. The next epoch loads it whole.

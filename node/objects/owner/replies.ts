@@ -1,4 +1,5 @@
 /** The results of methods as their callers get them. */
+import type { Codec } from "@devts/protocol";
 import { hasBrand, withBrand } from "../../common/brand.ts";
 import {
   errorFieldsOf,
@@ -18,7 +19,7 @@ import {
 import {
   type Encoded,
   encodedIn,
-  type Encoder,
+  Encoder,
   lengthOf,
 } from "../wire/encoded_values.ts";
 import { InterruptedError } from "../errors.ts";
@@ -94,6 +95,14 @@ export function isError({ bytes, start }: Encoded): boolean {
 /** Returns what a method has thrown, if it has just replied with an error. */
 export function thrownIn(reply: Reply): Thrown | undefined {
   return typeof reply === "string" ? undefined : originals.get(reply);
+}
+
+/** Does the same as {@linkcode decodeResult} for the answer to a durable call. */
+export function decodeReply(
+  { codec }: { readonly codec: Codec },
+  bytes: Uint8Array,
+): unknown {
+  return decodeResult(new Encoder(codec), encodedIn(bytes));
 }
 
 /**

@@ -110,6 +110,6 @@ function endOf<T>(
   return [...pages].flatMap((page) => page.slice(-1)).sort(compare)[0];
 }
 
-function compareAlarms([keyA, atA]: Alarm, [keyB, atB]: Alarm): number {
+export function compareAlarms([keyA, atA]: Alarm, [keyB, atB]: Alarm): number {
   return atA - atB || compareText(keyA, keyB);
 }

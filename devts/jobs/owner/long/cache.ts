@@ -8,7 +8,13 @@
  * Reads of indexes and evictions take turns. Otherwise, a horizon could move over a job that has just been evicted.
  */
 import { reasonOf } from "@devts/node/internal";
-import { MovedError, type Needs } from "@devts/node/objects/internal";
+import {
+  DELIVER,
+  type Delivery,
+  type DurableCall,
+  MovedError,
+  type Needs,
+} from "@devts/node/objects/internal";
 import { JOB } from "../../rows.ts";
 import { readEntry } from "../entry.ts";
 import type { Scan, Scanned } from "../scan.ts";
@@ -20,7 +26,8 @@ import { buildIndexes, dropIndexes } from "./conversion.ts";
 import { evict } from "./eviction.ts";
 import { DUE, KEY, laneOf, listOf, TURN, WAKE } from "./index_rows.ts";
 import { type Found, readList, readOldest } from "./lists.ts";
-import { touchedBy } from "./needs.ts";
+import { childrenIn } from "../children.ts";
+import { newJobs, touchedBy } from "./needs.ts";
 import { Reader, type Unread } from "./reader.ts";
 
 /** Time after which work that has failed is tried again, also by the next owner, in ms. */
@@ -125,6 +132,11 @@ export class JobCache {
     const reader = this.#reader;
     const touched = method === "onAlarm"
       ? { ids: this.#queue.scheduledIds() }
+      : method === DELIVER
+      // Only outboxes call it.
+      ? newJobs(
+        childrenIn(this.#context.codec, args[0] as Delivery<DurableCall>),
+      )
       : touchedBy(method, args);
     const { page } = this.#context.sizes;
     if (touched === "oldest") {

@@ -1,5 +1,6 @@
 /** What each method of a queue touches. A long queue reads that first, so that the method can stay synchronous. */
 import type { Delivery } from "@devts/node/objects/internal";
+import { CHILD, type ChildRequest } from "../../../work/children.ts";
 import type { Batch } from "../../../work/outbox/receipt.ts";
 import {
   type BulkCursor,
@@ -31,7 +32,9 @@ const exchanged = (_: string, outcomes: readonly Outcome[]): Touched => ({
   ids: outcomes.map(({ id }) => id),
 });
 
-function newJobs(jobs: readonly NewJob[]): Touched {
+export function newJobs(
+  jobs: readonly Pick<NewJob, "id" | "key" | "isFresh">[],
+): Touched {
   return {
     ids: jobs.filter(({ isFresh }) => !isFresh).map(({ id }) => id),
     keys: jobs.map(({ key }) => key),
@@ -51,6 +54,7 @@ export const TOUCHED = {
   renew: (_: string, held: readonly Held[]): Touched => ({
     ids: held.map(([id]) => id),
   }),
+  [CHILD]: ({ id }: ChildRequest<NewJob>): Touched => oneJob(id),
   cancel: oneJob,
   retry: oneJob,
   retryWith: oneJob,

@@ -1,0 +1,151 @@
+/**
+ * The steps of an execution that await a method, a job or a run. A step's row and its request commit together, and the
+ * answer ends the step in `answers.ts`, also while no execution is in memory.
+ */
+import type { Scope } from "@devts/node";
+import { Fifo } from "@devts/node/internal";
+import { callItem, type Item } from "@devts/node/objects/internal";
+import { uuidOf } from "../../work/attempts/receipts.ts";
+import { CHILD, type ChildRequest } from "../../work/children.ts";
+import { addressOfRun, type ChildRow, type StepRow } from "../rows.ts";
+import { storeError } from "../values.ts";
+import type { ChildCall } from "./calls.ts";
+
+/** Maximum number of calls of a run that await their answers. Further ones wait for their turn. */
+const MAX_OPEN = 10_000;
+
+/** What names a run for its children. */
+export interface Parent {
+  readonly id: string;
+  readonly nonce: string;
+}
+
+/** The execution, as its children use it. It stores the rows together with the items. */
+export interface ParentExecution {
+  change(call: ChildCall, changes: Partial<StepRow>): void;
+  end(call: ChildCall, changes: Partial<StepRow>): void;
+  post(item: Item): void;
+  isOutboxFull(): boolean;
+}
+
+/** Returns the item that asks for the answer of a step, or cancels its child. */
+export function requestOf(
+  scope: Scope,
+  parent: Parent,
+  key: string,
+  { kind, address, token }: ChildRow,
+  op: "ask" | "cancel",
+): Item {
+  const replyTo = [addressOfRun(scope.name, parent.id), key, token] as const;
+  if (kind === "method") return callItem(scope, "", address, "", [], replyTo);
+  const id = uuidOf(`${parent.nonce} ${key}`);
+  const request: ChildRequest<never> = { op, id, replyTo };
+  return callItem(scope, "", address, CHILD, [request]);
+}
+
+/** Returns true if a step has started its child, and lacks the answer. */
+export function isAwaited(
+  row: StepRow | null | undefined,
+): row is StepRow & { readonly child: ChildRow } {
+  return row?.child !== undefined && row.order === undefined &&
+    !row.child.hasStopped;
+}
+
+export class Children {
+  readonly #scope: Scope;
+  readonly #parent: Parent;
+  readonly #execution: ParentExecution;
+  readonly #unstarted = new Fifo<ChildCall>();
+  /** The steps that lack their answers, by their rows, and those of them that `cancel` can still reach. */
+  readonly #awaited = new Map<string, ChildCall>();
+  readonly #cancellable = new Set<ChildCall>();
+
+  constructor(scope: Scope, parent: Parent, execution: ParentExecution) {
+    this.#scope = scope;
+    this.#parent = parent;
+    this.#execution = execution;
+  }
+
+  /** Number of steps that lack their answers. */
+  get size(): number {
+    return this.#awaited.size;
+  }
+
+  /** `true` if steps wait for room. */
+  get hasUnstarted(): boolean {
+    return this.#unstarted.size > 0;
+  }
+
+  /** Adds a step that has not ended. */
+  add(call: ChildCall): void {
+    const { row } = call;
+    // If a failure has overtaken a cancel, `retry` starts a stopped child again.
+    if (!isAwaited(row)) return this.#unstarted.push(call);
+    this.#awaited.set(call.key, call);
+    const { kind, cancelledBy } = row.child;
+    if (kind !== "method" && !cancelledBy) this.#cancellable.add(call);
+  }
+
+  /** Removes and returns the step of a row that has got its answer. */
+  take(key: string): ChildCall | undefined {
+    const call = this.#awaited.get(key);
+    this.#awaited.delete(key);
+    if (call) this.#cancellable.delete(call);
+    return call;
+  }
+
+  /** Starts the children for which there is room, and returns their steps. */
+  start(): ChildCall[] {
+    const started: ChildCall[] = [];
+    while (this.size < MAX_OPEN && this.hasUnstarted) {
+      const call = !this.#execution.isOutboxFull() && this.#unstarted.shift();
+      if (!call) break;
+      if (this.#start(call)) started.push(call);
+    }
+    return started;
+  }
+
+  #start(call: ChildCall): boolean {
+    const { name, random, wallClock } = this.#scope;
+    const { change, end, post } = this.#execution;
+    const { to, args, timeout } = call.request;
+    const token = Math.floor(random() * 2 ** 48).toString(36);
+    try {
+      const { item, ...child } = to.child(
+        `Cannot use the step "${call.name}": `,
+        args,
+        uuidOf(`${this.#parent.nonce} ${call.key}`),
+        [addressOfRun(name, this.#parent.id), call.key, token],
+      );
+      post(item);
+      change(call, {
+        child: { ...child, address: item[0], token },
+        due: timeout === undefined ? undefined : wallClock() + timeout,
+        isQueued: undefined,
+      });
+      this.add(call);
+      return true;
+    } catch (error) {
+      end(call, { error: storeError(error), isQueued: undefined });
+      return false;
+    }
+  }
+
+  /** Cancels each child once: a second cancel would abort its compensation. */
+  cancelAll(): void {
+    for (const call of this.#cancellable) this.cancel(call, "run");
+  }
+
+  cancel(call: ChildCall, cancelledBy: "run" | "timeout"): void {
+    const child = call.row?.child;
+    if (!child || !this.#cancellable.delete(call)) return;
+    const { change, post } = this.#execution;
+    post(requestOf(this.#scope, this.#parent, call.key, child, "cancel"));
+    change(call, { child: { ...child, cancelledBy }, due: undefined });
+  }
+
+  /** Forgets the steps that have not started, as they are rejected. */
+  clear(): void {
+    this.#unstarted.clear();
+  }
+}

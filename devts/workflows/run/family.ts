@@ -1,0 +1,154 @@
+/** A run as the parent of its children, and as the child of a step. It works on the stored rows, without an execution. */
+import { quoted } from "@devts/node/internal";
+import {
+  answerItem,
+  type KeyStore,
+  type ObjectContext,
+  type ReplyTo,
+} from "@devts/node/objects/internal";
+import type { ChildAnswer } from "../../work/children.ts";
+import {
+  HEAD,
+  type Head,
+  RESULT,
+  STEP,
+  type StepRow,
+  type StoredValue,
+} from "../rows.ts";
+import { answerOf, outcomeOf } from "./answers.ts";
+import { isAwaited, requestOf } from "./children.ts";
+import type { WorkflowContext } from "./context.ts";
+
+/** Time after which a run first asks whether answers are lost, in ms. The pauses then double. */
+const FIRST_ASK = 600_000;
+/** Longest pause, in ms: half the time for which a finished job, or a run, is kept by default. */
+const MAX_PAUSE = { job: 1_800_000, run: 43_200_000, method: 43_200_000 };
+/** Further time for which a run stays in memory for each open call, in ms. Otherwise slow answers would each load it. */
+const LINGER = 10;
+
+/** The run, as its family uses it. */
+export interface FamilyRun {
+  readonly id: string;
+  readonly store: KeyStore;
+  readonly object: Pick<ObjectContext, "post" | "isPublishing" | "linger">;
+  update(changes: Partial<Head>): void;
+  /** Returns the highest `order` so far. */
+  lastOrder(): number;
+}
+
+export class Family {
+  readonly #context: WorkflowContext;
+  readonly #run: FamilyRun;
+
+  constructor(context: WorkflowContext, run: FamilyRun) {
+    this.#context = context;
+    this.#run = run;
+  }
+
+  get #head(): Head | undefined {
+    return this.#run.store.get<Head>(HEAD);
+  }
+
+  // As a child
+
+  answer(replyTo: ReplyTo, answer: ChildAnswer): void {
+    this.#run.object.post([answerItem(this.#context.scope, replyTo, answer)]);
+  }
+
+  /** Answers a step, by default that of its parent, if the run has ended. */
+  answerIfEnded(replyTo = this.#head?.parent?.replyTo): void {
+    const head = this.#head;
+    if (!head || !replyTo) return;
+    const answer = answerOf(head, this.#run.store.get<StoredValue>(RESULT));
+    if (answer) this.answer(replyTo, answer);
+  }
+
+  /** Refuses a step that wants the id of this run. */
+  refuse(replyTo: ReplyTo): void {
+    const message = `the id ${
+      quoted(this.#run.id)
+    } is taken by another run of "${this.#context.scope.name}"`;
+    this.answer(replyTo, { kind: "failed", error: { name: "Error", message } });
+  }
+
+  // As a parent
+
+  /** Returns the row of a step after its answer; `null` if the step does not await this one. */
+  rowAfter(key: string, token: string, answer: ChildAnswer): StepRow | null {
+    const row = this.#run.store.get<StepRow>(key);
+    if (!isAwaited(row) || row.child.token !== token) return null;
+    const outcome = outcomeOf(this.#context, row.child, answer);
+    // It is rejected with the other open steps, once all children have stopped.
+    if (outcome.error && this.#head?.isCancelling) {
+      return { ...row, child: { ...row.child, hasStopped: true } };
+    }
+    const ended = this.#context.scope.wallClock();
+    const order = this.#run.lastOrder() + 1;
+    // No step can rest on a failure that comes after that of the run.
+    const isLate = outcome.error && this.#head?.state === "failed";
+    const retry = isLate && { isRetriable: true } as const;
+    return { ...row, ...outcome, ...retry, due: undefined, ended, order };
+  }
+
+  /** Notes that the run has started children. */
+  started(): void {
+    const askAt = this.#context.scope.wallClock() + FIRST_ASK;
+    const planned = this.#head?.askAt ?? Infinity;
+    if (askAt < planned) this.#run.update({ askAt });
+  }
+
+  /**
+   * Asks the children whether they have ended, if it is time: a restore or an owner of 0.5.0 can lose an answer. Returns
+   * when to do that next. `open` is the number of steps that await one.
+   */
+  ask(open: number): number {
+    const { object, update } = this.#run;
+    const { askAt } = this.#head ?? {};
+    const now = this.#context.scope.wallClock();
+    object.linger = open * LINGER;
+    if (open === 0) {
+      if (askAt !== undefined) update({ askAt: undefined });
+      return Infinity;
+    }
+    if (askAt !== undefined && askAt > now) return askAt;
+    // Questions would only pile up behind a request that is stuck.
+    const isHeld = object.isPublishing;
+    let pause = Infinity;
+    for (const [key, { child, started }] of this.#awaited()) {
+      if (!isHeld) this.#request(key, "ask");
+      pause = Math.min(pause, now - started, MAX_PAUSE[child.kind]);
+    }
+    const next = now + Math.max(FIRST_ASK, Math.min(pause, MAX_PAUSE.run));
+    update({ askAt: next });
+    return next;
+  }
+
+  /** Cancels the children that are left, as the run has no use for them any more. */
+  cancelChildren(): void {
+    if (this.#head?.askAt === undefined) return;
+    for (const [key, { child }] of this.#awaited()) {
+      if (child.kind !== "method" && !child.cancelledBy) {
+        this.#request(key, "cancel");
+      }
+    }
+    this.#run.object.linger = 0;
+    this.#run.update({ askAt: undefined });
+  }
+
+  *#awaited(): Generator<
+    [string, Required<Pick<StepRow, "child" | "started">>]
+  > {
+    for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
+      if (isAwaited(row)) yield [key, row];
+    }
+  }
+
+  #request(key: string, op: "ask" | "cancel"): void {
+    const { id, store, object } = this.#run;
+    const [nonce, child] = [this.#head?.nonce, store.get<StepRow>(key)?.child];
+    if (nonce === undefined || !child) return;
+    object.post([
+      requestOf(this.#context.scope, { id, nonce }, key, child, op),
+    ]);
+  }
+}

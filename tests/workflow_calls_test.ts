@@ -1,0 +1,310 @@
+/** `step.call` with real objects, queues and workflows on one node. */
+import {
+  assert,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import { createNode, type Node } from "@devts/devts";
+import { jobs } from "@devts/devts/jobs";
+import { KeyedObject, objects } from "@devts/devts/objects";
+import { memoryStorage } from "@devts/devts/storage";
+import { testClock } from "@devts/devts/testing";
+import { topic } from "@devts/devts/topics";
+import { memory } from "@devts/devts/transport/memory";
+import { type Step, workflow, WorkflowError } from "@devts/devts/workflows";
+import { eventually, Log } from "../node/tests/_support.ts";
+
+const MINUTE = 60_000;
+const DAY = 86_400_000;
+
+class Stock extends KeyedObject {
+  take(count: number): number {
+    const taken = this.taken() + count;
+    this.store.set("taken", taken);
+    if (taken <= 5) return 5 - taken;
+    throw Object.assign(new Error("sold out"), { code: "empty" });
+  }
+  taken(): number {
+    return this.store.get<number>("taken") ?? 0;
+  }
+}
+
+function nodeOf(logger = new Log()): Node {
+  const storage = memoryStorage();
+  return createNode({ cluster: "shop", storage, logger, transport: memory() });
+}
+
+/** Resolves to the error with which a run has failed. */
+async function causeOf(result: Promise<unknown>): Promise<Error> {
+  const { cause } = await assertRejects(() => result, WorkflowError);
+  assert(cause instanceof Error);
+  return cause;
+}
+
+/** A child that notes its steps, waits for "go", and undoes its work if that fails. */
+function parcelOf(
+  notes: string[],
+): (step: Step, name: string) => Promise<string> {
+  return async (step, name) => {
+    await step.do("pack", () => void notes.push(`pack ${name}`));
+    try {
+      await step.waitFor("go");
+    } catch (error) {
+      await step.sleep("return", MINUTE);
+      await step.do("unpack", () => void notes.push(`unpack ${name}`));
+      throw error;
+    }
+    return name;
+  };
+}
+
+Deno.test("a run awaits a method, a job and a child that sleeps, with their types and links", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const stock = node.use("stock", objects(Stock));
+  const labels = node.use("labels", jobs<string, { at: Date }>());
+  const news = node.use("news", topic<string>());
+  labels.work(() => ({ at: new Date(0) }));
+  const shipping = node.use(
+    "shipping",
+    workflow(async (step, at: Date) => {
+      await step.sleep("truck", 3 * DAY);
+      return at.getTime() + 1;
+    }),
+  );
+  const orders = node.use(
+    "orders",
+    workflow(async (step, item: string) => {
+      const left: number = await step.call("take", stock.get(item), "take", 2);
+      const { at } = await step.call("label", labels, item, { priority: 1 });
+      if (item === "") {
+        // @ts-expect-error -- a string for a number
+        await step.call("take", stock.get(item), "take", "2");
+        // @ts-expect-error -- a number for a queue of strings
+        await step.call("label", labels, 1);
+        // @ts-expect-error -- a job has the id of its step
+        await step.call("label", labels, item, { id: item });
+        // @ts-expect-error -- the input is missing
+        await step.call("ship", shipping);
+        // @ts-expect-error -- a topic has no result
+        await step.call("tell", news, "close");
+      }
+      return left + await step.call("ship", shipping, at, { id: "parcel" });
+    }),
+  );
+  const id = await orders.start("tea");
+  await clock.advance(3 * DAY);
+  assertEquals(await orders.result(id), 4);
+  const steps = (await orders.get(id))?.steps ?? [];
+  assertEquals(steps.map(({ child }) => child), [
+    { kind: "method", name: "stock", id: "tea", method: "take" },
+    { kind: "job", name: "labels", id: steps[1]?.child?.id ?? "" },
+    { kind: "run", name: "shipping", id: "parcel" },
+  ]);
+  const { parent } = await shipping.get("parcel") ?? {};
+  assertEquals(parent, { workflow: "orders", id, step: "ship" });
+  assert(orders.counters.replays < 25);
+});
+
+Deno.test("a method that throws is undone, and its error is that of the step", async () => {
+  await using node = nodeOf();
+  const stock = node.use("stock", objects(Stock));
+  const orders = node.use(
+    "orders",
+    workflow((step) => step.call("take", stock.get("tea"), "take", 6)),
+  );
+  const error = await causeOf(orders.result(await orders.start()));
+  assertEquals([error.message, Reflect.get(error, "code")], [
+    "sold out",
+    "empty",
+  ]);
+  assertEquals(await stock.get("tea").taken(), 0);
+});
+
+Deno.test("a failure passes up three levels, and retry passes down without repeating a step", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const notes: string[] = [];
+  let isBroken = true;
+  const labels = node.use("labels", jobs<string, string>({ attempts: 1 }));
+  labels.work((name) => {
+    if (isBroken) throw new RangeError("no paper");
+    return name;
+  });
+  const parcels = node.use(
+    "parcels",
+    workflow(async (step, name: string) => {
+      await step.do("pack", () => void notes.push(name));
+      await step.sleep("rest", name === "late" ? MINUTE : 0);
+      return await step.call("label", labels, name);
+    }),
+  );
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      Promise.all(["early", "late"].map((one) => step.call(one, parcels, one)))
+    ),
+  );
+  const id = await orders.start();
+  const { name, message } = await causeOf(orders.result(id));
+  assertEquals([name, message], ["RangeError", "no paper"]);
+  await clock.advance(2 * MINUTE);
+  isBroken = false;
+  await orders.retry(id);
+  assertEquals(await orders.result(id), ["early", "late"]);
+  assertEquals(notes.sort(), ["early", "late"]);
+});
+
+Deno.test("cancel lets the children compensate before their parent, which learns what has succeeded", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const notes: string[] = [];
+  const parcels = node.use("parcels", workflow(parcelOf(notes)));
+  const labels = node.use("labels", jobs());
+  const orders = node.use(
+    "orders",
+    workflow(async (step) => {
+      const ends = await Promise.allSettled([
+        ...["a", "b"].map((id) => step.call(id, parcels, id, { id })),
+        step.call("label", labels, null),
+      ]);
+      const states = ends.map(({ status }) => status).join();
+      await step.do("refund", () => void notes.push(states));
+    }),
+  );
+  const id = await orders.start();
+  await parcels.send("a", "go");
+  await clock.advance(MINUTE);
+  await orders.cancel(id);
+  await clock.advance(MINUTE / 2);
+  assertEquals(await orders.cancel(id), false);
+  await clock.advance(MINUTE);
+  assertEquals(notes.slice(2), ["unpack b", "fulfilled,rejected,rejected"]);
+  assertEquals((await labels.counts()).waiting, 0);
+});
+
+Deno.test("a run that ends or is removed cancels its open children", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const notes: string[] = [];
+  const parcels = node.use("parcels", workflow(parcelOf(notes)));
+  const races = node.use(
+    "races",
+    workflow((step, time: number) =>
+      Promise.race([
+        step.call("ship", parcels, step.runId),
+        step.sleep("limit", time),
+      ])
+    ),
+  );
+  await races.start(MINUTE, { id: "short" });
+  await races.start(DAY, { id: "long" });
+  await clock.advance(3 * MINUTE);
+  await races.remove("long");
+  await clock.advance(2 * MINUTE);
+  assertEquals(notes.slice(2), ["unpack short", "unpack long"]);
+  assertEquals((await Array.fromAsync(parcels.list("cancelled"))).length, 2);
+});
+
+Deno.test("a timeout cancels the child and waits for it, and retry starts it anew", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const notes: string[] = [];
+  const parcels = node.use("parcels", workflow(parcelOf(notes)));
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      step.call("ship", parcels, "a", { id: "a", timeout: DAY })
+    ),
+  );
+  const id = await orders.start();
+  await clock.advance(DAY + MINUTE / 2);
+  assertEquals((await orders.get(id))?.state, "running");
+  await clock.advance(MINUTE);
+  assertEquals((await causeOf(orders.result(id))).name, "TimeoutError");
+  await orders.retry(id);
+  await clock.advance(0);
+  await parcels.send("a", "go");
+  assertEquals(await orders.result(id), "a");
+  assertEquals(notes, ["pack a", "unpack a", "pack a"]);
+});
+
+Deno.test("a step fails at once if its child is removed or replaced, or a stranger has the id", async () => {
+  await using node = nodeOf();
+  const parcels = node.use("parcels", workflow(parcelOf([])));
+  const labels = node.use("labels", jobs<string>());
+  const orders = node.use(
+    "orders",
+    workflow((step, id: string): Promise<unknown> =>
+      id
+        ? step.call("ship", parcels, id, { id })
+        : step.call("label", labels, "")
+    ),
+  );
+  const failure = async (
+    input: string,
+    change: (child: string) => unknown,
+  ): Promise<string> => {
+    const id = await orders.start(input);
+    let child = "";
+    await eventually(async () => {
+      child = (await orders.get(id))?.steps[0]?.child?.id ?? "";
+      return child !== "" &&
+        await (input ? parcels : labels).get(child) !== null;
+    });
+    await change(child);
+    return (await causeOf(orders.result(id))).message;
+  };
+  assertStringIncludes(
+    await failure("a", (id) => parcels.remove(id)),
+    "removed",
+  );
+  assertStringIncludes(await failure("", (id) => labels.remove(id)), "removed");
+  assertStringIncludes(
+    await failure("", (id) => labels.add("other", { id, replace: true })),
+    "replaced",
+  );
+  await parcels.start("stranger", { id: "b" });
+  assertStringIncludes(await failure("b", () => {}), "is taken by another run");
+});
+
+Deno.test("a call that the function does not await is still made, and a list has the run at once", async () => {
+  const log = new Log();
+  await using node = nodeOf(log);
+  const stock = node.use("stock", objects(Stock));
+  const labels = node.use("labels", jobs());
+  const orders = node.use(
+    "orders",
+    workflow((step) => {
+      step.call("take", stock.get("tea"), "take", 1);
+      step.call("label", labels, null);
+    }),
+  );
+  const id = await orders.start();
+  await orders.result(id);
+  const done = await Array.fromAsync(orders.list("done"));
+  assertEquals(done.map((run) => run.id), [id]);
+  await eventually(async () => await stock.get("tea").taken() === 1);
+  assertStringIncludes(
+    log.of("warn").join(),
+    'without awaiting the step "label"',
+  );
+});
+
+Deno.test("a run awaits more jobs than may be open, and replays for none of them", async () => {
+  await using node = nodeOf();
+  const squares = node.use("squares", jobs<number, number>());
+  squares.work((n) => n * n);
+  const numbers = Array.from({ length: 10_500 }, (_, n) => n);
+  const sums = node.use(
+    "sums",
+    workflow(async (step) => {
+      const all = numbers.map((n) => step.call("square", squares, n));
+      return (await Promise.all(all)).reduce((a, b) => a + b);
+    }),
+  );
+  const sum = await sums.result(await sums.start());
+  assertEquals(sum, numbers.reduce((a, n) => a + n * n));
+  assertEquals(sums.counters.replays, 0);
+});
