@@ -5,4 +5,8 @@
  * @module
  */
 export * from "@devts/node/testing";
-export { type TestClock, testClock } from "./test_clock.ts";
+export {
+  type TestClock,
+  testClock,
+  type TestClockOptions,
+} from "./test_clock.ts";

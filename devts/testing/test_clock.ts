@@ -16,6 +16,23 @@ const WARNING = 3_000;
 /** Latest time of an alarm, in ms since 1970. */
 const MAX_TIME = 2 ** 48;
 
+/** Options of {@linkcode testClock}. */
+export interface TestClockOptions {
+  /**
+   * The time at which the clock stands first.
+   *
+   * @default {now}
+   */
+  readonly start?: number | Date;
+  /**
+   * Runs each job, message and step twice, as after a crash before its success was committed. The assertions of a test
+   * then show which effects are doubled.
+   *
+   * @default {false}
+   */
+  readonly repeat?: boolean;
+}
+
 /** The result of {@linkcode testClock}. Disposing it restores the real time. */
 export interface TestClock extends Disposable {
   /**
@@ -48,10 +65,23 @@ export interface TestClock extends Disposable {
  * assertEquals(sent, ["ada"]);
  * ```
  *
- * @param start The time at which it stands first. Default: now.
+ * @param options The options, or only their `start`.
  * @throws {Error} If another test clock is in use.
  */
-export function testClock(start: number | Date = Date.now()): TestClock {
+export function testClock(
+  options: number | Date | TestClockOptions = {},
+): TestClock {
+  const isStart = typeof options !== "object" || options instanceof Date;
+  const { start = Date.now(), repeat = false, ...others }: TestClockOptions =
+    isStart ? { start: options } : options;
+  const [other] = Object.keys(others);
+  if (other !== undefined) {
+    throw new TypeError(
+      `Cannot start a test clock: there is no option ${
+        quoted(other)
+      }, only { start, repeat }`,
+    );
+  }
   if (TEST_TIME.now !== null) {
     throw new Error(
       "Cannot start a test clock: the last one was not disposed. Write `using clock = testClock()`, and run such tests one after the other",
@@ -59,7 +89,7 @@ export function testClock(start: number | Date = Date.now()): TestClock {
   }
   const time = start instanceof Date ? start.getTime() : start;
   checkTime("Cannot start a test clock: pass a Date or ms since 1970", time);
-  return new StoppedClock(Math.floor(time));
+  return new StoppedClock(Math.floor(time), repeat);
 }
 
 class StoppedClock implements TestClock {
@@ -69,8 +99,9 @@ class StoppedClock implements TestClock {
   /** Resolves once the calls of `advance` so far have ended. */
   #advancing: Promise<unknown> = Promise.resolve();
 
-  constructor(start: number) {
+  constructor(start: number, repeats: boolean) {
     TEST_TIME.now = start;
+    TEST_TIME.repeats = repeats;
   }
 
   advance(time: number): Promise<void> {
@@ -84,6 +115,7 @@ class StoppedClock implements TestClock {
     if (this.#isDisposed) return;
     this.#isDisposed = true;
     TEST_TIME.now = null;
+    TEST_TIME.repeats = false;
     this.#restoreGlobals();
   }
 

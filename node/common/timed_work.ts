@@ -27,6 +27,8 @@ export interface TestTime {
   skipped: number;
   /** All work, each with its feature. A test may start its clock after its nodes. */
   readonly work: Map<TimedWork, TimedScope>;
+  /** `true` while the test clock lets each handler that succeeds run twice. */
+  repeats?: boolean;
   /** Is set while code runs that must be deterministic. The test clock calls it with each source of randomness that is used. */
   onRandom?: ((source: string) => void) | null;
 }

@@ -94,7 +94,10 @@ export class Attempt {
         return known;
       }
       if (this.#isStopped) return null;
-      result = await this.#call.run(() => this.#handle(), runTimeout);
+      result = await this.#call.run(
+        () => this.#call.call((isAgain) => this.#handle(isAgain)),
+        runTimeout,
+      );
       commit = this.#call.returned();
     } catch (error) {
       this.#call.thrown();
@@ -103,7 +106,7 @@ export class Attempt {
     return this.#call.isCutShort ? null : this.#returned(result, commit);
   }
 
-  #handle(): unknown {
+  #handle(isAgain: boolean): unknown {
     const { payloads, handler, observed: { name, tracer } } = this.#context;
     const { id, key, attempt, data, trace, isRepeated, hasRun } = this.task;
     const call = this.#call;
@@ -111,7 +114,7 @@ export class Attempt {
       id,
       key,
       attempt,
-      isRepeated: isRepeated || hasRun === true || attempt > 1,
+      isRepeated: isAgain || isRepeated || hasRun === true || attempt > 1,
       get signal() {
         return call.signal;
       },

@@ -206,7 +206,10 @@ export class Lanes {
       );
       try {
         const handled = call.run(
-          () => invoke(tasks, call, isRepeated, age),
+          () =>
+            call.call((isAgain) =>
+              invoke(tasks, call, isAgain || isRepeated, age)
+            ),
           Infinity,
         );
         // A timer costs more than a handler that has returned at once.

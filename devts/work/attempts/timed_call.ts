@@ -1,6 +1,10 @@
 /** One call of a handler of the application, with its signal and its time limit. */
 import type { Scope } from "@devts/node";
-import { type EffectCommit, outsideRequest } from "@devts/node/internal";
+import {
+  type EffectCommit,
+  outsideRequest,
+  TEST_TIME,
+} from "@devts/node/internal";
 import type { AttemptEffects } from "./effects.ts";
 import { RetryLater } from "./errors.ts";
 
@@ -51,6 +55,19 @@ export class TimedCall {
   get endReason(): Error | null {
     if (this.#abortReason || !this.#hasEnded) return this.#abortReason;
     return new TypeError("Cannot run once(): its handler has ended");
+  }
+
+  /** Calls a handler, and under a test clock with `repeat`, once more as if its success were lost. */
+  call(handler: (isRepeated: boolean) => unknown): unknown {
+    return TEST_TIME.repeats ? this.#twice(handler) : handler(false);
+  }
+
+  async #twice(handler: (isRepeated: boolean) => unknown): Promise<unknown> {
+    const result = await handler(false);
+    if (this.#abortReason) return result;
+    this.effects?.checkSettled();
+    this.effects = null;
+    return await handler(true);
   }
 
   /** Returns what the handler returns. That rejects after `runTimeout` ms, whatever the handler does. */

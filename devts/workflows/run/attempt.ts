@@ -119,7 +119,10 @@ export class Attempt {
     const cancelAbort = this.#earlyAbort && this.#abortLater(this.#earlyAbort);
     let attempted: Attempted;
     try {
-      const result = await this.#timed.run(() => this.#handle(), runTimeout);
+      const result = await this.#timed.run(
+        () => this.#timed.call((isAgain) => this.#handle(isAgain)),
+        runTimeout,
+      );
       const commit = this.commit = this.#timed.returned();
       if (commit && !this.#context.rely(commit)) throw new RetryLater(0);
       attempted = this.#returned(result);
@@ -143,7 +146,7 @@ export class Attempt {
     return cancel;
   }
 
-  #handle(): unknown {
+  #handle(isAgain: boolean): unknown {
     const { scope: { name, wallClock }, tracer, receipts } = this.#context;
     const { key, request: { work } } = this.#call;
     const { nonce, trace } = this.#origin;
@@ -169,7 +172,7 @@ export class Attempt {
         return idOf();
       },
       attempt: this.#before + 1,
-      isRepeated: this.#isRepeated,
+      isRepeated: isAgain || this.#isRepeated,
       get signal() {
         return timed.signal;
       },
