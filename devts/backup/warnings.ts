@@ -5,7 +5,7 @@ import type { BackupSummary } from "./types.ts";
 /** Returns the warning for a file that is no snapshot, if there is a clause that says why. */
 export function warningsOf(noSnapshot: string | undefined): string[] {
   return noSnapshot === undefined ? [] : [
-    `The backup is no snapshot, as ${noSnapshot}. It has each key as of another moment, so its restore can lose or repeat work between features. For a snapshot, back up with --freeze, which stops all calls until \`devts unfreeze\``,
+    `The backup is no snapshot, as ${noSnapshot}. It has each key as of another moment, so its restore can lose or repeat work between features, and durable calls between objects. For a snapshot, back up with --freeze, which stops all calls until \`devts unfreeze\``,
   ];
 }
 
