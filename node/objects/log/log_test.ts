@@ -35,6 +35,9 @@ class Notes extends LogObject<unknown> {
     this.store.set(name, true);
     return this.store.entries().map(([name]) => name);
   }
+  lastNames(last: number): string[] {
+    return this.store.entries("", { last }).map(([name]) => name);
+  }
   clear(): void {
     this.store.clear();
   }
@@ -154,6 +157,14 @@ for (
       );
     }, { cluster: "test", ...codec }));
 }
+
+Deno.test("lists of the store omit the entries, and find the rows on both sides of them", () =>
+  withNotes(async (notes) => {
+    const a = notes.get("a");
+    await Promise.all([a.add("x", "y"), a.set("\uFFFFz"), a.set("b")]);
+    assertEquals(await a.set("a"), ["a", "b", "\uFFFFz"]);
+    assertEquals(await a.lastNames(2), ["b", "\uFFFFz"]);
+  }));
 
 Deno.test("trimming keeps the positions, and a reader before them learns of it", () =>
   withNotes(async (notes) => {

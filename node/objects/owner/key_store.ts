@@ -379,20 +379,24 @@ export class KeyStore implements Store {
       (name < prefix || name.startsWith(prefix)) &&
       (before === undefined || name < before);
     const found: string[] = [];
-    const hides = !prefix.startsWith(RESERVED);
-    const add = (name: string): void => {
-      if (!hides || !name.startsWith(RESERVED)) found.push(name);
-    };
+    const hides = prefix.length < RESERVED.length &&
+      RESERVED.startsWith(prefix);
     if (first === undefined && last !== undefined) {
-      for (const name of names.before(isBeforeEnd)) {
+      const all = names.before(isBeforeEnd);
+      for (
+        const name of hides
+          ? shown(all, names.before((name) => name < RESERVED))
+          : all
+      ) {
         if (found.length >= last || isBeforeStart(name)) break;
-        add(name);
+        found.push(name);
       }
       return found.reverse();
     }
-    for (const name of names.from(isBeforeStart)) {
+    const all = names.from(isBeforeStart);
+    for (const name of hides ? shown(all, names.from(isUpToReserved)) : all) {
       if (found.length + 1 > (first ?? Infinity) || !isBeforeEnd(name)) break;
-      add(name);
+      found.push(name);
     }
     return last === undefined
       ? found
@@ -419,6 +423,21 @@ function checkName({ title }: StoredObject, name: string): void {
   throw new TypeError(
     `Cannot store a row of ${title}: its name must be a string of at most ${MAX_NAME} characters`,
   );
+}
+
+/** Yields names up to the first reserved one, and then those beyond the last. A log can have a million. */
+function* shown(
+  all: Iterable<string>,
+  beyond: Iterable<string>,
+): Generator<string> {
+  for (const name of all) {
+    if (name.startsWith(RESERVED)) return yield* beyond;
+    yield name;
+  }
+}
+
+function isUpToReserved(name: string): boolean {
+  return name < RESERVED || name.startsWith(RESERVED);
 }
 
 function compareNames(a: string, b: string): number {

@@ -8,7 +8,9 @@ import type { NameRange, Selected, Selection } from "../wire/replica.ts";
 
 /** Number of rows in the first read by names. Their length is unknown until then. */
 const FIRST_NAMES = 16;
-/** Factor by which each further read may have more names. */
+/** The same for a range whose end the table does not know. */
+const FIRST_ROWS = 32;
+/** Factor by which each further read may have more rows. */
 const GROWTH = 8;
 
 /** Returns the selected rows among those whose keys begin with `prefix`. */
@@ -61,8 +63,17 @@ async function* forwards(
     if (value) yield [{ key, value }];
   }
   const end = prefix + range.to;
-  for (let after = prefix + (range.after ?? range.from);;) {
-    const page = await table.list(prefix + sharedBy(range), after, range.limit);
+  const shared = sharedBy(range);
+  // The range may be a few rows in front of a million, and a table reads a whole page.
+  let count = shared === range.from && shared.endsWith("/")
+    ? range.limit
+    : FIRST_ROWS;
+  for (let after = prefix + (range.after ?? range.from);; count *= GROWTH) {
+    const page = await table.list(
+      prefix + shared,
+      after,
+      Math.min(count, range.limit),
+    );
     const rows = page.filter(({ key }) => compareText(key, end) < 0);
     yield rows;
     const last = rows.at(-1);
