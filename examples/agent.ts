@@ -1,6 +1,7 @@
 /**
- * A chat with an AI agent. Each conversation is an object that streams the model's answer to all its pages. An
- * answer can be cancelled, and continues after a deploy or a crash. In place of a model, this one counts.
+ * A chat with an AI agent. Each conversation is an object with a log of its turns, and streams the model's answer
+ * to all its pages. An answer can be cancelled, and continues after a deploy or a crash. In place of a model, this one
+ * counts.
  *
  * ```sh
  * deno run -A examples/agent.ts
@@ -18,7 +19,7 @@ import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { createNode, exitOnSignal, type Node } from "@devts/devts";
 import { gateway, GatewayError } from "@devts/devts/gateway";
-import { KeyedObject, objects } from "@devts/devts/objects";
+import { LogObject, objects } from "@devts/devts/objects";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { z } from "zod";
@@ -37,18 +38,21 @@ export type Model = (
 
 /** Number of errors of the model after which an answer ends. */
 const MAX_FAILURES = 3;
+/** Number of the last turns that the model gets. */
+const CONTEXT = 50;
 
 /** Adds the conversations to a node, and returns their gateway. */
 export function agentApi(node: Node, model: Model) {
-  // An event is the next token of the answer, or a complete turn.
-  class Conversation extends KeyedObject<string | Turn> {
+  // An event is the next token of the answer, or null at its end.
+  class Conversation extends LogObject<Turn, string | null> {
     #cancel = new AbortController();
 
     ask(text: string): void {
       if (this.#isAnswering) {
         throw new GatewayError(409, "Wait for the answer, or cancel it");
       }
-      this.#add({ role: "user", text });
+      this.log.append({ role: "user", text });
+      this.store.set("isAnswering", true);
       this.setAlarm(Date.now()); // unlike a method, an alarm continues on the next server
     }
 
@@ -61,9 +65,15 @@ export function agentApi(node: Node, model: Model) {
       if (!this.#isAnswering) return;
       const cancelled = (this.#cancel = new AbortController()).signal;
       const signal = AbortSignal.any([cancelled, this.drainSignal]);
-      const { turns, answer } = this.onWatch();
       try {
-        for await (const token of model(turns, answer, signal)) {
+        const from = Math.max(0, this.log.end - CONTEXT);
+        const entries = conversations.read(this.key, {
+          from,
+          follow: false,
+          signal,
+        });
+        const turns = await Array.fromAsync(entries, ({ data }) => data);
+        for await (const token of model(turns, this.onWatch(), signal)) {
           signal.throwIfAborted();
           this.store.append("token/", token);
           this.emit(token); // sent once it is committed, so no page shows a token that is lost
@@ -79,15 +89,13 @@ export function agentApi(node: Node, model: Model) {
       }
     }
 
-    override onWatch(): { turns: Turn[]; answer: string } {
-      return {
-        turns: this.store.list("turn/"),
-        answer: this.store.list("token/").join(""),
-      };
+    /** Returns the answer so far. */
+    override onWatch(): string {
+      return this.store.list("token/").join("");
     }
 
     get #isAnswering(): boolean {
-      return this.store.list<Turn>("turn/", { last: 1 })[0]?.role === "user";
+      return this.store.get("isAnswering") === true;
     }
 
     #countFailure(): number {
@@ -97,25 +105,24 @@ export function agentApi(node: Node, model: Model) {
     }
 
     #finish(note: string): void {
-      this.#add({ role: "assistant", text: this.onWatch().answer + note });
+      this.log.append({ role: "assistant", text: this.onWatch() + note });
       for (const [name] of this.store.entries("token/")) {
         this.store.delete(name);
       }
       this.store.delete("failures");
-    }
-
-    #add(turn: Turn): void {
-      this.store.append("turn/", turn);
-      this.emit(turn);
+      this.store.delete("isAnswering");
+      this.emit(null);
     }
   }
 
+  const conversations = node.use("conversations", objects(Conversation));
   return gateway({
     authorize: () => "guest", // return the user of the request's session
     objects: {
       conversations: {
-        objects: node.use("conversations", objects(Conversation)),
+        objects: conversations,
         watch: (user, key) => key === user,
+        read: (user, key) => key === user,
         methods: {
           ask: {
             args: [z.string().min(1).max(10_000)],
@@ -140,18 +147,16 @@ const PAGE = `<!doctype html><meta charset="utf-8"><title>Agent</title>
 <form id="form"><input name="text" required> <button>Ask</button> <button id="cancel" type="button">Cancel</button></form>
 <script type="module">
 import { client } from "/api/client.js";
-const conversation = client("/api").conversations("guest");
+const { conversations } = client("/api");
+const conversation = conversations("guest");
 const line = ({ role, text }) => Object.assign(document.createElement("p"), { textContent: role + ": " + text });
 conversation.watch({
-  start(state) { turns.replaceChildren(...state.turns.map(line)); answer.textContent = state.answer; },
-  event(event) {
-    if (typeof event === "string") return answer.append(event);
-    turns.append(line(event));
-    answer.textContent = "";
-  },
+  start: (text) => answer.textContent = text,
+  event: (token) => token === null ? answer.replaceChildren() : answer.append(token),
 });
 form.onsubmit = (event) => { event.preventDefault(); conversation.ask(form.text.value).then(() => form.reset(), alert); };
 cancel.onclick = () => conversation.cancel().catch(alert);
+for await (const { data } of conversations.read("guest")) turns.append(line(data));
 </script>`;
 
 if (import.meta.main) {

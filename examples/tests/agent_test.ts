@@ -26,28 +26,34 @@ function nodeOf(options: Partial<NodeOptions> = {}): Node {
 
 /** What a page shows of a conversation. */
 class Page implements Disposable {
-  turns: readonly Turn[] = [];
+  readonly turns: Turn[] = [];
   answer = "";
   readonly ask: (text: string) => Promise<void>;
   readonly cancel: () => Promise<void>;
   readonly #stop: () => void;
+  readonly #closing = new AbortController();
 
   constructor(api: () => Api) {
-    const conversation = client<Api>("http://app.test", {
+    const { conversations } = client<Api>("http://app.test", {
       fetch: (url, init) => api()(new Request(url, init)),
-    }).conversations("guest");
+    });
+    const conversation = conversations("guest");
     ({ ask: this.ask, cancel: this.cancel } = conversation);
     this.#stop = conversation.watch({
-      start: (state) => Object.assign(this, state),
-      event: (event) => {
-        if (typeof event === "string") this.answer += event;
-        else [this.turns, this.answer] = [[...this.turns, event], ""];
-      },
+      start: (answer) => this.answer = answer,
+      event: (token) => this.answer = token === null ? "" : this.answer + token,
     });
+    const { signal } = this.#closing;
+    Array.fromAsync(
+      conversations.read("guest", { signal }),
+      ({ data }) => this.turns.push(data),
+    )
+      .catch((error) => assert(signal.aborted, `${error}`));
   }
 
   [Symbol.dispose](): void {
     this.#stop();
+    this.#closing.abort();
   }
 
   /** Resolves to the text of a turn, once the page shows it. */
@@ -68,7 +74,11 @@ const slow: Model = async function* (_turns, answer, signal) {
 
 Deno.test("an answer streams to a page, and can be cancelled", async () => {
   await using node = nodeOf();
-  const api = agentApi(node, slow);
+  const contexts: number[] = [];
+  const api = agentApi(node, (turns, ...rest) => {
+    contexts.push(turns.length);
+    return slow(turns, ...rest);
+  });
   using page = new Page(() => api);
   for (const at of [1, 3]) {
     await page.ask("Count");
@@ -78,7 +88,9 @@ Deno.test("an answer streams to a page, and can be cancelled", async () => {
     await assertRejects(() => page.ask("Hello?"), Error, "Wait for the answer");
     await page.cancel();
     assertEquals(await page.text(at), "one two  (cancelled)");
+    await eventually(() => page.answer === "");
   }
+  assertEquals(contexts, [1, 3]);
 });
 
 Deno.test("a deploy does not wait for the model, and the next server finishes the answer", async () => {

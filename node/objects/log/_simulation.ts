@@ -132,7 +132,7 @@ export async function simulate(parts: Parts, seed: number): Promise<Report> {
     await clock.pass(below(10) === 0 ? 7_000 : below(30));
   }
 
-  // All servers that can do so crash before they have deleted what is trimmed.
+  // In most runs, the servers now crash during their sweeps.
   for (const key of KEYS) write(key, 30, 10_000);
   for (const key of KEYS) call(diaries.get(key).remind(20_000));
   await world.settle(Promise.all(calls));

@@ -104,7 +104,7 @@ export class EntryRows {
     return rows;
   }
 
-  /** Deletes the rows before `kept`, or begins to, and lets old ones leave memory. Is called before each write. */
+  /** Deletes the rows before `kept`, or begins to, and evicts old ones. Is called before each write. */
   keepOnly(kept: number, end: number): void {
     const { store } = this.#owner;
     const cold = this.#cold;

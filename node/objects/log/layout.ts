@@ -8,7 +8,7 @@ import { RESERVED } from "../reserved_rows.ts";
 export const HEAD = `${RESERVED}log`;
 /** Begins the names of the entries, in format 1. */
 export const ENTRY = `${RESERVED}log1/`;
-/** Length of a key from which its entries leave memory, and of the latest ones that may stay, in bytes. */
+/** Length of a key from which its entries are evicted, and of the latest ones that may stay, in bytes. */
 export const LONG = 131_072;
 /** Name of the method that returns a {@linkcode Page}. */
 export const READ = "log.read";
@@ -34,7 +34,7 @@ export type StoredEntry = readonly [
   before?: number,
 ];
 
-/** Where a reader begins. */
+/** The place at which a reader begins. */
 export type Place = "start" | "end" | number;
 
 /** Some entries of a log, and its state at that moment. */
