@@ -1,0 +1,853 @@
+/** Each rule of `../attempts/README.md` has a scenario on PostgreSQL, and a planted fault that the scenario must find. */
+import {
+  assert,
+  assertEquals,
+  AssertionError,
+  assertLessOrEqual,
+  assertMatch,
+  assertNotEquals,
+  assertRejects,
+} from "@std/assert";
+import type pg from "pg";
+import { createNode } from "@devts/devts";
+import { backup, restore } from "@devts/devts/backup";
+import { memoryStorage } from "@devts/devts/storage";
+import { testClock } from "@devts/devts/testing";
+import type { EffectAnswer } from "@devts/node/internal";
+import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { eventually, Log } from "../../../node/tests/_support.ts";
+import { metricsOf } from "../../inspect/metrics.ts";
+import { pieceOf as pieceOfJob } from "../../jobs/identity.ts";
+import { type Once, PermanentError, RetryLater } from "../../jobs/mod.ts";
+import { DatabaseAddress } from "../../postgres/_proxy.ts";
+import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
+import { migrationSql } from "../../postgres/schema.ts";
+import type { Topic } from "../../topics/mod.ts";
+import { digestOf } from "../attempts/receipts.ts";
+import { type Parts, PATIENT, REAL, Shop } from "./_once.ts";
+
+const { backoff: _, ...TOPIC } = PATIENT;
+const HOUR = 3_600_000;
+
+/** A change of the schema, or of a module that one of the {@linkcode Parts} uses. */
+type Fault =
+  | readonly [code: string, fault: string]
+  | readonly [code: string, fault: string, part: keyof Parts, file: string];
+
+interface Rule {
+  check(shop: Shop, address: DatabaseAddress): Promise<void>;
+  readonly faults?: readonly Fault[];
+}
+
+async function caughtUp(sales: Topic<string>): Promise<void> {
+  await eventually(async () => (await sales.stats()).consumers[0]?.lag === 0);
+}
+
+/** Returns a database whose `commit` runs through a function. */
+function committing(
+  pool: pg.Pool,
+  around: (commit: () => Promise<unknown>) => Promise<unknown>,
+): { transaction(work: (tx: pg.PoolClient) => unknown): Promise<void> } {
+  return {
+    async transaction(work) {
+      const client = await pool.connect();
+      try {
+        await client.query("begin");
+        await work(client);
+        await around(() => client.query("commit"));
+      } finally {
+        client.release(true);
+      }
+    },
+  };
+}
+
+/** Runs the transaction of one job as a worker does, whatever its lease. */
+function attempt(
+  shop: Shop,
+  idleTimeout: number,
+  work: (tx: pg.PoolClient) => Promise<unknown>,
+  database = shop.pool,
+): Promise<EffectAnswer> {
+  return shop.backend.effects!.run({
+    database,
+    source: `0000${shop.name.slice(-8)}`,
+    pieces: [{ name: "job", tag: 1, hash: "0123456789ab" }],
+    idleTimeout,
+    work: (tx) =>
+      work(tx as pg.PoolClient).then(() => ({ bytes: new Uint8Array() })),
+    committing() {},
+  });
+}
+
+/** Returns a topic whose consumer sells each message, after `before`. */
+function selling(
+  shop: Shop,
+  before: () => unknown = () => {},
+): Topic<string> {
+  const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+  sales.consume("sell", (item, { once }) =>
+    once(shop.pool, async (tx) => {
+      await before();
+      await shop.sell(tx, item);
+    }));
+  return sales;
+}
+
+/** Empties the table in a rebuild, which ends with a statement. */
+async function rebuild(
+  shop: Shop,
+  sales: Topic<string>,
+  end = "commit",
+): Promise<void> {
+  const transaction = await shop.pool.connect();
+  try {
+    await transaction.query("begin");
+    await sales.consumer("sell").seek("start", { transaction });
+    await transaction.query(`delete from ${shop.name}`);
+    await transaction.query(end);
+  } finally {
+    transaction.release();
+  }
+}
+
+const RULES: Readonly<Record<string, Rule>> = {
+  "the receipt stops the successor of a paused worker": {
+    async check(shop) {
+      const [begun, resumed] = [shop.gate(), shop.gate()];
+      const first = attempt(shop, HOUR, async (tx) => {
+        begun.open();
+        await resumed.passed;
+        await shop.sell(tx, "first");
+      });
+      await begun.passed;
+      const second = attempt(shop, HOUR, (tx) => shop.sell(tx, "second"));
+      await eventually(() => shop.isBlocked());
+      resumed.open();
+      await Promise.all([first, second]);
+      assertEquals(await shop.sold(), "first");
+    },
+    faults: [["cardinality(_new) < cardinality(_ids)", "false"]],
+  },
+
+  "a worker that stays paused loses its transaction": {
+    async check(shop) {
+      const [begun, resumed] = [shop.gate(), shop.gate()];
+      let limit: unknown;
+      const first = attempt(shop, 2_500, async (tx) => {
+        const { rows } = await tx.query(
+          "show idle_in_transaction_session_timeout",
+        );
+        limit = rows[0].idle_in_transaction_session_timeout;
+        begun.open();
+        await resumed.passed;
+        await shop.sell(tx, "first");
+      });
+      first.catch(() => {});
+      await begun.passed;
+      assertEquals(limit, "2500ms");
+      await attempt(shop, HOUR, (tx) => shop.sell(tx, "second"));
+      resumed.open();
+      await assertRejects(() => first);
+      assertEquals(await shop.sold(), "second");
+    },
+    faults: [["if _idle = '0' or", "if false and"]],
+  },
+
+  "retry and update are the same job, and a reused id is another": {
+    async check(shop) {
+      const queue = shop.node.use(
+        "sales",
+        shop.parts.jobs<string, string>(PATIENT),
+      );
+      const identities = new Set<string>();
+      queue.work(async (item, { once, identity }) => {
+        identities.add(identity);
+        const sold = await once(
+          shop.pool,
+          (tx) => shop.sell(tx, item).then(() => item),
+        );
+        if (item === "a") throw new PermanentError("after the commit");
+        return sold;
+      });
+      await assertRejects(async () =>
+        queue.result(await queue.add("a", { id: "x" }))
+      );
+      await queue.update("x", { data: "b" });
+      await queue.retry("x");
+      assertEquals([await queue.result("x"), identities.size], ["a", 1]);
+      await queue.add("c", { id: "x", replace: true });
+      await queue.result("x");
+      await queue.remove("x");
+      await queue.result(await queue.add("d", { id: "x" }));
+      assertEquals([await shop.sold(), identities.size], ["a c d", 3]);
+    },
+    faults: [
+      ["origin ?? added", "added", "jobs", "identity.ts"],
+      ["`${origin} ${id}`", "id", "jobs", "identity.ts"],
+    ],
+  },
+
+  "a restore of devts alone repeats nothing, and its reused positions are new messages":
+    {
+      async check(shop) {
+        const folder = await Deno.makeTempDir();
+        await using stack = new AsyncDisposableStack();
+        stack.defer(() => Deno.remove(folder, { recursive: true }));
+        const features = ({ node, parts }: Shop) => ({
+          sales: node.use("sales", parts.topic<string>(TOPIC)),
+          queue: node.use("queue", parts.jobs<string>(PATIENT)),
+        });
+        const run = async ({ sales, queue }: typeof first, item: string) => {
+          await sales.publish(item);
+          await using _consumer = sales.consume(
+            "sell",
+            (item, { once }) => once(shop.pool, (tx) => shop.sell(tx, item)),
+          );
+          await using _worker = queue.work((item, { once }) =>
+            once(shop.pool, (tx) => shop.sell(tx, item))
+          );
+          await caughtUp(sales);
+          await queue.result("x");
+        };
+        const first = features(shop);
+        await first.sales.publish("a");
+        await first.queue.add("job", { id: "x" });
+        await backup(shop.node, `${folder}/file`);
+        await run(first, "b");
+        await shop.node[Symbol.asyncDispose]();
+        await shop.sql(
+          `delete from ${shop.schema}.rows; delete from ${shop.schema}.keys`,
+        );
+        const next = stack.use(
+          new Shop(
+            shop.parts,
+            shop.server,
+            shop.server.url,
+            shop.schema,
+            shop.name,
+          ),
+        );
+        const second = features(next);
+        await next.start();
+        await restore(next.node, `${folder}/file`);
+        await run(second, "c");
+        assertEquals(await shop.sold(), "a b c job");
+      },
+      faults: [[
+        "`${round} ${textOf(task)}`",
+        "`${round}`",
+        "topic",
+        "identity.ts",
+      ]],
+    },
+
+  "a batch gets only the messages that it has not committed": {
+    async check(shop) {
+      const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+      const batches: string[] = [];
+      const consume = (after: () => void) =>
+        sales.consumeBatches("sell", async (all, { once }) => {
+          batches.push(all.map(({ data }) => data).join(""));
+          await once(
+            shop.pool,
+            (tx, unseen) => shop.sell(tx, ...unseen.map(({ data }) => data)),
+          );
+          after();
+        }, { concurrency: 1 });
+      await sales.publishMany([..."ab"].map((data) => ({ data, key: "k" })));
+      const ended = Promise.withResolvers<void>();
+      // It closes, and gives back the batch that it has committed.
+      const first: AsyncDisposable = consume(() => {
+        ended.resolve(first[Symbol.asyncDispose]());
+        throw new RetryLater(0);
+      });
+      await ended.promise;
+      await sales.publish("c", { key: "k" });
+      consume(() => {});
+      await caughtUp(sales);
+      assertEquals([await shop.sold(), batches.at(-1)], ["a b c", "abc"]);
+    },
+    faults: [[
+      "all.filter((_, at) => isNew[at])",
+      "all",
+      "topic",
+      "attempt.ts",
+    ]],
+  },
+
+  "each step of each run has its own receipt": {
+    async check(shop) {
+      const flow = shop.node.use(
+        "flow",
+        shop.parts.workflow(async (step, item: string) => {
+          for (const n of [1, 2]) {
+            await step.do("sell", async ({ once, attempt }) => {
+              await once(shop.pool, (tx) => shop.sell(tx, item + n));
+              if (attempt === 1) throw new Error("after the commit");
+            });
+          }
+        }, PATIENT),
+      );
+      await flow.result(await flow.start("a", { id: "x" }));
+      await flow.remove("x");
+      await flow.result(await flow.start("b", { id: "x" }));
+      assertEquals(await shop.sold(), "a1 a2 b1 b2");
+    },
+    faults: [[
+      "digestOf(`${nonce} ${key}`)",
+      "digestOf(nonce)",
+      "workflow",
+      "attempt.ts",
+    ]],
+  },
+
+  "a seek and a removal begin a round": {
+    async check(shop) {
+      const sales = selling(shop);
+      await sales.publish("a");
+      await caughtUp(sales);
+      await sales.consumer("sell").seek("start");
+      await caughtUp(sales);
+      await sales.consumer("sell").remove();
+      sales.consume(
+        "sell",
+        (item, { once }) => once(shop.pool, (tx) => shop.sell(tx, item)),
+      );
+      await caughtUp(sales);
+      assertEquals(await shop.sold(), "a a a");
+    },
+    faults: [["if (isFirst) return 0;", "return 0;", "topic", "consumers.ts"]],
+  },
+
+  "a rebuild waits for running transactions": {
+    async check(shop) {
+      const [begun, resumed] = [shop.gate(), shop.gate()];
+      const sales = selling(shop, () => (begun.open(), resumed.passed));
+      await sales.publish("a");
+      await begun.passed;
+      let isOver = false;
+      const rebuilt = rebuild(shop, sales).then(() => isOver = true);
+      await eventually(async () => isOver || await shop.isBlocked());
+      assert(!isOver);
+      resumed.open();
+      await rebuilt;
+      await caughtUp(sales);
+      assertEquals(await shop.sold(), "a");
+    },
+    faults: [["perform pg_advisory_xact_lock_shared(_lock);", ""]],
+  },
+
+  "a rebuild fences older rounds": {
+    async check(shop) {
+      const effects = shop.backend.effects!;
+      const source = `0000${shop.name.slice(-8)}`;
+      const transaction = await shop.pool.connect();
+      await transaction.query("begin");
+      await effects.rebuild(transaction, source, () => Promise.resolve(5));
+      await transaction.query("commit").finally(() => transaction.release());
+      const answer = await effects.run({
+        database: shop.pool,
+        source,
+        round: 2,
+        pieces: [{ name: "", tag: 1, hash: "0123456789ab" }],
+        idleTimeout: HOUR,
+        work: () => Promise.resolve({ bytes: new Uint8Array() }),
+        committing() {},
+      });
+      assertEquals(answer, "fenced");
+    },
+    faults: [["_round < _fence or", ""]],
+  },
+
+  "the round of a rebuild that has rolled back waits, and warns": {
+    async check(shop) {
+      const sales = selling(shop);
+      await sales.publish("a");
+      await caughtUp(sales);
+      await rebuild(shop, sales, "rollback");
+      await eventually(async () =>
+        shop.log.of("warn").join().includes("repeat the seek") ||
+        await shop.sold() !== "a"
+      );
+      assertEquals(await shop.sold(), "a");
+      await rebuild(shop, sales);
+      await caughtUp(sales);
+      assertEquals(await shop.sold(), "a");
+    },
+    faults: [["_round % 2 = 1", "false"]],
+  },
+
+  "rebuilds under traffic leave each message once": {
+    async check(shop) {
+      const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+      sales.consumeBatches(
+        "sell",
+        (_, { once }) =>
+          once(
+            shop.pool,
+            (tx, unseen) => shop.sell(tx, ...unseen.map(({ data }) => data)),
+          ),
+        { batchSize: 7 },
+      );
+      const items: string[] = [];
+      let isOver = false;
+      const traffic = (async () => {
+        while (!isOver) {
+          const item = String(1e5 + items.length);
+          await sales.publish(item, { key: `${items.push(item) % 5}` });
+        }
+      })();
+      for (let count = 1; count <= 4; count++) {
+        await eventually(() => items.length > 25 * count);
+        await rebuild(shop, sales);
+      }
+      isOver = true;
+      await traffic;
+      await caughtUp(sales);
+      assertEquals(await shop.sold(), items.join(" "));
+    },
+  },
+
+  "work that catches an error of SQL, or commits, fails": {
+    async check(shop) {
+      await assertRejects(
+        () =>
+          attempt(shop, HOUR, (tx) => tx.query("select 1 / 0").catch(() => {})),
+        Error,
+        "use a savepoint",
+      );
+      await assertRejects(
+        () => attempt(shop, HOUR, (tx) => tx.query("rollback")),
+        TypeError,
+        "has ended the transaction",
+      );
+    },
+    faults: [[
+      "await this.#store(own, transaction, fresh, made);",
+      "",
+      "postgres",
+      "effects.ts",
+    ]],
+  },
+
+  "an aborted attempt rolls back": {
+    async check(shop) {
+      const queue = shop.node.use("sales", shop.parts.jobs<string>(PATIENT));
+      const ended = shop.gate();
+      queue.work((item, { once, id, signal }) =>
+        once(shop.pool, async (tx) => {
+          await shop.sell(tx, item);
+          await queue.cancel(id);
+          await eventually(() => signal.aborted);
+        }).finally(ended.open)
+      );
+      await queue.add("a");
+      await ended.passed;
+      assertEquals(await shop.sold(), "");
+    },
+    faults: [["if (endReason) throw endReason;", "", "jobs", "effects.ts"]],
+  },
+
+  "a step whose commit has no answer looks it up": {
+    async check(shop) {
+      const flow = shop.node.use(
+        "flow",
+        shop.parts.workflow(
+          (step, isLost: boolean) =>
+            step.do("sell", ({ once }) =>
+              once(
+                committing(shop.pool, async (commit) => {
+                  if (!isLost) await commit();
+                  throw new Error("the connection has ended");
+                }),
+                (tx) => shop.sell(tx, "a").then(() => "sold"),
+              )).catch(() => "failed"),
+          { ...PATIENT, attempts: 1 },
+        ),
+      );
+      assertEquals(await flow.result(await flow.start(true)), "failed");
+      assertEquals(await flow.result(await flow.start(false)), "sold");
+      assertEquals(await shop.sold(), "a");
+    },
+    faults: [[
+      'if (committing === "") throw error;',
+      "throw error;",
+      "postgres",
+      "effects.ts",
+    ]],
+  },
+
+  "a step does not time out while it commits": {
+    async check(shop) {
+      const database = committing(shop.pool, (commit) => {
+        shop.hurry(77_777);
+        return commit();
+      });
+      const flow = shop.node.use(
+        "flow",
+        shop.parts.workflow(
+          (step) =>
+            step.do("sell", ({ once }) => once(database, () => "sold")).catch(
+              () => "failed",
+            ),
+          { ...PATIENT, attempts: 1, runTimeout: 77_777 },
+        ),
+      );
+      assertEquals(await flow.result(await flow.start()), "sold");
+    },
+    faults: [[
+      "this.effects?.isCommitting",
+      "false",
+      "workflow",
+      "timed_call.ts",
+    ]],
+  },
+
+  "old receipts are deleted unless their work can run again": {
+    async check(shop) {
+      const { node, parts, pool } = shop;
+      await shop.sql(`delete from ${shop.schema}.effects`);
+      let isBroken = true;
+      const sell = async (item: string, once: Once): Promise<void> => {
+        await once(pool, (tx) => shop.sell(tx, item));
+        if (isBroken && item.startsWith("bad")) throw new PermanentError();
+      };
+      const queue = node.use("queue", parts.jobs<string>(PATIENT));
+      const sales = node.use("sales", parts.topic<string>(TOPIC));
+      const flow = node.use(
+        "flow",
+        parts.workflow(
+          (step, item: string) =>
+            step.do("sell", ({ once }) => sell(item, once)),
+          PATIENT,
+        ),
+      );
+      queue.work((item, { once }) => sell(item, once));
+      sales.consume("sell", (item, { once }) => sell(item, once));
+      // More than a statement deletes.
+      const many = sales.consumeBatches(
+        "many",
+        (_, { once }) => once(pool, () => {}),
+      );
+      const job = await queue.add("bad1");
+      await flow.start("bad2", { id: "ü" });
+      await sales.publishMany([{ data: "bad3" }, { data: "ok3" }]);
+      await Promise.allSettled([
+        queue.result(job),
+        flow.result("ü"),
+        queue.result(await queue.add("ok1")),
+        flow.result(await flow.start("ok2")),
+      ]);
+      const isIdle = async (): Promise<boolean> =>
+        (await sales.stats()).consumers.filter(({ lag }) => lag === 0)
+          .length === 2;
+      await eventually(isIdle);
+      await many[Symbol.asyncDispose]();
+      // Of a source that no node has.
+      await shop.sql(
+        `insert into ${shop.schema}.effects select ('00000000000a' || left(md5(n::text), 20))::uuid, hour, ''
+        from (select hour from ${shop.schema}.effects limit 1) one, generate_series(1, 600) n`,
+      );
+      assertEquals(await shop.sweepAfter(71), 608);
+      assertEquals(await shop.sweepAfter(2), 603);
+      assertEquals(await shop.sweepAfter(31 * 24), 3);
+      isBroken = false;
+      await Promise.all([
+        queue.retry(job),
+        flow.retry("ü"),
+        sales.consumer("sell").retry(),
+      ]);
+      await Promise.all([queue.result(job), flow.result("ü")]);
+      await eventually(async () =>
+        (await Array.fromAsync(sales.consumer("sell").failed())).length === 0
+      );
+      assertEquals(await shop.sold(), "bad1 bad2 bad3 ok1 ok2 ok3");
+      const metrics = await metricsOf(node);
+      assertMatch(metrics, /^devts_receipts_written_total.* 8$/m);
+      assertMatch(metrics, /^devts_receipts_found_total.* 3$/m);
+      assertMatch(metrics, /^devts_receipts_deleted_total.* 605$/m);
+      assertEquals(await shop.sweepAfter(73), 0);
+    },
+    faults: [["isOpen?.[at] ? open : over", "over", "postgres", "sweeper.ts"]],
+  },
+
+  "an old attempt asks whether its work is still open": {
+    async check(shop) {
+      const queue = shop.node.use("sales", shop.parts.jobs<string>(PATIENT));
+      const resumed = shop.gate();
+      let begun = 0;
+      const worker = queue.work(async (item, { once }) => {
+        begun++;
+        await resumed.passed;
+        await once(shop.pool, (tx) => shop.sell(tx, item));
+      });
+      await queue.add("replaced", { id: "x" });
+      await eventually(() => begun === 1);
+      // Its attempt goes on, but its receipt could be swept.
+      await queue.add("new", { id: "x", replace: true, delay: 9 * HOUR });
+      const slow = await queue.add("slow");
+      await eventually(() => begun === 2);
+      using _clock = testClock(Date.now() + HOUR);
+      resumed.open();
+      await queue.result(slow);
+      await eventually(() => worker.running === 0);
+      assertEquals(await shop.sold(), "slow");
+    },
+    faults: [["claim.age() > OLD", "false", "jobs", "receipts.ts"]],
+  },
+
+  "a handler calls once one time, and awaits it": {
+    async check(shop) {
+      const queue = shop.node.use(
+        "sales",
+        shop.parts.jobs<string>({ ...PATIENT, attempts: 1 }),
+      );
+      let late: Promise<unknown> | undefined;
+      let leaked: pg.PoolClient | undefined;
+      queue.work(async (item, { once }) => {
+        const sold = once(shop.pool, (tx) => shop.sell(leaked = tx, item));
+        if (item === "unawaited") return void (late = sold).catch(() => {});
+        await sold;
+        await once(shop.pool, (tx) => shop.sell(tx, "again"));
+      });
+      const run = async (item: string) =>
+        await queue.result(await queue.add(item));
+      await assertRejects(() => run("a"), Error, "only once");
+      await assertRejects(
+        async () => await leaked?.query("select"),
+        Error,
+        "it has ended",
+      );
+      await assertRejects(() => run("unawaited"), Error, "await it");
+      await assertRejects(async () => await late);
+      assertEquals(await shop.sold(), "a");
+    },
+    faults: [
+      ['if (this.#state !== "unused") {', "if (false) {", "jobs", "effects.ts"],
+      ["this.effects?.checkSettled();", "", "jobs", "timed_call.ts"],
+    ],
+  },
+
+  "a success does not count on another instance than its transaction": {
+    async check(shop) {
+      const resumed = shop.gate();
+      const done = await sellThree(shop, resumed.passed);
+      await shop.loseEffects();
+      resumed.open();
+      await done();
+      assertEquals(await shop.sold(), "job message step");
+    },
+    faults: [
+      ["this.#context.rely?.(commit) === false", "false", "jobs", "queue.ts"],
+      ["this.#reliesOn(report)", "true", "topic", "group.ts"],
+      ["!this.#context.rely(commit)", "false", "workflow", "attempt.ts"],
+    ],
+  },
+
+  "an owner has lost commits if a transaction that it relies on is lost": {
+    async check(shop, address) {
+      const { instance, outbox } = shop.backend;
+      const answer = await attempt(shop, HOUR, () => Promise.resolve());
+      assert(answer !== "fenced");
+      for (const losses of [0, 1]) {
+        const { number } = instance;
+        address.moveTo(null);
+        if (losses > 0) await shop.sql(`delete from ${shop.schema}.effects`);
+        await shop.replaceInstance();
+        assert(instance.rely({ ...answer.commit, instance: number }));
+        address.moveTo(shop.server);
+        await eventually(() =>
+          outbox.backlogs().then(() => instance.number > number, () => false)
+        );
+        assertEquals(instance.losses, losses);
+      }
+    },
+    faults: [["attach(with_effects(a))", "attach(a)"]],
+  },
+
+  "a transaction in another database is refused": {
+    async check(shop) {
+      await shop.sql(`create database ${shop.name}`);
+      const url = shop.server.urlOf(shop.name);
+      await using other = new Shop(shop.parts, shop.server, url, shop.schema);
+      await other.start();
+      await assertRejects(
+        () => attempt(shop, HOUR, () => Promise.resolve(), other.pool),
+        Error,
+        "another database",
+      );
+    },
+  },
+};
+
+/** Sells with a job, a message and a step, whose handlers then wait. Returns a function that awaits their success. */
+async function sellThree(
+  shop: Shop,
+  resumed: Promise<void>,
+  prepared: () => unknown = () => {},
+): Promise<() => Promise<unknown>> {
+  const { node, parts, pool } = shop;
+  const [begun, started] = [new Set<string>(), shop.gate()];
+  let committed = 0;
+  const sell = async (item: string, once: Once): Promise<void> => {
+    begun.add(item);
+    await started.passed;
+    await once(pool, (tx) => shop.sell(tx, item));
+    committed++;
+    await resumed;
+  };
+  const queue = node.use("queue", parts.jobs<string>(PATIENT));
+  const sales = node.use("sales", parts.topic<string>(TOPIC));
+  const flow = node.use(
+    "flow",
+    parts.workflow(
+      (step) => step.do("sell", ({ once }) => sell("step", once)),
+      PATIENT,
+    ),
+  );
+  queue.work((item, { once }) => sell(item, once));
+  sales.consume("sell", (item, { once }) => sell(item, once));
+  const [job, run] = await Promise.all([
+    queue.add("job"),
+    flow.start(),
+    sales.publish("message"),
+  ]);
+  await eventually(() => begun.size === 3);
+  await prepared();
+  started.open();
+  await eventually(() => committed >= 3);
+  return () =>
+    Promise.all([queue.result(job), flow.result(run), caughtUp(sales)]);
+}
+
+const FOLDERS = { jobs: "jobs", topic: "topics", workflow: "workflows" };
+
+/** Returns the parts with a fault in a module. */
+async function partsWith(
+  [code, fault, part, file]: Extract<Fault, { length: 4 }>,
+): Promise<Parts> {
+  const only = part === "postgres"
+    ? ["postgres/"]
+    : [`${FOLDERS[part]}/`, "work/"];
+  const mutant = await importMutant(
+    { code, fault, file, folder: "../../../devts/", only },
+    part === "postgres" ? "postgres/mod.ts" : `${part}.ts`,
+  );
+  return { ...REAL, [part]: mutant[part] };
+}
+
+async function check(server: Postgres, rule: Rule, fault?: Fault) {
+  const schema = fault?.length === 2 ? "planted" : "devts";
+  if (fault?.length === 2) {
+    const parts = migrationSql(schema).split(fault[0]);
+    if (parts.length !== 2) throw new Error(`The schema lacks ${fault[0]}`);
+    await sql(
+      server.url,
+      `drop schema if exists planted cascade; ${parts.join(fault[1])}`,
+    );
+  }
+  const parts = fault?.length === 4 ? await partsWith(fault) : REAL;
+  await using address = await DatabaseAddress.of(server);
+  await using shop = new Shop(parts, server, address.url, schema);
+  await rule.check(await shop.start(), address);
+}
+
+Deno.test({
+  name: "the rules of once",
+  ignore: !POSTGRES_BIN,
+  async fn(test) {
+    await using server = await Postgres.start();
+    for (const [name, rule] of Object.entries(RULES)) {
+      await test.step(name, () => check(server, rule));
+      for (const fault of rule.faults ?? []) {
+        await test.step(`  finds a fault in: ${fault[0]}`, async () => {
+          await assertRejects(() => check(server, rule, fault), AssertionError);
+        });
+      }
+    }
+
+    await test.step("a failover to a replica that lacks the transactions repeats them", async () => {
+      await using address = await DatabaseAddress.of(server);
+      await using stack = new AsyncDisposableStack();
+      await using shop = await new Shop(REAL, server, address.url).start();
+      const resumed = shop.gate();
+      let replica = server;
+      const done = await sellThree(shop, resumed.passed, async () => {
+        replica = stack.use(await server.copy("standby"));
+      });
+      address.moveTo(shop.server = replica);
+      resumed.open();
+      await done();
+      assertEquals(await shop.sold(), "job message step");
+    });
+
+    await test.step("a receipt takes at most 120 bytes", async () => {
+      await using shop = await new Shop(REAL, server, server.url).start();
+      const kinds = [
+        () => pieceOfJob(crypto.randomUUID(), 0),
+        (position: number) => ({
+          name: "",
+          tag: position,
+          hash: digestOf(`${position}`),
+        }),
+      ];
+      for (const pieceOf of kinds) {
+        await shop.sql("truncate devts.effects");
+        for (let first = 0; first < 20_000; first += 100) {
+          await shop.backend.effects!.run({
+            database: shop.pool,
+            // Several sources, as only the last one of an index fills its pages.
+            source: `00000000000${first / 100 % 2}`,
+            pieces: Array.from({ length: 100 }, (_, n) => pieceOf(first + n)),
+            idleTimeout: HOUR,
+            work: () => Promise.resolve({ bytes: new Uint8Array() }),
+            committing() {},
+          });
+        }
+        const [row] = await shop.sql(
+          "select pg_relation_size('devts.effects') + pg_indexes_size('devts.effects') as size",
+        );
+        assertLessOrEqual(Number(row?.size) / 20_000, 120);
+      }
+    });
+  },
+});
+
+Deno.test("on another storage, once names what to do, and identities are unique", async () => {
+  await using node = createNode({
+    cluster: "shop",
+    storage: memoryStorage(),
+    logger: new Log(),
+  });
+  const queue = node.use("queue", REAL.jobs<null>({ attempts: 1 }));
+  queue.work((_, { once }) => once({}, () => {}));
+  await assertRejects(
+    async () => await queue.result(await queue.add(null)),
+    Error,
+    "needs the storage postgres()",
+  );
+  const sales = node.use("sales", REAL.topic<number>());
+  const seen: Record<string, string[]> = { one: [], batch: [] };
+  const copies: object[] = [];
+  sales.consume("one", (_, context) => {
+    seen.one?.push(context.identity);
+    const { signal: _signal, ...rest } = context;
+    // @ts-expect-error: a copy lacks the effects
+    copies.push(structuredClone(rest), rest.once);
+  });
+  sales.consumeBatches(
+    "batch",
+    (all, { identityOf }) => void seen.batch?.push(...all.map(identityOf)),
+  );
+  await sales.publishMany([{ data: 1, key: "k" }, { data: 1, key: "k" }]);
+  await eventually(() => Object.values(seen).flat().length === 4);
+  assertEquals(seen.one, seen.batch);
+  assertNotEquals(seen.one?.[0], seen.one?.[1]);
+  assertEquals(copies[1], undefined);
+  await assertRejects(
+    () => sales.consumer("one").seek("start", { transaction: {} }),
+    TypeError,
+    "needs the storage postgres()",
+  );
+});
