@@ -72,6 +72,7 @@ const TOPICS = [
   "topic-latency",
   "topic-keyless-latency",
 ];
+const ONCE = ["once-steps", "once-batches"];
 const WORKFLOWS = ["workflows", "workflow-latency"];
 
 /** All setups. The first one that runs a workload is devts. */
@@ -159,6 +160,19 @@ export const SETUPS: readonly Setup[] = [
     name: "DBOS",
     start: workflows("dbos"),
     only: WORKFLOWS,
+  },
+  { group: "postgres", name: "devts", start: once("devts"), only: ONCE },
+  {
+    group: "postgres",
+    name: "devts without once",
+    start: once("plain"),
+    only: ONCE,
+  },
+  {
+    group: "postgres",
+    name: "DBOS",
+    start: once("dbos"),
+    only: ["once-steps"],
   },
   { group: "topics", name: "devts", start: devtsLog("PostgreSQL") },
   { group: "topics", name: "devts on SQLite", start: devtsLog("one SQLite") },
@@ -309,6 +323,20 @@ function log(start: (stack: AsyncDisposableStack) => Promise<Log>): Start {
 
 function devtsLog(place: Place): Start {
   return log((stack) => startDevts(stack, place));
+}
+
+function once(system: "devts" | "plain" | "dbos"): Start {
+  return async (stack) => {
+    const { url, pid } = await startDatabase(stack);
+    const secret = encodeSecret(createSecret());
+    // One at a time, as the first creates the tables.
+    const servers = await Array.fromAsync(IDS, async () => {
+      const server = stack.use(startPeer("once.ts", system, url, secret));
+      await server.ask("written");
+      return server;
+    });
+    return { servers, databases: [pid] };
+  };
 }
 
 function workflows(system: "devts" | "dbos"): Start {

@@ -4,6 +4,7 @@ import { CEILING_WORKS } from "./ceiling_works.ts";
 import { COUNTER_WORKS, QUIET } from "./counter_works.ts";
 import { FAULT_WORKS } from "./fault_works.ts";
 import { JOB_WORKS } from "./job_works.ts";
+import { ONCE_WORKS } from "./once_works.ts";
 import { TOPIC_WORKS } from "./topic_works.ts";
 import { WEB_WORKS } from "./web_works.ts";
 import type { Work } from "./work.ts";
@@ -18,6 +19,7 @@ export const WORKS: readonly Work[] = [
   ...JOB_WORKS,
   ...TOPIC_WORKS,
   ...WORKFLOW_WORKS,
+  ...ONCE_WORKS,
   ...CEILING_WORKS,
   ...FAULT_WORKS,
 ];
