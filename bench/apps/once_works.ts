@@ -7,7 +7,8 @@ export const ONCE_WORKS: readonly Work[] = [
   {
     ...writing("steps"),
     title: "workflow of 10 transactions, 64 at a time",
-    warmUp: 600,
+    warmUp: 900,
+    size: 300,
   },
   {
     ...writing("batches"),

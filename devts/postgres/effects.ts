@@ -156,6 +156,7 @@ export class PostgresEffects implements EffectStore {
     ids: readonly string[],
     { bytes, notes }: EffectResult,
   ): Promise<void> {
+    if (bytes.length === 0 && own.isIntact?.()) return;
     let current: string;
     try {
       current = bytes.length === 0

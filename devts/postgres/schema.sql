@@ -714,7 +714,7 @@ CREATE FUNCTION devts.effect(args text) RETURNS text
 declare
   a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
   _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
-  _idle interval = current_setting('idle_in_transaction_session_timeout');
+  _hour int = floor(extract(epoch from now()) / 3600)::int; _idle interval = current_setting('idle_in_transaction_session_timeout');
 begin
 
   declare _stack text; _home regnamespace;
@@ -748,10 +748,16 @@ begin
           on conflict (source) do update set round = greatest(effect_rounds.round, _round);
       end if;
     end if;
-    -- In order, so that batches with common messages cannot deadlock.
+    -- In order, so that batches with common messages cannot deadlock. "on conflict" makes each row a third slower.
+    if cardinality(_ids) > 1 then
+      begin
+        insert into effects (id, hour, subject) select id, _hour, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id;
+        return json_build_array(pg_current_xact_id()::text, _known);
+      exception when unique_violation then null;
+      end;
+    end if;
     with claimed as (
-      insert into effects (id, hour, subject)
-      select id, floor(extract(epoch from now()) / 3600)::int, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id
+      insert into effects (id, hour, subject) select id, _hour, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id
       on conflict (id) do nothing returning id)
     select coalesce(array_agg(id), '{}') into _new from claimed;
     if cardinality(_new) < cardinality(_ids) then

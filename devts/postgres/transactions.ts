@@ -36,6 +36,8 @@ export interface Transaction {
   query(text: string, value?: string): Promise<readonly unknown[]>;
   /** Returns true if the last statement is known to have run outside of a transaction, as in a pool. */
   isAutocommit(): boolean;
+  /** Returns true if the driver knows that the transaction is open, and that all its statements have succeeded. */
+  isIntact?(): boolean;
 }
 
 /** Returns the transaction that a value stands for, or `null`. */
@@ -49,7 +51,7 @@ export function transactionOf(value: unknown): Transaction | null {
   }
   if (has(own, "execute", "selectDistinctOn")) {
     // Drizzle takes any object with `getSQL`, and compiles the result with `toQuery`.
-    return adapted(
+    const adapter = adapted(
       (sql, params) =>
         invoke(own, "execute", {
           getSQL: () => ({ toQuery: () => ({ sql, params }) }),
@@ -57,6 +59,10 @@ export function transactionOf(value: unknown): Transaction | null {
       // Drizzle still runs the statements of a transaction that has ended.
       () => isAutocommit(own.$client ?? propertiesOf(own.session).client),
     );
+    return {
+      ...adapter,
+      isIntact: () => isIntact(propertiesOf(own.session).client),
+    };
   }
   if (has(own, "executeQuery") && "isTransaction" in own) {
     return adapted(
@@ -93,6 +99,7 @@ export function transactionOf(value: unknown): Transaction | null {
   return {
     query: (text, parameter) => rowsOf(value, text, valuesOf(parameter)),
     isAutocommit: () => isAutocommit(value),
+    isIntact: () => isIntact(value),
   };
 }
 
@@ -109,6 +116,13 @@ function isAutocommit(client: unknown): boolean {
   // postgres.js and Bun.SQL: a transaction has `savepoint`, and a reserved connection `release`.
   return has(own, "unsafe", "begin") && !has(own, "savepoint") &&
     !has(own, "release");
+}
+
+/** Only pg tells, and only while no statement is under way. */
+function isIntact(client: unknown): boolean {
+  const own = propertiesOf(client);
+  return own.readyForQuery === true &&
+    invoke(own, "getTransactionStatus") === "T";
 }
 
 function adapted(

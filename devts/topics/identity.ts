@@ -1,7 +1,6 @@
 /** What tells a message from all others. A restore reuses positions, so its time and its content count, too. */
 import { hash } from "node:crypto";
 import type { Piece, Subject } from "@devts/node/internal";
-import { digestOf } from "../work/attempts/receipts.ts";
 import type { Task } from "./messages.ts";
 
 /** Number of tags. */
@@ -18,8 +17,25 @@ export function pieceOf(task: Task, round: number): Piece {
   return {
     name: high === 0 ? "" : String(high),
     tag: task.position % TAGS,
-    hash: digestOf(`${round} ${textOf(task)}`),
+    hash: hashOf(
+      `${round} ${task.time} ${high} ${task.record.key}`,
+      task.record.data,
+    ),
   };
+}
+
+/** Returns 12 hexadecimal digits. They only tell messages at one position apart, and SHA-256 would cost as much as the receipt. */
+function hashOf(text: string, bytes: Uint8Array): string {
+  let [a, b] = [0x6a09e667, text.length];
+  for (let at = -text.length; at < bytes.length; at++) {
+    const unit = at < 0 ? text.charCodeAt(at + text.length) : bytes[at] ?? 0;
+    a = Math.imul(a ^ unit, 0x9e3779b1);
+    b = Math.imul(b ^ a ^ b >>> 15, 0x85ebca6b);
+    a ^= a >>> 13;
+  }
+  const hex = (bits: number): string =>
+    (bits >>> 8).toString(16).padStart(6, "0");
+  return hex(Math.imul(a, 0xc2b2ae35)) + hex(b);
 }
 
 /** Returns the position of the message of a receipt. */

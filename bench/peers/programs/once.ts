@@ -16,7 +16,9 @@ const STEPS = 10;
 const BATCH = 100;
 
 const [system = "", url = "", secret = ""] = process.argv.slice(2);
-const db = drizzle(url);
+/** Connections stay open while other setups have their turns. */
+const config = { connectionString: url, idleTimeoutMillis: 0 };
+const db = drizzle({ connection: config });
 const sales = pgTable("sales", {
   id: bigint({ mode: "number" }).primaryKey().generatedAlwaysAsIdentity(),
   buyer: text().notNull(),
@@ -91,10 +93,7 @@ async function devts(): Promise<System> {
 
 async function dbos(): Promise<System> {
   // @ts-ignore -- installed when it is first needed
-  const { DBOS } = await import("@dbos-inc/dbos-sdk");
-  // @ts-ignore -- installed when it is first needed
-  const { DrizzleDataSource } = await import("@dbos-inc/drizzle-datasource");
-  const config = { connectionString: url };
+  const { DBOS, DrizzleDataSource } = await import("dbos-transactions");
   await DrizzleDataSource.initializeDBOSSchema(config);
   const source = new DrizzleDataSource("sales", config);
   const flow = DBOS.registerWorkflow(async () => {

@@ -20,17 +20,21 @@ const SOURCE = "substring(uuid_send(id) for 6)";
 const RECEIPT =
   "json_build_array(encode(uuid_send(id), 'hex'), encode(result, 'base64'), encode(notes, 'base64'))";
 
+/** The receipts of a claim. */
+const GIVEN =
+  "select id, _hour, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id";
+
 const IN_TRANSACTIONS = `
 create function effect(args text) returns text language plpgsql security definer
 set search_path from current set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
   _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
-  _idle interval = current_setting('idle_in_transaction_session_timeout');
+  _hour int = ${HOUR}; _idle interval = current_setting('idle_in_transaction_session_timeout');
 begin
-  ${REFUSE_IF_RENAMED}
   case a->>'op'
   when 'claim' then
+    -- This also fails in another schema, to which the path leads after a rename.
     perform from instance where one and number = (a->>'instance')::bigint and started = pg_postmaster_start_time()
       and xid = xmin::text and database = (select oid from pg_database where datname = current_database());
     if not found then return '"elsewhere"'; end if;
@@ -50,10 +54,16 @@ begin
           on conflict (source) do update set round = greatest(effect_rounds.round, _round);
       end if;
     end if;
-    -- In order, so that batches with common messages cannot deadlock.
+    -- In order, so that batches with common messages cannot deadlock. "on conflict" makes each row a third slower.
+    if cardinality(_ids) > 1 then
+      begin
+        insert into effects (id, hour, subject) ${GIVEN};
+        return json_build_array(pg_current_xact_id()::text, _known);
+      exception when unique_violation then null;
+      end;
+    end if;
     with claimed as (
-      insert into effects (id, hour, subject)
-      select id, ${HOUR}, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id
+      insert into effects (id, hour, subject) ${GIVEN}
       on conflict (id) do nothing returning id)
     select coalesce(array_agg(id), '{}') into _new from claimed;
     if cardinality(_new) < cardinality(_ids) then
@@ -67,6 +77,7 @@ begin
     end if;
     return pg_current_xact_id_if_assigned()::text;
   when 'rebuild' then
+    ${REFUSE_IF_RENAMED}
     perform pg_advisory_xact_lock(_lock);
     insert into effect_rounds values (_source, _round) on conflict (source) do update set round = _round;
     return 'null';

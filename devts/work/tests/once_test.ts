@@ -235,8 +235,8 @@ const RULES: Readonly<Record<string, Rule>> = {
         assertEquals(await shop.sold(), "a b c job");
       },
       faults: [[
-        "`${round} ${textOf(task)}`",
-        "`${round}`",
+        "return hex(Math.imul(a, 0xc2b2ae35)) + hex(b);",
+        "return hex(0) + hex(0);",
         "topic",
         "identity.ts",
       ]],
@@ -414,6 +414,17 @@ const RULES: Readonly<Record<string, Rule>> = {
       await assertRejects(
         () =>
           attempt(shop, HOUR, (tx) => tx.query("select 1 / 0").catch(() => {})),
+        Error,
+        "use a savepoint",
+      );
+      await assertRejects(
+        () =>
+          attempt(
+            shop,
+            HOUR,
+            (tx) =>
+              Promise.resolve(void tx.query("select 1 / 0").catch(() => {})),
+          ),
         Error,
         "use a savepoint",
       );
