@@ -716,19 +716,9 @@ declare
   _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
   _hour int = floor(extract(epoch from now()) / 3600)::int; _idle interval = current_setting('idle_in_transaction_session_timeout');
 begin
-
-  declare _stack text; _home regnamespace;
-  begin
-    get diagnostics _stack = pg_context;
-    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
-    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
-      raise invalid_schema_definition using message = format(
-        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
-    end if;
-  end;
-
   case a->>'op'
   when 'claim' then
+    -- This also fails in another schema, to which the path leads after a rename.
     perform from instance where one and number = (a->>'instance')::bigint and started = pg_postmaster_start_time()
       and xid = xmin::text and database = (select oid from pg_database where datname = current_database());
     if not found then return '"elsewhere"'; end if;
@@ -771,6 +761,17 @@ begin
     end if;
     return pg_current_xact_id_if_assigned()::text;
   when 'rebuild' then
+
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+
     perform pg_advisory_xact_lock(_lock);
     insert into effect_rounds values (_source, _round) on conflict (source) do update set round = _round;
     return 'null';
