@@ -636,7 +636,12 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
     faults: [
       ['if (this.#state !== "unused") {', "if (false) {", "jobs", "effects.ts"],
-      ["this.effects?.checkSettled();", "", "jobs", "timed_call.ts"],
+      [
+        "this.effects?.checkSettled();\n    return",
+        "return",
+        "jobs",
+        "timed_call.ts",
+      ],
     ],
   },
 
