@@ -6,6 +6,7 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
+import { jobs } from "@devts/devts/jobs";
 import { ObjectError } from "@devts/devts/objects";
 import { partitionOf } from "@devts/node/objects/internal";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -537,4 +538,20 @@ Deno.test("start refuses null as its options, and says so", async () => {
     TypeError,
     "an object, not null",
   );
+});
+
+Deno.test("a scheduled job starts one run each time, also if it is repeated", async () => {
+  await using lab = new Lab();
+  const reports = await lab.deploy((step, input: string) =>
+    step.do("report", lab.effect(input))
+  );
+  assert(lab.node);
+  const ticks = lab.node.use("ticks", jobs<string>());
+  ticks.work(async (input, { id, attempt }) => {
+    await reports.start(input, { id });
+    if (attempt === 1) throw new Error("again");
+  });
+  await ticks.schedule("nightly", "0 2 * * *", { data: "sales" });
+  await lab.clock.advance(2 * DAY);
+  assertEquals(lab.seen, ["sales", "sales"]);
 });
