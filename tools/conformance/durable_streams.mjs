@@ -5,7 +5,10 @@
 import { once } from "node:events";
 import { createServer, request as forward } from "node:http";
 import process from "node:process";
-import { runConformanceTests } from "@durable-streams/server-conformance-tests";
+
+// Only the test installs it, so `deno check` must not look for it.
+const SUITE = "@durable-streams/server-conformance-tests";
+const { runConformanceTests } = await import(SUITE);
 
 const servers = process.env.SERVERS.split(",");
 let next = 0;
