@@ -31,6 +31,7 @@ import { remove } from "./remove.ts";
 import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
 import { servePage } from "../inspect/server.ts";
 import { readPrivateText } from "../compose/key_files.ts";
+import { STUCK_COMMANDS } from "./stuck.ts";
 import { TOPIC_COMMANDS } from "./topics.ts";
 import { warnOfIgnored } from "./surplus_options.ts";
 import { eventDataOf, parseJson, readData } from "./values.ts";
@@ -92,6 +93,7 @@ const COMMANDS: readonly SessionCommand[] = [
   ...JOB_COMMANDS,
   ...TOPIC_COMMANDS,
   ...WORKFLOW_COMMANDS,
+  ...STUCK_COMMANDS,
   ...BACKUP_COMMANDS,
   {
     name: "emit",

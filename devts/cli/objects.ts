@@ -19,28 +19,29 @@ const HIDDEN = "(hidden)";
 
 /** The commands for objects. */
 export const OBJECT_COMMANDS: readonly SessionCommand[] = [
-  command({
+  adminCommand({
     name: "objects keys",
     args: "[NAME] [PREFIX]",
     options: ["count"],
     isReadOnly: true,
     about: "lists the features, or --count N keys (1000) of one",
   }, keys),
-  command({
+  adminCommand({
     name: "objects show",
     args: "NAME KEY",
     options: ["count"],
     isReadOnly: true,
     about: "prints the alarm and the first --count N rows (100) of an object",
   }, show),
-  command({
+  adminCommand({
     name: "objects call",
     args: "NAME KEY METHOD [DATA …]",
     about: "calls a method of an object, and prints its result",
   }, call),
 ];
 
-function command(
+/** Returns a command that uses the service for tools. */
+export function adminCommand(
   declared: Omit<SessionCommand, "run">,
   work: (session: Session, client: AdminClient) => Promise<void>,
 ): SessionCommand {

@@ -97,6 +97,8 @@ export interface NodeView {
     /** Number of its overdue alarms, and the longest delay in ms. */
     readonly overdueAlarms: number;
     readonly alarmDelay: number;
+    /** Number of published items that their targets do not take, if there are any. */
+    readonly stuck?: number;
     /** The largest objects in memory, with their length in bytes. */
     readonly largest: readonly (readonly [key: string, size: number])[];
   }[];
@@ -165,6 +167,7 @@ export function viewOf<E extends object>(
         waiting: numberIn(counters["waitingCalls"]),
         overdueAlarms: overdueAlarms?.count ?? 0,
         alarmDelay: overdueAlarms?.delay ?? 0,
+        ...stuckIn(counters["stuckItems"]),
         largest: largest.map(({ key, size }) => [key, size] as const),
       })),
     warnings: report.warnings,
@@ -234,6 +237,7 @@ export function readView(text: unknown): NodeView | null {
         waiting,
         overdueAlarms,
         alarmDelay,
+        stuck,
         largest,
       },
     ) => ({
@@ -248,6 +252,7 @@ export function readView(text: unknown): NodeView | null {
       waiting: numberIn(waiting),
       overdueAlarms: numberIn(overdueAlarms),
       alarmDelay: numberIn(alarmDelay),
+      ...stuckIn(stuck),
       largest: listIn(largest, MAX_LARGEST).map((one) => {
         const [key, size] = Array.isArray(one) ? one : [];
         return [textIn(key), numberIn(size)] as const;
@@ -296,4 +301,9 @@ function countersIn(counters: Fields): NodeView["counters"] {
   return Object.fromEntries(
     SHOWN.map((name) => [name, numberIn(counters[name])]),
   );
+}
+
+function stuckIn(value: unknown): { readonly stuck?: number } {
+  const stuck = numberIn(value);
+  return stuck > 0 ? { stuck } : {};
 }

@@ -124,14 +124,14 @@ groups:
         annotations:
           summary: "Alarms of {{ $labels.behaviour }} keep failing"
           description: The logs of the servers have the keys and the errors of `onAlarm`.
-      # An object retries at least twice a minute.
+      # An object retries at least each minute.
       - alert: DevtsPublishFailing
         expr: sum by (job, namespace, behaviour) (increase(devts_publish_errors_total[2m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Objects of {{ $labels.behaviour }} cannot publish"
-          description: Their jobs and messages wait. The logs of the servers have the queue or topic, and the reason.
+          description: Their jobs, messages and calls wait. `devts stuck list` has the target and the reason.
       # Every server reports the whole outbox.
       - alert: DevtsOutboxWaiting
         expr: max by (job, namespace, queue) (devts_outbox_oldest_wait_seconds) > 60

@@ -7,6 +7,7 @@
  */
 import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
+import { jobs } from "@devts/devts/jobs";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
 import { PermanentError, workflow } from "@devts/devts/workflows";
@@ -18,25 +19,30 @@ const WIDTH = 920;
 const DAYS = 3 * 86_400_000;
 const CREDENTIAL = crypto.randomUUID();
 
+const fail = (time: number, error: Error) => () =>
+  pause(time).then(() => Promise.reject(error));
+
 await using node = createNode({
   cluster: "shop",
   id: "app-0",
   storage: memoryStorage(),
   logLevel: "error",
 });
+const charges = node.use("charges", jobs());
+charges.work(() => pause(900));
+const servers = node.use(
+  "servers",
+  workflow((step) =>
+    step.do("create", { backoff: 300 }, fail(200, new Error("no capacity")))
+  ),
+);
 const onboarding = node.use(
   "onboarding",
   workflow(async (step) => {
-    const fail = (time: number, error: Error) => () =>
-      pause(time).then(() => Promise.reject(error));
     await step.do("mail", () => pause(400));
     await step.waitFor("acted", { timeout: DAYS });
-    await step.do("charge", () => pause(900));
-    await step.do(
-      "provision",
-      { backoff: 300 },
-      fail(200, new Error("no capacity")),
-    )
+    await step.call("charge", charges, null);
+    await step.call("provision", servers)
       .catch(() =>
         step.do("refund", fail(600, new PermanentError("the card has expired")))
       );

@@ -103,6 +103,17 @@ export function pageObjects(
       sum(reports, "underReplicated"),
       "fewer replicas than configured",
     );
+    const stuck = reports.reduce((total, one) => total + (one.stuck ?? 0), 0);
+    if (stuck > 0) {
+      const text = `: ${counted(stuck, "published item")} ${
+        stuck === 1 ? "does" : "do"
+      } not arrive. "devts stuck list" says why`;
+      problems.push({
+        isSevere: true,
+        symptom: "delay",
+        parts: [make("b", "name", name), text],
+      });
+    }
     return problems;
   }
 

@@ -1,6 +1,6 @@
 import type { RunList } from "../../workflows/admin/commands.ts";
 import type { RunView } from "../../workflows/admin/run_view.ts";
-import type { RunSummary } from "../../workflows/types.ts";
+import type { RunParent, RunSummary } from "../../workflows/types.ts";
 import type { PageElement } from "./dom.ts";
 import type { PageElements, PageNode } from "./elements.ts";
 import { duration } from "./time_scale.ts";
@@ -88,6 +88,12 @@ export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
     return button;
   }
 
+  function parentLine({ workflow, id, step }: RunParent): PageElement {
+    const button = make("button", "key", `${workflow} / ${id}`);
+    button.onclick = () => open(workflow, id);
+    return make("p", "", `Awaited by the step "${step}" of `, button);
+  }
+
   async function open(workflow: string, id: string): Promise<void> {
     live = null;
     const run = await read<RunView>("run", { workflow, id });
@@ -118,11 +124,12 @@ export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
     }: "devts workflows show" has them.`;
     find("run").replaceChildren(
       title,
+      ...run.parent ? [parentLine(run.parent)] : [],
       ...progress ? [make("p", "", `Progress: ${progress}`)] : [],
       ...error ? [make("p", "bad", ...named(error.message))] : [],
       ...omitted > 0 ? [make("p", "empty", more)] : [],
     );
-    find("timeline").replaceChildren(...timelineOf(elements, run));
+    find("timeline").replaceChildren(...timelineOf(elements, run, open));
   }
 
   return {

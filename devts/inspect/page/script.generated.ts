@@ -434,6 +434,15 @@ export const PAGE_SCRIPT: string = `(() => {
         sum(reports, "underReplicated"),
         "fewer replicas than configured"
       );
+      const stuck = reports.reduce((total, one) => total + (one.stuck ?? 0), 0);
+      if (stuck > 0) {
+        const text = \`: \${counted(stuck, "published item")} \${stuck === 1 ? "does" : "do"} not arrive. "devts stuck list" says why\`;
+        problems.push({
+          isSevere: true,
+          symptom: "delay",
+          parts: [make("b", "name", name), text]
+        });
+      }
       return problems;
     }
     function voterProblems({ nodes }) {
@@ -967,7 +976,8 @@ export const PAGE_SCRIPT: string = `(() => {
 
   // devts/inspect/page/timeline.ts
   var MIN_LABELLED = 0.07;
-  function timelineOf({ make, named }, run) {
+  function timelineOf({ make, named }, run, open = () => {
+  }) {
     const endOf = ({ ended }) => ended ?? run.ended ?? run.now;
     const { stretches, placeOf } = timeScale([
       run.started,
@@ -1022,11 +1032,22 @@ export const PAGE_SCRIPT: string = `(() => {
       const note = make(
         "span",
         state === "failed" ? "bad" : "",
+        ...linkOf(step),
         ...named(noteOf(step))
       );
       note.title = error?.stack ?? error?.message ?? "";
       const bands = folds.map((fold) => placed("fold", fold));
       return make("div", "", title, make("span", "track", ...bands, bar), note);
+    }
+    function linkOf({ child }) {
+      if (!child) return [];
+      const { kind, name, id, method } = child;
+      if (kind === "job") return [\`job of \${name}: \`];
+      if (kind === "method") return [\`\${method}() of \${name} / \${id}: \`];
+      const button = make("button", "key", \`run of \${name}\`);
+      button.title = id;
+      button.onclick = () => open(name, id);
+      return [button, ": "];
     }
     function noteOf(step) {
       const { kind, state, attempts, due, error, isTimedOut } = step;
@@ -1040,6 +1061,9 @@ export const PAGE_SCRIPT: string = `(() => {
           return left ? \`times out \${left}\` : \`waits for \${time}\`;
         }
         return \`\${isTimedOut ? "timed out" : "received"} after \${time}\`;
+      }
+      if (kind === "call" && state === "waiting") {
+        return left ? \`times out \${left}\` : \`waits for \${time}\`;
       }
       const why = error ? \`: \${error.message}\` : "";
       const tries = attempts > 1 ? \`\${attempts} attempts\` : "";
@@ -1111,6 +1135,11 @@ export const PAGE_SCRIPT: string = `(() => {
       );
       return button;
     }
+    function parentLine({ workflow, id, step }) {
+      const button = make("button", "key", \`\${workflow} / \${id}\`);
+      button.onclick = () => open(workflow, id);
+      return make("p", "", \`Awaited by the step "\${step}" of \`, button);
+    }
     async function open(workflow, id) {
       live = null;
       const run = await read("run", { workflow, id });
@@ -1134,11 +1163,12 @@ export const PAGE_SCRIPT: string = `(() => {
       const more = \`\${counted(omitted, "more step")}: "devts workflows show" has them.\`;
       find("run").replaceChildren(
         title,
+        ...run.parent ? [parentLine(run.parent)] : [],
         ...progress ? [make("p", "", \`Progress: \${progress}\`)] : [],
         ...error ? [make("p", "bad", ...named(error.message))] : [],
         ...omitted > 0 ? [make("p", "empty", more)] : []
       );
-      find("timeline").replaceChildren(...timelineOf(elements, run));
+      find("timeline").replaceChildren(...timelineOf(elements, run, open));
     }
     return {
       list,

@@ -1,15 +1,16 @@
 import type { RunView, StepView } from "../../workflows/admin/run_view.ts";
 import type { PageElement } from "./dom.ts";
-import type { PageElements } from "./elements.ts";
+import type { PageElements, PageNode } from "./elements.ts";
 import { duration, type Stretch, timeScale } from "./time_scale.ts";
 
 /** Narrowest part of the axis that gets a label. */
 const MIN_LABELLED = 0.07;
 
-/** Returns the lines of the timeline of a run: the axis, and one for each step. */
+/** Returns the lines of the timeline of a run: the axis, and one for each step. `open` shows another run. */
 export function timelineOf(
   { make, named }: PageElements,
   run: RunView,
+  open: (workflow: string, id: string) => void = () => {},
 ): PageElement[] {
   const endOf = ({ ended }: StepView): number => ended ?? run.ended ?? run.now;
   const { stretches, placeOf } = timeScale([
@@ -73,11 +74,24 @@ export function timelineOf(
     const note = make(
       "span",
       state === "failed" ? "bad" : "",
+      ...linkOf(step),
       ...named(noteOf(step)),
     );
     note.title = error?.stack ?? error?.message ?? "";
     const bands = folds.map((fold) => placed("fold", fold));
     return make("div", "", title, make("span", "track", ...bands, bar), note);
+  }
+
+  /** Names the child of a step. A run can be opened. */
+  function linkOf({ child }: StepView): PageNode[] {
+    if (!child) return [];
+    const { kind, name, id, method } = child;
+    if (kind === "job") return [`job of ${name}: `];
+    if (kind === "method") return [`${method}() of ${name} / ${id}: `];
+    const button = make("button", "key", `run of ${name}`);
+    button.title = id;
+    button.onclick = () => open(name, id);
+    return [button, ": "];
   }
 
   function noteOf(step: StepView): string {
@@ -96,6 +110,9 @@ export function timelineOf(
         return left ? `times out ${left}` : `waits for ${time}`;
       }
       return `${isTimedOut ? "timed out" : "received"} after ${time}`;
+    }
+    if (kind === "call" && state === "waiting") {
+      return left ? `times out ${left}` : `waits for ${time}`;
     }
     const why = error ? `: ${error.message}` : "";
     const tries = attempts > 1 ? `${attempts} attempts` : "";

@@ -1,6 +1,6 @@
 /** A run as the command line and the dashboard get it: it fits into a message, and its data is JSON. */
 import { withoutBuffers } from "@devts/node/internal";
-import type { Run, RunSummary, StepRecord } from "../types.ts";
+import type { Run, RunParent, RunSummary, StepRecord } from "../types.ts";
 
 /** Maximum length of the result of a step, and of the input and the result of the run, in characters. */
 const MAX_STEP_DATA = 1_000;
@@ -14,6 +14,7 @@ export interface StepView extends Omit<StepRecord, "result"> {
 }
 
 export interface RunView extends RunSummary {
+  readonly parent?: RunParent;
   readonly input: string;
   readonly result: string;
   /** The last report, also without `hasData`; missing if there is none. */

@@ -253,7 +253,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const parent = { step, replyTo };
     if (head && head.state !== "cancelled") {
       this.#update({ parent });
-      if (head.state === "failed") this.retry();
+      if (head.state === "failed") this.#retry("");
       return family.answerIfEnded();
     }
     // The steps of a cancelled run may have been compensated, so those of its successor need other ids.
@@ -292,9 +292,21 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   /** Returns `null` unless the run is failed or blocked. */
   retry(): Retried | null {
+    const { state, parent } = this.#head ?? {};
+    if (state !== "failed" || !parent) return this.#retry("");
+    const { workflow, id } = parentOf(parent.replyTo);
+    return this.#retry(
+      `its parent, the run ${
+        quoted(id)
+      } of "${workflow}", has already got the failure, and takes the result only if it is retried too`,
+    );
+  }
+
+  #retry(warning: string): Retried | null {
     const { state } = this.#head ?? {};
     if (state !== "failed" && state !== "blocked") return null;
-    const note = state === "failed" ? this.#reopen() : "";
+    const note = [state === "failed" && this.#reopen(), warning]
+      .filter(Boolean).join("; ");
     if (note) {
       this.#context.failureLog.warn("retried", `${this.#title}: ${note}`);
     }

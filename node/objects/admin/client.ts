@@ -16,9 +16,12 @@ import {
   type FeatureReport,
   isChunkReply,
   isFeatureReport,
+  isStuckReport,
   joinChunks,
+  type StuckReport,
   type Task,
   type TaskResult,
+  type UnstickRequest,
 } from "./messages.ts";
 import { type AdminService, CHUNK_TIMEOUT, serviceOf } from "./service.ts";
 
@@ -120,6 +123,30 @@ export class AdminClient {
       (name) => typeof name === "string",
     );
     return [...new Set(names.map(({ item }) => item))];
+  }
+
+  /** Returns the oldest items of each server that their targets do not take. */
+  async stuck(): Promise<StuckReport[]> {
+    const all = await this.askAll(
+      this.#servers(),
+      "its stuck items",
+      (server, options) =>
+        this.scope.request(server, "stuck", undefined, options),
+      isStuckReport,
+    );
+    return all.map(({ item }) => item).sort((a, b) => a.since - b.since);
+  }
+
+  /** Retries or discards stuck items, and returns their ids. */
+  async unstick(request: UnstickRequest): Promise<string[]> {
+    const all = await this.askAll(
+      this.#servers(),
+      "which items it has changed",
+      (server, options) =>
+        this.scope.request(server, "unstick", request, options),
+      (id) => typeof id === "string",
+    );
+    return all.map(({ item }) => item);
   }
 
   /** Asks servers for a list, and returns all items. Rejects if a server that stays in the cluster fails. */

@@ -36,6 +36,30 @@ export interface AdminEvents {
   freeze(request: FreezeRequest): boolean | null;
   chunk(request: ChunkRequest): ChunkReply | null;
   call(request: CallRequest): CallReply;
+  stuck(): StuckReport[];
+  /** Replies with the ids of the items that it has found. */
+  unstick(request: UnstickRequest): string[];
+}
+
+/** The first item that an object cannot send to a target. */
+export interface StuckReport {
+  readonly id: string;
+  /** The feature and the key that have published it. */
+  readonly source: string;
+  readonly key: string;
+  readonly target: string;
+  /** Is empty for a job or a message. */
+  readonly method: string;
+  readonly error: string;
+  /** The failed attempts of its present owner, and the time of the first, in ms since 1970. */
+  readonly attempts: number;
+  readonly since: number;
+}
+
+/** Sends a stuck item again, or deletes it. `null` retries all. */
+export interface UnstickRequest {
+  readonly id: string | null;
+  readonly isDiscarded: boolean;
 }
 
 /** A feature, as one server sees it. */
@@ -345,3 +369,19 @@ export const isCallRequest: (value: unknown) => value is CallRequest = shape<
   method: isString,
   args: Array.isArray,
 });
+
+export const isStuckReport: (value: unknown) => value is StuckReport = shape<
+  StuckReport
+>({
+  id: isString,
+  source: isString,
+  key: isString,
+  target: isString,
+  method: isString,
+  error: isString,
+  attempts: isCount,
+  since: Number.isFinite,
+});
+
+export const isUnstickRequest: (value: unknown) => value is UnstickRequest =
+  shape<UnstickRequest>({ id: orNull(isString), isDiscarded: isBoolean });

@@ -36,11 +36,13 @@ import {
   isCallRequest,
   isChunkRequest,
   isFreezeRequest,
+  isUnstickRequest,
   type ReceivedTask,
   type TaskResult,
 } from "./messages.ts";
 import { Exports } from "./exports.ts";
 import { exportSnapshot } from "./snapshot_export.ts";
+import { listStuck, unstick } from "./stuck.ts";
 import { runTask } from "./tasks.ts";
 import { storedTraitsOf, traitsOf } from "../traits.ts";
 import { Transfers } from "./transfers.ts";
@@ -145,6 +147,12 @@ export class AdminService {
     scope.on("call", (request) => {
       check(isCallRequest(request));
       return this.#call(request);
+    });
+    scope.on("stuck", () => listStuck(this.#features.values()));
+    scope.on("unstick", (request) => {
+      check(isUnstickRequest(request));
+      check(request.id !== null || !request.isDiscarded);
+      return unstick(this.#features.values(), request);
     });
   }
 
