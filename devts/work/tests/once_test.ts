@@ -661,6 +661,28 @@ const RULES: Readonly<Record<string, Rule>> = {
     ],
   },
 
+  "a success that an owner has not committed at a failover does not count": {
+    async check(shop, address) {
+      const resumed = shop.gate();
+      const done = await sellThree(shop, resumed.passed);
+      address.moveTo(null);
+      resumed.open();
+      await shop.sql(
+        `delete from ${shop.name}; delete from ${shop.schema}.effects`,
+      );
+      await shop.replaceInstance();
+      address.moveTo(shop.server);
+      await done();
+      assertEquals(await shop.sold(), "job message step");
+    },
+    faults: [[
+      "this.#context.rely(commit)",
+      "true",
+      "workflow",
+      "remote_steps.ts",
+    ]],
+  },
+
   "an owner has lost commits if a transaction that it relies on is lost": {
     async check(shop, address) {
       const { instance, outbox } = shop.backend;
