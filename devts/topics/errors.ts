@@ -18,6 +18,8 @@ export type TopicFailure =
   | "trimmed"
   /** The cursor or position belongs to another history of the topic, as after a restore. */
   | "diverged"
+  /** The consumer that was awaited has a dead letter. */
+  | "failed"
   /** There is no such consumer. */
   | "consumer";
 

@@ -145,6 +145,16 @@ export interface Grant {
   readonly round?: number;
 }
 
+/** How far a consumer is on its way to a position. */
+export interface Progress {
+  /** That position. */
+  readonly end: number;
+  /** `true` if each message before it is handled, or is a dead letter that does not run again. */
+  readonly isDone: boolean;
+  /** Once it is done, the first of those dead letters. */
+  readonly failed: Pick<DeadTask, "position" | "error"> | null;
+}
+
 /** Why a worker gets no answer: its consumer was removed, or it cannot be created. */
 export type Rejection = "removed" | "outside" | "full";
 

@@ -171,6 +171,17 @@ export function placeOf(what: string, from: unknown): Place {
   );
 }
 
+/** @throws {TypeError} If an option `signal` is malformed. */
+export function checkSignal(
+  what: string,
+  signal: AbortSignal | undefined,
+): void {
+  if (!signal || typeof signal.addEventListener === "function") return;
+  throw new TypeError(
+    `${what}signal must be an AbortSignal, such as controller.signal`,
+  );
+}
+
 /** @throws {TypeError} If a value is no position. */
 export function checkPosition(what: string, position: unknown): void {
   if (isPosition(position)) return;

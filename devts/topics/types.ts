@@ -262,6 +262,12 @@ export interface DeadLetter<T> extends Message<T> {
   readonly error: string;
 }
 
+/** Options of {@linkcode Consumer.caughtUp}. */
+export interface CaughtUpOptions {
+  /** Ends the wait: it rejects with the reason of the signal. */
+  readonly signal?: AbortSignal | undefined;
+}
+
 /** Inspects and repairs a consumer, from any node. */
 export interface Consumer<T> {
   /**
@@ -272,6 +278,11 @@ export interface Consumer<T> {
    * transaction can go on to empty the tables that the consumer then fills again.
    */
   seek(to: From, options?: Partial<InTransaction>): Promise<void>;
+  /**
+   * Resolves once the consumer has handled all that was published before this call. If some of that is a dead letter,
+   * it rejects instead, with the reason `failed`. Without a signal, it also waits while no worker runs.
+   */
+  caughtUp(options?: CaughtUpOptions): Promise<void>;
   /** Iterates over its dead letters, the oldest first. */
   failed(): AsyncIterable<DeadLetter<T>>;
   /** Lets one dead letter run again, or all, with new attempts. Resolves to their number. */

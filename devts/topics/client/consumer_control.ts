@@ -6,21 +6,29 @@ import { hasTransaction } from "../../work/attempts/checks.ts";
 import type { Receipts } from "../../work/attempts/receipts.ts";
 import { TopicError } from "../errors.ts";
 import type { Rejection } from "../messages.ts";
-import { checkPosition, placeOf } from "../options.ts";
+import { checkPosition, checkSignal, placeOf } from "../options.ts";
 import { MAX_CONSUMERS } from "../owner/consumers.ts";
 import type { Head } from "../owner/head.ts";
-import type { Consumer, DeadLetter, From, InTransaction } from "../types.ts";
+import type {
+  CaughtUpOptions,
+  Consumer,
+  DeadLetter,
+  From,
+  InTransaction,
+} from "../types.ts";
+import { caughtUp, type CaughtUpContext } from "./caught_up.ts";
 import { checkPage } from "./cursor.ts";
 import type { MessageEncoder } from "./encoder.ts";
-import type { TopicOutbox } from "./topic_outbox.ts";
 
 /** The dependencies of a {@linkcode ConsumerControl}. */
-export interface ControlContext {
-  readonly scope: Pick<Scope, "name" | "forProgram" | "logger">;
+export interface ControlContext extends CaughtUpContext {
+  readonly scope: Pick<
+    Scope,
+    "name" | "forProgram" | "logger" | "clock" | "signal"
+  >;
   readonly head: Remote<Head>;
   readonly encoder: MessageEncoder;
   readonly receipts: Receipts;
-  readonly outbox: TopicOutbox | null;
   /** Tells the workers on this node of a seek or a removal. Others learn of it at their next report. */
   readonly onMoved: () => void;
 }
@@ -57,6 +65,10 @@ export class ConsumerControl<T> implements Consumer<T> {
     return this.#context.scope.forProgram(this.#seek(to, options));
   }
 
+  caughtUp(options: CaughtUpOptions = {}): Promise<void> {
+    return this.#context.scope.forProgram(this.#caughtUp(options));
+  }
+
   async *failed(): AsyncGenerator<DeadLetter<T>> {
     const { head, encoder } = this.#context;
     for (let from = 0;;) {
@@ -85,6 +97,13 @@ export class ConsumerControl<T> implements Consumer<T> {
 
   #what(action: string): string {
     return `Cannot ${action} the consumer "${this.#name}" of "${this.#context.scope.name}": `;
+  }
+
+  async #caughtUp(options: CaughtUpOptions): Promise<void> {
+    const what = this.#what("wait for");
+    checkSignal(what, options.signal);
+    warnOfUnknown(this.#context.scope.logger, options, { signal: true });
+    await caughtUp(this.#context, what, this.#name, options.signal);
   }
 
   async #seek(to: From, options: Partial<InTransaction>): Promise<void> {

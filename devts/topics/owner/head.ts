@@ -43,6 +43,7 @@ import {
   type Page,
   type Part,
   type Place,
+  type Progress,
   type Rejection,
   type Report,
   type RetentionRules,
@@ -73,6 +74,7 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set<keyof Head>([
   "exchange",
   EXCHANGE_ITEMS,
   "areOpen",
+  "progress",
   "stats",
 ]);
 
@@ -307,6 +309,26 @@ export class Head extends KeyedObject<Announcement> {
       (group, dead) => positions.map((at) => dead.has(at) || group.isOpen(at)),
     );
     return found ?? positions.map(() => false);
+  }
+
+  /** Says how far a consumer is on its way to a position, by default the end; `null` if there is no such consumer. */
+  async progress(name: string, to: number | null): Promise<Progress | null> {
+    // A restore may have lowered the end.
+    const end = Math.min(to ?? Infinity, this.#log.end);
+    const open = { end, isDone: false, failed: null };
+    const floorOf = (): number | undefined =>
+      this.#consumers.get(name)?.rows.row.floor;
+    // The window of a consumer without workers stays unloaded.
+    if ((floorOf() ?? end) < end) return open;
+    return await this.#withGroup(name, (group, dead) => {
+      const all = dead.positions().filter((position) => position < end);
+      const isOpen = (floorOf() ?? end) < end ||
+        all.some((position) => group.isOpen(position));
+      if (isOpen) return open;
+      const first = all[0] === undefined ? undefined : dead.get(all[0]);
+      const failed = first && { position: first.position, error: first.error };
+      return { end, isDone: true, failed: failed ?? null };
+    });
   }
 
   #seek(
