@@ -126,9 +126,9 @@ export function newBatch(
 }
 
 /** Reads batches, which are views of the source. */
-export function readBatches(source: Uint8Array): Batch[] {
+export function readBatches(source: Uint8Array, max = Infinity): Batch[] {
   const batches: Batch[] = [];
-  for (const reader = readerOf(source); !reader.done;) {
+  for (const reader = readerOf(source); !reader.done && batches.length < max;) {
     const start = reader.at;
     checkFormat(reader.u8(), COMPACTED);
     const first = reader.u48();
@@ -139,6 +139,27 @@ export function readBatches(source: Uint8Array): Batch[] {
     batches.push({ first, time, generation, count, bytes });
   }
   return batches;
+}
+
+/**
+ * Calls back with each record of some batches, and returns the position and the generation after the last batch.
+ * A base may have a batch for each message, so this creates no objects for them.
+ */
+export function visitRecords(
+  source: Uint8Array,
+  visit: (record: Encoded) => void,
+): readonly [end: number, generation: number] | null {
+  let [end, generation] = [0, 0];
+  for (const reader = readerOf(source); !reader.done;) {
+    checkFormat(reader.u8(), COMPACTED);
+    const first = reader.u48();
+    reader.u48();
+    generation = reader.u48();
+    end = first + reader.u32();
+    const after = reader.u32() + reader.at;
+    while (reader.at < after) visit(readRecord(reader));
+  }
+  return source.length > 0 ? [end, generation] : null;
 }
 
 export function joinBatches(batches: readonly Batch[]): Uint8Array {

@@ -2,8 +2,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Scope } from "@devts/node";
 import { outsideRequest, reasonOf } from "@devts/node/internal";
+import { ObjectError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
-import { endOf, readBatches, recordsOf } from "../batch.ts";
+import { visitRecords } from "../batch.ts";
 import { TOPIC_FULL, TopicError } from "../errors.ts";
 import type { Page } from "../messages.ts";
 import type { TopicView, ViewChange } from "../types.ts";
@@ -32,10 +33,15 @@ export interface ViewContext {
   warnOfOutage(reason: string): void;
 }
 
+/** A value, and what it counts for, in bytes. */
+interface Entry<V> {
+  readonly value: V;
+  readonly size: number;
+}
+
 /** The state of a topic at a cursor. */
 class Table<V> {
-  readonly values = new Map<string, V>();
-  readonly #sizes = new Map<string, number>();
+  readonly entries = new Map<string, Entry<V>>();
   bytes = 0;
   position = 0;
   /** Generation of the message before the position; `null` before the first page. */
@@ -43,18 +49,17 @@ class Table<V> {
   /** The end of the topic at the first page. The table is not shown before it is there. */
   firstEnd = Infinity;
 
-  /** Sets or deletes the value of a key, whose encoded form has a length in bytes. */
-  set(key: string, value: V | undefined, length: number): void {
-    this.bytes -= this.#sizes.get(key) ?? 0;
-    if (value === undefined) {
-      this.values.delete(key);
-      this.#sizes.delete(key);
-      return;
+  /** Sets or deletes the value of a key, whose encoded form has a length in bytes. Returns the value before. */
+  set(key: string, value: V | undefined, length: number): V | undefined {
+    const previous = this.entries.get(key);
+    this.bytes -= previous?.size ?? 0;
+    if (value === undefined) this.entries.delete(key);
+    else {
+      const size = ENTRY + key.length + length;
+      this.entries.set(key, { value, size });
+      this.bytes += size;
     }
-    const size = ENTRY + key.length + length;
-    this.values.set(key, value);
-    this.#sizes.set(key, size);
-    this.bytes += size;
+    return previous?.value;
   }
 }
 
@@ -104,7 +109,7 @@ export class View<V> implements TopicView<V> {
   }
 
   get size(): number {
-    return this.#values.size;
+    return this.#entries.size;
   }
 
   get bytes(): number {
@@ -116,23 +121,25 @@ export class View<V> implements TopicView<V> {
   }
 
   get(key: string): V | undefined {
-    return this.#values.get(key);
+    return this.#entries.get(key)?.value;
   }
 
   has(key: string): boolean {
-    return this.#values.has(key);
+    return this.#entries.has(key);
   }
 
   keys(): MapIterator<string> {
-    return this.#values.keys();
+    return this.#entries.keys();
   }
 
   values(): MapIterator<V> {
-    return this.#values.values();
+    return this.#entries.values().map(({ value }) => value);
   }
 
   entries(): MapIterator<[string, V]> {
-    return this.#values.entries();
+    return this.#entries.entries().map((
+      [key, { value }],
+    ): [string, V] => [key, value]);
   }
 
   [Symbol.iterator](): MapIterator<[string, V]> {
@@ -165,9 +172,9 @@ export class View<V> implements TopicView<V> {
   }
 
   /** @throws {Error} If the view has failed. It would otherwise answer with old values for ever. */
-  get #values(): ReadonlyMap<string, V> {
+  get #entries(): ReadonlyMap<string, Entry<V>> {
     if (this.#failure) throw this.#failure;
-    return this.#shown.values;
+    return this.#shown.entries;
   }
 
   async #sync(): Promise<void> {
@@ -216,7 +223,8 @@ export class View<V> implements TopicView<V> {
 
   async #retryLater(syncs: readonly Sync[], error: unknown): Promise<void> {
     const { scope, warnOfOutage } = this.#context;
-    if (scope.signal.aborted) return this.#end(error);
+    const isClosed = error instanceof ObjectError && error.reason === "closed";
+    if (isClosed || scope.signal.aborted) return this.#end(error);
     this.#reject(syncs, error);
     if (syncs.length === 0) warnOfOutage(reasonOf(error));
     await pause(scope.clock, RETRY, scope.signal);
@@ -240,7 +248,7 @@ export class View<V> implements TopicView<V> {
     if (table !== this.#shown) {
       if (table.position < table.firstEnd) return;
       const isHeard = this.#listeners.size > 0;
-      changes = isHeard ? differences(this.#shown.values, table.values) : [];
+      changes = isHeard ? differences(this.#shown, table) : [];
       this.#shown = table;
     }
     for (const change of changes) this.#notify(change);
@@ -257,22 +265,17 @@ export class View<V> implements TopicView<V> {
     const isHeard = table === this.#shown && this.#listeners.size > 0;
     const changes: ViewChange<V>[] = [];
     // The position is always between two batches.
-    for (const batch of readBatches(page.bytes)) {
-      for (const record of recordsOf(batch)) {
-        const { key, data } = record;
-        if (key === "") continue;
-        // A value with bytes would otherwise keep the whole page in memory.
-        const own = { ...record, data: data.slice() };
-        const value = encoder.decode<V | undefined>(own);
-        const previous = isHeard ? table.values.get(key) : undefined;
-        table.set(key, value, data.length);
-        if (isHeard && (value !== undefined || previous !== undefined)) {
-          changes.push({ key, value, previous });
-        }
+    const after = visitRecords(page.bytes, ({ key, data, trace }) => {
+      if (key === "") return;
+      // A value with bytes would otherwise keep the whole page in memory.
+      const own = { data: new Uint8Array(data), trace };
+      const value = encoder.decode<V | undefined>(own);
+      const previous = table.set(key, value, data.length);
+      if (isHeard && (value !== undefined || previous !== undefined)) {
+        changes.push({ key, value, previous });
       }
-      table.position = endOf(batch);
-      table.before = batch.generation;
-    }
+    });
+    if (after) [table.position, table.before] = after;
     return changes;
   }
 
@@ -347,15 +350,15 @@ export class View<V> implements TopicView<V> {
 }
 
 function differences<V>(
-  before: ReadonlyMap<string, V>,
-  after: ReadonlyMap<string, V>,
+  { entries: before }: Table<V>,
+  { entries: after }: Table<V>,
 ): ViewChange<V>[] {
   const changes: ViewChange<V>[] = [];
-  for (const [key, previous] of before) {
+  for (const [key, { value: previous }] of before) {
     if (!after.has(key)) changes.push({ key, value: undefined, previous });
   }
-  for (const [key, value] of after) {
-    const previous = before.get(key);
+  for (const [key, { value }] of after) {
+    const previous = before.get(key)?.value;
     if (!isDeepStrictEqual(previous, value)) {
       changes.push({ key, value, previous });
     }

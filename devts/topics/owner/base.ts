@@ -7,6 +7,7 @@ import type { Segments } from "@devts/node/objects/internal";
 import {
   type Batch,
   endOf,
+  lengthOf,
   readBatches,
   readerOf,
   recordsOf,
@@ -35,6 +36,31 @@ export interface Chunk {
   readonly length: number;
 }
 
+/** Batches of a chunk. There may be one for each message, so they are parsed only on demand. A reader needs the bytes alone. */
+export class Batches {
+  readonly bytes: Uint8Array;
+  #all: readonly Batch[] | null;
+
+  constructor(bytes: Uint8Array, all: readonly Batch[] | null = null) {
+    this.bytes = bytes;
+    this.#all = all;
+  }
+
+  get all(): readonly Batch[] {
+    return this.#all ??= readBatches(this.bytes);
+  }
+
+  /** Returns those from the one with a position on. */
+  from(position: number): Batches {
+    const at = lowerBound(this.all, (batch) => endOf(batch) > position);
+    const rest = this.all.slice(at);
+    return new Batches(
+      this.bytes.subarray(this.bytes.length - lengthOf(rest)),
+      rest,
+    );
+  }
+}
+
 /** One base, with its index in memory. */
 export class Base {
   readonly row: BaseRow;
@@ -42,7 +68,7 @@ export class Base {
   readonly size: number;
   readonly #chunks: readonly Chunk[];
   readonly #segments: Segments;
-  readonly #cache = new Map<number, Promise<readonly Batch[] | null>>();
+  readonly #cache = new Map<number, Promise<Batches | null>>();
 
   constructor(row: BaseRow, chunks: readonly Chunk[], segments: Segments) {
     this.row = row;
@@ -87,20 +113,20 @@ export class Base {
   }
 
   /** Resolves to the batches from a position to the end of its chunk; if that is missing, to its end. */
-  async read(from: number, isAhead = false): Promise<Batch[] | number> {
+  async read(from: number, isAhead = false): Promise<Batches | number> {
     const at = this.#find(from);
     const loading = this.#load(at);
     if (isAhead && at + 1 < this.#chunks.length) this.#load(at + 1);
-    const all = await loading;
-    if (!all) return this.#chunks[at]?.end ?? this.end;
-    return all.slice(lowerBound(all, (batch) => endOf(batch) > from));
+    const chunk = await loading;
+    if (!chunk) return this.#chunks[at]?.end ?? this.end;
+    return from === (this.#chunks[at - 1]?.end ?? 0) ? chunk : chunk.from(from);
   }
 
   /** Resolves to the position of the first message from a time on; `null` if all are older. */
   async positionAt(time: number): Promise<number | null> {
     const at = lowerBound(this.#chunks, (chunk) => chunk.time >= time);
     if (at === this.#chunks.length) return null;
-    const batch = (await this.#load(at))?.find((one) => one.time >= time);
+    const batch = (await this.#load(at))?.all.find((one) => one.time >= time);
     return batch?.first ?? this.#chunks[at - 1]?.end ?? 0;
   }
 
@@ -110,7 +136,7 @@ export class Base {
     const at = this.#find(position);
     let left = this.#chunks.slice(at + 1)
       .reduce((sum, { count }) => sum + count, 0);
-    for (const batch of await this.#load(at) ?? []) {
+    for (const batch of (await this.#load(at))?.all ?? []) {
       if (endOf(batch) <= position) continue;
       const skipped = Math.max(0, position - batch.first);
       left += Math.max(0, recordsOf(batch).length - skipped);
@@ -122,14 +148,15 @@ export class Base {
     return lowerBound(this.#chunks, ({ end }) => end > position);
   }
 
-  #load(at: number): Promise<readonly Batch[] | null> {
+  #load(at: number): Promise<Batches | null> {
     const { first, generation } = this.row;
     let loading = this.#cache.get(at);
     if (!loading) {
       loading = this.#segments.get(chunkKey(first + at)).then((bytes) => {
-        const batches = bytes ? readBatches(bytes) : [];
+        if (!bytes) return null;
         // Old disks that `acceptLoss` has let in may have a chunk of an interrupted pass under this key.
-        return batches[0]?.generation === generation ? batches : null;
+        const isSame = readBatches(bytes, 1)[0]?.generation === generation;
+        return isSame ? new Batches(bytes) : null;
       });
       loading.catch(() => this.#cache.delete(at));
     }

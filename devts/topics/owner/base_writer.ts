@@ -52,8 +52,7 @@ export class BaseWriter {
       this.#length += HEADER;
     }
     this.#time = time;
-    // A view would keep the whole segment in memory.
-    this.#records.push({ ...record, data: record.data.slice() });
+    this.#records.push(record);
     this.#count++;
     this.#length += size;
   }

@@ -478,7 +478,9 @@ export class Head extends KeyedObject<Announcement> {
         : await log.read(from, hasBatches);
       // Retention has passed the place meanwhile.
       if (!found && typeof place !== "number") continue;
-      const bytes = joinBatches(found && hasBatches ? found.batches : []);
+      const bytes = found && hasBatches
+        ? found.bytes ?? joinBatches(found.batches)
+        : new Uint8Array();
       const { start, end } = log;
       const { before = null, gapEnd = null } = found ?? {};
       const compacted = log.bases.end;

@@ -64,6 +64,8 @@ export interface SegmentEnd {
 /** The batches from the one with a position on. */
 export interface Found {
   readonly batches: readonly Batch[];
+  /** All of them, if they are joined already. */
+  readonly bytes?: Uint8Array;
   /** Generation of the message before the position. */
   readonly before: number;
   /** If the position is in a missing segment, there are no batches, and this is the next position that is not. */
@@ -241,7 +243,15 @@ export class Log {
   ): Promise<Found | null> {
     const before = from === 0 ? 0 : base.row.generation;
     const found = await base.read(from, isAhead);
-    if (typeof found !== "number") return { batches: found, before };
+    if (typeof found !== "number") {
+      return {
+        get batches() {
+          return found.all;
+        },
+        bytes: found.bytes,
+        before,
+      };
+    }
     if (!this.bases.has(base)) return null;
     if (!this.#lostChunks.has(found)) {
       this.#context.warn(
