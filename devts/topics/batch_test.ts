@@ -37,7 +37,10 @@ Deno.test("batches, tasks and cursors are read as they were written", () => {
         attempts,
         record,
       }));
-      assertEquals(readTasks(encodeTasks(tasks)), tasks);
+      assertEquals(
+        readTasks(encodeTasks(tasks), 2),
+        tasks.map((task) => ({ ...task, round: 2 })),
+      );
       assertEquals(parseCursor("", first + suffixOf(time)), {
         place: first,
         before: time,
