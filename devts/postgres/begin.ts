@@ -8,7 +8,11 @@ import {
   transactionOf,
 } from "./transactions.ts";
 
-/** The transaction that a pool or an ORM passes to its callback. */
+/**
+ * The transaction that a pool or an ORM passes to its callback.
+ *
+ * @internal
+ */
 export type TransactionOf<Database> =
   // pg
   Database extends {

@@ -14,6 +14,8 @@ export type Exception =
     readonly test: string;
     /** A part of the error with which it fails, or of its stack. */
     readonly error: string;
+    /** `true` if it fails only in some runs. */
+    readonly isOccasional?: true;
   }
   & (
     /** The wrong result that was corrected. Users can see the change, so the manual must name it too. */
@@ -59,6 +61,15 @@ export const EXCEPTIONS: readonly Exception[] = [
     test: "a queue counts the attempts of its node",
     error: "This checkout has no queuesOf",
     internal: "It reads counters from the dashboard's registry of queues.",
+  },
+  {
+    file: "devts/workflows/tests/postgres_test.ts",
+    test:
+      "workflows in PostgreSQL > a run takes one commit for each step, and one for its end",
+    error: "postgres_test.ts:173:",
+    isOccasional: true,
+    internal:
+      "It counts statements by their internal name, and misses a write that shares its statement with another call.",
   },
   {
     file: "devts/workflows/tests/runs_test.ts",

@@ -86,6 +86,7 @@ export function problemsOf(
     !exceptions.some((exception) => covers(exception, outcome))
   );
   const needless = exceptions.filter((exception) =>
+    !exception.isOccasional &&
     !outcomes.some((outcome) => covers(exception, outcome))
   );
   return [

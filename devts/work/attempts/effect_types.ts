@@ -3,6 +3,13 @@ import type { Publisher } from "@devts/node/objects/internal";
 import type { TransactionOf } from "../../postgres/begin.ts";
 import type { Stored } from "./stored_type.ts";
 
+/**
+ * The `publish` of objects and handlers.
+ *
+ * @internal
+ */
+type Publish = Publisher["publish"];
+
 /** Options of `once`. */
 export interface OnceOptions {
   /**
@@ -41,5 +48,5 @@ export declare abstract class Effects<O = Once> {
    * Adds a job, publishes a message, calls a method, starts a run or sends to one, if the handler succeeds: exactly
    * once, and in order for each target. It takes the arguments of `this.publish()` in an object, and returns at once.
    */
-  get publish(): Publisher["publish"];
+  get publish(): Publish;
 }

@@ -172,7 +172,8 @@ Deno.test({
     await orders.result(await orders.start("warm-up"));
     let writes = 0;
     shop.before = (_, operation, args) =>
-      operation === "write" && args.includes('run/r"') && writes++;
+      (operation === "write" || args.includes('["write"')) &&
+      args.includes('run/r"') && writes++;
     await orders.start("one", { id: "r" });
     await orders.result("r");
     assertEquals(writes, 2);

@@ -7,7 +7,7 @@
  * method that is not `async` and returns a promise. Such an object is a **suspect**: every call of its node waits for
  * its changes.
  */
-import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { hasInternals, internalsOf } from "../../behaviours/scope_internals.ts";
 import { type AsyncStore, fastAsyncStore } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { InterruptedError } from "../errors.ts";
@@ -45,8 +45,12 @@ export function commitOfCaller(scope: object): Promise<void> | null {
   if (current) return current.commit();
   const caller = contexts?.getStore();
   const own = caller?.isRunning ? caller.commit() : null;
-  const others = commitOfSuspects(suspectsOf.get(internalsOf(scope).node));
+  const others = commitOfSuspects(suspectsOf.get(nodeOf(scope)));
   return own && others ? own.then(() => others) : own ?? others;
+}
+
+function nodeOf(scope: object): object {
+  return hasInternals(scope) ? internalsOf(scope).node : scope;
 }
 
 function commitOfSuspects(suspects?: Suspects): Promise<void> | null {
@@ -129,7 +133,7 @@ export class OutgoingCalls {
 
   #suspect(method: object): void {
     awaiting.add(method);
-    const { node } = internalsOf(this.#scope);
+    const node = nodeOf(this.#scope);
     const suspects = suspectsOf.get(node) ??
       { changed: new Set(), commit: null };
     suspectsOf.set(node, this.#suspects = suspects);
