@@ -14,6 +14,7 @@ import {
 import { copyPackage, sourceOf } from "./package_source.ts";
 import { CHAT } from "./templates/chat.ts";
 import { JOBS } from "./templates/jobs.ts";
+import { LEDGER } from "./templates/ledger.ts";
 import { ROOMS } from "./templates/rooms.ts";
 import {
   firstCommands,
@@ -27,6 +28,7 @@ const TEMPLATES: ReadonlyMap<string, Template> = new Map([
   ["chat", CHAT],
   ["rooms", ROOMS],
   ["jobs", JOBS],
+  ["ledger", LEDGER],
 ]);
 
 /** Writes a project for the runtime that runs the command. */

@@ -4,6 +4,9 @@ import type { Server } from "node:http";
 import { propertiesOf } from "@devts/node/internal";
 import { run } from "./_run.ts";
 import { sourceOf } from "./package_source.ts";
+import { LEDGER } from "./templates/ledger.ts";
+
+const TEMPLATES = ["chat", "rooms", "jobs", "ledger"];
 
 /** Runs a test with a new folder, and removes the folder. */
 async function inFolder(
@@ -20,7 +23,7 @@ async function inFolder(
 Deno.test("`new` writes projects that are formatted, and whose tests pass", () =>
   inFolder(async (folder) => {
     let config: Record<string, unknown> = {};
-    for (const template of ["chat", "rooms", "jobs"]) {
+    for (const template of TEMPLATES) {
       const path = `${folder}/${template}`;
       const { code, out, errors } = await run("new", template, path);
       assertEquals([code, errors], [0, ""]);
@@ -32,7 +35,7 @@ Deno.test("`new` writes projects that are formatted, and whose tests pass", () =
     // One configuration for all, so that the sources are checked once. No registry has this
     // checkout, so each project has a copy of it.
     await Deno.rename(`${folder}/chat/vendor`, `${folder}/vendor`);
-    for (const template of ["chat", "rooms", "jobs"]) {
+    for (const template of TEMPLATES) {
       await Deno.remove(`${folder}/${template}/deno.json`);
       if (template === "chat") continue;
       await Deno.remove(`${folder}/${template}/vendor`, { recursive: true });
@@ -52,6 +55,11 @@ Deno.test("`new` writes projects that are formatted, and whose tests pass", () =
       "Cannot use CLUSTER_JOIN",
     );
   }));
+
+Deno.test("the template `ledger` has the ledger of the examples", async () => {
+  const example = new URL("../../examples/ledger.ts", import.meta.url);
+  assertEquals(LEDGER.files["ledger.ts"], await Deno.readTextFile(example));
+});
 
 Deno.test("`new` copies its package unless a registry has it", () =>
   inFolder(async (folder) => {

@@ -14,6 +14,8 @@ export interface Template {
   readonly port?: number;
   /** How to run it on several servers, in Markdown. */
   readonly servers: string;
+  /** `true` if its files import `pg` themselves. */
+  readonly importsPg?: boolean;
   /** Contents of its files, by path. They run unchanged in each runtime. */
   readonly files: Readonly<Record<string, string>>;
 }
@@ -67,14 +69,14 @@ const COMMANDS: Readonly<Record<Runtime, Commands>> = {
 
 /** Returns the files of a project, by path. */
 export function projectFiles(
-  { about, start, port, servers, files }: Template,
+  { about, start, port, servers, importsPg = false, files }: Template,
   project: Project,
 ): ReadonlyMap<string, string> {
   const { name, runtime, isVendored, secret, password } = project;
   const commands = COMMANDS[runtime];
   const [manifest, text] = runtime === "deno"
-    ? ["deno.json", denoManifest(project)]
-    : ["package.json", packageManifest(project)];
+    ? ["deno.json", denoManifest(project, importsPg)]
+    : ["package.json", packageManifest(project, importsPg)];
   const isLinked = runtime === "deno" && isVendored && project.format === "jsr";
   const devts = isLinked
     ? `deno run -A ${VENDOR}/devts/cli/mod.ts`
@@ -133,7 +135,10 @@ export function firstCommands(runtime: Runtime): readonly string[] {
 /** The driver of PostgreSQL, which the npm package does not install by itself. */
 const PG = "^8.16.0";
 
-function denoManifest({ version, format, isVendored }: Project): object {
+function denoManifest(
+  { version, format, isVendored }: Project,
+  importsPg: boolean,
+): object {
   return {
     tasks: {
       start:
@@ -142,7 +147,8 @@ function denoManifest({ version, format, isVendored }: Project): object {
     },
     imports: {
       "@devts/devts": `${format}:@devts/devts@^${version}`,
-      ...format === "npm" && { pg: `npm:pg@${PG}` },
+      ...(format === "npm" || importsPg) && { pg: `npm:pg@${PG}` },
+      ...importsPg && { "@types/pg": "npm:@types/pg@8" },
     },
     ...format === "npm" && { nodeModulesDir: "auto" },
     ...isVendored && { links: [`./${VENDOR}`], exclude: [VENDOR] },
@@ -151,6 +157,7 @@ function denoManifest({ version, format, isVendored }: Project): object {
 
 function packageManifest(
   { name, runtime, version, isVendored }: Project,
+  importsPg: boolean,
 ): object {
   return {
     name,
@@ -164,6 +171,7 @@ function packageManifest(
       "@devts/devts": isVendored ? `file:${VENDOR}` : `^${version}`,
       pg: PG,
     },
+    ...importsPg && { devDependencies: { "@types/pg": "8" } },
   };
 }
 
