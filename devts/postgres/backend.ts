@@ -127,6 +127,7 @@ export class PostgresBackend implements DatabaseBackend {
     if (refusal) {
       throw new StorageError("busy", `Cannot use ${this.title}: ${refusal}`);
     }
+    this.effects.opened();
     // If this fails, the first transaction asks again.
     const identify = (): Promise<void> =>
       this.outbox.identify().catch(() => {});

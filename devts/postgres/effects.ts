@@ -59,6 +59,11 @@ export class PostgresEffects implements EffectStore {
     this.#sweeper = new Sweeper(database, context, this.counters, keep);
   }
 
+  /** Is called once the database can be used. */
+  opened(): void {
+    this.#sweeper.start();
+  }
+
   async run(request: EffectRequest): Promise<EffectAnswer> {
     for (let isRepeated = false;; isRepeated = true) {
       try {
@@ -116,6 +121,7 @@ export class PostgresEffects implements EffectStore {
             instance,
             source,
             round,
+            keep: this.#sweeper.keep,
             idle: Math.min(Math.ceil(request.idleTimeout), MAX_IDLE),
             ids: arrayOf(ids),
             subjects: arrayOf(pieces.map(({ name }) => packName(name))),

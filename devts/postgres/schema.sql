@@ -602,7 +602,7 @@ begin
     when 'snapshot_registers' then return snapshot_registers(a);
     when 'many' then return case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', many(a)) else many(a) end;
     when 'find_effects' then return find_effects(a);
-    when 'list_effects' then return list_effects(a);
+    when 'list_effects' then return list_effects();
     when 'sweep_effects' then return sweep_effects(a);
   end case;
 end $_$;
@@ -714,7 +714,7 @@ CREATE FUNCTION devts.effect(args text) RETURNS text
 declare
   a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
   _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
-  _hour int = floor(extract(epoch from now()) / 3600)::int; _idle interval = current_setting('idle_in_transaction_session_timeout');
+  _hour int = floor(extract(epoch from now()) / 3600)::int + (a->>'keep')::int; _idle interval = current_setting('idle_in_transaction_session_timeout');
 begin
   case a->>'op'
   when 'claim' then
@@ -948,11 +948,11 @@ CREATE FUNCTION devts.list_backlogs(a jsonb) RETURNS json
     from jsonb_array_elements(count_outbox(a)::jsonb) with ordinality counted (one, i));
 end $$;
 
-CREATE FUNCTION devts.list_effects(a jsonb) RETURNS json
+CREATE FUNCTION devts.list_effects() RETURNS json
     LANGUAGE plpgsql
     SET enable_sort TO 'off'
     AS $$
-declare _source bytea = ''; _hour int; _before int = floor(extract(epoch from now()) / 3600)::int - (a->>'keep')::int; _found json[] = '{}';
+declare _source bytea = ''; _hour int; _before int = floor(extract(epoch from now()) / 3600)::int; _found json[] = '{}';
 begin
   loop
     select substring(uuid_send(id) for 6), hour into _source, _hour from effects where substring(uuid_send(id) for 6) > _source order by 1, 2 limit 1;
@@ -1444,12 +1444,12 @@ CREATE FUNCTION devts.sweep_effects(a jsonb) RETURNS json
     LANGUAGE plpgsql
     SET enable_bitmapscan TO 'off'
     AS $$
-declare _source bytea = decode(a->>'source', 'hex'); _before int = floor(extract(epoch from now()) / 3600)::int - (a->>'keep')::int; _count int;
+declare _source bytea = decode(a->>'source', 'hex'); _before int = floor(extract(epoch from now()) / 3600)::int - (a->>'grace')::int; _count int;
 begin
   delete from effects where id = any (array(
     select id from effects where id = any ((a->>'over')::uuid[]) and hour < _before for update skip locked));
   get diagnostics _count = row_count;
-  update effects set hour = floor(extract(epoch from now()) / 3600)::int where id = any (array(
+  update effects set hour = floor(extract(epoch from now()) / 3600)::int + (a->>'keep')::int where id = any (array(
     select id from effects where id = any ((a->>'open')::uuid[]) for update skip locked));
   return json_build_array(_count, array(
     select json_build_array(encode(uuid_send(id), 'hex'), encode(subject, 'base64')) from effects
@@ -1721,7 +1721,7 @@ REVOKE ALL ON FUNCTION devts.key_id(feature text, key text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.leave(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_backlogs(a jsonb) FROM PUBLIC;
-REVOKE ALL ON FUNCTION devts.list_effects(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.list_effects() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_features(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_registers(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_result() FROM PUBLIC;

@@ -4,6 +4,7 @@ import {
   type BackendContext,
   outsideRequest,
   reasonOf,
+  setBounded,
 } from "@devts/node/internal";
 import { call, type Database } from "./database.ts";
 import { arrayOf, subjectOf } from "./receipt_ids.ts";
@@ -20,18 +21,24 @@ const FIRST = 60_000;
 const INTERVAL = 600_000;
 /** Number of receipts in one statement. */
 const PAGE = 500;
+/** Maximum number of sources that a node sweeps. Earlier ones count as retired: consumers may have passing names. */
+const MAX_SOURCES = 100_000;
 
 const SOURCES = array(tuple(string, integer));
 const STEP = tuple(integer, array(tuple(string, bytes)));
 
 /** Sweeps for all features of a node. */
 export class Sweeper {
+  /** Time for which receipts stay, in hours. */
+  readonly keep: number;
   readonly #database: Database;
   readonly #context: BackendContext;
   readonly #counters: { receiptsDeleted: number };
-  /** Time for which receipts stay, in hours. */
-  readonly #keep: number;
-  readonly #sources = new Map<string, AreOpen>();
+  readonly #sources = new Map<
+    string,
+    { readonly areOpen: AreOpen; readonly signal: AbortSignal }
+  >();
+  #isStarted = false;
   #cancel: (() => void) | null = null;
 
   /** `keep` is in ms. */
@@ -44,16 +51,20 @@ export class Sweeper {
     this.#database = database;
     this.#context = context;
     this.#counters = counters;
-    this.#keep = Math.ceil(keep / HOUR);
+    this.keep = Math.ceil(keep / HOUR);
     context.signal.addEventListener("abort", () => this.#cancel?.());
+  }
+
+  /** Sweeps from now on, until the node closes. */
+  start(): void {
+    this.#isStarted = true;
+    if (!this.#cancel && this.#sources.size > 0) this.#plan(FIRST);
   }
 
   /** Sweeps a source until the signal aborts. */
   add(source: string, areOpen: AreOpen, signal: AbortSignal): void {
-    if (this.#sources.has(source) || signal.aborted) return;
-    this.#sources.set(source, areOpen);
-    signal.addEventListener("abort", () => this.#sources.delete(source));
-    if (!this.#cancel) this.#plan(FIRST);
+    setBounded(this.#sources, source, { areOpen, signal }, MAX_SOURCES);
+    if (this.#isStarted) this.start();
   }
 
   #plan(time: number): void {
@@ -73,27 +84,29 @@ export class Sweeper {
       return [];
     };
     const sources = await this.#database
-      .once(call("list_effects", { keep: this.#keep }, SOURCES)).catch(warn);
+      .once(call("list_effects", {}, SOURCES)).catch(warn);
     for (const [source, overdue] of sources) {
-      const areOpen = this.#sources.get(source);
-      if (areOpen) await this.#sweep(source, this.#keep, areOpen).catch(warn);
-      else if (overdue > RETIRED) {
-        await this.#sweep(source, this.#keep + RETIRED, null).catch(warn);
+      const own = this.#sources.get(source);
+      if (own && !own.signal.aborted) {
+        await this.#sweep(source, 0, own.areOpen).catch(warn);
+      } else if (overdue > RETIRED) {
+        await this.#sweep(source, RETIRED, null).catch(warn);
       }
     }
   }
 
-  /** Deletes the receipts that are older than `keep` hours, and renews those whose work is open. */
+  /** Deletes the receipts that have expired over `grace` hours ago, and renews those whose work is open. */
   async #sweep(
     source: string,
-    keep: number,
+    grace: number,
     areOpen: AreOpen | null,
   ): Promise<void> {
+    const args = { source, grace, keep: this.keep, limit: PAGE };
     let [over, open]: [string[], string[]] = [[], []];
     for (let first = "";;) {
       const ids = { over: arrayOf(over), open: arrayOf(open) };
       const [count, old] = await this.#database.once(
-        call("sweep_effects", { source, keep, limit: PAGE, ...ids }, STEP),
+        call("sweep_effects", { ...args, ...ids }, STEP),
       );
       this.#counters.receiptsDeleted += count;
       // If the first one is still there, another node has locked it, and sweeps.

@@ -6,8 +6,8 @@ export const EFFECT_FUNCTION = "effect(text)";
 
 const TABLES = `
 -- The receipts of the jobs, messages and steps whose transaction has committed. An id has 6 bytes for the queue,
--- consumer or workflow, a tag of 4 bytes, and a hash. "hour" counts from 1970, and "subject" names the work for its
--- owner. Rows with the same source and hour share an entry of the index, which so takes 7 bytes for each.
+-- consumer or workflow, a tag of 4 bytes, and a hash. "hour" is that of its expiry, from 1970, and "subject" names the
+-- work for its owner. Rows with the same source and hour share an entry of the index.
 create table effects (id uuid primary key, hour int not null, subject bytea not null, result bytea, notes bytea);
 create index effects_by_age on effects (substring(uuid_send(id) for 6), hour);
 -- The latest round of each consumer that was moved.
@@ -30,7 +30,7 @@ set search_path from current set enable_seqscan = off set jit = off set plan_cac
 declare
   a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
   _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
-  _hour int = ${HOUR}; _idle interval = current_setting('idle_in_transaction_session_timeout');
+  _hour int = ${HOUR} + (a->>'keep')::int; _idle interval = current_setting('idle_in_transaction_session_timeout');
 begin
   case a->>'op'
   when 'claim' then
@@ -114,9 +114,9 @@ create function with_effects(a jsonb) returns jsonb language plpgsql as $$ begin
   return a;
 end $$;
 
--- Returns the sources that have old receipts, each with the age of its oldest one beyond "keep", in hours.
-create function list_effects(a jsonb) returns json language plpgsql set enable_sort = off as $$
-declare _source bytea = ''; _hour int; _before int = ${HOUR} - (a->>'keep')::int; _found json[] = '{}';
+-- Returns the sources that have expired receipts, each with the hours since its first one has expired.
+create function list_effects() returns json language plpgsql set enable_sort = off as $$
+declare _source bytea = ''; _hour int; _before int = ${HOUR}; _found json[] = '{}';
 begin
   loop
     select ${SOURCE}, hour into _source, _hour from effects where ${SOURCE} > _source order by 1, 2 limit 1;
@@ -128,12 +128,12 @@ end $$;
 
 -- Deletes the receipts in "over", renews those in "open", and returns their number and the next old ones of a source.
 create function sweep_effects(a jsonb) returns json language plpgsql set enable_bitmapscan = off as $$
-declare _source bytea = decode(a->>'source', 'hex'); _before int = ${HOUR} - (a->>'keep')::int; _count int;
+declare _source bytea = decode(a->>'source', 'hex'); _before int = ${HOUR} - (a->>'grace')::int; _count int;
 begin
   delete from effects where id = any (array(
     select id from effects where id = any ((a->>'over')::uuid[]) and hour < _before for update skip locked));
   get diagnostics _count = row_count;
-  update effects set hour = ${HOUR} where id = any (array(
+  update effects set hour = ${HOUR} + (a->>'keep')::int where id = any (array(
     select id from effects where id = any ((a->>'open')::uuid[]) for update skip locked));
   return json_build_array(_count, array(
     select json_build_array(encode(uuid_send(id), 'hex'), encode(subject, 'base64')) from effects
@@ -147,7 +147,7 @@ export const EFFECTS: Part = {
   operations: {
     attach: "attach(with_effects(a))",
     "find_effects": "find_effects(a)",
-    "list_effects": "list_effects(a)",
+    "list_effects": "list_effects()",
     "sweep_effects": "sweep_effects(a)",
   },
 };
