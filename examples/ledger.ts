@@ -1,6 +1,6 @@
 /**
  * A ledger: accounts with a history, transfers, events, and totals in SQL. Each booking takes
- * effect exactly once in all of them, whenever a server crashes.
+ * effect exactly once in all of them, whenever a server crashes. The totals need `pg`.
  *
  * @module
  */

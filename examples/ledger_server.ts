@@ -14,7 +14,8 @@
  * The data is in SQLite files, or with `DATABASE_URL` in PostgreSQL, where one server is enough.
  * There, `curl http://127.0.0.1:8001` also shows the totals in SQL.
  *
- * For a project of your own, run `npx @devts/devts new ledger`.
+ * In a project of your own: `npm install @devts/devts express pg`. Or start with
+ * `npx @devts/devts new ledger`.
  *
  * @module
  */

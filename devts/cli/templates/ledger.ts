@@ -22,7 +22,7 @@ With \`DATABASE_URL\`, http://127.0.0.1:8000 shows the totals in SQL.`,
     "cluster.ts": CLUSTER_FILE,
     "ledger.ts": `/**
  * A ledger: accounts with a history, transfers, events, and totals in SQL. Each booking takes
- * effect exactly once in all of them, whenever a server crashes.
+ * effect exactly once in all of them, whenever a server crashes. The totals need \`pg\`.
  *
  * @module
  */

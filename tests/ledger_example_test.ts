@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { Postgres, POSTGRES_BIN } from "../../devts/postgres/_server.ts";
-import { Servers } from "./_servers.ts";
+import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { Servers } from "../examples/tests/_servers.ts";
 
 for (const hasSql of [false, true]) {
   Deno.test({
