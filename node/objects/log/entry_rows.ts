@@ -69,11 +69,8 @@ export class EntryRows {
 
   /** Begins again at number 0, as no row is left. */
   restart(): void {
-    this.first =
-      this.end =
-      this.#kept =
-      this.#cached =
-        0;
+    this.first = this.end = 0;
+    this.#kept = this.#cached = 0;
   }
 
   /** Returns the first rows of a range that are in memory, up to a length in bytes. */
