@@ -81,8 +81,8 @@ testRule("a loop that races a wait gets its message", latestFirst, {
 });
 testRule("it also does if the run is late", afterDowntime, {
   file: "waits.ts",
-  code: " && wakeups.every(({ call }) => isDo(call))",
-  fault: "",
+  code: "wakeups.every(({ call }) => isDo(call) || isChild(call))",
+  fault: "true",
 });
 testRule("its lost waits take nothing while it works", duringWork, {
   file: "waits.ts",
