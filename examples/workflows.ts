@@ -1,6 +1,6 @@
 /**
- * Two workflows: an onboarding that waits up to three days and refunds if a later step fails, and an import
- * with fan-in. `tests/workflows_test.ts` passes those days in milliseconds.
+ * Three workflows: an onboarding that waits up to three days and refunds if a later step fails, an import with
+ * fan-in, and an order with a child run for each parcel. `tests/workflows_test.ts` passes those days in milliseconds.
  *
  * ```sh
  * deno run --allow-net=127.0.0.1 examples/workflows.ts
@@ -8,7 +8,8 @@
  *
  * @module
  */
-import { createNode } from "@devts/devts";
+import { createNode, type Node } from "@devts/devts";
+import { KeyedObject, objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { workflow } from "@devts/devts/workflows";
 
@@ -41,6 +42,46 @@ export const imports = (shop: Shop) =>
     const failed = ends.filter(({ status }) => status === "rejected").length;
     await step.do("report", () => shop.report(files.length - failed, failed));
   }, { concurrency: 50 });
+
+/** Counts the parcels that a user has paid for. */
+export class Account extends KeyedObject {
+  add(parcels: number): number {
+    const sum = (this.store.get<number>("parcels") ?? 0) + parcels;
+    this.store.set("parcels", sum);
+    return sum;
+  }
+}
+
+/** Who orders, and the ids of the parcels. */
+export interface Order {
+  readonly user: string;
+  readonly ids: readonly string[];
+}
+
+/** Books a parcel once for each key. */
+export type Book = (parcel: string, key: string) => unknown;
+
+export function useOrders(node: Node, book: Book) {
+  const accounts = node.use("accounts", objects(Account));
+  const parcel = workflow(async (step) => {
+    await step.do("book", ({ id }) => book(step.runId, id));
+    await step.waitFor("delivered");
+  });
+  const parcels = node.use("parcels", parcel);
+  const order = workflow(async (step, { user, ids }: Order) => {
+    const vote = await step.waitFor(["approved", "rejected"], { timeout: DAY });
+    if (vote?.name !== "approved") return 0;
+    await step.call("pay", accounts.get(user), "add", ids.length);
+    const ends = await Promise.allSettled(
+      ids.map((id) => step.call(id, parcels, undefined, { id })),
+    );
+    const lost = ends.filter(({ status }) => status === "rejected").length;
+    const refund = () => step.call("refund", accounts.get(user), "add", -lost);
+    if (lost > 0) await refund().catch(refund); // a late cancel rejects the first
+    return ids.length - lost;
+  });
+  return { accounts, parcels, orders: node.use("orders", order) };
+}
 
 if (import.meta.main) {
   const shop: Shop = {

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
-import { imports, onboarding, type Shop } from "../workflows.ts";
+import { imports, onboarding, type Shop, useOrders } from "../workflows.ts";
 
 const HOUR = 3_600_000;
 
@@ -50,4 +50,24 @@ Deno.test("an import reports once all its 1,000 files have loaded or failed", as
   await files.start(Array.from({ length: 1_000 }, (_, n) => `${n}.csv`));
   await clock.advance(HOUR);
   assertEquals(seen, ["999 loaded, 1 failed"]);
+});
+
+Deno.test("an order ships once it is approved, and refunds the parcels that fail or are cancelled", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const { accounts, parcels, orders } = useOrders(node, (parcel) => {
+    if (parcel === "piano") throw new Error("too heavy");
+  });
+  const ignored = await orders.start({ user: "bob", ids: ["hat"] });
+  const id = await orders.start({ user: "ada", ids: ["tea", "cup", "piano"] });
+  await orders.send(id, "approved");
+  await clock.advance(25 * HOUR);
+  assertEquals(await orders.result(ignored), 0);
+  assertEquals(await accounts.get("ada").add(0), 3);
+  await parcels.send("tea", "delivered");
+  await clock.advance(HOUR);
+  await orders.cancel(id);
+  assertEquals(await orders.result(id), 1);
+  assertEquals(await accounts.get("ada").add(0), 1);
+  assertEquals((await parcels.get("cup"))?.state, "cancelled");
 });

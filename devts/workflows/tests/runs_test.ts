@@ -547,8 +547,8 @@ Deno.test("a scheduled job starts one run each time, also if it is repeated", as
   );
   assert(lab.node);
   const ticks = lab.node.use("ticks", jobs<string>());
-  ticks.work(async (input, { id, attempt }) => {
-    await reports.start(input, { id });
+  ticks.work((input, { publish, attempt }) => {
+    publish(reports, input);
     if (attempt === 1) throw new Error("again");
   });
   await ticks.schedule("nightly", "0 2 * * *", { data: "sales" });

@@ -77,14 +77,14 @@ const RULES: Readonly<
   ],
   "8: cancel awaits the steps that run": [
     "execution.ts",
-    "isCancelling && this.#underWay === 0",
-    "isCancelling",
+    "isStill = this.#underWay + ",
+    "isStill = ",
     /refunds while it charges/,
   ],
   "8: also remote ones": [
     "execution.ts",
-    "isCancelling && this.#underWay === 0",
-    "isCancelling && this.#running.size === 0",
+    "isStill = this.#underWay + ",
+    "isStill = this.#running.size + ",
     /is cancelled while its step runs/,
   ],
   "9: retry reopens only failures that nothing has handled": [
