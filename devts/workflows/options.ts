@@ -22,6 +22,10 @@ export interface WorkflowRules extends RetryRules {
   readonly maxSteps: number;
   /** Maximum number of unread messages of a run. */
   readonly maxMessages: number;
+  /** Maximum number of calls of a run that await their answers. Further ones wait for their turn. */
+  readonly maxOpenCalls: number;
+  /** Time after which a run first asks whether answers are lost, in ms. The pauses then double. */
+  readonly firstAsk: number;
   /** Maximum size of the history of a run, in bytes. Its unread messages may take half as much again. */
   readonly maxBytes: number;
   /** Maximum number of runs that execute on one node. */
@@ -35,12 +39,14 @@ export interface WorkflowRules extends RetryRules {
 /** The limits. Only `maxExecuting` is also an option. */
 export type Limits = Pick<
   WorkflowRules,
-  `max${string}` & keyof WorkflowRules | "partitions"
+  `max${string}` & keyof WorkflowRules | "partitions" | "firstAsk"
 >;
 
 export const LIMITS: Limits = {
   maxSteps: 50_000,
   maxMessages: 10_000,
+  maxOpenCalls: 10_000,
+  firstAsk: 600_000,
   maxBytes: 256 * MIB,
   maxExecuting: 10_000,
   // A history takes several times its size, and as much again may rest in memory.

@@ -11,9 +11,6 @@ import { addressOfRun, type ChildRow, type StepRow } from "../rows.ts";
 import { storeError } from "../values.ts";
 import type { ChildCall } from "./calls.ts";
 
-/** Maximum number of calls of a run that await their answers. Further ones wait for their turn. */
-const MAX_OPEN = 10_000;
-
 /** What names a run for its children. */
 export interface Parent {
   readonly id: string;
@@ -94,11 +91,12 @@ export class Children {
     return call;
   }
 
-  /** Starts the children for which there is room, and returns their steps. */
-  start(): ChildCall[] {
+  /** Starts children until `max` are open or the outbox is full, and returns their steps. `Infinity` starts all. */
+  start(max: number): ChildCall[] {
     const started: ChildCall[] = [];
-    while (this.size < MAX_OPEN && this.hasUnstarted) {
-      const call = !this.#execution.isOutboxFull() && this.#unstarted.shift();
+    while (this.size < max && this.hasUnstarted) {
+      const isFull = max < Infinity && this.#execution.isOutboxFull();
+      const call = !isFull && this.#unstarted.shift();
       if (!call) break;
       if (this.#start(call)) started.push(call);
     }

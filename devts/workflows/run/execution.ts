@@ -309,7 +309,7 @@ export class Execution {
   /** Returns the outcome. A call that the function has not awaited is still made, as a `do` is. */
   #conclude(): Outcome | null {
     if (this.#outcome?.state !== "done") return this.#outcome;
-    for (const { name, row } of this.#startChildren()) {
+    for (const { name, row } of this.#startChildren(true)) {
       if (row?.child?.kind === "method") continue;
       this.#warnOnce(
         `returns beside ${name}`,
@@ -322,8 +322,10 @@ export class Execution {
     return this.#outcome;
   }
 
-  #startChildren(): readonly Call[] {
-    const started = this.#children.start();
+  /** `isLast`: the run ends, so no step can wait for room. */
+  #startChildren(isLast: boolean): readonly Call[] {
+    const { maxOpenCalls } = this.#context.rules;
+    const started = this.#children.start(isLast ? Infinity : maxOpenCalls);
     if (started.length > 0) this.#run.hasChildren();
     return started;
   }
@@ -364,7 +366,10 @@ export class Execution {
     this.#close(call);
     call.row = row;
     this.#place(call);
-    if (row.order !== undefined) this.#noteProgress();
+    if (row.order === undefined) return;
+    this.#noteProgress();
+    // If this answer is not committed, the next owner may get another one first.
+    if (isChild(call)) this.#run.own.end({ key, row, attempt: null });
   }
 
   /** Aborts the steps that run. The others are rejected once these have ended. */
@@ -507,7 +512,8 @@ export class Execution {
     }
     if (!this.#isInTurn) return this.#fail(ONLY_STEPS);
     const { value } = this.#outcome ??= outcome;
-    if (value && this.#isOver()) {
+    // Only an owner can start the calls that are left.
+    if (value && this.#isOver() && !this.#children.hasUnstarted) {
       this.#run.own.conclude(this.#lastSettled, value);
     }
   }
@@ -557,7 +563,7 @@ export class Execution {
     this.#unasked.delete(key);
     if (isFirst && !row) this.#run.own.follow(this.#lastSettled, call);
     // Another branch may ask for work after the return, in the same turn.
-    if (this.#outcome && isDo(call)) {
+    if (this.#outcome && (isDo(call) || isChild(call))) {
       this.#run.own.conclude(this.#lastSettled, undefined);
     }
     this.#place(call);
@@ -737,7 +743,7 @@ export class Execution {
       }
     }
     this.#asked = [];
-    const started = this.#startChildren();
+    const started = this.#startChildren(false);
     for (const call of started) {
       if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
     }

@@ -19,8 +19,6 @@ import { answerOf, outcomeOf } from "./answers.ts";
 import { isAwaited, requestOf } from "./children.ts";
 import type { WorkflowContext } from "./context.ts";
 
-/** Time after which a run first asks whether answers are lost, in ms. The pauses then double. */
-const FIRST_ASK = 600_000;
 /** Longest pause, in ms: half the time for which a finished job, or a run, is kept by default. */
 const MAX_PAUSE = { job: 1_800_000, run: 43_200_000, method: 43_200_000 };
 /** Further time for which a run stays in memory for each open call, in ms. Otherwise slow answers would each load it. */
@@ -92,7 +90,8 @@ export class Family {
 
   /** Notes that the run has started children. */
   started(): void {
-    const askAt = this.#context.scope.wallClock() + FIRST_ASK;
+    const { scope, rules } = this.#context;
+    const askAt = scope.wallClock() + rules.firstAsk;
     const planned = this.#head?.askAt ?? Infinity;
     if (askAt < planned) this.#run.update({ askAt });
   }
@@ -118,7 +117,8 @@ export class Family {
       if (!isHeld) this.#request(key, "ask");
       pause = Math.min(pause, now - started, MAX_PAUSE[child.kind]);
     }
-    const next = now + Math.max(FIRST_ASK, Math.min(pause, MAX_PAUSE.run));
+    const { firstAsk } = this.#context.rules;
+    const next = now + Math.max(firstAsk, Math.min(pause, MAX_PAUSE.run));
     update({ askAt: next });
     return next;
   }

@@ -1,0 +1,146 @@
+/** `step.call` and `publish` in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
+import { assertMatch, assertRejects } from "@std/assert";
+import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { FROM, rounds } from "../../../tests/harness/seeds.ts";
+import { Runner } from "../run/runner.ts";
+import { workflowWith } from "../workflow.ts";
+import { type KindName, KINDS } from "./_families.ts";
+import { type Modules, simulateFamilies } from "./_family_simulation.ts";
+
+Deno.test("parents and children end as they should, and have each effect once, whatever fails", async () => {
+  const kinds = Object.keys(KINDS) as KindName[];
+  for (let seed = FROM; seed < FROM + rounds(2); seed++) {
+    await simulateFamilies({ workflowWith, Runner }, seed, kinds);
+  }
+});
+
+/** For each rule of the README: a file, the code that keeps the rule, a fault in its place, and the runs that show it. */
+const RULES: Readonly<
+  Record<string, readonly [string, string, string, KindName, RegExp]>
+> = {
+  "28: a step adopts no stranger": [
+    "runner.ts",
+    "if (head && !isOwn) return family.refuse(replyTo);",
+    "",
+    "stranger",
+    /: label: job,work/,
+  ],
+  "29: a cancel does not overtake its start": [
+    "children.ts",
+    "      post(item);",
+    "this.#scope.clock.after(1_500, () => post(item));",
+    "timeout",
+    /has not ended|has no result|: Error,/,
+  ],
+  "30: cancel waits for the children": [
+    "execution.ts",
+    "isStill = this.#underWay + this.#children.size",
+    "isStill = this.#underWay",
+    "cancel",
+    /: begin: begin,undo,undo/,
+  ],
+  "31: each child is cancelled once": [
+    "children.ts",
+    "!this.#cancellable.delete(call)) return;",
+    "!this.#cancellable.has(call)) return;",
+    "cancel",
+    /: begin,undo: begin,undo$/m,
+  ],
+  "32: a run that is done cancels its children": [
+    "runner.ts",
+    'if (state !== "failed") this.#family.cancelChildren();',
+    "",
+    "race",
+    /: undefined: $/m,
+  ],
+  "32: so does one that is removed": [
+    "runner.ts",
+    "    this.#remote.clear();\n    this.#family.cancelChildren();",
+    "    this.#remote.clear();",
+    "remove",
+    /: missing: $/m,
+  ],
+  "33: the children of a failed run go on": [
+    "runner.ts",
+    'if (state !== "failed") this.#family.cancelChildren();',
+    "this.#family.cancelChildren();",
+    "retry",
+    /undo/,
+  ],
+  "34: retry continues the failed child": [
+    "runner.ts",
+    'head && head.state !== "cancelled"',
+    'head && head.state !== "cancelled" && head.state !== "failed"',
+    "retry",
+    /job,work,work,work/,
+  ],
+  "34: an answer from before does not count": [
+    "family.ts",
+    " || row.child.token !== token",
+    "",
+    "retry",
+    /: failed: /,
+  ],
+  "35: a call has no attempts": [
+    "family.ts",
+    "outcome.error && this.#head?.isCancelling",
+    "outcome.error",
+    "refused",
+    /: undefined: taken/,
+  ],
+  "36: a waiting step asks again": [
+    "family.ts",
+    'if (!isHeld) this.#request(key, "ask");',
+    "",
+    "lossy",
+    /has not ended/,
+  ],
+  "36: and fails if its child is missing": [
+    "runner.ts",
+    'return family.answer(replyTo, { kind: "lost" });',
+    "return;",
+    "orphan",
+    /has not ended/,
+  ],
+  "37: a call that is not awaited is made beyond the limit": [
+    "execution.ts",
+    "this.#startChildren(true)",
+    "this.#startChildren(false)",
+    "hasty",
+    /: undefined: a,b,c,d$/m,
+  ],
+  "37: and if the run moves": [
+    "execution.ts",
+    " && !this.#children.hasUnstarted",
+    "",
+    "moved",
+    /: undefined: long$/m,
+  ],
+  "38: a reported step publishes": [
+    "remote_steps.ts",
+    "if (row.value) run.post(items[at] ?? []);",
+    "",
+    "moved",
+    /: undefined: last$/m,
+  ],
+};
+
+for (
+  const [rule, [file, code, fault, kind, symptom]] of Object.entries(RULES)
+) {
+  Deno.test(`the simulation finds a fault in rule ${rule}`, async () => {
+    const folder = "../../../devts/workflows/";
+    const { workflowWith, Runner } = await importMutant(
+      { file, code, fault, folder },
+      "workflow.ts",
+      "runner.ts",
+    );
+    // They are copies of those modules.
+    const modules = { workflowWith, Runner } as Modules;
+    const { message } = await assertRejects(
+      () => simulateFamilies(modules, 2, kind),
+      Error,
+    );
+    assertMatch(message, symptom);
+  });
+}
