@@ -7,9 +7,10 @@ import type { JobRow } from "./rows.ts";
 /** The origin of a job whose id devts has chosen, and so never uses again. */
 export const UNIQUE_ID = 0;
 
-/** Returns the origin of a new job with an id of the application. */
-export function newOrigin(): number {
-  return parseInt(crypto.randomUUID().slice(-12), 16);
+/** Returns a function that numbers the jobs with ids of the application. It starts at a hash of the random name of a process. */
+export function originsOf(process: string): () => number {
+  let last = parseInt(digestOf(process), 16);
+  return () => ++last;
 }
 
 /** Returns the origin of a stored job. For those that 0.5.0 has added, it is the time of that. */
