@@ -64,18 +64,18 @@ for (const method of ["atOnce", "afterAwait", "inChain"] as const) {
         await payees.ready;
         await callAll();
       }
-      inChain(): Promise<unknown> {
+      inChain(isTrial = false): Promise<unknown> | undefined {
+        if (isTrial) return;
         return payees.ready.then(() => this.store.set("paid", true))
           .then(callAll);
       }
-      read(): void {}
     }
     let gate = Promise.resolve();
     const payers = node.use(
       "payers",
       objects(Payer, { ...options, storage: gated(() => gate) }),
     );
-    await clock.settle(payers.get("ada").read());
+    await clock.settle(payers.get("ada").inChain(true));
     await clock.pass(1_000);
     const commit = Promise.withResolvers<void>();
     gate = commit.promise;
@@ -84,7 +84,7 @@ for (const method of ["atOnce", "afterAwait", "inChain"] as const) {
     payees.get("bob").note("second");
     payees.get("eve").note("other");
     await clock.pass(400);
-    // Until a method is known to await, each call of its node might be its own.
+    // If a method awaits for the first time, each call of its node might be its own.
     assertEquals(seen.splice(0), method === "inChain" ? [] : ["other"]);
     commit.resolve();
     await clock.settle(paid);
@@ -94,6 +94,37 @@ for (const method of ["atOnce", "afterAwait", "inChain"] as const) {
     assertEquals(others.slice(2).sort(), ["job", "jobs", "message", "run"]);
   });
 }
+
+Deno.test("what follows a method does not overtake its calls", async () => {
+  await using world = virtualWorld();
+  const { node } = world.add("a");
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  const reminders = node.use("reminders", jobs(options));
+  const news = node.use("news", topic<string>(options));
+  class Planner extends KeyedObject {
+    plan(id: string): void {
+      this.store.set(id, true);
+      reminders.add(null, { id, delay: 60_000 });
+      news.publish("first");
+    }
+    drop(id: string): Promise<boolean> {
+      return reminders.cancel(id);
+    }
+  }
+  const planner = node.use("planners", objects(Planner, options)).get("ada");
+  await world.clock.settle((async () => {
+    await news.publish("start");
+    await reminders.add(null);
+    await planner.plan("a");
+    const [isCancelled, position] = await Promise.all([
+      reminders.cancel("a"),
+      news.publish("second"),
+    ]);
+    assertEquals([isCancelled, position], [true, 2]);
+    await planner.plan("b");
+    assertEquals(await planner.drop("b"), true);
+  })());
+});
 
 Deno.test("a guest cannot reach other features through the items of a job", async () => {
   await using world = virtualWorld();

@@ -1,5 +1,6 @@
 /** The methods of a queue that read, repair, pause and schedule jobs. */
 import type { Scope } from "@devts/node";
+import { commitOfCaller } from "@devts/node/objects/internal";
 import {
   optionsError,
   quoted,
@@ -477,6 +478,8 @@ export class QueueControl<T, R> {
   ): Promise<V> {
     return this.#scope.forProgram((async () => {
       refuseTransaction(what, ...args);
+      const commit = commitOfCaller(this.#scope);
+      if (commit) await commit;
       return await method();
     })());
   }

@@ -334,7 +334,11 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
           `${what}only start() takes a transaction; call this after the commit`,
         );
       }
-      return await use(this.#runner(what, id), what);
+      const runner = this.#runner(what, id);
+      // `send` encodes its data first.
+      const commit = verb !== "send to" && commitOfCaller(this.#context.scope);
+      if (commit) await commit;
+      return await use(runner, what);
     };
     return this.#forProgram(call());
   }

@@ -76,9 +76,12 @@ export class CallInbox {
     let why: string | null = null;
     for (const [id, call] of delivery.entries) {
       if (!this.#has(id)) {
-        why = accept(call);
+        why = store.undo.transaction(() => {
+          const why = accept(call);
+          if (why === null) store.set(RECEIPTS + id, now);
+          return why;
+        });
         if (why !== null) break;
-        store.set(RECEIPTS + id, now);
       }
       ids.push(id);
     }

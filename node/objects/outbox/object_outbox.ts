@@ -19,7 +19,7 @@ const SAVED = `${RESERVED}saved`;
 const MAX_ITEMS = 100_000;
 /** Length of its items from which it takes no further one, in bytes. They must leave room for the rows of the application. */
 const MAX_BYTES = 128 * 2 ** 20;
-/** Maximum number of lanes of an object whose items are under way. */
+/** Maximum number of keys of one feature to which the items of an object are under way. */
 const MAX_SENDING = 256;
 /** Shortest and longest time after which the alarm sends what is left, in ms. */
 const MIN_RETRY = 1_000;
@@ -84,9 +84,10 @@ export interface OutboxContext {
 export class ObjectOutbox {
   readonly #source: Source;
   readonly #context: OutboxContext;
-  /** The lanes whose items are under way, and those that wait for their turn. */
+  /** The lanes whose items are under way. */
   readonly #sending = new Set<string>();
-  readonly #queued = new Set<string>();
+  /** For each feature: the number of those, and the lanes that wait for their turn. One that is down stops no other. */
+  readonly #turns = new Map<string, { busy: number; queued: Set<string> }>();
   readonly #waiters = new Set<Waiter>();
   #count: number;
   #bytes: number;
@@ -265,16 +266,25 @@ export class ObjectOutbox {
 
   #enqueue(lane: string): void {
     if (this.#sending.has(lane)) return;
-    const isFull = this.#sending.size >= MAX_SENDING && isKeyed(lane);
-    if (isFull) this.#queued.add(lane);
-    else this.#send(lane);
+    const [feature] = partsOf(lane);
+    const turns = this.#turns.get(feature) ?? { busy: 0, queued: new Set() };
+    this.#turns.set(feature, turns);
+    if (turns.busy >= MAX_SENDING) return void turns.queued.add(lane);
+    turns.queued.delete(lane);
+    turns.busy++;
+    this.#send(lane, () => {
+      turns.busy--;
+      const [next] = turns.queued;
+      if (next !== undefined && !this.#source.signal.aborted) {
+        this.#enqueue(next);
+      }
+    });
   }
 
   /** Sends all items of a lane, in order. */
-  async #send(lane: string): Promise<void> {
+  async #send(lane: string, onEnd: () => void): Promise<void> {
     const source = this.#source;
     const { quorum, isClosing } = this.#context;
-    this.#queued.delete(lane);
     this.#sending.add(lane);
     try {
       // The method that has published may publish more.
@@ -297,8 +307,7 @@ export class ObjectOutbox {
       if (!source.signal.aborted) this.#failed(lane, reasonOf(error));
     } finally {
       this.#sending.delete(lane);
-      const [next] = this.#queued;
-      if (next !== undefined && !source.signal.aborted) this.#send(next);
+      onEnd();
     }
   }
 

@@ -140,7 +140,7 @@ Deno.test("durable calls take effect once and in order, and no call leaves befor
 const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   "a call has no receipt": {
     file: "call_inbox.ts",
-    code: "store.set(RECEIPTS + id, now);",
+    code: "if (why === null) store.set(RECEIPTS + id, now);",
     fault: "",
     seed: 1,
   },

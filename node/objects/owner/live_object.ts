@@ -78,6 +78,9 @@ import type { WriteNumbers } from "../replication/write_numbers.ts";
 /** Maximum number of calls of an object that run or whose replies wait. */
 const MAX_CALLS = 1_000;
 
+/** Interval at which calls that wait for a commit check whether it can still come, in ms. */
+const MAJORITY_CHECK = 500;
+
 /** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
 const FIRST_ALARM = Date.UTC(2000, 0, 1);
 
@@ -372,8 +375,21 @@ export class LiveObject
       this.#hasLostChange;
   }
 
-  get canCommit(): boolean {
-    return this.#context.quorum.hasMajority;
+  committedUnlessCutOff(): Promise<void> {
+    const { clock, quorum } = this.#context;
+    return new Promise((resolve) => {
+      let cancel = (): void => {};
+      const check = (): void => {
+        // A single replica is that of all partitions.
+        if (quorum.copies.length > 1 && !quorum.hasMajority) resolve();
+        else cancel = clock.after(MAJORITY_CHECK, check);
+      };
+      check();
+      this.committed().then(() => {
+        cancel();
+        resolve();
+      });
+    });
   }
 
   /** Returns true if the object may be evicted: no replica needs it to catch up. */
@@ -962,10 +978,13 @@ export class LiveObject
   /** Resolves once the last write is committed. */
   #whenCommitted(reply: Reply): Promise<Reply> {
     this.#waiting++;
+    const held = this.#outgoing.pending;
     return new Promise((resolve) =>
       this.replicas.whenCommitted((isCommitted) => {
         this.#waiting--;
-        resolve(isCommitted ? reply : "moved");
+        if (!isCommitted) resolve("moved");
+        // What the caller does next must not overtake the calls of the method.
+        else resolve(held?.then(() => reply, () => reply) ?? reply);
       })
     );
   }
@@ -1062,6 +1081,8 @@ export class LiveObject
   }
 
   post(items: readonly Item[]): void {
+    // An answer can enter the outbox before any code has run.
+    if (!this.#outbox) this.openOutbox();
     for (const item of items) {
       (this.#outbox ??= new ObjectOutbox(this, this.#context)).add(item);
     }

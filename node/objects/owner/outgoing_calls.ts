@@ -3,9 +3,9 @@
  * debit whose credit has arrived, and the retry of the method would credit again.
  *
  * So a call must know which object makes it. Until the first `await`, a variable says that. Afterwards the async
- * context does, for methods that are known to await. Node.js 22 has no fast one, and neither has the first call of a
- * method that is not `async` and returns a promise. Such an object is a **suspect**: every call of its node waits for
- * its changes.
+ * context does, unless the method has always returned at once, or the runtime has no fast one, as Node.js 22. The object
+ * is then a **suspect**: a call right after one of its changes counts as its own, and all others of its node wait for
+ * its changes, too.
  */
 import { hasInternals, internalsOf } from "../../behaviours/scope_internals.ts";
 import { type AsyncStore, fastAsyncStore } from "../../common/async_context.ts";
@@ -19,9 +19,9 @@ export interface CallingObject {
   readonly isRunning: boolean;
   /** `true` if it has changes that are not committed, or never will be. */
   readonly isWriting: boolean;
-  /** `true` unless it is known that nothing commits. */
-  readonly canCommit: boolean;
   committed(): Promise<boolean>;
+  /** Does the same, but resolves early if only its own partition lacks a majority. */
+  committedUnlessCutOff(): Promise<void>;
 }
 
 /** The suspects of a node that have changed since its last call, and the commit of the earlier ones. */
@@ -31,8 +31,10 @@ interface Suspects {
 }
 
 const suspectsOf = new WeakMap<object, Suspects>();
-/** The methods that have returned a promise. */
-const awaiting = new WeakSet<object>();
+/** The methods that have run, each with `true` if it has ever returned a promise. */
+const awaits = new WeakMap<object, boolean>();
+/** The suspect that has changed in this microtask. */
+let recent: OutgoingCalls | null = null;
 /** The object whose code runs now, before its first `await`, and after it. */
 let current: OutgoingCalls | null = null;
 let contexts: AsyncStore<OutgoingCalls> | null | undefined;
@@ -43,7 +45,7 @@ let contexts: AsyncStore<OutgoingCalls> | null | undefined;
  */
 export function commitOfCaller(scope: object): Promise<void> | null {
   if (current) return current.commit();
-  const caller = contexts?.getStore();
+  const caller = contexts?.getStore() ?? recent;
   const own = caller?.isRunning ? caller.commit() : null;
   const others = commitOfSuspects(suspectsOf.get(nodeOf(scope)));
   return own && others ? own.then(() => others) : own ?? others;
@@ -57,8 +59,8 @@ function commitOfSuspects(suspects?: Suspects): Promise<void> | null {
   if (!suspects?.changed.size) return suspects?.commit ?? null;
   // A partition without a majority must not stop all calls of the node.
   const commits = [...suspects.changed]
-    .filter((one) => one.isRunning && one.isWriting && one.canCommit)
-    .map((one) => one.committed());
+    .filter((one) => one.isRunning && one.isWriting)
+    .map((one) => one.committedUnlessCutOff());
   suspects.changed.clear();
   if (commits.length === 0) return suspects.commit;
   const commit = Promise.all([suspects.commit, ...commits]).then(() => {});
@@ -86,17 +88,25 @@ export class OutgoingCalls {
     return this.#object.isRunning;
   }
 
+  /** What its last call still waits for. */
+  get pending(): Promise<void> | null {
+    return this.#commit;
+  }
+
   /** Runs code of the object. `method` is the function that `run` calls. */
   run<T>(method: object, run: () => T): T {
     const outer = current;
     current = this;
     try {
-      if (method.constructor !== Function || awaiting.has(method)) {
-        if (contexts === undefined) contexts = fastAsyncStore();
-        if (contexts) return contexts.run(this, run);
+      const known = awaits.get(method);
+      if (contexts === undefined) contexts = fastAsyncStore();
+      const context = known === false ? null : contexts;
+      const value = context ? context.run(this, run) : run();
+      const isPromise = isThenable(value);
+      if (isPromise ? !known : known === undefined) {
+        awaits.set(method, isPromise);
       }
-      const value = run();
-      if (isThenable(value)) this.#suspect(method);
+      if (isPromise && !context) this.#suspect();
       return value;
     } finally {
       current = outer;
@@ -105,7 +115,10 @@ export class OutgoingCalls {
 
   /** Notes that the object has changed. */
   changed(): void {
-    this.#suspects?.changed.add(this.#object);
+    if (!this.#suspects) return;
+    this.#suspects.changed.add(this.#object);
+    if (recent === null) queueMicrotask(() => recent = null);
+    recent = this;
   }
 
   /** Notes that no method runs any more. */
@@ -131,8 +144,7 @@ export class OutgoingCalls {
     return this.#commit = commit;
   }
 
-  #suspect(method: object): void {
-    awaiting.add(method);
+  #suspect(): void {
     const node = nodeOf(this.#scope);
     const suspects = suspectsOf.get(node) ??
       { changed: new Set(), commit: null };
