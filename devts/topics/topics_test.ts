@@ -6,7 +6,9 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
+import { createNode } from "@devts/devts";
 import { KeyedObject, objects } from "@devts/devts/objects";
+import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
 import { z } from "zod";
 import { eventually } from "../../node/tests/_support.ts";
@@ -295,3 +297,25 @@ for (const method of ["seek", "remove"] as const) {
     assertEquals(seen, [0, 1, 2]);
   });
 }
+
+Deno.test("consumers get a unique id for a message without one, and readers an empty string", async () => {
+  await using node = createNode({ cluster: "test", storage: memoryStorage() });
+  const events = node.use("events", topic<number>());
+  await events.publishMany([{ data: 1 }, { data: 1 }, { data: 1, id: "own" }]);
+  const [single, batched] = [new Set<string>(), new Set<string>()];
+  events.consume("single", (_, { id }) => void single.add(id));
+  events.consumeBatches(
+    "batched",
+    (all) => all.forEach(({ id }) => batched.add(id)),
+  );
+  await events.consumer("single").caughtUp();
+  await events.consumer("batched").caughtUp();
+  assertEquals([single.size, single.has("own"), single.has("")], [
+    3,
+    true,
+    false,
+  ]);
+  assertEquals(batched, single);
+  const read = await Array.fromAsync(events.read({ follow: false }));
+  assertEquals(read.map(({ id }) => id), ["", "", "own"]);
+});

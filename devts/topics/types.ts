@@ -208,6 +208,8 @@ export interface BatchContext {
 
 /** A message that a consumer handles. */
 export interface ConsumedMessage<T> extends Message<T> {
+  /** The id that it was published with. Without one, it is made of the topic, the position and the time. */
+  readonly id: string;
   /** Number of this attempt, from 1. Those that were postponed, or whose worker was lost, do not count. */
   readonly attempt: number;
 }

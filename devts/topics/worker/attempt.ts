@@ -7,7 +7,11 @@ import type {
   Once,
 } from "../../work/attempts/effect_types.ts";
 import { AttemptEffects } from "../../work/attempts/effects.ts";
-import { type Receipts, uuidOf } from "../../work/attempts/receipts.ts";
+import {
+  digestOf,
+  type Receipts,
+  uuidOf,
+} from "../../work/attempts/receipts.ts";
 import { pieceOf, textOf } from "../identity.ts";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
@@ -72,6 +76,11 @@ function effectsOf(
   });
 }
 
+/** Begins the id of a message that was published without one. A hash for each would cost more than a short handler. */
+function prefixOf({ scope: { cluster, name } }: InvokeContext): string {
+  return `${digestOf(JSON.stringify([cluster, name]))}-`;
+}
+
 function identityOf({ scope }: InvokeContext, task: Task): string {
   return uuidOf(JSON.stringify([scope.cluster, scope.name, textOf(task)]));
 }
@@ -104,6 +113,7 @@ class Context implements MessageContext, Effects, MessageIdentity {
     call: TimedCall,
     isRepeated: boolean,
     age: () => number,
+    prefix: string,
   ) {
     const { position, time, attempts, record } = this.#task = task;
     this.#consumer = consumer;
@@ -111,7 +121,7 @@ class Context implements MessageContext, Effects, MessageIdentity {
     this.position = position;
     this.time = time;
     this.key = record.key;
-    this.id = record.id;
+    this.id = record.id || `${prefix}${position}-${time}`;
     this.attempt = attempts + 1;
     this.isRepeated = isRepeated;
     this.#call = call;
@@ -140,10 +150,11 @@ export function invokeOne<T>(
   const { scope, consumer, encoder, tracer } = parts;
   const span = `${consumer} of ${scope.name}`;
   const details = { consumer: { topic: scope.name, name: consumer } };
+  const prefix = prefixOf(parts);
   return ([task], call, isRepeated, age) => {
     if (!task) return;
     const { position, record } = task;
-    const context = new Context(parts, task, call, isRepeated, age);
+    const context = new Context(parts, task, call, isRepeated, age, prefix);
     const value = encoder.decode<T>(record);
     if (!tracer) return callHandler(handler, value, context);
     const run = (): unknown => callHandler(handler, value, context);
@@ -160,12 +171,13 @@ export function invokeBatch<T>(
 ): Invoke {
   const { scope, consumer, encoder, tracer } = parts;
   const span = `${consumer} of ${scope.name}`;
+  const prefix = prefixOf(parts);
   return (tasks, call, isRepeated, age) => {
     const messages = tasks.map(({ position, time, attempts, record }) => ({
       position,
       time,
       key: record.key,
-      id: record.id,
+      id: record.id || `${prefix}${position}-${time}`,
       attempt: attempts + 1,
       data: encoder.decode<T>(record),
     }));
