@@ -4,6 +4,7 @@
  * Measures workflows in Node.js, on one PostgreSQL with `fsync`. CPU times include the database.
  *
  * - `steps`: a run of 2,000 parallel steps beside DBOS, in alternating turns.
+ * - `jobs`: a run that awaits 1,000 jobs, and one that awaits 10,000, in alternating turns.
  * - `sleepers [COUNT]`: a deploy with no runs, and with a million that sleep.
  * - `kill`: the time from `kill -9` until the last run of that server has resumed.
  *
@@ -88,6 +89,25 @@ async function steps(): Promise<void> {
   for (const [name, all] of turns) print(name, all);
 }
 
+async function jobs(): Promise<void> {
+  const server = await serve();
+  const cpu = (): number => cpuOf(server.pid) + cpuOfTree(database.pid);
+  const turns = new Map<number, Record<string, number>[]>();
+  // The first turn warms up.
+  for (let turn = -1; turn < TURNS; turn++) {
+    for (const count of [1_000, 10_000]) {
+      const [start, before] = [now(), cpu()];
+      await server.ask("jobs", { count });
+      const figures = {
+        "ms per run": now() - start,
+        "µs of CPU per job": 1_000 * (cpu() - before) / count,
+      };
+      if (turn >= 0) turns.set(count, [...turns.get(count) ?? [], figures]);
+    }
+  }
+  for (const [count, all] of turns) print(`${count} jobs`, all);
+}
+
 /** Resolves once each server owns about its share. */
 async function balanced(...servers: readonly Child[]): Promise<void> {
   for (const server of servers) {
@@ -168,7 +188,7 @@ async function kill(): Promise<void> {
   }
 }
 
-const run = new Map([["steps", steps], ["sleepers", sleepers], ["kill", kill]])
+const run = new Map(Object.entries({ steps, jobs, sleepers, kill }))
   .get(String(scenario));
-if (!run) throw new TypeError("Name a scenario: steps, sleepers or kill");
+if (!run) throw new TypeError("Name a scenario: steps, jobs, sleepers or kill");
 await run();

@@ -73,7 +73,12 @@ const TOPICS = [
   "topic-keyless-latency",
 ];
 const ONCE = ["once-steps", "once-batches"];
-const WORKFLOWS = ["workflows", "workflow-latency"];
+const WORKFLOWS = [
+  "workflows",
+  "workflow-latency",
+  "children-parallel",
+  "children-serial",
+];
 
 /** All setups. The first one that runs a workload is devts. */
 export const SETUPS: readonly Setup[] = [

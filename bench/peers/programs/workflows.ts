@@ -23,6 +23,8 @@ const STEPS = 10;
 interface System {
   short(): Promise<number>;
   wide(steps: number): Promise<number>;
+  /** Awaits ten children with one step each: all at once, or one after the other. */
+  family(isParallel: boolean): Promise<number>;
   readonly commands?: Readonly<Record<string, Command>>;
 }
 
@@ -31,6 +33,20 @@ const [system = "", url = "", secret = ""] = process.argv.slice(2);
 /** Loads the package that `npm run prepare` builds, from beside the packages of the other systems. */
 function load<T>(entry: string): Promise<T> {
   return import(`../node_modules/@devts/devts/dist/${entry}.js`);
+}
+
+/** Calls ten children, and resolves to the sum of their results. */
+async function callTen(
+  isParallel: boolean,
+  call: (n: number) => Promise<number>,
+): Promise<number> {
+  const started = isParallel &&
+    Array.from({ length: STEPS }, (_, n) => call(n));
+  let sum = 0;
+  for (let n = 0; n < STEPS; n++) {
+    sum += await (started && started[n] || call(n));
+  }
+  return sum;
 }
 
 async function devts(): Promise<System> {
@@ -43,6 +59,7 @@ async function devts(): Promise<System> {
   const { workflow } = await load<typeof import("@devts/devts/workflows")>(
     "workflows",
   );
+  const { jobs } = await load<typeof import("@devts/devts/jobs")>("jobs");
   const node = createNode({
     cluster: "bench",
     secret,
@@ -67,6 +84,22 @@ async function devts(): Promise<System> {
       return (await Promise.all(all)).length;
     }, { concurrency: 100 }),
   );
+  const child = node.use("child", workflow((step) => step.do("one", () => 1)));
+  const family = node.use(
+    "family",
+    workflow((step, isParallel: boolean) =>
+      callTen(isParallel, (n) => step.call(`child ${n}`, child))
+    ),
+  );
+  const ones = node.use("ones", jobs<null, number>());
+  ones.work(() => 1);
+  const fanOut = node.use(
+    "fan-out",
+    workflow(async (step, length: number) => {
+      const all = Array.from({ length }, () => step.call("job", ones, null));
+      return (await Promise.all(all)).reduce((a, b) => a + b);
+    }),
+  );
   // With a file, it notes when its step begins, and that never ends.
   const long = node.use(
     "long",
@@ -84,7 +117,15 @@ async function devts(): Promise<System> {
   return {
     short: async () => await short.result(await short.start()),
     wide: async (steps) => await wide.result(await wide.start(steps)),
+    family: async (isParallel) =>
+      await family.result(await family.start(isParallel)),
     commands: {
+      async jobs(args) {
+        const count = args.number("count");
+        const result = await fanOut.result(await fanOut.start(count));
+        if (result !== count) throw new Error(`A run has returned ${result}`);
+        return {};
+      },
       async long(args) {
         const file = args.has("file") ? args.text("file") : null;
         await inLoops(args.number("runs"), 500, () => long.start(file));
@@ -127,6 +168,15 @@ async function dbos(): Promise<System> {
       status === "fulfilled"
     ).length;
   }, { name: "wide" });
+  const child = DBOS.registerWorkflow(
+    () => DBOS.runStep(() => Promise.resolve(1), { name: "one" }),
+    { name: "child" },
+  );
+  // A direct call runs the child in this process, without a queue or polling.
+  const family = DBOS.registerWorkflow(
+    (isParallel: boolean) => callTen(isParallel, () => child()),
+    { name: "family" },
+  );
   DBOS.setConfig({
     name: "bench",
     systemDatabaseUrl: url,
@@ -135,7 +185,11 @@ async function dbos(): Promise<System> {
   });
   await DBOS.launch();
   // DBOS refuses calls that have a `this`.
-  return { short: () => short(), wide: (steps) => wide(steps) };
+  return {
+    short: () => short(),
+    wide: (steps) => wide(steps),
+    family: (isParallel) => family(isParallel),
+  };
 }
 
 /** Calls a function `count` times, in `width` loops. */
@@ -163,6 +217,14 @@ const commands: Readonly<Record<string, Command>> = {
       times.push(now() - start);
     });
     return { median: times.sort((a, b) => a - b)[times.length >> 1] ?? NaN };
+  },
+  async families(args) {
+    const isParallel = args.text("order") === "parallel";
+    await inLoops(args.number("count"), args.number("callers"), async () => {
+      const result = await flows.family(isParallel);
+      if (result !== STEPS) throw new Error(`A run has returned ${result}`);
+    });
+    return {};
   },
   ...flows.commands,
 };
