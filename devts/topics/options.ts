@@ -128,7 +128,7 @@ export function rulesOf(
     ...maxBytes !== undefined && { maxBytes },
   };
   const retention: RetentionRules = compact
-    ? { maxAge: MAX_DELAY, compact: limits }
+    ? { ...limits, maxAge: MAX_DELAY, compact: limits }
     : { ...limits, ...compact === false && { compact } };
   return { retention, lease };
 }

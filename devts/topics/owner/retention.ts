@@ -24,6 +24,8 @@ const SEAL_OVERFULL = 1_000;
 interface RetentionRow extends Omit<RetentionRules, "compact"> {
   /** Outlasts a restore, which replaces the row of the log. */
   readonly isCompacted?: true;
+  /** `compact` waits for nodes of 0.5.0. */
+  readonly isWaiting?: true;
 }
 
 /** The dependencies of {@linkcode Retention}. */
@@ -47,6 +49,8 @@ export class Retention {
     StoredConsumer,
     readonly [position: number, time: number]
   >();
+  /** `true` while `compact` is not yet in effect. Any message may be the latest of its key, so all stay. */
+  #isWaiting = false;
   #clockWarnedAt = -Infinity;
   readonly #sizeWarnedAt = { before: -Infinity, after: -Infinity };
 
@@ -63,6 +67,7 @@ export class Retention {
   /** Returns true if consumers and the base need more than `maxBytes`. For deletions, which shrink it, the base does not count. */
   isFull(isDeleting = false): boolean {
     const { log, consumers } = this.#context;
+    if (this.#isWaiting) return log.size > this.maxBytes;
     const base = isDeleting ? 0 : log.bases.current?.size ?? 0;
     return log.size > this.maxBytes &&
       base + log.sizeFrom(consumers.floor) > this.maxBytes;
@@ -77,6 +82,7 @@ export class Retention {
   /** Time at which the oldest segment is dropped, in ms since 1970; `Infinity` while a consumer needs it. */
   get trimAt(): number {
     const { log: { oldest, size }, consumers } = this.#context;
+    if (this.#isWaiting) return Infinity;
     if (!oldest || consumers.floor < oldest.end) return Infinity;
     return size > this.maxBytes ? 0 : oldest.time + this.maxAge;
   }
@@ -94,7 +100,7 @@ export class Retention {
     const { log, warn } = this.#context;
     const { start } = log;
     while (this.trimAt <= now) log.dropOldest();
-    if (this.maxAge < MAX_DELAY) return;
+    if (this.maxAge < MAX_DELAY || this.#isWaiting) return;
     const hasDropped = log.start > start;
     if (!hasDropped && log.size < NEARLY_FULL * this.maxBytes) return;
     const stage = hasDropped ? "after" : "before";
@@ -112,7 +118,7 @@ export class Retention {
   /** Turns compaction on, for good. It ends a `maxAge` of `Infinity`, with which the topic has waited for that. */
   compact(): void {
     const { store } = this.#context;
-    const { maxAge = MAX_DELAY, ...rest } =
+    const { maxAge = MAX_DELAY, isWaiting: _, ...rest } =
       store.get<RetentionRow>(RETENTION) ?? {};
     const finite = maxAge < MAX_DELAY && { maxAge };
     store.set(RETENTION, { ...rest, ...finite, isCompacted: true });
@@ -133,6 +139,10 @@ export class Retention {
         `the node "${node}" has set maxAge to Infinity, so the compacted topic erases deleted keys only at maxBytes; pass a finite maxAge`,
       );
     }
+    const { isWaiting, ...rest } = before;
+    if (rules.compact && !log.isCompacted) {
+      store.set(RETENTION, { ...rest, isWaiting: true });
+    } else if (isWaiting && rules.compact === false) store.set(RETENTION, rest);
     for (const name of ["maxAge", "maxBytes"] as const) {
       const [old, value] = [before[name], rules[name]];
       if (value === undefined || value === old) continue;
@@ -231,6 +241,7 @@ export class Retention {
     const { store, log, retention: own } = this.#context;
     const stored = store.get<RetentionRow>(RETENTION);
     if (stored?.isCompacted) log.setCompacted();
+    this.#isWaiting = !log.isCompacted && (stored?.isWaiting ?? !!own.compact);
     const retention = log.isCompacted && own.compact || own;
     ({ maxAge: this.maxAge, maxBytes: this.maxBytes } = {
       ...DEFAULTS,
