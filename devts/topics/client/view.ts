@@ -12,11 +12,10 @@ import { checkPage, suffixOf } from "./cursor.ts";
 import type { MessageEncoder } from "./encoder.ts";
 import type { Feed, Heard } from "./feed.ts";
 import type { TopicOutbox } from "./topic_outbox.ts";
+import { type Entry, Table } from "./view_table.ts";
 
 /** Pause before a read that has failed is repeated, in ms. */
 const RETRY = 500;
-/** What an entry counts for besides its key and its data, in bytes. */
-const ENTRY = 100;
 /** Part of `maxBytes` from which a view is reported. */
 const NEARLY_FULL = 0.75;
 
@@ -31,36 +30,6 @@ export interface ViewContext {
   readonly outbox: TopicOutbox | null;
   /** Reports that views wait for the topic. */
   warnOfOutage(reason: string): void;
-}
-
-/** A value, and what it counts for, in bytes. */
-interface Entry<V> {
-  readonly value: V;
-  readonly size: number;
-}
-
-/** The state of a topic at a cursor. */
-class Table<V> {
-  readonly entries = new Map<string, Entry<V>>();
-  bytes = 0;
-  position = 0;
-  /** Generation of the message before the position; `null` before the first page. */
-  before: number | null = null;
-  /** The end of the topic at the first page. The table is not shown before it is there. */
-  firstEnd = Infinity;
-
-  /** Sets or deletes the value of a key, whose encoded form has a length in bytes. Returns the value before. */
-  set(key: string, value: V | undefined, length: number): V | undefined {
-    const previous = this.entries.get(key);
-    this.bytes -= previous?.size ?? 0;
-    if (value === undefined) this.entries.delete(key);
-    else {
-      const size = ENTRY + key.length + length;
-      this.entries.set(key, { value, size });
-      this.bytes += size;
-    }
-    return previous?.value;
-  }
 }
 
 /** A call of `sync`, with the end of the topic in the first read that has begun after it. */
@@ -242,15 +211,21 @@ export class View<V> implements TopicView<V> {
     table.position = page.from;
     table.firstEnd = Math.min(table.firstEnd, page.end);
     let changes = this.#apply(page, table);
-    this.#checkSize(table);
     // A restore may have lowered the end.
     for (const one of syncs) one.end = Math.min(one.end ?? Infinity, page.end);
     if (table !== this.#shown) {
       if (table.position < table.firstEnd) return;
+      this.#checkSize(table);
+      if (!table.finish()) {
+        this.#table = new Table(table.sizes());
+        return;
+      }
       const isHeard = this.#listeners.size > 0;
       changes = isHeard ? differences(this.#shown, table) : [];
       this.#shown = table;
-    }
+    } else if (table.position >= page.end) this.#checkSize(table);
+    // Later messages may delete the excess.
+    else if (table.bytes > this.#maxBytes) this.#table = new Table();
     for (const change of changes) this.#notify(change);
     for (const sync of this.#syncs) {
       if (sync.end === null || sync.end > table.position) continue;
@@ -263,6 +238,7 @@ export class View<V> implements TopicView<V> {
   #apply(page: Page, table: Table<V>): ViewChange<V>[] {
     const { encoder } = this.#context;
     const isHeard = table === this.#shown && this.#listeners.size > 0;
+    const room = table === this.#shown ? Infinity : this.#maxBytes;
     const changes: ViewChange<V>[] = [];
     // The position is always between two batches.
     const after = visitRecords(page.bytes, ({ key, data, trace }) => {
@@ -270,7 +246,7 @@ export class View<V> implements TopicView<V> {
       // A value with bytes would otherwise keep the whole page in memory.
       const own = { data: new Uint8Array(data), trace };
       const value = encoder.decode<V | undefined>(own);
-      const previous = table.set(key, value, data.length);
+      const previous = table.set(key, value, data.length, room);
       if (isHeard && (value !== undefined || previous !== undefined)) {
         changes.push({ key, value, previous });
       }

@@ -250,6 +250,42 @@ Deno.test("a view above its maxBytes fails, after a warning", async () => {
   await assertRefuses("full", events.view({ maxBytes: 10_000 }));
 });
 
+Deno.test("the maxBytes of a view applies to the live keys, not to their history", async () => {
+  await using one = await started<Text>({ compact: true });
+  const { events, log } = one;
+  const value = "x".repeat(100_000);
+  for (const n of range(0, 40)) await events.publish(value, { key: `k${n}` });
+  await assertRefuses("full", events.view({ maxBytes: 1_000_000 }));
+  for (const n of range(1, 39)) {
+    await events.publish(undefined, { key: `k${n}` });
+  }
+  using view = await events.view({ maxBytes: 1_000_000 });
+  assertEquals([...view], [["k0", value], ["k39", value]]);
+  assert(view.bytes < 201_000);
+  assertEquals(log.of("warn"), []);
+});
+
+Deno.test("a view that catches up may pass its maxBytes on the way", async () => {
+  const options = () => ({ compact: true });
+  const world = await World.start(topic, { options });
+  const w = world.at("w");
+  const view = await world.settle(w.events.view({ maxBytes: 100_000 }));
+  world.cut(w);
+  const keys = range(0, 400).map((n) => `k${n}`);
+  for (let at = 0; at < keys.length; at += 10) {
+    const some = keys.slice(at, at + 10);
+    await world.settle(world.publish(world.owner, some, { length: 3_000 }));
+  }
+  const events: Topic<unknown> = world.owner.events;
+  const deletions = keys.slice(0, -1).map((key) => ({ key, data: undefined }));
+  await world.settle(events.publishMany(deletions));
+  world.network.healAll();
+  await world.clock.passUntil(
+    () => view.has("k399") && view.size === 1,
+    60_000,
+  );
+});
+
 Deno.test("a view ends with its node", async () => {
   await using one = await started<Text>({ compact: true });
   await one.events.publish("1", { key: "ada" });
