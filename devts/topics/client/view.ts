@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Scope } from "@devts/node";
 import { outsideRequest, reasonOf } from "@devts/node/internal";
-import { ObjectError } from "@devts/node/objects";
+import { ObjectError, TimeoutError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { visitRecords } from "../batch.ts";
 import { TOPIC_FULL, TopicError } from "../errors.ts";
@@ -28,6 +28,8 @@ export interface ViewContext {
   readonly feed: Feed;
   readonly encoder: MessageEncoder;
   readonly outbox: TopicOutbox | null;
+  /** Time limit of `sync`, in ms. */
+  readonly timeout: number;
   /** Reports that views wait for the topic. */
   warnOfOutage(reason: string): void;
 }
@@ -47,9 +49,8 @@ export class View<V> implements TopicView<V> {
   #table = new Table<V>();
   readonly #syncs = new Set<Sync>();
   readonly #listeners = new Set<(change: ViewChange<V>) => unknown>();
-  /** Aborts with the error of later calls of `sync`. */
+  /** Aborts with the error of later calls. */
   readonly #stop = new AbortController();
-  #failure: Error | null = null;
   #wake: (() => void) | null = null;
   #hasWarned = false;
 
@@ -66,7 +67,7 @@ export class View<V> implements TopicView<V> {
   ): Promise<View<V>> {
     const view = new View<V>(context, maxBytes);
     await context.outbox?.flush();
-    const loaded = view.#catchUp();
+    const loaded = view.#catchUp(newSync());
     outsideRequest(() => view.#follow());
     try {
       await loaded;
@@ -82,11 +83,12 @@ export class View<V> implements TopicView<V> {
   }
 
   get bytes(): number {
-    return this.#shown.bytes;
+    return this.#current.bytes;
   }
 
   get cursor(): string {
-    return this.#shown.position + suffixOf(this.#shown.before ?? 0);
+    const { position, before } = this.#current;
+    return position + suffixOf(before ?? 0);
   }
 
   get(key: string): V | undefined {
@@ -133,20 +135,41 @@ export class View<V> implements TopicView<V> {
   }
 
   sync(): Promise<void> {
-    return this.#context.scope.forProgram(this.#sync());
+    return this.#context.scope.forProgram(this.#syncInTime());
   }
 
   [Symbol.dispose](): void {
     this.#end(new TypeError(`${this.#what}it was disposed`));
   }
 
-  /** @throws {Error} If the view has failed. It would otherwise answer with old values for ever. */
-  get #entries(): ReadonlyMap<string, Entry<V>> {
-    if (this.#failure) throw this.#failure;
-    return this.#shown.entries;
+  /** @throws {Error} If the view has ended. It would otherwise answer with old values for ever. */
+  get #current(): Table<V> {
+    this.#stop.signal.throwIfAborted();
+    if (this.#context.scope.signal.aborted) {
+      throw new TypeError(`${this.#what}its node has closed`);
+    }
+    return this.#shown;
   }
 
-  async #sync(): Promise<void> {
+  get #entries(): ReadonlyMap<string, Entry<V>> {
+    return this.#current.entries;
+  }
+
+  async #syncInTime(): Promise<void> {
+    const { scope: { clock }, timeout } = this.#context;
+    const sync = newSync();
+    const done = new AbortController();
+    this.#sync(sync).catch(sync.reject);
+    pause(clock, timeout, done.signal).then(() => {
+      if (done.signal.aborted) return;
+      const why =
+        `it has not caught up within ${timeout} ms; call sync() again, or raise timeout`;
+      this.#reject([sync], new TimeoutError(this.#what + why));
+    });
+    await sync.promise.finally(() => done.abort());
+  }
+
+  async #sync(sync: Sync): Promise<void> {
     const { outbox } = this.#context;
     this.#stop.signal.throwIfAborted();
     if (outbox && !await outbox.flush()) {
@@ -155,12 +178,11 @@ export class View<V> implements TopicView<V> {
         `${this.#what}messages wait in the outbox, as ${TOPIC_FULL}`,
       );
     }
-    await this.#catchUp();
+    await this.#catchUp(sync);
   }
 
-  #catchUp(): Promise<void> {
+  #catchUp(sync: Sync): Promise<void> {
     this.#stop.signal.throwIfAborted();
-    const sync = { ...Promise.withResolvers<void>(), end: null };
     this.#syncs.add(sync);
     this.#wake?.();
     return sync.promise;
@@ -309,12 +331,12 @@ export class View<V> implements TopicView<V> {
 
   #fail(error: unknown): void {
     const isOpen = this.#shown.before !== null;
-    this.#failure = error instanceof TopicError
+    const failure = error instanceof TopicError
       ? error
       : new Error(this.#what + reasonOf(error), { cause: error });
-    if (isOpen) this.#context.scope.logger.error(this.#failure.message);
+    if (isOpen) this.#context.scope.logger.error(failure.message);
     this.#shown = this.#table = new Table();
-    this.#end(this.#failure);
+    this.#end(failure);
   }
 
   #end(error: unknown): void {
@@ -323,6 +345,10 @@ export class View<V> implements TopicView<V> {
     this.#listeners.clear();
     this.#wake?.();
   }
+}
+
+function newSync(): Sync {
+  return { ...Promise.withResolvers<void>(), end: null };
 }
 
 function differences<V>(

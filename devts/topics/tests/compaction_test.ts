@@ -231,6 +231,7 @@ Deno.test("a view reports changes after their whole commit, and survives a liste
   assertEquals(log.of("error").length, 2);
   view[Symbol.dispose]();
   await assertRejects(() => view.sync(), TypeError, "disposed");
+  assertThrows(() => view.get("bob"), TypeError, "disposed");
 });
 
 Deno.test("a view above its maxBytes fails, after a warning", async () => {
@@ -292,7 +293,25 @@ Deno.test("a view ends with its node", async () => {
   const view = await one.events.view();
   await one.node.close();
   await assertRejects(() => view.sync());
-  assertEquals(view.get("ada"), "1");
+  assertThrows(() => view.get("ada"), Error, "closed");
+});
+
+Deno.test("sync rejects after timeout, although each read is in time", async () => {
+  const options = () => ({ compact: true, timeout: 5_000 });
+  const world = await World.start(topic, { options });
+  const { owner, network } = world;
+  const w = world.at("w");
+  const view = await world.settle(w.events.view());
+  world.cut(w);
+  for (const n of range(0, 200)) {
+    const keys = range(0, 10).map((i) => `k${n}/${i}`);
+    await world.settle(world.publish(owner, keys, { length: 3_000 }));
+  }
+  network.healAll();
+  network.shape({ latency: 500 }, { from: owner.id, to: "w" });
+  await world.clock.passUntil(() => view.size > 0, 60_000);
+  await world.settle(assertRejects(() => view.sync(), Error, "not caught up"));
+  await world.clock.passUntil(() => view.size === 2_000, 120_000);
 });
 
 Deno.test("a topic that has expired messages before can be compacted", async () => {
