@@ -41,6 +41,8 @@ export interface PublisherContext {
   readonly maxLength: number;
   /** Time limit of a call, in ms. */
   readonly timeout: number;
+  /** Returns true if a message deletes its key in a compacted topic. */
+  isDeletion(record: Encoded): boolean;
   readonly counters: { refusedMessages: number };
 }
 
@@ -60,6 +62,8 @@ export class Publisher {
   #weight = 0;
   #calls = 0;
   #isSending = false;
+  /** `true` if the topic had no room for the last values. Deletions then do not share a call with values. */
+  #isFull = false;
   /** The last messages. Those before them are settled first. */
   #last: Pending | null = null;
 
@@ -137,6 +141,9 @@ export class Publisher {
       messages += one.records.length;
       if (room < 0 || messages > MAX_MESSAGES) break;
       const last = groups.at(-1);
+      const isApart = this.#isFull && last?.[0] &&
+        this.#deletes(last[0]) !== this.#deletes(one);
+      if (isApart) break;
       if (last?.[0]?.expect === null && one.expect === null) last.push(one);
       else groups.push([one]);
       this.#weight -= one.size + OVERHEAD;
@@ -159,6 +166,9 @@ export class Publisher {
     if (results.length !== groups.length) {
       throw new Error(`${this.what}the answer of its owner is malformed`);
     }
+    if (!groups.flat().every((one) => this.#deletes(one))) {
+      this.#isFull = results.includes("full");
+    }
     results.forEach((result, i) => this.#settle(groups[i] ?? [], result));
   }
 
@@ -175,8 +185,12 @@ export class Publisher {
     ]);
     const followsOutbox = outbox &&
       (outbox.expectsMessages || groups.some((all) => all.some(isOrdered)));
+    const all = groups.flat();
+    const isDeleting = all.every((one) => this.#deletes(one));
     for (let end = Infinity;;) {
-      if (followsOutbox && !await outbox.flush()) {
+      const isBlocked = followsOutbox && !await outbox.flush() &&
+        !(isDeleting && await overtake(outbox, all));
+      if (isBlocked) {
         if (await head.isFull()) return parts.map(() => "full");
       } else {
         const results = await head.append(call, parts);
@@ -190,6 +204,10 @@ export class Publisher {
       }
       await pause(clock, BUSY, signal);
     }
+  }
+
+  #deletes({ records }: Pending): boolean {
+    return records.every(this.#context.isDeletion);
   }
 
   #settle(group: readonly Pending[], result: Appended): void {
@@ -225,6 +243,21 @@ export class Publisher {
     this.#context.counters.refusedMessages += records.length;
     return new TopicError("full", this.what + why);
   }
+}
+
+/**
+ * Resolves to true once deletions may pass the messages that wait for room. Those of their own keys go first, as they
+ * would bring the keys back. With `expect`, they would also be a conflict, and so stay in a topic that has no room.
+ */
+async function overtake(
+  outbox: TopicOutbox,
+  all: readonly Pending[],
+): Promise<boolean> {
+  const keysOf = (some: readonly Pending[]): Set<string> =>
+    new Set(some.flatMap(({ records }) => records.map(({ key }) => key)));
+  const expected = keysOf(all.filter(({ expect }) => expect !== null));
+  if (expected.size > 0 && await outbox.hasAny(expected)) return false;
+  return await outbox.flushKeys(keysOf(all));
 }
 
 /** Returns the messages of a call that the outbox can take, each with its part. */

@@ -211,12 +211,23 @@ export class Head extends KeyedObject<Announcement> {
     return results;
   }
 
-  /** Takes messages from the outbox of the database. */
-  receive(before: number | null, batch: Batch<Committed>): Receipt {
+  /** Takes messages from the outbox of the database. With `isDeleting`, a deletion of their keys follows. */
+  receive(
+    before: number | null,
+    batch: Batch<Committed>,
+    isDeleting = false,
+  ): Receipt {
     const isKnown = ({ part }: Committed): boolean =>
       part !== undefined && this.#calls.hasAppended(part);
-    return this.#offer((accept) =>
-      receive(this.store, before, batch, (one) => isKnown(one) || accept(one))
+    return this.#offer(
+      (accept) =>
+        receive(
+          this.store,
+          before,
+          batch,
+          (one) => isKnown(one) || accept(one),
+        ),
+      isDeleting,
     );
   }
 
@@ -429,10 +440,19 @@ export class Head extends KeyedObject<Announcement> {
   }
 
   /** Appends the messages that an outbox passes to `accept`, as one batch. That returns false if there is no room. */
-  #offer<R>(take: (accept: (record: Encoded) => boolean) => R): R {
-    const hasRoom = !this.#log.isBusy && !this.#retention.isFull();
+  #offer<R>(
+    take: (accept: (record: Encoded) => boolean) => R,
+    isDeleting = false,
+  ): R {
+    const { isDeletion } = this.#context;
+    const forDeletions = !this.#log.isBusy && !this.#retention.isFull(true);
+    const forAll = forDeletions && (isDeleting || !this.isFull());
+    const hasRoom = (record: Encoded): boolean =>
+      forAll || forDeletions && isDeletion(record);
     const records: Encoded[] = [];
-    const result = take((record) => hasRoom && records.push(record) > 0);
+    const result = take((record) =>
+      hasRoom(record) && records.push(record) > 0
+    );
     this.#appender.force(encodeRecords(records));
     this.#changed();
     return result;

@@ -140,6 +140,50 @@ Deno.test({
   },
 });
 
+Deno.test({
+  name:
+    "deletions make room in a full topic, from SQL and behind waiting values",
+  ignore: !POSTGRES_BIN,
+  async fn() {
+    await using database = await Postgres.start();
+    const { url } = database;
+    await using node = createNode({ cluster: "shop", storage: postgres(url) });
+    const options = { ...COMPACT, maxBytes: 2 ** 20 };
+    const events = node.use("events", topic<Text>(options));
+    await node.start({ listen: "tcp://127.0.0.1:0" });
+    const insert = (json: string, key: string): Promise<unknown> =>
+      sql(
+        url,
+        `select devts.publish('shop', 'events', ${json}::jsonb, '${key}')`,
+      );
+    const large = (n: number) => ({ key: `k${n}`, data: "x".repeat(100_000) });
+    for (const n of range(0, 10)) await events.publishMany([large(n)]);
+    await events.publishMany(range(10, 15).map(large));
+    await untilCompacted(events);
+    using view = await events.view();
+    await insert("null", "k0");
+    await view.sync();
+    assert(!view.has("k0"));
+
+    await insert(`'"waits"'`, "ada");
+    await insert(`'"is deleted"'`, "k1");
+    await assertRefuses("full", events.publish("1", { key: "bob" }));
+    const conditional = { key: "k1", expect: view.cursor };
+    await assertRefuses("full", events.publish(undefined, conditional));
+    await Promise.all([
+      assertRefuses("full", events.publish("1", { key: "bob" })),
+      events.publish(undefined, { key: "k1" }),
+      assertRefuses("full", events.publish("1", { key: "bob" })),
+    ]);
+    await assertRefuses("full", view.sync());
+    await events.publishMany(
+      range(2, 14).map((n) => ({ key: `k${n}`, data: undefined })),
+    );
+    await eventually(() => view.sync().then(() => true, () => false));
+    assertEquals([...view.keys()].sort(), ["ada", "k14"]);
+  },
+});
+
 Deno.test("on replicas, a slow backup stays whole while passes are due and the owner fails", async () => {
   const world = await World.start(topic, { options: () => COMPACT });
   const { clock } = world;
