@@ -308,3 +308,100 @@ Deno.test("a run awaits more jobs than may be open, and replays for none of them
   assertEquals(sum, numbers.reduce((a, n) => a + n * n));
   assertEquals(sums.counters.replays, 0);
 });
+
+Deno.test("a child that was cancelled gets other step ids at a retry, also once it has expired", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const ids: string[] = [];
+  const parcels = node.use(
+    "parcels",
+    workflow(async (step) => {
+      await step.do("reserve", ({ id }) => void ids.push(id));
+      await step.waitFor("go");
+    }),
+  );
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      step.call("ship", parcels, undefined, { timeout: MINUTE })
+    ),
+  );
+  const id = await orders.start();
+  await clock.advance(2 * DAY);
+  await orders.retry(id);
+  await clock.advance(0);
+  assertEquals(new Set(ids).size, 2);
+});
+
+Deno.test("a child compensates once, if it was cancelled before its parent, or the parent returns during its cancel", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const notes: string[] = [];
+  const parcels = node.use("parcels", workflow(parcelOf(notes)));
+  const stubborn = node.use(
+    "stubborn",
+    workflow((step) =>
+      step.waitFor("go").catch(() => step.sleep("think", 5 * MINUTE))
+    ),
+  );
+  const orders = node.use(
+    "orders",
+    workflow(async (step) => {
+      await Promise.race([
+        step.call("a", parcels, "a", { id: "a" }),
+        step.call("b", stubborn),
+      ]);
+    }),
+  );
+  const id = await orders.start();
+  await clock.advance(0);
+  await parcels.cancel("a");
+  await clock.advance(MINUTE / 2);
+  await orders.cancel(id);
+  await clock.advance(10 * MINUTE);
+  assertEquals((await orders.get(id))?.state, "done");
+  assertEquals(notes, ["pack a", "unpack a"]);
+});
+
+Deno.test("a failed parent keeps the result of a job that was retried alone", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  let runs = 0;
+  const labels = node.use("labels", jobs<null, number>({ attempts: 1 }));
+  labels.work(() => ++runs > 1 ? runs : Promise.reject(new Error("no paper")));
+  const orders = node.use(
+    "orders",
+    workflow((step) => step.call("label", labels, null)),
+  );
+  const id = await orders.start();
+  await causeOf(orders.result(id));
+  await labels.retry((await orders.get(id))?.steps[0]?.child?.id ?? "");
+  await clock.advance(DAY);
+  await orders.retry(id);
+  assertEquals([await orders.result(id), runs], [2, 2]);
+});
+
+Deno.test("a run that ends cancels the open children of its failed child", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const notes: string[] = [];
+  const parcels = node.use("parcels", workflow(parcelOf(notes)));
+  const stock = node.use("stock", objects(Stock));
+  const shipments = node.use(
+    "shipments",
+    workflow((step) =>
+      Promise.all([
+        step.call("ship", parcels, "a"),
+        step.sleep("rest", MINUTE)
+          .then(() => step.call("take", stock.get("tea"), "take", 6)),
+      ])
+    ),
+  );
+  const orders = node.use(
+    "orders",
+    workflow((step) => step.call("ship", shipments).then(() => {}, () => {})),
+  );
+  await orders.start();
+  await clock.advance(5 * MINUTE);
+  assertEquals(notes, ["pack a", "unpack a"]);
+});

@@ -14,7 +14,11 @@ export type ChildRequest<Start> =
     readonly replyTo: ReplyTo;
   }
   & (
-    | { readonly op: "start"; readonly start: Start }
+    | {
+      readonly op: "start";
+      readonly start: Start;
+      readonly round?: string | undefined;
+    }
     | { readonly op: "ask" | "cancel" }
   );
 

@@ -35,7 +35,7 @@ export const PROGRESS = "progress";
 export const LOSSES = "losses";
 /** Begins the name of a {@linkcode StepRow}. The name of the step and its count follow, as in `step/poll#1`. */
 export const STEP = "step/";
-/** Begins the name of a row that marks a step whose failure `retry` has deleted. The name of its row follows. */
+/** Begins the name of a row that marks a step whose failure `retry` has deleted. The name of its row follows. For a `call`, its value can be a round. */
 export const RETRIED = "retried/";
 /** Begins the names of unread messages, and of the ids of all messages, each with the names that have had it. */
 export const MESSAGE = "message/";
@@ -98,6 +98,10 @@ export interface Head extends Origin {
   readonly isCancelling?: true | undefined;
   /** Time since which it is blocked. */
   readonly blocked?: number | undefined;
+  /** `true` from a `cancel` that is not that of its parent until a `retry`. */
+  readonly wasCancelled?: true | undefined;
+  /** `true` if a child run has failed. That may have children of its own left. */
+  readonly hasFailedChild?: true | undefined;
   /** Time at which it asks its children for their answers. Without it, it has none. */
   readonly askAt?: number | undefined;
 }
@@ -143,8 +147,10 @@ export interface ChildRow extends Child {
   /** Tells its answer from that to an earlier start. */
   readonly token: string;
   readonly cancelledBy?: "run" | "timeout";
-  /** `true` if it has ended without a result, and the run has not rejected its steps yet. */
+  /** `true` if it was cancelled, or has ended without a result while the run cancels. */
   readonly hasStopped?: true;
+  /** The token of the last start whose child has stopped. The steps of this one need other ids. */
+  readonly round?: string | undefined;
 }
 
 /** A step that has begun, or is queued. */

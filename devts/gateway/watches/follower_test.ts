@@ -1,5 +1,5 @@
 /** A client that moves between servers which lag, lose events and change owners, on a virtual clock. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, fail } from "@std/assert";
 import type {
   PositionHandler,
   WatchSource,
@@ -43,6 +43,7 @@ class Server implements WatchSource {
     const objects = {
       get: () => ({}),
       watch: () => new DisposableStack(),
+      read: (): never => fail("these objects have no log"),
       [Symbol.for("devts.watchSource")]: this,
     };
     this.journals = journalsOf(objects, {

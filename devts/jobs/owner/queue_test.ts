@@ -61,6 +61,7 @@ async function withQueue(
   let passed = 0;
   const queues = node.use("queue", (scope: Scope<HeartbeatEvents>) => {
     const Class = queueClass({
+      scope,
       rules: { ...rulesOf({ ...storage, ...options }), ...options },
       maxLength: 1_000,
       wallClock: () => scope.wallClock() + passed,

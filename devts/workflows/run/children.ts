@@ -23,6 +23,8 @@ export interface ParentExecution {
   end(call: ChildCall, changes: Partial<StepRow>): void;
   post(item: Item): void;
   isOutboxFull(): boolean;
+  /** Returns what `retry` has noted of a step. */
+  retried(key: string): unknown;
 }
 
 /** Returns the item that asks for the answer of a step, or cancels its child. */
@@ -46,6 +48,11 @@ export function isAwaited(
 ): row is StepRow & { readonly child: ChildRow } {
   return row?.child !== undefined && row.order === undefined &&
     !row.child.hasStopped;
+}
+
+/** Returns the round of the next start of a step. */
+export function roundAfter(row: StepRow | null): string | undefined {
+  return row?.child?.hasStopped ? row.child.token : row?.child?.round;
 }
 
 export class Children {
@@ -98,6 +105,8 @@ export class Children {
       const isFull = max < Infinity && this.#execution.isOutboxFull();
       const call = !isFull && this.#unstarted.shift();
       if (!call) break;
+      // The run ends, and has cancelled this child before.
+      if (max === Infinity && call.row?.child?.hasStopped) continue;
       if (this.#start(call)) started.push(call);
     }
     return started;
@@ -108,16 +117,19 @@ export class Children {
     const { change, end, post } = this.#execution;
     const { to, args, timeout } = call.request;
     const token = Math.floor(random() * 2 ** 48).toString(36);
+    const noted = roundAfter(call.row) ?? this.#execution.retried(call.key);
+    const round = typeof noted === "string" ? noted : undefined;
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,
         args,
         uuidOf(`${this.#parent.nonce} ${call.key}`),
         [addressOfRun(name, this.#parent.id), call.key, token],
+        round,
       );
       post(item);
       change(call, {
-        child: { ...child, address: item[0], token },
+        child: { ...child, address: item[0], token, ...round && { round } },
         due: timeout === undefined ? undefined : wallClock() + timeout,
         isQueued: undefined,
       });

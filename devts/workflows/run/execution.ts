@@ -218,6 +218,7 @@ export class Execution {
       end: (call, changes) => this.#end(call, changes),
       post: (item) => run.outbox.post([item]),
       isOutboxFull: () => run.outbox.isOutboxFull,
+      retried: (key) => run.store.get(RETRIED + key),
     });
     this.#unasked = new Map(
       run.store.entries<StepRow>(STEP).filter(([key, row]) =>
@@ -299,7 +300,7 @@ export class Execution {
   get #due(): number {
     const { size, hasUnstarted } = this.#children;
     const now = this.#context.scope.wallClock();
-    const hasNoRoom = hasUnstarted && size === 0;
+    const hasNoRoom = hasUnstarted && size < this.#context.rules.maxOpenCalls;
     return Math.min(
       this.#waits.next,
       hasNoRoom ? now + OUTBOX_CHECK : Infinity,

@@ -12,9 +12,11 @@ export function expiryOf(
     lanes: [LANES.done, LANES.cancelled, LANES.failed],
     row: HEAD,
     async prepare(head) {
-      const { version, ended, outbox, askAt } = propertiesOf(head);
+      const { version, ended, outbox, askAt, hasFailedChild } = propertiesOf(
+        head,
+      );
       // It has children to cancel.
-      if (askAt !== undefined) return false;
+      if (askAt !== undefined || hasFailedChild) return false;
       if (version !== VERSION || ended === undefined) return false;
       if (typeof outbox !== "number" || !starts) return true;
       // A run is never deleted before its row of the outbox. If that fails, its own alarm reports why.

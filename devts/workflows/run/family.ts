@@ -74,18 +74,38 @@ export class Family {
   /** Returns the row of a step after its answer; `null` if the step does not await this one. */
   rowAfter(key: string, token: string, answer: ChildAnswer): StepRow | null {
     const row = this.#run.store.get<StepRow>(key);
-    if (!isAwaited(row) || row.child.token !== token) return null;
-    const outcome = outcomeOf(this.#context, row.child, answer);
+    if (!row?.child || row.child.token !== token) return null;
+    const { child } = row;
+    const outcome = outcomeOf(this.#context, child, answer);
+    if (row.order !== undefined || child.hasStopped) {
+      // Somebody has retried the child alone. It may be gone when this run is retried, and would then run again.
+      const isMended = row.isRetriable && outcome.value;
+      const mended = { error: undefined, isRetriable: undefined, ...outcome };
+      return isMended ? { ...row, ...mended } : null;
+    }
+    if (answer.kind === "failed" && child.kind === "run") {
+      this.#run.update({ hasFailedChild: true });
+    }
+    const stopped = { child: { ...child, hasStopped: true } } as const;
     // It is rejected with the other open steps, once all children have stopped.
     if (outcome.error && this.#head?.isCancelling) {
-      return { ...row, child: { ...row.child, hasStopped: true } };
+      return { ...row, ...stopped };
     }
     const ended = this.#context.scope.wallClock();
     const order = this.#run.lastOrder() + 1;
     // No step can rest on a failure that comes after that of the run.
     const isLate = outcome.error && this.#head?.state === "failed";
     const retry = isLate && { isRetriable: true } as const;
-    return { ...row, ...outcome, ...retry, due: undefined, ended, order };
+    const cancelled = answer.kind === "cancelled" && stopped;
+    return {
+      ...row,
+      ...outcome,
+      ...retry,
+      ...cancelled,
+      due: undefined,
+      ended,
+      order,
+    };
   }
 
   /** Notes that the run has started children. */
@@ -125,14 +145,23 @@ export class Family {
 
   /** Cancels the children that are left, as the run has no use for them any more. */
   cancelChildren(): void {
-    if (this.#head?.askAt === undefined) return;
-    for (const [key, { child }] of this.#awaited()) {
-      if (child.kind !== "method" && !child.cancelledBy) {
-        this.#request(key, "cancel");
-      }
+    const { askAt, hasFailedChild } = this.#head ?? {};
+    if (askAt === undefined && !hasFailedChild) return;
+    for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
+      const { child } = row;
+      if (!child || child.kind === "method") continue;
+      if (isAwaited(row)) {
+        if (child.cancelledBy) continue;
+        this.#run.store.set(key, {
+          ...row,
+          child: { ...child, cancelledBy: "run" },
+        });
+      } else if (child.kind === "job" || row.value) continue;
+      // A run that has failed passes it on to its own children.
+      this.#request(key, "cancel");
     }
     this.#run.object.linger = 0;
-    this.#run.update({ askAt: undefined });
+    this.#run.update({ askAt: undefined, hasFailedChild: undefined });
   }
 
   *#awaited(): Generator<

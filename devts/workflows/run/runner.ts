@@ -68,6 +68,7 @@ import {
   Execution,
   type Outcome,
 } from "./execution.ts";
+import { roundAfter } from "./children.ts";
 import { Family } from "./family.ts";
 import { Inbox } from "./inbox.ts";
 import { type Listed, withSummaries } from "./listing.ts";
@@ -244,7 +245,13 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const { op, id: step, replyTo } = request;
     const [head, family] = [this.#head, this.#family];
     const isOwn = head?.parent?.step === step;
-    if (op === "cancel") return void (isOwn && this.cancel());
+    if (op === "cancel") {
+      if (!isOwn) return;
+      if (head.state === "failed") family.cancelChildren();
+      // A second cancel would abort its compensation.
+      else if (!head.wasCancelled) this.#cancel({});
+      return;
+    }
     if (op !== "start") {
       if (isOwn) return family.answerIfEnded(replyTo);
       return family.answer(replyTo, { kind: "lost" });
@@ -257,7 +264,8 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       return family.answerIfEnded();
     }
     // The steps of a cancelled run may have been compensated, so those of its successor need other ids.
-    const nonce = head ? `${step} ${replyTo[2]}` : step;
+    const round = request.round ?? (head && replyTo[2]);
+    const nonce = round ? `${step} ${round}` : step;
     if (head) this.#clear();
     const trace = this.#context.tracer?.inject();
     this.start(request.start, { nonce, trace, parent });
@@ -281,10 +289,14 @@ export abstract class Runner extends KeyedObject<RunEvent> {
 
   /** Returns `null` if there is no run, as do the following methods. */
   cancel(): boolean | null {
+    return this.#cancel({ wasCancelled: true });
+  }
+
+  #cancel(changes: Partial<Head>): boolean | null {
     const head = this.#head;
     if (!head) return null;
     if (head.ended !== undefined || head.isCancelling) return false;
-    this.#update({ isCancelling: true });
+    this.#update({ ...changes, isCancelling: true });
     this.#execution?.cancel();
     this.#wake();
     return true;
@@ -316,7 +328,8 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       error: undefined,
       blocked: undefined,
       // A failure may have overtaken a cancel.
-      ...state === "failed" && { isCancelling: undefined },
+      ...state === "failed" &&
+        { isCancelling: undefined, wasCancelled: undefined },
     });
     this.#wake();
     return { note };
@@ -459,7 +472,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       if (!hasFailed(row) || row.isCancelled) continue;
       if (row.isRetriable) {
         this.#store.delete(key);
-        this.#store.set(RETRIED + key, true);
+        this.#store.set(RETRIED + key, roundAfter(row) ?? true);
       } else if (!row.isLost) kept.push(quoted(titleOf(key)));
     }
     if (kept.length === 0) return "";

@@ -25,7 +25,7 @@ export class Saturation {
       logger.warn(
         `${this.#limit} runs execute, which is the limit of a server, and none has ended or paused for ${
           STALLED / 1000
-        } s: others wait. If steps await the \`result\` of other runs, let those \`send\` a message instead`,
+        } s: others wait. If steps await the \`result\` of other runs, use step.call() instead`,
       ));
   }
 
@@ -38,7 +38,7 @@ export class Saturation {
       logger.warn(
         `runs with large histories wait for memory, and none of those that execute has ended or paused for ${
           STALLED / 1000
-        } s: store large results elsewhere, or add servers`,
+        } s: store large results elsewhere, await other runs with step.call(), or add servers`,
       ));
   }
 

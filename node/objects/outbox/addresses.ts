@@ -32,12 +32,13 @@ export interface Addressee {
   item?(what: string, args: readonly unknown[]): Item;
   /** `true` if the last argument has options. */
   readonly hasOptions: boolean;
-  /** `step` is the id of the step. */
+  /** `step` is the id of the step. `round` tells this start from earlier ones whose child was cancelled. */
   child(
     what: string,
     args: readonly unknown[],
     step: string,
     replyTo: ReplyTo,
+    round?: string,
   ): Child & { readonly item: Item };
 }
 

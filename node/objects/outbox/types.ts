@@ -84,6 +84,10 @@ export interface Publisher {
 export declare abstract class AbstractPublisher {
   /** See {@linkcode Publisher.publish}. */
   abstract publish<A extends PublishArguments<A[0]>>(...args: A): void;
+  /** See {@linkcode Publisher.publish}. */
+  abstract publish<const A extends CallArguments<A[0], A[1]>>(...args: A): void;
+  /** See {@linkcode Publisher.publish}. */
+  abstract publish<A extends RunArguments<A[0]>>(...args: A): void;
   /** Cannot be called. */
   abstract publish(...args: never): void;
 }

@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
-import { pass, passFor } from "../../tests/_support.ts";
+import { Log, pass, passFor } from "../../tests/_support.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import { Encoder } from "../wire/encoded_values.ts";
@@ -82,12 +82,14 @@ class Hosts {
         isDraining: () => false,
         senderOf: () => undefined,
         outboxFailed: () => {},
+        dropped: () => {},
+        misused: () => {},
         published: () => {},
         onAlarmSet: () => {},
         limits: { whyNotPartial: () => null },
         warn: () => {},
         timeout: 30_000,
-        scope: {},
+        scope: { codec, logger: new Log(), maxMessage: 1_000 },
         wallClock: () => 0,
         random: () => 0,
         failed: () => {},

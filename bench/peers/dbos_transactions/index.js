@@ -1,2 +1,0 @@
-export { DBOS } from "@dbos-inc/dbos-sdk";
-export { DrizzleDataSource } from "@dbos-inc/drizzle-datasource";
