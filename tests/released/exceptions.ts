@@ -63,6 +63,14 @@ export const EXCEPTIONS: readonly Exception[] = [
     internal: "It reads counters from the dashboard's registry of queues.",
   },
   {
+    file: "devts/topics/tests/storages_test.ts",
+    test:
+      "topics on PostgreSQL > SQL publishes, and no later message of its key overtakes that",
+    error: "storages_test.ts:198:",
+    corrected:
+      "A consumer got an empty id for each message without one, so the deduplication that the guide advised kept only the first. It now gets a unique id.",
+  },
+  {
     file: "devts/workflows/tests/postgres_test.ts",
     test:
       "workflows in PostgreSQL > a run takes one commit for each step, and one for its end",

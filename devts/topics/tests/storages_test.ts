@@ -185,7 +185,7 @@ Deno.test({
         const handled: unknown[] = [];
         events.consume(
           "index",
-          (data, { key, id }) => void handled.push([data, key, id]),
+          (data, { key, id }) => void handled.push([data, key, id === "x"]),
         );
         await shop.sql(
           `select devts.publish('test', 'events', '{"n":1}', key => 'ada', id => 'x')`,
@@ -195,11 +195,11 @@ Deno.test({
           "set role till; select devts.publish('test', 'events', json_build_object('n', 3), 'ada')",
         );
         await eventually(() => handled.length === 3);
-        assertEquals(handled, [[{ n: 1 }, "ada", "x"], [{ n: 2 }, "ada", ""], [
-          { n: 3 },
+        assertEquals(handled, [[{ n: 1 }, "ada", true], [
+          { n: 2 },
           "ada",
-          "",
-        ]]);
+          false,
+        ], [{ n: 3 }, "ada", false]]);
         await assertRejects(
           () => shop.sql("select devts.publish('test', '', '1')"),
           Error,
