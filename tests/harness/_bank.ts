@@ -11,7 +11,6 @@ const PROGRAM = new URL("./_bank_program.ts", import.meta.url).pathname;
 /** Time between two orders, in ms, and the most orders that wait for an answer from one server. */
 const PACE = 40;
 const MAX_OPEN = 4;
-const TRAPS = ["call", "job", "message"];
 
 export class Bank extends AsyncDisposableStack {
   /** The orders that a server has confirmed. */
@@ -66,12 +65,21 @@ export class Bank extends AsyncDisposableStack {
     await this.#until(() => this.acknowledged.size >= goal);
   }
 
-  /** Kills a server while a call, a job and a message have had an effect and are not acknowledged. */
+  /**
+   * Kills servers while a call, a job and a message have had an effect and are not acknowledged. The call is at the
+   * given server. Owners choose the workers of the other two, so up to all servers die.
+   */
   async killInHandlers(index: number): Promise<void> {
-    const server = this.#at(index);
-    await server.ask("trap", ...TRAPS);
-    await this.#until(async () => await server.ask("trapped") === TRAPS.length);
-    await this.kill(index);
+    await this.#askAll("trap", "job", "message");
+    await this.#at(index).ask("trap", "call", "job", "message");
+    await this.#until(async () =>
+      new Set((await this.#askAll("trapped")).flat()).size === 3
+    );
+    await this.#askAll("trap");
+    const trapped = await this.#askAll("trapped");
+    await Promise.all(
+      trapped.map((places, at) => [places].flat().length > 0 && this.kill(at)),
+    );
   }
 
   /** Kills the owner of the queue or the topic while that has items in its outbox. */

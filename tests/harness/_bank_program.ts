@@ -45,7 +45,7 @@ const settings: Settings = JSON.parse(process.argv[2] ?? "");
 const isPlain = "url" in settings && settings.isPlain;
 let isJournalClosed = false;
 /** The places at which the next handler hangs, and those at which one does. */
-const traps = new Set<string>();
+let traps = new Set<string>();
 const trapped = new Set<string>();
 
 /** Lets a test kill the server at the worst moment: after an effect, and before its acknowledgement. */
@@ -208,8 +208,8 @@ const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
     await accounts.get(from).transfer(to, cents, note);
     await trap("call");
   },
-  trap: (...places) => places.forEach((place) => traps.add(place)),
-  trapped: () => trapped.size,
+  trap: (...places) => void (traps = new Set(places)),
+  trapped: () => [...trapped],
   journal: (state) => isJournalClosed = state === "closed",
   stuck: (name) => (name === "queue" ? payouts : events).counters.stuckItems,
   step: () => ring.get("0").last(),
