@@ -65,10 +65,14 @@ export interface QuorumContext {
 }
 
 /** Is thrown inside this folder after a failover or a handoff. */
-export class MovedError extends Error {}
+export class MovedError extends Error {
+  override message = "another server owns the key now";
+}
 
 /** Is thrown inside this folder if no majority of the replicas answers for some seconds. */
-export class OutageError extends Error {}
+export class OutageError extends Error {
+  override message = "no majority of the replicas of the key answers";
+}
 
 /** @throws Errors that do not mean a failover. */
 export function movedOr(error: unknown): "moved" {
