@@ -218,7 +218,7 @@ testWork("steps", {
     [
       "isRepeated tells of a retry by hand",
       "runner.ts",
-      "this.#store.set(RETRIED + key, true);",
+      "this.#store.set(RETRIED + key, roundAfter(row) ?? true);",
       "",
     ],
   ]),
