@@ -5,7 +5,7 @@ import { scan } from "./scan.ts";
 
 /** Matches the specifiers of other packages that a published module may import. */
 const PUBLISHED =
-  /^jsr:@(?:std|devts)\/[a-z]+@\^\d|^npm:\/?(?:croner|d3-force|fast-check|lib0|pg|tinyqueue|y-protocols|yjs|@bull-board\/api|@peculiar\/x509|@nats-io\/(?:jetstream|transport-node))@\^?\d|^node:[a-z_/]+$/;
+  /^jsr:@(?:std|devts)\/[a-z]+@\^\d|^npm:\/?(?:croner|d3-force|fast-check|lib0|pg|tinyqueue|y-protocols|yjs|@bull-board\/api|@peculiar\/x509|@nats-io\/(?:jetstream|transport-node))@\^?\d|^node:[a-z0-9_/]+$/;
 
 const decoder = new TextDecoder();
 

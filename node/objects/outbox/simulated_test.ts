@@ -34,13 +34,13 @@ function featuresOf(
   { KeyedObject, Inbox, internalObjects, singleObject, offerTarget }: Parts,
   scope: Scope,
   options: ObjectsOptions,
+  isFull: () => boolean,
 ): Features {
   class List extends KeyedObject {
     readonly #inbox = new Inbox(this.store, this.token, scope.wallClock);
     deliver(delivery: inbox.Delivery<Item>): inbox.DeliveryResult {
       return this.#inbox.receive(delivery, ([key, n]) => {
-        // It is full at times.
-        if (scope.random() < 0.1) return false;
+        if (isFull()) return false;
         this.store.append(`item/${key}/`, n);
         return true;
       });
@@ -90,6 +90,7 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
   /** The last result of each node's reads; "" if all was right. */
   const findings = new WeakMap<Features, string>();
   let lastWrite = 0;
+  let writing = 0;
   let finding = "";
   let looks = 0;
   const report = await simulateStore<Features>({
@@ -102,7 +103,14 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
     start({ createNode, storage, parts: { clock } }) {
       const features = createNode().use(
         "shop",
-        (scope) => featuresOf(parts, scope, { registers, storage, copies: 3 }),
+        (scope) =>
+          featuresOf(
+            parts,
+            scope,
+            { registers, storage, copies: 3 },
+            // Only during writes, so that the first retry after them succeeds.
+            () => writing > 0 && scope.random() < 0.1,
+          ),
       );
       let seen = -1;
       // Once nothing was written for longer than the longest pause between retries, all items have arrived.
@@ -125,7 +133,11 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
     },
     async write(features, key) {
       lastWrite++;
-      const n = await features.publish(key).finally(() => lastWrite++);
+      writing++;
+      const n = await features.publish(key).finally(() => {
+        lastWrite++;
+        writing--;
+      });
       acknowledged.set(key, Math.max(n, acknowledged.get(key) ?? 0));
     },
     read: () => undefined,
