@@ -13,6 +13,8 @@ export const DUMP: URL = new URL("schema.sql", import.meta.url);
 const TITLE = /^--\n-- (?:Name: |PostgreSQL database dump complete).*\n--\n/m;
 /** Matches the default settings for tables, which `pg_dump` puts before the first one. */
 const SETTING = /^SET default_\w+ = .*$/gm;
+/** Matches a call of `substring` as PostgreSQL 13 prints it. Later versions keep the syntax of the migration. */
+const SUBSTRING = /"substring"\((.+?), (\d+), (\d+)\)/g;
 
 /** Migrates a new database, and returns the text that the file should have. It is the same for all versions of PostgreSQL. */
 export async function dumpSchema(): Promise<string> {
@@ -26,7 +28,8 @@ export async function dumpSchema(): Promise<string> {
   await server.run("pg_dump", "-s", "--no-owner", "-f", "dump", server.url);
   const dump = await Deno.readTextFile(`${server.folder}/dump`);
   // The first and last parts have the version of PostgreSQL, and a random key.
-  const objects = dump.split(TITLE).slice(1, -1)
+  const objects = dump.replace(SUBSTRING, "SUBSTRING($1 FROM $2 FOR $3)")
+    .split(TITLE).slice(1, -1)
     .map((text) => text.replace(SETTING, "").replace(/ +$/gm, "").trim());
   const { tables = [], functions = [], rights = [] } = Object.groupBy(
     objects,
