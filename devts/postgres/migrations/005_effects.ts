@@ -1,5 +1,5 @@
 /** The part of schema version 5 for `once`. `../../work/attempts/README.md` has the reason for each rule. */
-import { type Part, REFUSE_IF_RENAMED } from "./part.ts";
+import { grantToServers, type Part, REFUSE_IF_RENAMED } from "./part.ts";
 
 /** The function that `once` calls in transactions of the application, with its signature. */
 export const EFFECT_FUNCTION = "effect(text)";
@@ -84,15 +84,7 @@ begin
   end case;
 end $$;
 
--- Roles that run servers can use it.
-declare _role text;
-begin
-  for _role in select grantee::regrole::text from pg_proc, aclexplode(proacl)
-    where oid = 'call(text, text)'::regprocedure and grantee not in (0, proowner)
-  loop
-    execute 'grant execute on function ${EFFECT_FUNCTION} to ' || _role;
-  end loop;
-end;
+${grantToServers(EFFECT_FUNCTION)}
 `;
 
 const FOR_SERVERS = `

@@ -1,5 +1,5 @@
 /** The part of schema version 5 that lets refused rows of the outbox wait again. */
-import { type Part, REFUSE_IF_RENAMED } from "./part.ts";
+import { grantToServers, type Part, REFUSE_IF_RENAMED } from "./part.ts";
 
 /** The function that does so, with its signature. */
 export const RETRYING_FUNCTION = "retry_refused(text, text, text)";
@@ -19,14 +19,6 @@ begin
   return _count;
 end $$;
 
--- Roles that run servers can use it.
-declare _role text;
-begin
-  for _role in select grantee::regrole::text from pg_proc, aclexplode(proacl)
-    where oid = 'call(text, text)'::regprocedure and grantee not in (0, proowner)
-  loop
-    execute 'grant execute on function ${RETRYING_FUNCTION} to ' || _role;
-  end loop;
-end;
+${grantToServers(RETRYING_FUNCTION)}
 `,
 };

@@ -27,6 +27,19 @@ export const REFUSE_IF_RENAMED = `
   end;
 `;
 
+/** Returns SQL that grants a function, given with its signature, to the roles that run servers. */
+export function grantToServers(signature: string): string {
+  return `-- Roles that run servers can use it.
+declare _role text;
+begin
+  for _role in select grantee::regrole::text from pg_proc, aclexplode(proacl)
+    where oid = 'call(text, text)'::regprocedure and grantee not in (0, proowner)
+  loop
+    execute 'grant execute on function ${signature} to ' || _role;
+  end loop;
+end;`;
+}
+
 /** The operations of version 1. */
 const FIRST: Readonly<Record<string, string>> = {
   write: "write(a)",
