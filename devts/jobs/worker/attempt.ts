@@ -141,7 +141,7 @@ export class Attempt {
     const began = scope.wallClock();
     const age = (): number => scope.wallClock() - began;
     const effects = this.#call.effects = new AttemptEffects(
-      receipts,
+      this.#context,
       this.#call,
       () =>
         origin === undefined ? null : { pieces: [pieceOf(id, origin)], age },

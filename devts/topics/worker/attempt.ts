@@ -6,12 +6,11 @@ import type {
   Effects,
   Once,
 } from "../../work/attempts/effect_types.ts";
-import { AttemptEffects } from "../../work/attempts/effects.ts";
 import {
-  digestOf,
-  type Receipts,
-  uuidOf,
-} from "../../work/attempts/receipts.ts";
+  AttemptEffects,
+  type EffectsSource,
+} from "../../work/attempts/effects.ts";
+import { digestOf, uuidOf } from "../../work/attempts/receipts.ts";
 import { pieceOf, textOf } from "../identity.ts";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
@@ -57,19 +56,18 @@ export interface AttemptContext {
 }
 
 /** What the contexts of their calls need. */
-export interface InvokeContext extends AttemptContext {
+export interface InvokeContext extends AttemptContext, EffectsSource {
   readonly scope: Pick<Scope, "logger" | "name" | "cluster">;
-  readonly receipts: Receipts;
 }
 
 /** Returns the effects of an attempt, and creates them at their first use. */
 function effectsOf(
-  { receipts }: InvokeContext,
+  source: EffectsSource,
   tasks: readonly Task[],
   call: TimedCall,
   age: () => number,
 ): AttemptEffects {
-  return call.effects ??= new AttemptEffects(receipts, call, () => {
+  return call.effects ??= new AttemptEffects(source, call, () => {
     const round = tasks[0]?.round;
     if (round === undefined) return null;
     return { pieces: tasks.map((task) => pieceOf(task, round)), round, age };

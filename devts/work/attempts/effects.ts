@@ -1,8 +1,10 @@
 /** The effects of one attempt that happen once, however often its handler runs. */
+import type { Scope } from "@devts/node";
 import { type EffectCommit, propertiesOf, quoted } from "@devts/node/internal";
 import { checkChoice } from "./checks.ts";
 import type { Effects, Once, OnceOptions } from "./effect_types.ts";
 import { PermanentError } from "./errors.ts";
+import type { Payloads } from "./payloads.ts";
 import { type Published, PublishedItems } from "./published.ts";
 import type { Claim, Receipts } from "./receipts.ts";
 
@@ -17,13 +19,20 @@ export interface EffectsCall {
   readonly hasEnded: boolean;
 }
 
+/** The queue, consumer or workflow of an attempt. */
+export interface EffectsSource {
+  readonly scope: Pick<Scope, "name">;
+  readonly payloads: Payloads;
+  readonly receipts: Receipts;
+}
+
 /** Each attempt of a job, a message, a batch or a step has one. Its `TimedCall` holds it. */
 export class AttemptEffects {
   /** The transaction of `once`. It travels with the success of the attempt. */
   commit: EffectCommit | undefined;
   /** Throws if the outbox of the owner is full, where the attempt can know that. */
   checkRoom: (() => void) | undefined;
-  readonly #receipts: Receipts;
+  readonly #source: EffectsSource;
   readonly #call: EffectsCall;
   readonly #claim: () => Claim | null;
   #state: "unused" | "begun" | "committing" | "committed" = "unused";
@@ -33,11 +42,11 @@ export class AttemptEffects {
 
   /** `claim` returns `null` if the owner is a server of 0.5.0. */
   constructor(
-    receipts: Receipts,
+    source: EffectsSource,
     call: EffectsCall,
     claim: () => Claim | null,
   ) {
-    this.#receipts = receipts;
+    this.#source = source;
     this.#call = call;
     this.#claim = claim;
   }
@@ -76,7 +85,7 @@ export class AttemptEffects {
       );
     }
     this.checkRoom?.();
-    const { scope, payloads } = this.#receipts.feature;
+    const { scope, payloads } = this.#source;
     (this.#items ??= new PublishedItems(scope, payloads)).add(args);
   };
 
@@ -122,7 +131,7 @@ export class AttemptEffects {
     }
     this.#state = "begun";
     try {
-      const [result, commit] = await this.#receipts.once({
+      const [result, commit] = await this.#source.receipts.once({
         database,
         isolation,
         claim: this.#claim,

@@ -75,11 +75,6 @@ export class Receipts {
   readonly #source: string;
   #warnAt = -Infinity;
 
-  /** The feature of the source, and its payloads. */
-  get feature(): Pick<ReceiptsContext, "scope" | "payloads"> {
-    return this.#context;
-  }
-
   constructor(context: ReceiptsContext) {
     const { scope: { cluster, name }, consumer = "" } = this.#context = context;
     this.#source = digestOf(JSON.stringify([cluster, name, consumer]));

@@ -147,19 +147,23 @@ export class Attempt {
   }
 
   #handle(isAgain: boolean): unknown {
-    const { scope: { name, wallClock }, tracer, receipts } = this.#context;
+    const { scope: { name, wallClock }, tracer } = this.#context;
     const { key, request: { work } } = this.#call;
     const { nonce, trace } = this.#origin;
     const timed = this.#timed;
     const began = wallClock();
-    const effects = timed.effects = new AttemptEffects(receipts, timed, () => ({
-      pieces: [{
-        name: this.#run,
-        tag: tagOf(nonce),
-        hash: digestOf(`${nonce} ${key}`),
-      }],
-      age: () => wallClock() - began,
-    }));
+    const effects = timed.effects = new AttemptEffects(
+      this.#context,
+      timed,
+      () => ({
+        pieces: [{
+          name: this.#run,
+          tag: tagOf(nonce),
+          hash: digestOf(`${nonce} ${key}`),
+        }],
+        age: () => wallClock() - began,
+      }),
+    );
     effects.checkRoom = this.#checkOutbox;
     const idOf = (): string => {
       const id = uuidOf(`${nonce} ${key}`);
