@@ -3,9 +3,10 @@
  * application that they run for others must not see that request's user, transaction or trace.
  */
 
-/** Runs a function in the context in which this module was loaded. Browsers have no contexts. */
-const inRootContext = globalThis.process?.getBuiltinModule?.("node:async_hooks")
-  ?.AsyncLocalStorage.snapshot();
+/** Browsers have no contexts. */
+const hooks = globalThis.process?.getBuiltinModule?.("node:async_hooks");
+/** Runs a function in the context in which this module was loaded. */
+const inRootContext = hooks?.AsyncLocalStorage.snapshot();
 
 /** Calls a function, and all that it awaits, outside the async context of the caller. */
 export function outsideRequest<T>(work: () => T): T {
@@ -18,10 +19,11 @@ export interface AsyncStore<V> {
   run<T>(value: V, work: () => T): T;
 }
 
-/** Returns a new store, or `null` if the runtime has none. In Node.js 22, it would slow down each `await` of the application. */
-export function fastAsyncStore<V>(): AsyncStore<V> | null {
-  const { process } = globalThis;
-  const isFast = parseInt(process?.versions?.node ?? "0") >= 24;
-  const hooks = isFast ? process.getBuiltinModule("node:async_hooks") : null;
+/** `true` in Node.js 22, where the first `run` of any store slows down each later `await` of the process. */
+export const IS_CONTEXT_SLOW: boolean =
+  parseInt(globalThis.process?.versions?.node ?? "0") < 24;
+
+/** Returns a new store, or `null` if the runtime has none. */
+export function asyncStore<V>(): AsyncStore<V> | null {
   return hooks ? new hooks.AsyncLocalStorage<V>() : null;
 }

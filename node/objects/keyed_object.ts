@@ -152,8 +152,8 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
   /**
    * Runs `work` after all earlier calls of this method have ended, for changes with an `await` in
    * between. Do not await it inside `work`: each would wait for the other. The inner one rejects after the
-   * `timeout` of `objects()`, but not in Node.js 22, nor if a callback of other code calls it, such as of a
-   * connection pool. Then only the log says so.
+   * `timeout` of `objects()`, unless a callback of other code calls it, such as of a connection pool.
+   * Then only the log says so.
    */
   exclusive<T>(work: () => T | Promise<T>): Promise<T> {
     if (typeof work !== "function") {

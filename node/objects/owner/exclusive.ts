@@ -1,6 +1,6 @@
 /** The work that `exclusive` of an object runs one after the other. */
 import type { Clock } from "@devts/routing";
-import { type AsyncStore, fastAsyncStore } from "../../common/async_context.ts";
+import { type AsyncStore, asyncStore } from "../../common/async_context.ts";
 import { type CallSite, see } from "../../common/call_sites.ts";
 import type { WatchedPromise } from "../../common/watched_promise.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
@@ -66,7 +66,7 @@ export class ExclusiveQueue {
   /** Runs work after all that was added before. */
   add<T>(work: () => T | Promise<T>): Promise<T> {
     const { clock, scope } = this.#context;
-    callers = callers === undefined ? fastAsyncStore() : callers;
+    callers = callers === undefined ? asyncStore() : callers;
     const id = ++lastId;
     const isFirst = this.#begunAt < 0;
     const calledAt = (isFirst ? this.#calls : this.#waitingCalls).line();

@@ -3,14 +3,19 @@
  * debit whose credit has arrived, and the retry of the method would credit again.
  *
  * So a call must know which object makes it. Until the first `await`, a variable says that. Afterwards the async
- * context does, unless the method has always returned at once, or the runtime has no fast one, as Node.js 22. The object
- * is then a **suspect**: a call right after one of its changes counts as its own, and all others of its node wait for
- * its changes, too.
+ * context does. That costs time, so a method has none if it is not expected to return a promise. If it returns its first
+ * one, the object is a **suspect**: a call right after one of its changes counts as its own, and all others of its node
+ * wait for its changes, too.
  */
 import { hasInternals, internalsOf } from "../../behaviours/scope_internals.ts";
-import { type AsyncStore, fastAsyncStore } from "../../common/async_context.ts";
+import {
+  type AsyncStore,
+  asyncStore,
+  IS_CONTEXT_SLOW,
+} from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { InterruptedError } from "../errors.ts";
+import { isAsync } from "../outbox/durable_calls.ts";
 
 /** An object whose methods make calls. */
 export interface CallingObject {
@@ -37,7 +42,7 @@ const awaits = new WeakMap<object, boolean>();
 let recent: OutgoingCalls | null = null;
 /** The object whose code runs now, before its first `await`, and after it. */
 let current: OutgoingCalls | null = null;
-let contexts: AsyncStore<OutgoingCalls> | null | undefined;
+let contexts: AsyncStore<OutgoingCalls> | null = null;
 
 /**
  * Returns what a call must wait for, if a method may be making it; otherwise `null`. That rejects if the changes of the
@@ -99,8 +104,8 @@ export class OutgoingCalls {
     current = this;
     try {
       const known = awaits.get(method);
-      if (contexts === undefined) contexts = fastAsyncStore();
-      const context = known === false ? null : contexts;
+      const mayAwait = known ?? (!IS_CONTEXT_SLOW || isAsync(method));
+      const context = mayAwait ? contexts ??= asyncStore() : null;
       const value = context ? context.run(this, run) : run();
       const isPromise = isThenable(value);
       if (isPromise ? !known : known === undefined) {
