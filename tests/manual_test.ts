@@ -8,11 +8,25 @@ import { freePort } from "../tools/_ports.ts";
 import { ROOT, TEST_CONFIG } from "../tools/members.ts";
 
 const PAGES = await Promise.all(
-  ["README", "docs/tutorial", "docs/deploy/shutdown", "docs/guides/testing"]
+  [
+    "README",
+    "docs/tutorial",
+    "docs/deploy/shutdown",
+    "docs/guides/testing",
+    "docs/where-data-goes",
+    "docs/guarantees",
+    "docs/migrating/dbos",
+    "docs/extending/router",
+    "docs/extending/transport",
+  ]
     .map(
       (page) => Deno.readTextFile(new URL(`${page}.md`, ROOT)),
     ),
 );
+
+/** The line of a reference's program that each of its examples replaces. */
+const PLACE = "// An example goes here.";
+const IMPORTS = /^import .*\n/gm;
 
 /** Programs of the pages in a folder of their own, with free ports. */
 class Programs implements AsyncDisposable {
@@ -24,10 +38,11 @@ class Programs implements AsyncDisposable {
 
   /** Saves the first program that a page shows after a text. */
   save(file: string, after: string, change = (code: string) => code): void {
-    Deno.writeTextFileSync(
-      `${this.#folder}/${file}`,
-      change(this.#withFreePorts(codeAfter(after))),
-    );
+    this.write(file, change(this.#withFreePorts(codeAfter(after))));
+  }
+
+  write(file: string, code: string): void {
+    Deno.writeTextFileSync(`${this.#folder}/${file}`, code);
   }
 
   /** Runs a program in the folder, with these environment variables. */
@@ -37,7 +52,7 @@ class Programs implements AsyncDisposable {
       `${this.#folder}/${file}`,
     );
     const process = start(script, [], {
-      permissions: [`--config=${TEST_CONFIG}`, "--no-lock", "-A"],
+      permissions: [`--config=${TEST_CONFIG}`, "--frozen", "-A"],
       cwd: this.#folder,
       env: variables,
     });
@@ -62,6 +77,7 @@ class Programs implements AsyncDisposable {
     const { stdout } = await new Deno.Command(Deno.execPath(), {
       args: [
         "test",
+        "-A",
         "--no-check",
         `--config=${TEST_CONFIG}`,
         "--no-lock",
@@ -86,7 +102,8 @@ function codeAfter(text: string): string {
   const page = PAGES.find((page) => page.includes(text));
   assert(page !== undefined, `No page has "${text}"`);
   const [, code] =
-    /^```ts ignore\n(.*?)^```/ms.exec(page.slice(page.indexOf(text))) ?? [];
+    /^```ts(?: ignore)?\n(.*?)^```/ms.exec(page.slice(page.indexOf(text))) ??
+      [];
   assert(code !== undefined, `The page has no program after "${text}"`);
   return code;
 }
@@ -208,3 +225,67 @@ Deno.test("testing: the tests of a test runner pass", async () => {
   programs.save("price_test.ts", "Vitest and Jest:");
   assertMatch(await programs.test("price_test.ts"), /1 passed/);
 });
+
+for (const layer of ["mesh_router", "unix"]) {
+  Deno.test({
+    name: `extending: ${layer}.ts passes its whole conformance suite`,
+    ignore: Deno.build.os === "windows",
+    fn: async () => {
+      await using programs = new Programs();
+      programs.save(`${layer}.ts`, `\`${layer}.ts\`:`);
+      programs.save(`${layer}_test.ts`, `\`${layer}_test.ts\`, and run`);
+      assertMatch(
+        await programs.test(`${layer}_test.ts`),
+        /^ok \| \d\d passed \| 0 failed \(/m,
+      );
+    },
+  });
+}
+
+/** The programs that need PostgreSQL: the text before each, and the line that it prints. */
+const WITH_SQL: Readonly<Record<string, RegExp>> = {
+  "## Your own table": /^sold for 750$/,
+  "## A handler writes SQL": /^1 fee$/,
+  "## Your transaction starts work": /^1 mail waits$/,
+  "existing pool or ORM:": /^booked, approved by Ada$/,
+};
+
+Deno.test({
+  name: "the programs that write SQL print what their pages say",
+  ignore: POSTGRES_BIN === undefined,
+  fn: async () => {
+    await using database = await Postgres.start();
+    await using programs = new Programs();
+    for (const [after, line] of Object.entries(WITH_SQL)) {
+      programs.save("sql.ts", after);
+      const program = programs.run("sql.ts", { DATABASE_URL: database.url });
+      await program.line(line);
+      assertEquals((await program.status).code, 0);
+    }
+  },
+});
+
+for (const name of ["node", "events"]) {
+  Deno.test(`reference/${name}: each example continues the program of the page`, async () => {
+    const page = await Deno.readTextFile(
+      new URL(`docs/reference/${name}.md`, ROOT),
+    );
+    const [, program = ""] = /^```ts\n(.*?)^```/ms.exec(page) ?? [];
+    const examples = [...page.matchAll(/^```ts ignore\n(.*?)^```/gms)];
+    assert(examples.length > 0 && program.includes(PLACE));
+    const blocks = examples.map(([, example]) =>
+      `{\n${program.replace(PLACE, () => `{\n${example}}`)}}\n`
+    ).join("");
+    const imports = new Set(blocks.match(IMPORTS));
+    await using programs = new Programs();
+    programs.write(
+      "examples.ts",
+      [...imports, blocks.replaceAll(IMPORTS, ""), 'console.log("done");'].join(
+        "",
+      ),
+    );
+    const process = programs.run("examples.ts");
+    await process.line(/^done$/);
+    assertEquals((await process.status).code, 0);
+  });
+}

@@ -51,6 +51,25 @@ Deno.test("all links of pages lead to existing files and headings", async () => 
   assert(links > 100, `${links} links were found`);
 });
 
+Deno.test("code that names a file in its first line is an excerpt of that file", async () => {
+  const compact = (code: string): string => code.replaceAll(/\s+/g, " ").trim();
+  const outdated: string[] = [];
+  let excerpts = 0;
+  for await (const page of filesUnder(ROOT, ".md")) {
+    const fences = (await Deno.readTextFile(page))
+      .matchAll(/^```ts ignore\n\/\/ (examples\/\S+\.ts)\n(.*?)^```/gms);
+    for (const [, path = "", code = ""] of fences) {
+      excerpts++;
+      const source = compact(await Deno.readTextFile(new URL(path, ROOT)));
+      for (const part of code.split("// …").map(compact)) {
+        if (!source.includes(part)) outdated.push(`${page.pathname}: ${part}`);
+      }
+    }
+  }
+  assertEquals(outdated, []);
+  assert(excerpts > 0);
+});
+
 Deno.test("the pages for users of PostgreSQL need no terms of SQLite or of routing", async () => {
   const path =
     /\/docs\/(tutorial|how-it-works|guides\/.*|deploy\/(?!vms|security).*|runbooks\/(?!servers|lost-disks).*)\.md$/;
