@@ -134,10 +134,14 @@ export class Startup {
     const needsOthers = voters.some((id) => id !== this.#context.context.id);
     const mayBeHere = needsOthers && !isLinkedByRouter &&
       schemes.includes("tcp");
+    if (given.length > 0 || !mayBeHere) return given;
     // The first process on this machine has the default port.
-    return given.length === 0 && mayBeHere
-      ? [`tcp://127.0.0.1:${PORT}`]
-      : given;
+    const here = `tcp://127.0.0.1:${PORT}`;
+    this.#context.context.diagnostics.info(
+      `start() has no \`join\`, so it looks for the other voters at ${here}: if they are elsewhere, pass their addresses as \`join\``,
+      { address: here },
+    );
+    return [here];
   }
 
   /** Returns the `ready` promises that have not resolved, by the name of their feature. */

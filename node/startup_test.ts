@@ -7,6 +7,8 @@ import {
   assertThrows,
 } from "@std/assert";
 import { createNode } from "@devts/devts";
+import { ConnectionError } from "@devts/transport";
+import { memory } from "@devts/transport/memory";
 import { VirtualNetwork } from "@devts/routing/testing";
 import { coordination, memoryRegisters } from "./coordination/mod.ts";
 import { Node, nodeReport } from "./node.ts";
@@ -255,3 +257,32 @@ Deno.test("several processes on one machine start with the defaults, on loopback
   assertEquals([...two.members.keys()], [one.id]);
   assertMatch(two.addresses.join(), /^tcp:\/\/127\.0\.0\.1:\d+$/);
 });
+
+for (const join of [undefined, "tcp://b.test:1"]) {
+  Deno.test(`a voter with the \`join\` ${join} logs if it looks for the others on its own machine`, async () => {
+    const logger = new Log();
+    const dialled = new Set<string>();
+    await using node = createNode({
+      cluster: "test",
+      id: "a",
+      voters: ["a", "b", "c"],
+      storage: memoryStorage(),
+      insecure: true,
+      logger,
+      transport: {
+        schemes: ["tcp", "memory"],
+        listen: (address) => memory().listen(address),
+        connect(address) {
+          dialled.add(address);
+          return Promise.reject(new ConnectionError("nobody listens"));
+        },
+      },
+    });
+    await node.start({ listen: "memory://a", join });
+    assertEquals([...dialled], [join ?? "tcp://127.0.0.1:7946"]);
+    assertEquals(
+      logger.of("info").some((line) => line.includes("has no `join`")),
+      join === undefined,
+    );
+  });
+}
