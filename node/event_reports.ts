@@ -160,6 +160,21 @@ export class EventReports {
     );
   }
 
+  /** Warns of a delivery that a second member of a group gets while the first may still handle it. */
+  slowMember(
+    name: string,
+    ackTimeout: number,
+    slow: NodeId,
+    next: NodeId,
+  ): void {
+    this.#context.diagnostics.warnOnce(
+      "slow member",
+      name,
+      `node "${slow}" has not acknowledged "${name}" within ${ackTimeout} ms, so node "${next}" of its group gets it too, and both may handle it: if the handler needs that long, raise \`ackTimeout\` of \`deliver\``,
+      { event: name, peer: slow },
+    );
+  }
+
   #failed(
     what: string,
     name: string,

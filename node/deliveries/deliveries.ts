@@ -755,7 +755,11 @@ export class Deliveries {
   #retryOrMove(state: TargetState, now: number): void {
     const { node, target: { group }, delivery: { call } } = state;
     if (group !== null && now - state.since >= call.ackTimeout) {
-      return this.#move(state, now);
+      this.#move(state, now);
+      const next = state.node;
+      if (node === null || next === null || next === node) return;
+      const { topic: { name }, ackTimeout } = call;
+      return this.#options.reports.slowMember(name, ackTimeout, node, next);
     }
     if (node === null) return this.#move(state, now);
     if (!this.#isReachable(node)) {

@@ -400,6 +400,9 @@ Deno.test("deliver() gives the work of a member that does not finish to another 
   assertEquals(new Set(begun).size, 2);
   assertEquals(ids.size, 1);
   assert(world.clock.now() - start <= 2_200);
+  const warnings = ada.log.of("warn");
+  assertEquals(warnings.length, 1);
+  assertMatch(warnings.join(), /"job" within 2000 ms.* raise `ackTimeout`/);
 });
 
 Deno.test("deliver() reaches this node as a member of a group, or if `to` lists it", async () => {
