@@ -7,6 +7,7 @@ import { toMapKey } from "./store/key_map.ts";
 import { KeyOrder } from "./store/key_order.ts";
 import type { LiveValues } from "./store/live_values.ts";
 import { checkWatcher, Replicated } from "./replicated.ts";
+import type { ValueSamples } from "./replication/value_samples.ts";
 import type { Store } from "./store/store.ts";
 import {
   callOfMap,
@@ -90,7 +91,7 @@ export interface MapWatcher extends Disposable {
 export interface ReplicatedMap<V> extends ReplicatedState {
   /** Number of keys, with those that expired in the last seconds. */
   readonly size: number;
-  /** Returns the value of a key on this node. Do not change it in place: other nodes would not get the change. */
+  /** Returns the value of a key on this node. If you change it in place, set it again: other nodes get only what you set. */
   get(key: string): V | undefined;
   /** Returns true if a key has a value on this node. */
   has(key: string): boolean;
@@ -223,6 +224,7 @@ const MIN_TTL = 100;
 class LastWriterMap<V> extends Replicated implements ReplicatedMap<V> {
   readonly #live: LiveValues;
   readonly #store: Store;
+  readonly #samples: ValueSamples;
   /** The sorted keys, once a range has been read. */
   #order: KeyOrder | null = null;
   readonly #scope: Scope;
@@ -235,6 +237,7 @@ class LastWriterMap<V> extends Replicated implements ReplicatedMap<V> {
     super(scope, options, "map");
     this.#scope = scope;
     this.#store = this.replication.store;
+    this.#samples = this.replication.samples;
     this.#live = this.#store.entries.live;
   }
 
@@ -244,6 +247,10 @@ class LastWriterMap<V> extends Replicated implements ReplicatedMap<V> {
   }
 
   get(key: string): V | undefined {
+    return this.#samples.read(key, this.#valueOf(key));
+  }
+
+  #valueOf(key: string): V | undefined {
     // Not validated: the type holds if all nodes run matching programs.
     const { direct } = this.#live;
     if (direct !== null) return direct.get(toMapKey(key)) as V | undefined;
@@ -375,7 +382,7 @@ class LastWriterMap<V> extends Replicated implements ReplicatedMap<V> {
       return this.#entriesOf(this.#keyOrder.withPrefix(prefix));
     }
     return this.#store.entries.expiries === null
-      ? this.#live.entries() as IterableIterator<[string, V]>
+      ? this.#allEntries()
       : this.#entriesOf(this.#live.keys());
   }
 
@@ -402,8 +409,10 @@ class LastWriterMap<V> extends Replicated implements ReplicatedMap<V> {
       if (since !== undefined) {
         return this.#resume(callback, keys, since, reset);
       }
-      const changed: Changed = (key, value, _isDelete, isLocal) =>
-        callback({ key, value: value as V | undefined, isLocal });
+      const changed: Changed = (key, value, _isDelete, isLocal) => {
+        this.#samples.read(key, value);
+        return callback({ key, value: value as V | undefined, isLocal });
+      };
       const { replication } = this;
       if (key === undefined && prefix === undefined) {
         return replication.watch(changed);
@@ -438,9 +447,16 @@ class LastWriterMap<V> extends Replicated implements ReplicatedMap<V> {
     });
   }
 
+  *#allEntries(): Generator<[string, V], undefined> {
+    for (const entry of this.#live.entries()) {
+      this.#samples.read(entry[0], entry[1]);
+      yield entry as [string, V];
+    }
+  }
+
   *#entriesOf(keys: Iterable<string>): Generator<[string, V], undefined> {
     for (const key of this.#current(keys)) {
-      yield [key, this.#live.get(key) as V];
+      yield [key, this.#samples.read(key, this.#live.get(key) as V)];
     }
   }
 

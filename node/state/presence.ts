@@ -89,7 +89,12 @@ class NodePresence<S> implements Presence<S> {
   }
 
   get own(): S | undefined {
-    return this.#state.replication.latest(this.#scope.id) as S | undefined;
+    const { id } = this.#scope;
+    const { replication } = this.#state;
+    return replication.samples.read(
+      id,
+      replication.latest(id) as S | undefined,
+    );
   }
 
   get isStale(): boolean {
@@ -100,8 +105,10 @@ class NodePresence<S> implements Presence<S> {
     this.#state.replication.beforeRead();
     const { id, members } = this.#scope;
     const all = new Map<string, S>();
-    for (const [one, state] of this.#state.replication.store.entries.live) {
-      if (one === id || members.has(one)) all.set(one, state as S);
+    const { store, samples } = this.#state.replication;
+    for (const [one, state] of store.entries.live) {
+      if (one !== id && !members.has(one)) continue;
+      all.set(one, samples.read(one, state as S));
     }
     return all;
   }

@@ -90,7 +90,8 @@ class LastWriterRegister<V> extends Replicated
 
   get(): V | undefined {
     this.replication.beforeRead();
-    return this.replication.store.entries.live.get(KEY) as V | undefined;
+    const { store, samples } = this.replication;
+    return samples.read(KEY, store.entries.live.get(KEY) as V | undefined);
   }
 
   set(value: V, options?: WriteOptions): Promise<void> {
@@ -104,8 +105,8 @@ class LastWriterRegister<V> extends Replicated
 
   watch(callback: (value: V | undefined) => void): Disposable {
     checkWatcher(callback, LastWriterRegister.prototype.watch);
-    return this.replication.watch((_key, value) =>
-      callback(value as V | undefined)
+    return this.replication.watch((key, value) =>
+      callback(this.replication.samples.read(key, value as V | undefined))
     );
   }
 }
@@ -122,7 +123,11 @@ class MultiRegister<V> extends Replicated
 
   get(): V[] {
     this.replication.beforeRead();
-    return [...this.replication.store.entries.live.values()] as V[];
+    const { store, samples } = this.replication;
+    return Array.from(
+      store.entries.live,
+      ([key, value]) => samples.read(key, value as V),
+    );
   }
 
   set(value: V, options?: WriteOptions): Promise<void> {

@@ -58,6 +58,7 @@ import {
   SETTLED,
   WriteGate,
 } from "./write_gate.ts";
+import { ValueSamples } from "./value_samples.ts";
 import { SyncError, WriteError } from "../errors.ts";
 import type {
   Durability,
@@ -110,6 +111,8 @@ const NO_RIGHT = "this node is a guest without a right to it";
 /** A {@linkcode Store} that nodes share. */
 export class Replication {
   readonly store: Store;
+  /** Takes note of the values that the application reads. */
+  readonly samples: ValueSamples;
   /** Called at each sweep, for states that merge or delete entries of their own. */
   tidy: (() => void) | null = null;
   readonly #scope: Scope<StateEvents>;
@@ -181,6 +184,7 @@ export class Replication {
     );
     const store = this.store = this.#makeStore(maxValue);
     this.#watchers = new Watchers(scope, store.entries);
+    this.samples = new ValueSamples(scope, (key) => this.latest(key));
 
     const shared = { scope, channel, progress, clocks, expiryClock, store };
     const withheld = this.#withheld;
@@ -211,7 +215,10 @@ export class Replication {
     scope.onSystem("leave", ({ member, reason }) => {
       this.#forget(member.id, reason === "failed");
     });
-    this.#repeat(FETCH_INTERVAL, () => catchUp.fetchSome());
+    this.#repeat(FETCH_INTERVAL, () => {
+      this.samples.check();
+      catchUp.fetchSome();
+    });
     this.#repeat(SWEEP_INTERVAL, () => this.#sweep());
     catchUp.addAll();
     scope.defer(() => this.#close());
