@@ -185,12 +185,8 @@ export class Publisher {
     ]);
     const followsOutbox = outbox &&
       (outbox.expectsMessages || groups.some((all) => all.some(isOrdered)));
-    const all = groups.flat();
-    const isDeleting = all.every((one) => this.#deletes(one));
     for (let end = Infinity;;) {
-      const isBlocked = followsOutbox && !await outbox.flush() &&
-        !(isDeleting && await overtake(outbox, all));
-      if (isBlocked) {
+      if (followsOutbox && !await outbox.flush()) {
         if (await head.isFull()) return parts.map(() => "full");
       } else {
         const results = await head.append(call, parts);
@@ -243,21 +239,6 @@ export class Publisher {
     this.#context.counters.refusedMessages += records.length;
     return new TopicError("full", this.what + why);
   }
-}
-
-/**
- * Resolves to true once deletions may pass the messages that wait for room. Those of their own keys go first, as they
- * would bring the keys back. With `expect`, they would also be a conflict, and so stay in a topic that has no room.
- */
-async function overtake(
-  outbox: TopicOutbox,
-  all: readonly Pending[],
-): Promise<boolean> {
-  const keysOf = (some: readonly Pending[]): Set<string> =>
-    new Set(some.flatMap(({ records }) => records.map(({ key }) => key)));
-  const expected = keysOf(all.filter(({ expect }) => expect !== null));
-  if (expected.size > 0 && await outbox.hasAny(expected)) return false;
-  return await outbox.flushKeys(keysOf(all));
 }
 
 /** Returns the messages of a call that the outbox can take, each with its part. */

@@ -1,7 +1,7 @@
 /** Keeps the latest value of each key of a compacted topic in memory. */
 import { isDeepStrictEqual } from "node:util";
 import type { Scope } from "@devts/node";
-import { outsideRequest, reasonOf } from "@devts/node/internal";
+import { freeze, outsideRequest, reasonOf } from "@devts/node/internal";
 import { ObjectError, TimeoutError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { visitRecords } from "../batch.ts";
@@ -268,6 +268,7 @@ export class View<V> implements TopicView<V> {
       // A value with bytes would otherwise keep the whole page in memory.
       const own = { data: new Uint8Array(data), trace };
       const value = encoder.decode<V | undefined>(own);
+      freeze(value);
       const previous = table.set(key, value, data.length, room);
       if (isHeard && (value !== undefined || previous !== undefined)) {
         changes.push({ key, value, previous });

@@ -211,23 +211,15 @@ export class Head extends KeyedObject<Announcement> {
     return results;
   }
 
-  /** Takes messages from the outbox of the database. With `isDeleting`, a deletion of their keys follows. */
+  /** Takes messages from the outbox of the database. */
   receive(
     before: number | null,
     batch: Batch<Committed>,
-    isDeleting = false,
   ): Receipt {
     const isKnown = ({ part }: Committed): boolean =>
       part !== undefined && this.#calls.hasAppended(part);
-    return this.#offer(
-      (accept) =>
-        receive(
-          this.store,
-          before,
-          batch,
-          (one) => isKnown(one) || accept(one),
-        ),
-      isDeleting,
+    return this.#offer((accept) =>
+      receive(this.store, before, batch, (one) => isKnown(one) || accept(one))
     );
   }
 
@@ -244,9 +236,12 @@ export class Head extends KeyedObject<Announcement> {
     );
   }
 
-  /** Returns true if consumers and the base need more than `maxBytes`. */
+  /**
+   * Returns true if the topic has no room for messages from outboxes. The base does not count for them: a deletion
+   * that would shrink it may wait behind them.
+   */
   isFull(): boolean {
-    return this.#retention.isFull();
+    return this.#retention.isFull(true);
   }
 
   /** Returns the next batches for a reader. `before` is the generation of its cursor. */
@@ -440,19 +435,10 @@ export class Head extends KeyedObject<Announcement> {
   }
 
   /** Appends the messages that an outbox passes to `accept`, as one batch. That returns false if there is no room. */
-  #offer<R>(
-    take: (accept: (record: Encoded) => boolean) => R,
-    isDeleting = false,
-  ): R {
-    const { isDeletion } = this.#context;
-    const forDeletions = !this.#log.isBusy && !this.#retention.isFull(true);
-    const forAll = forDeletions && (isDeleting || !this.isFull());
-    const hasRoom = (record: Encoded): boolean =>
-      forAll || forDeletions && isDeletion(record);
+  #offer<R>(take: (accept: (record: Encoded) => boolean) => R): R {
+    const hasRoom = !this.#log.isBusy && !this.isFull();
     const records: Encoded[] = [];
-    const result = take((record) =>
-      hasRoom(record) && records.push(record) > 0
-    );
+    const result = take((record) => hasRoom && records.push(record) > 0);
     this.#appender.force(encodeRecords(records));
     this.#changed();
     return result;

@@ -52,6 +52,7 @@ export class Retention {
   /** `true` while `compact` is not yet in effect. Any message may be the latest of its key, so all stay. */
   #isWaiting = false;
   #clockWarnedAt = -Infinity;
+  #baseWarnedAt = -Infinity;
   readonly #sizeWarnedAt = { before: -Infinity, after: -Infinity };
 
   constructor(context: RetentionContext) {
@@ -64,11 +65,11 @@ export class Retention {
     return (this.#context.log.bases.current?.size ?? 0) > this.maxBytes;
   }
 
-  /** Returns true if consumers and the base need more than `maxBytes`. For deletions, which shrink it, the base does not count. */
-  isFull(isDeleting = false): boolean {
+  /** Returns true if consumers and the base need more than `maxBytes`. The base must not keep out what may shrink it. */
+  isFull(mayShrink = false): boolean {
     const { log, consumers } = this.#context;
     if (this.#isWaiting) return log.size > this.maxBytes;
-    const base = isDeleting ? 0 : log.bases.current?.size ?? 0;
+    const base = mayShrink ? 0 : log.bases.current?.size ?? 0;
     return log.size > this.maxBytes &&
       base + log.sizeFrom(consumers.floor) > this.maxBytes;
   }
@@ -197,9 +198,15 @@ export class Retention {
     );
   }
 
-  /** Warns of each consumer that has stood still for an hour, or that needs half of `maxBytes`. */
+  /** Warns of each consumer that has stood still for an hour, or that needs half of `maxBytes`, and of a base above that limit. */
   async report(now: number): Promise<void> {
     const { log, consumers, warn } = this.#context;
+    if (this.isOverfull && Math.abs(now - this.#baseWarnedAt) >= STALLED) {
+      this.#baseWarnedAt = now;
+      warn(
+        `the latest values of the keys take more than maxBytes, so publish() rejects values. Messages from outboxes still arrive, and each causes a costly compaction; delete keys, or raise maxBytes from ${this.maxBytes}`,
+      );
+    }
     for (const consumer of [...consumers.values()]) {
       const { floor, movedAt, workers } = consumer.rows.row;
       const isLarge = log.sizeFrom(floor) > this.maxBytes / 2;

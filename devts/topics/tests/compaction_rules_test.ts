@@ -354,7 +354,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       await world.clock.pass(10_000);
       await world.write([["ada", "1"]]);
     },
-    { file: "retention.ts", code: "isDeleting ? 0 : ", fault: "" },
+    { file: "retention.ts", code: "mayShrink ? 0 : ", fault: "" },
   ],
   "47: expect accepts an unchanged key, however busy others were": [
     async (parts) => {

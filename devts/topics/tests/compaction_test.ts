@@ -9,10 +9,11 @@ import {
 import { z } from "zod";
 import { createNode } from "@devts/devts";
 import { backup, restore } from "@devts/devts/backup";
+import { KeyedObject, objects } from "@devts/devts/objects";
 import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
-import { eventually } from "../../../node/tests/_support.ts";
+import { eventually, Log } from "../../../node/tests/_support.ts";
 import { MemoryFile } from "../../backup/_memory_file.ts";
 import { backupWith } from "../../backup/backup.ts";
 import { restoreWith } from "../../backup/restore.ts";
@@ -30,6 +31,7 @@ import { World } from "./_world.ts";
 type Text = string | undefined;
 
 const COMPACT = { compact: true, maxAge: 1_000 };
+const SMALL = { ...COMPACT, maxBytes: 2 ** 20 };
 
 function tempFolder(): AsyncDisposable & { readonly path: string } {
   const path = Deno.makeTempDirSync();
@@ -44,6 +46,20 @@ async function untilCompacted(events: Topic<Text>): Promise<void> {
     const { compacted, end } = await events.stats();
     return compacted === end;
   });
+}
+
+/** Gives the keys `k0` to `k14` values that take more than the `maxBytes` of `SMALL`. */
+async function overfill(events: Topic<Text>): Promise<void> {
+  const large = (n: number) => ({ key: `k${n}`, data: "x".repeat(100_000) });
+  for (const n of range(0, 10)) await events.publishMany([large(n)]);
+  await events.publishMany(range(10, 15).map(large));
+  await untilCompacted(events);
+}
+
+function untilRoom(events: Topic<Text>): Promise<void> {
+  return eventually(() =>
+    events.publish("1", { key: "bob" }).then(() => true, () => false)
+  );
 }
 
 function entriesOf(events: Topic<Text>): Promise<[string, Text][]> {
@@ -148,40 +164,65 @@ Deno.test({
     await using database = await Postgres.start();
     const { url } = database;
     await using node = createNode({ cluster: "shop", storage: postgres(url) });
-    const options = { ...COMPACT, maxBytes: 2 ** 20 };
-    const events = node.use("events", topic<Text>(options));
+    const events = node.use("events", topic<Text>(SMALL));
     await node.start({ listen: "tcp://127.0.0.1:0" });
     const insert = (json: string, key: string): Promise<unknown> =>
       sql(
         url,
         `select devts.publish('shop', 'events', ${json}::jsonb, '${key}')`,
       );
-    const large = (n: number) => ({ key: `k${n}`, data: "x".repeat(100_000) });
-    for (const n of range(0, 10)) await events.publishMany([large(n)]);
-    await events.publishMany(range(10, 15).map(large));
-    await untilCompacted(events);
+    await overfill(events);
     using view = await events.view();
     await insert("null", "k0");
     await view.sync();
     assert(!view.has("k0"));
 
-    await insert(`'"waits"'`, "ada");
-    await insert(`'"is deleted"'`, "k1");
+    await insert(`'"is committed"'`, "ada");
     await assertRefuses("full", events.publish("1", { key: "bob" }));
-    const conditional = { key: "k1", expect: view.cursor };
-    await assertRefuses("full", events.publish(undefined, conditional));
     await Promise.all([
       assertRefuses("full", events.publish("1", { key: "bob" })),
-      events.publish(undefined, { key: "k1" }),
+      events.publish(undefined, { key: "k1", expect: view.cursor }),
       assertRefuses("full", events.publish("1", { key: "bob" })),
     ]);
-    await assertRefuses("full", view.sync());
-    await events.publishMany(
-      range(2, 14).map((n) => ({ key: `k${n}`, data: undefined })),
-    );
-    await eventually(() => view.sync().then(() => true, () => false));
+    for (const n of range(2, 14)) await insert("null", `k${n}`);
+    await view.sync();
     assertEquals([...view.keys()].sort(), ["ada", "k14"]);
+    await untilRoom(events);
   },
+});
+
+Deno.test("deletions make room in a full topic, from an object and behind its values", async () => {
+  class Writer extends KeyedObject {
+    write(key: string, value: string | null): void {
+      this.publish(events, value ?? undefined, { key });
+    }
+  }
+  const logger = new Log();
+  const storage = memoryStorage();
+  await using node = createNode({ cluster: "shop", storage, logger });
+  const events = node.use("events", topic<Text>(SMALL));
+  const writers = node.use("writers", objects(Writer));
+  await node.start({ listen: "tcp://127.0.0.1:0" });
+  await overfill(events);
+
+  await writers.get("w").write("ada", "is committed");
+  for (const n of range(0, 14)) await writers.get("w").write(`k${n}`, null);
+  await writers.delivered("w");
+  using view = await events.view();
+  assertEquals([...view.keys()].sort(), ["ada", "k14"]);
+  await untilRoom(events);
+  const warnings = logger.of("warn").filter((line) =>
+    /latest values/.test(line)
+  );
+  assertEquals(warnings.length, 1);
+});
+
+Deno.test("the values of a view cannot be changed in place", async () => {
+  await using one = await started<{ tags: string[] } | undefined>(COMPACT);
+  await one.events.publish({ tags: ["new"] }, { key: "tea" });
+  using view = await one.events.view();
+  assertThrows(() => view.get("tea")?.tags.push("red"), TypeError);
+  assertEquals(view.get("tea"), { tags: ["new"] });
 });
 
 Deno.test("on replicas, a slow backup stays whole while passes are due and the owner fails", async () => {

@@ -151,35 +151,6 @@ export class Mover<T> {
     }
   }
 
-  /** Hands the items that match to `receive`, in order and ahead of the others. Resolves to false if there is no room. */
-  async moveMatching(
-    matches: (item: T) => boolean,
-    receive: Receiver<T>["receive"],
-  ): Promise<boolean> {
-    const { name, clock } = this.#scope;
-    const askedAt = clock.now();
-    let { taken } = await this.#receiver.receive(null, []);
-    for (;;) {
-      const none = { refused: [], after: 0, through: 0, limit: 0 };
-      await this.#outbox.take(name, { taken, askedAt, ...none });
-      const all = await this.findMatching(matches);
-      if (all.length === 0) return true;
-      const count = this.#receiver.countFitting(all.map(([, item]) => item));
-      const receipt = await receive(taken[0] ?? null, all.slice(0, count));
-      if (receipt.isFull) return false;
-      ({ taken } = receipt);
-    }
-  }
-
-  /** Returns the first waiting rows that match. It may read all rows. */
-  async findMatching(matches: (item: T) => boolean): Promise<Batch<T>> {
-    for await (const page of this.pages()) {
-      const found = page.filter(([, item]) => matches(item));
-      if (found.length > 0) return found;
-    }
-    return [];
-  }
-
   /** Reads rows. The malformed ones are left out, and added to `refused`. */
   async #read(
     rows: readonly OutboxRow[],

@@ -1,6 +1,7 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
 import { isThenable } from "../../common/callbacks.ts";
+import { freeze } from "../../common/freeze.ts";
 import { decodeExact, encodeExact } from "../../wire/exact_data.ts";
 import { SortedKeys } from "../../common/sorted_keys.ts";
 import type { Logger } from "../../types.ts";
@@ -459,32 +460,4 @@ export function explainFrozen(error: unknown): void {
     `${reason}; if the value is from this.store, it is frozen: change a copy of it, and set that, as in this.store.set(name, [...list, item])`;
   // The application may have frozen the error, too. An assignment would throw.
   Reflect.set(error, "message", message);
-}
-
-/** Hides the methods that change a `Map` or a `Set`, as `Object.freeze` does not stop them. */
-const READ_ONLY: PropertyDescriptorMap = Object.fromEntries(
-  ["set", "add", "delete", "clear", "getOrInsert", "getOrInsertComputed"].map((
-    name,
-  ) => [name, {
-    value(): never {
-      throw new TypeError(
-        `Cannot call ${name}(): the object is not extensible`,
-      );
-    },
-  }]),
-);
-
-/** Freezes a decoded value. Returns false if it has bytes or a `Date`, which cannot be frozen. */
-function freeze(value: unknown): boolean {
-  if (typeof value !== "object" || value === null) return true;
-  const isBytes = ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
-  if (isBytes || value instanceof Date) return false;
-  const isCollection = value instanceof Map || value instanceof Set;
-  if (isCollection) Object.defineProperties(value, READ_ONLY);
-  Object.freeze(value);
-  let isFrozen = true;
-  for (const part of isCollection ? value : Object.values(value)) {
-    if (!freeze(part)) isFrozen = false;
-  }
-  return isFrozen;
 }
