@@ -28,7 +28,7 @@ const [id = "", folder = "", entry = ""] = Deno.args;
 class Concert extends KeyedObject {
   buy(): number {
     const seat = this.sold() + 1;
-    this.publish(sales, seat); // an event, in the same commit
+    this.publish(sales, seat); // an event, if and only if this commits
     this.store.set("sold", seat);
     return seat;
   }
@@ -40,16 +40,12 @@ class Concert extends KeyedObject {
   }
 }
 
-// If its server dies, a run continues on another one, which repeats the step in
-// progress. With the id of the step, that buys no second seat and adds no second mail.
+// If its server dies, a run continues on another one. It buys no second seat, and adds no second mail.
 const purchase = workflow(async (step, customer: string) => {
-  const seat = await step.do(
-    "buy",
-    ({ id }) => concerts.get("friday", { idempotencyKey: id }).buy(),
-  );
+  const seat = await step.call("buy", concerts.get("friday"), "buy");
   await step.do(
     "mail",
-    ({ id }) => mails.add(`${customer} has seat ${seat}`, { id }),
+    ({ publish }) => publish(mails, `${customer} has seat ${seat}`),
   );
 });
 
@@ -72,13 +68,13 @@ process.stdin.on("end", () => process.exit()).resume();
 await node.start({ listen: "tcp://127.0.0.1:0", join: [entry] });
 
 // Handlers run at least once. These are idempotent: a repetition writes the same file.
-mails.work((text, { id }) =>
-  Deno.writeTextFile(`${folder}/mails/${encodeURIComponent(id)}`, text)
+mails.work((text, { identity }) =>
+  Deno.writeTextFile(`${folder}/mails/${identity}`, text)
 );
 sales.consume(
   "report",
-  (seat, { position }) =>
-    Deno.writeTextFile(`${folder}/events/${position}`, `seat ${seat} is sold`),
+  (seat, { identity }) =>
+    Deno.writeTextFile(`${folder}/events/${identity}`, `seat ${seat} is sold`),
 );
 
 node.on("price", (concert) => prices.get(concert));
