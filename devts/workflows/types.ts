@@ -205,7 +205,7 @@ export interface Step<out M = unknown> {
   ): Promise<{ readonly data: M[N] } | null>;
   /**
    * Resolves to the oldest unread message that was sent with this name, or to `null` after `timeout` ms. A wait
-   * that loses a `Promise.race` goes on, and takes the next message unless a later wait does.
+   * that has lost a `Promise.race` against another step takes no message until the function awaits it again.
    */
   waitFor<T = unknown>(
     name: string & Record<keyof M, never>,

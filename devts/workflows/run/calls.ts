@@ -13,6 +13,7 @@ import { PATCH_OPTIONS, STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
 import type { StepRow } from "../rows.ts";
 import type { Effects } from "../../work/attempts/effect_types.ts";
 import type { Step, StepContext, StepOptions, WaitOptions } from "../types.ts";
+import type { StepPromise } from "./step_promise.ts";
 
 export type Work = (context: StepContext & Effects) => unknown;
 
@@ -46,6 +47,7 @@ interface CallOf<R extends Request> {
   readonly request: R;
   /** Its row; `null` until it has begun. */
   row: StepRow | null;
+  readonly promise: StepPromise<never>;
   readonly resolve: (value: never) => void;
   readonly reject: (error: Error) => void;
 }

@@ -68,6 +68,7 @@ import { Patches } from "./patches.ts";
 import { Progress } from "./progress.ts";
 import { endTurns, guardTurn } from "./rejections.ts";
 import type { RemoteSteps } from "./remote_steps.ts";
+import { StepPromise } from "./step_promise.ts";
 import { Waits } from "./waits.ts";
 
 /** Maximum number of turns in a row. Then other work of the process gets its chance. */
@@ -534,9 +535,9 @@ export class Execution {
   }
 
   #ask(name: string, request: Request): Promise<never> {
-    const { promise, resolve, reject } = Promise.withResolvers<never>();
+    const { promise, resolve, reject } = StepPromise.create();
     // A step that fails before it is awaited must not end the process.
-    promise.catch(() => {});
+    promise.ignoreRejection();
     if (!this.#isInTurn || !this.#hasRoom()) {
       this.#rejectSoon(reject, this.#refuse(name));
       return promise;
@@ -556,6 +557,7 @@ export class Execution {
       isFirst,
       request,
       row,
+      promise,
       resolve,
       reject,
     } as Call;
@@ -851,7 +853,7 @@ export class Execution {
     const wait = `waits for ${quoted(name)}`;
     this.#warnOnce(
       wait,
-      `the function ${wait} again, although an older wait for it has stayed open. If that has lost a race, it takes a message that comes while no newer wait is open: use step.waitFor(names, { timeout }) instead of Promise.race`,
+      `the function ${wait} again, although an older wait for it has stayed open. If that has lost a race behind then() or an async function, it can take a message that comes while no newer wait is open: pass the steps themselves to Promise.race, or use step.waitFor(names, { timeout })`,
     );
   }
 

@@ -1,13 +1,15 @@
 /**
  * The steps of a run that wait: for a time, for a message, or for their next attempt. A `call` waits for its timeout.
  *
- * A run cannot see that a promise has lost a race, so a wait that has lost stays open. These rules keep it from
- * taking a message that the function expects elsewhere:
+ * A wait that has lost a race stays open, as the function may await it again. Until then it is **parked**: it neither
+ * takes a message nor times out. If callbacks or an async function stand between the wait and the race, these still
+ * need its end. The following rules keep such a wait from taking a message that the function expects elsewhere:
  *
  * - The waits of the latest turn come first, and among these the oldest.
  * - The function sees each end before the next message is handed out, and so can ask again.
  * - A wait is **overtaken** if a sleep or another wait of its turn has ended first. Once the function has asked again
  *   beside such a wait, overtaken ones with that name get no message while the run has work that may lead to a new one.
+ *   Neither does a wait that has only callbacks left.
  */
 import TinyQueue from "tinyqueue";
 import { arrivalOf, type MessageRow } from "../rows.ts";
@@ -66,6 +68,7 @@ export class Waits {
   readonly #held = new Set<string>();
   /** The names whose message an overtaken wait has taken while the run had work. It may be swallowed. */
   readonly #doubtful = new Set<string>();
+  readonly #parked = new Set<Wait>();
   #count = 0;
 
   /** `onRace` gets the name of a message for which the function asks beside or after an overtaken wait. */
@@ -80,19 +83,20 @@ export class Waits {
     return this.#heap.peek()?.due ?? Infinity;
   }
 
-  /** Adds a wait. Those for messages must come in the order of their turns. */
+  /** Adds a wait. */
   add(call: Call, due: number): void {
     const wait = { call, due, n: this.#count++, isOver: false };
     this.#heap.push(wait);
     for (const name of messageNamesOf(call)) {
       const before = this.#readerOf(name);
       const all = this.#readers.get(name) ?? [];
-      if (before?.call.turn !== call.turn) {
-        all.push({ turn: call.turn, waits: new Set() });
+      let at = all.findLastIndex(({ turn }) => turn <= call.turn);
+      if (all[at]?.turn !== call.turn) {
+        all.splice(++at, 0, { turn: call.turn, waits: new Set() });
         if (before && this.#isOvertaken(before)) this.#noteRace(name);
       }
       if (this.#doubtful.delete(name)) this.#noteRace(name);
-      all.at(-1)?.waits.add(wait);
+      all[at]?.waits.add(wait);
       this.#readers.set(name, all);
       this.#changed.add(name);
     }
@@ -106,6 +110,7 @@ export class Waits {
 
   /** Lets no present wait take a message any more. */
   dropReaders(): void {
+    this.#parked.clear();
     this.#readers.clear();
   }
 
@@ -132,7 +137,7 @@ export class Waits {
     const arrival = message ? Math.min(message.at, now) : Infinity;
     while (this.next <= now && this.next < arrival) {
       const wait = this.#heap.pop();
-      if (wait) wakeups.push({ call: this.#end(wait) });
+      if (wait && !this.#park(wait)) wakeups.push({ call: this.#end(wait) });
     }
     if (
       message && reader &&
@@ -140,19 +145,18 @@ export class Waits {
     ) {
       wakeups.push({ call: this.#end(reader), message });
       this.#changed.add(message.name);
-      if (hasWork && this.#isOvertaken(reader)) {
-        this.#doubtful.add(message.name);
-      }
+      const isDoubtful = reader.call.promise.audience === "callbacks" ||
+        hasWork && this.#isOvertaken(reader);
+      if (isDoubtful) this.#doubtful.add(message.name);
     }
     return wakeups;
   }
 
   /** Returns the oldest message that a wait may take, and that wait. */
   #nextDelivery(hasWork: boolean): readonly [Offer, Wait] | null {
-    if (!hasWork && this.#held.size > 0) {
-      for (const name of this.#held) this.#changed.add(name);
-      this.#held.clear();
-    }
+    // The work may have ended, or the function may await their waits again.
+    for (const name of this.#held) this.#changed.add(name);
+    this.#held.clear();
     for (const name of this.#changed) {
       const [row, message] = this.#inbox.next(name) ?? [];
       if (row && message) this.#offers.push({ ...message, name, row });
@@ -162,7 +166,8 @@ export class Waits {
       const { name, row } = offer;
       const reader = this.#readerOf(name);
       if (!reader || !this.#inbox.isUnread(row)) continue;
-      const hasLost = this.#raced.has(name) && this.#isOvertaken(reader);
+      const hasLost = reader.call.promise.audience === "callbacks" ||
+        this.#raced.has(name) && this.#isOvertaken(reader);
       if (hasLost && hasWork) this.#held.add(name);
       else return [offer, reader];
     }
@@ -171,7 +176,22 @@ export class Waits {
 
   /** Returns the wait that gets the next message with a name. */
   #readerOf(name: string): Wait | undefined {
-    return this.#readers.get(name)?.at(-1)?.waits.values().next().value;
+    for (;;) {
+      const wait = this.#readers.get(name)?.at(-1)?.waits.values().next().value;
+      if (!wait || !this.#park(wait)) return wait;
+    }
+  }
+
+  /** Removes a wait for a message until the function listens to it again. Returns false if it does now. */
+  #park(wait: Wait): boolean {
+    const { call, call: { promise, request }, due } = wait;
+    if (request.kind !== "waitFor" || promise.audience !== "nobody") {
+      return false;
+    }
+    this.#parked.add(wait);
+    promise.onListen = () => this.#parked.delete(wait) && this.add(call, due);
+    this.#end(wait);
+    return true;
   }
 
   #isOvertaken({ call: { turn, name } }: Wait): boolean {

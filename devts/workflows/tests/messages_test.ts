@@ -7,10 +7,15 @@ import { type Step, type Workflow, workflow, WorkflowError } from "../mod.ts";
 import { type Scenario, testRule } from "./_faults.ts";
 import { DAY, HOUR, Lab } from "./_lab.ts";
 
+/** Waits inside an async function, which hides from the run that the wait loses a race. */
+async function hidden(step: Step, name: string): Promise<unknown> {
+  return (await step.waitFor(name))?.data ?? true;
+}
+
 /** Races a wait against a reminder on three days, and returns the day of the approval. */
 async function remind(step: Step): Promise<number | "expired"> {
   for (let day = 0; day < 3; day++) {
-    const waits = [step.waitFor("approval"), step.sleep("remind", DAY)];
+    const waits = [hidden(step, "approval"), step.sleep("remind", DAY)];
     if (await Promise.race(waits)) return day;
   }
   return "expired";
@@ -51,9 +56,9 @@ const duringWork: Scenario = async (lab) => {
   const flow = await lab.deploy(async (step) => {
     const all = [];
     for (let round = 0; round < 5; round++) {
-      const waits = [step.waitFor("m"), step.sleep("remind", DAY)];
+      const waits = [hidden(step, "m"), step.sleep("remind", DAY)];
       const message = await Promise.race(waits);
-      if (message) all.push(await step.do("handle", () => message.data));
+      if (message) all.push(await step.do("handle", () => message));
     }
     return all;
   }, { keep: 9 * DAY });
@@ -95,11 +100,110 @@ testRule("messages are duplicates by name and id", byNameAndId, {
   fault: "names !== undefined",
 });
 
-Deno.test("the log warns if the first wait that has lost a race takes a message", async () => {
+/** Sends a message between a race that its wait has lost and the next wait. */
+function betweenRaces(race: (step: Step) => Promise<unknown>): Scenario {
+  return async (lab) => {
+    const flow = await lab.deploy(async (step) => {
+      await race(step).catch(() => {});
+      await step.sleep("rest", DAY);
+      return (await step.waitFor("m", { timeout: DAY }))?.data;
+    });
+    const id = await flow.start();
+    await lab.clock.advance(2 * HOUR);
+    await flow.send(id, "m", 1);
+    await lab.clock.advance(2 * DAY);
+    assertEquals([await flow.result(id), lab.log.of("warn")], [1, []]);
+  };
+}
+
+testRule(
+  "a wait that has lost a race takes no message",
+  betweenRaces((step) =>
+    Promise.race([step.waitFor("m"), step.sleep("gap", HOUR)])
+  ),
+  { file: "waits.ts", code: 'promise.audience !== "nobody"', fault: "true" },
+);
+
+const RACES: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
+  "a step with work": (step) =>
+    Promise.race([step.waitFor("m"), step.do("fast", () => {})]),
+  "a step with a callback": (step) =>
+    Promise.race([step.waitFor("m"), step.sleep("gap", 0).then(() => "late")]),
+  "another wait, in Promise.any": (step) =>
+    Promise.any([step.waitFor("m"), step.waitFor("n", { timeout: HOUR })]),
+  "a rejection, in Promise.all": (step) =>
+    Promise.all([
+      step.waitFor("m"),
+      step.sleep("gap", 0).then(() => Promise.reject(new Error("no"))),
+    ]),
+};
+for (const [winner, race] of Object.entries(RACES)) {
+  Deno.test(`nor does one that has lost against ${winner}`, async () => {
+    await using lab = new Lab();
+    await betweenRaces(race)(lab);
+  });
+}
+
+Deno.test("a wait that has lost a race gets its message or its timeout once it is awaited again", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    const wait = step.waitFor("m", { timeout: 3 * HOUR });
+    await Promise.race([wait, step.sleep("gap", HOUR)]);
+    await step.sleep("rest", DAY);
+    return await wait;
+  }, { keep: 9 * DAY });
+  for (const id of ["in time", "late"]) await flow.start(undefined, { id });
+  await lab.clock.advance(2 * HOUR);
+  await flow.send("in time", "m", 1);
+  await lab.clock.advance(2 * HOUR);
+  await flow.send("late", "m", 2);
+  await lab.clock.advance(DAY);
+  assertEquals(await flow.result("in time"), { data: 1 });
+  assertEquals(await flow.result("late"), null);
+});
+
+Deno.test("a wait that has lost a race still serves a branch that awaits it, and its callbacks", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    const got: unknown[] = [];
+    const first = step.waitFor("a");
+    (async () => got.push((await first)?.data))();
+    const second = step.waitFor("b").then((one) => got.push(one?.data));
+    await Promise.race([first, second, step.sleep("gap", 0)]);
+    await step.sleep("rest", DAY);
+    return got;
+  });
+  const id = await flow.start();
+  await lab.clock.advance(HOUR);
+  await flow.send(id, "a", 1);
+  await flow.send(id, "b", 2);
+  await lab.clock.advance(DAY);
+  assertEquals(await flow.result(id), [1, 2]);
+});
+
+Deno.test("a wait with a callback that has lost a race takes no message during a step", async () => {
   await using lab = new Lab();
   const gate = Promise.withResolvers<void>();
   const flow = await lab.deploy(async (step) => {
-    while (!await Promise.race([step.waitFor("m"), step.sleep("gap", 0)])) {
+    const wait = (): Promise<unknown> =>
+      step.waitFor("m").then((one) => one?.data);
+    await Promise.race([wait(), step.sleep("gap", 0)]);
+    await step.do("remind", () => (lab.seen.push("remind"), gate.promise));
+    return await Promise.race([wait(), step.sleep("limit", HOUR)]);
+  });
+  const id = await flow.start();
+  await eventually(() => lab.seen.length > 0);
+  await flow.send(id, "m", 1);
+  gate.resolve();
+  await lab.clock.advance(HOUR);
+  assertEquals(await flow.result(id), 1);
+});
+
+Deno.test("the log warns if a wait that has lost a race unseen takes a message", async () => {
+  await using lab = new Lab();
+  const gate = Promise.withResolvers<void>();
+  const flow = await lab.deploy(async (step) => {
+    while (!await Promise.race([hidden(step, "m"), step.sleep("gap", 0)])) {
       await step.do("remind", () => (lab.seen.push("remind"), gate.promise));
       await step.waitFor("m");
     }
