@@ -405,3 +405,34 @@ Deno.test("a run that ends cancels the open children of its failed child", async
   await clock.advance(5 * MINUTE);
   assertEquals(notes, ["pack a", "unpack a"]);
 });
+
+Deno.test("while a queue is full, a step waits for room, and its timeout and its cancel do not", async () => {
+  using clock = testClock();
+  const log = new Log();
+  await using node = nodeOf(log);
+  const labels = node.use("labels", jobs<string, string>({ maxJobs: 1 }));
+  const orders = node.use(
+    "orders",
+    workflow((step, timeout: number) =>
+      step.call("label", labels, step.runId, { timeout })
+    ),
+  );
+  await labels.add("first");
+  await orders.start(MINUTE, { id: "late" });
+  for (const id of ["cancelled", "patient"]) await orders.start(DAY, { id });
+  await clock.advance(MINUTE);
+  await orders.cancel("cancelled");
+  await clock.advance(0);
+  assertEquals((await orders.get("late"))?.error?.name, "TimeoutError");
+  assertEquals((await orders.get("cancelled"))?.state, "cancelled");
+  assertStringIncludes(log.of("warn").join(), 'start a job of "labels": the queue');
+  // It asks for its answer meanwhile.
+  await clock.advance(15 * MINUTE);
+  const printed: string[] = [];
+  labels.work((id) => (printed.push(id), id));
+  await clock.advance(MINUTE);
+  assertEquals(printed, ["first", "patient"]);
+  await orders.retry("late");
+  assertEquals(await orders.result("patient"), "patient");
+  assertEquals(await orders.result("late"), "late");
+});

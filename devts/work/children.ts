@@ -27,4 +27,6 @@ export type ChildAnswer =
   | CallAnswer
   | { readonly kind: "done"; readonly value: StoredResult }
   | { readonly kind: "failed"; readonly error: RunError }
-  | { readonly kind: "cancelled" };
+  | { readonly kind: "cancelled" }
+  /** It has not started, and the step must try again. In its outbox, the start would hold up all cancels. */
+  | { readonly kind: "busy"; readonly why: string };

@@ -20,7 +20,7 @@ export function answerOf(
 export function outcomeOf(
   { scope, payloads }: WorkflowContext,
   child: ChildRow,
-  answer: ChildAnswer,
+  answer: Exclude<ChildAnswer, { kind: "busy" }>,
 ): Pick<StepRow, "value" | "error"> {
   const title = child.kind === "method"
     ? `the call of ${child.method}() of ${quoted(child.id)}`

@@ -11,6 +11,9 @@ import { addressOfRun, type ChildRow, type StepRow } from "../rows.ts";
 import { storeError } from "../values.ts";
 import type { ChildCall } from "./calls.ts";
 
+/** Interval at which a run checks whether its full outbox has room for a call, in ms. */
+export const OUTBOX_CHECK = 5_000;
+
 /** What names a run for its children. */
 export interface Parent {
   readonly id: string;
@@ -130,15 +133,29 @@ export class Children {
       post(item);
       change(call, {
         child: { ...child, address: item[0], token, ...round && { round } },
-        due: timeout === undefined ? undefined : wallClock() + timeout,
+        ...!isAwaited(call.row) &&
+          { due: timeout === undefined ? undefined : wallClock() + timeout },
         isQueued: undefined,
       });
       this.add(call);
       return true;
     } catch (error) {
+      this.take(call.key);
       end(call, { error: storeError(error), isQueued: undefined });
       return false;
     }
+  }
+
+  /** Acts on the time of a step: its timeout, or its next start. Returns when to call this again, if it had no room. */
+  wake(call: ChildCall, now: number): number | null {
+    const { due = Infinity, child: { retryAt = Infinity } = {} } = call.row ??
+      {};
+    if (due <= now) this.cancel(call, "timeout");
+    else if (retryAt <= now && this.#cancellable.has(call)) {
+      if (this.#execution.isOutboxFull()) return now + OUTBOX_CHECK;
+      this.#start(call);
+    }
+    return null;
   }
 
   /** Cancels each child once: a second cancel would abort its compensation. */
@@ -152,6 +169,9 @@ export class Children {
     const { change, post } = this.#execution;
     post(requestOf(this.#scope, this.#parent, call.key, child, "cancel"));
     change(call, { child: { ...child, cancelledBy }, due: undefined });
+    // There is no child that would answer the cancel.
+    if (child.retryAt === undefined) return;
+    post(requestOf(this.#scope, this.#parent, call.key, child, "ask"));
   }
 
   /** Forgets the steps that have not started, as they are rejected. */

@@ -60,7 +60,7 @@ import {
   type Request,
   stepOf,
 } from "./calls.ts";
-import { Children } from "./children.ts";
+import { Children, OUTBOX_CHECK } from "./children.ts";
 import type { WorkflowContext } from "./context.ts";
 import type { Inbox } from "./inbox.ts";
 import type { OwnSteps } from "./own_steps.ts";
@@ -77,8 +77,6 @@ const MAX_TURNS = 100;
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
-/** Interval at which a run checks whether its full outbox has room for a call, in ms. */
-const OUTBOX_CHECK = 5_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
 /** Maximum number of habits of a function that a node warns of. */
@@ -736,6 +734,8 @@ export class Execution {
     const now = scope.wallClock();
     const asked = this.#asked;
     for (const call of asked) {
+      const retryAt = call.row?.child?.retryAt;
+      if (retryAt !== undefined) this.#waits.add(call, retryAt);
       if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
       else if (isDo(call)) this.#ready.push(call);
       else if (!isChild(call)) {
@@ -755,8 +755,10 @@ export class Execution {
     const hasWork = this.#openWork + this.#children.size > 0;
     for (const { call, message } of this.#waits.take(now, hasWork)) {
       if (isDo(call)) this.#ready.push(call);
-      else if (isChild(call)) this.#children.cancel(call, "timeout");
-      else if (!message) this.#end(call, {});
+      else if (isChild(call)) {
+        const again = this.#children.wake(call, now);
+        if (again !== null) this.#waits.add(call, again);
+      } else if (!message) this.#end(call, {});
       else {
         const { name, bytes, row } = message;
         this.#end(call, {

@@ -8,6 +8,7 @@ import {
 } from "@devts/node/objects/internal";
 import type { ChildAnswer } from "../../work/children.ts";
 import {
+  type ChildRow,
   HEAD,
   type Head,
   RESULT,
@@ -23,6 +24,9 @@ import type { WorkflowContext } from "./context.ts";
 const MAX_PAUSE = { job: 1_800_000, run: 43_200_000, method: 43_200_000 };
 /** Further time for which a run stays in memory for each open call, in ms. Otherwise slow answers would each load it. */
 const LINGER = 10;
+/** Shortest and longest pause after a child had no room, in ms. */
+const MIN_BUSY = 1_000;
+const MAX_BUSY = 30_000;
 
 /** The run, as its family uses it. */
 export interface FamilyRun {
@@ -72,10 +76,17 @@ export class Family {
   // As a parent
 
   /** Returns the row of a step after its answer; `null` if the step does not await this one. */
-  rowAfter(key: string, token: string, answer: ChildAnswer): StepRow | null {
+  rowAfter(key: string, token: string, given: ChildAnswer): StepRow | null {
     const row = this.#run.store.get<StepRow>(key);
     if (!row?.child || row.child.token !== token) return null;
     const { child } = row;
+    const hasNotStarted = given.kind === "busy" ||
+      given.kind === "lost" && child.retryAt !== undefined;
+    if (hasNotStarted && !child.cancelledBy) {
+      const isNews = given.kind === "busy" && isAwaited(row);
+      return isNews ? this.#postponed(row, given.why) : null;
+    }
+    const answer = hasNotStarted ? { kind: "cancelled" } as const : given;
     const outcome = outcomeOf(this.#context, child, answer);
     if (row.order !== undefined || child.hasStopped) {
       // Somebody has retried the child alone. It may be gone when this run is retried, and would then run again.
@@ -106,6 +117,21 @@ export class Family {
       ended,
       order,
     };
+  }
+
+  /** Returns the row of a step whose child had no room. */
+  #postponed(row: StepRow & { readonly child: ChildRow }, why: string): StepRow {
+    const { scope, failureLog } = this.#context;
+    const { child, started } = row;
+    const now = scope.wallClock();
+    const pause = Math.max(MIN_BUSY, Math.min(now - started, MAX_BUSY));
+    failureLog.warn(
+      "retried",
+      `the run ${
+        quoted(this.#run.id)
+      } waits to start a ${child.kind} of "${child.name}": ${why}`,
+    );
+    return { ...row, child: { ...child, retryAt: now + pause } };
   }
 
   /** Notes that the run has started children. */
