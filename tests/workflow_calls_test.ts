@@ -436,3 +436,41 @@ Deno.test("while a queue is full, a step waits for room, and its timeout and its
   assertEquals(await orders.result("patient"), "patient");
   assertEquals(await orders.result("late"), "late");
 });
+
+Deno.test("a cancelled child that starts again replaces its children with explicit ids", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const notes: string[] = [];
+  const parcels = node.use("parcels", workflow(parcelOf(notes)));
+  const pallets = node.use(
+    "pallets",
+    workflow((step, id: string) => step.call("parcel", parcels, id, { id })),
+  );
+  const shipments = node.use(
+    "shipments",
+    workflow((step) =>
+      Promise.all([
+        step.call("a", parcels, "a", { id: "a" }),
+        step.call("b", pallets, "b"),
+      ])
+    ),
+  );
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      step.call("ship", shipments, undefined, { timeout: 5 * MINUTE })
+    ),
+  );
+  const id = await orders.start();
+  for (let round = 0; round < 2; round++) {
+    await clock.advance(10 * MINUTE);
+    assertEquals((await causeOf(orders.result(id))).name, "TimeoutError");
+    await orders.retry(id);
+  }
+  await clock.advance(0);
+  for (const parcel of ["a", "b"]) await parcels.send(parcel, "go");
+  assertEquals(await orders.result(id), ["a", "b"]);
+  assertEquals(notes.filter((note) => note === "pack b").length, 3);
+  const stranger = orders.result(await orders.start());
+  assertStringIncludes((await causeOf(stranger)).message, "is taken");
+});

@@ -18,6 +18,8 @@ export type ChildRequest<Start> =
       readonly op: "start";
       readonly start: Start;
       readonly round?: string | undefined;
+      /** The id of the step before any restart of its run, or of an ancestor. Without one, it is missing. */
+      readonly line?: string | undefined;
     }
     | { readonly op: "ask" | "cancel" }
   );

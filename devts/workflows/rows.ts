@@ -81,6 +81,8 @@ export interface Origin {
   readonly trace?: string | undefined;
   /** Number of the row of the outbox from which it has started. */
   readonly outbox?: number | undefined;
+  /** The nonce of its first predecessor, if `retry` has restarted it or one of its ancestors. */
+  readonly line?: string | undefined;
   /** The step that awaits the run, and its id. */
   readonly parent?:
     | { readonly replyTo: ReplyTo; readonly step: string }

@@ -39,11 +39,11 @@ export function addresseeOf(
   }
   return {
     hasOptions: true,
-    child(what, [input, options = {}], step, replyTo, round) {
+    child(what, [input, options = {}], step, replyTo, round, line) {
       check(what, options, { id: true });
       const { id = step } = propertiesOf(options);
       const start = payloads.encode(input, `${what}its input`);
-      const request = { op: "start", id: step, replyTo, start, round } as const;
+      const request = { op: "start", id: step, replyTo, start, round, line } as const;
       const item = itemOf(what, id, CHILD, request);
       return { item, kind: "run", name: scope.name, id: String(id) };
     },

@@ -18,6 +18,7 @@ export const OUTBOX_CHECK = 5_000;
 export interface Parent {
   readonly id: string;
   readonly nonce: string;
+  readonly line?: string | undefined;
 }
 
 /** The execution, as its children use it. It stores the rows together with the items. */
@@ -122,6 +123,7 @@ export class Children {
     const token = Math.floor(random() * 2 ** 48).toString(36);
     const noted = roundAfter(call.row) ?? this.#execution.retried(call.key);
     const round = typeof noted === "string" ? noted : undefined;
+    const { line } = this.#parent;
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,
@@ -129,6 +131,7 @@ export class Children {
         uuidOf(`${this.#parent.nonce} ${call.key}`),
         [addressOfRun(name, this.#parent.id), call.key, token],
         round,
+        line && uuidOf(`${line} ${call.key}`),
       );
       post(item);
       change(call, {

@@ -211,7 +211,8 @@ export class Execution {
     this.#context = context;
     this.#run = run;
     this.#waits = new Waits(run.inbox, (name) => this.#warnOfRace(name));
-    const parent = { id: run.id, nonce: run.origin.nonce };
+    const { nonce, line } = run.origin;
+    const parent = { id: run.id, nonce, line };
     this.#children = new Children(context.scope, parent, {
       change: (call, changes) => this.#change(call, changes),
       end: (call, changes) => this.#end(call, changes),

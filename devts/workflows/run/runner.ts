@@ -256,6 +256,16 @@ export abstract class Runner extends KeyedObject<RunEvent> {
       if (isOwn) return family.answerIfEnded(replyTo);
       return family.answer(replyTo, { kind: "lost" });
     }
+    const line = request.line ?? step;
+    // Its parent was restarted, so this run is the child of a predecessor.
+    if (head && !isOwn && (head.line ?? head.parent?.step) === line) {
+      if (head.ended === undefined) {
+        const why = `${this.#title} of an earlier start has not ended`;
+        return family.answer(replyTo, { kind: "busy", why });
+      }
+      this.#clear();
+      return this[CHILD](request);
+    }
     if (head && !isOwn) return family.refuse(replyTo);
     const parent = { step, replyTo };
     if (head && head.state !== "cancelled") {
@@ -268,7 +278,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const nonce = round ? `${step} ${round}` : step;
     if (head) this.#clear();
     const trace = this.#context.tracer?.inject();
-    this.start(request.start, { nonce, trace, parent });
+    this.start(request.start, { nonce, trace, parent, ...nonce !== line && { line } });
   }
 
   /** Ends a step with the first answer of its child. */

@@ -32,13 +32,14 @@ export interface Addressee {
   item?(what: string, args: readonly unknown[]): Item;
   /** `true` if the last argument has options. */
   readonly hasOptions: boolean;
-  /** `step` is the id of the step. `round` tells this start from earlier ones whose child was cancelled. */
+  /** `step` is the id of the step. `round` tells this start from earlier ones whose child was cancelled. `line` is the id that the step has had before its run was restarted. */
   child(
     what: string,
     args: readonly unknown[],
     step: string,
     replyTo: ReplyTo,
     round?: string,
+    line?: string,
   ): Child & { readonly item: Item };
 }
 
