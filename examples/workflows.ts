@@ -32,7 +32,7 @@ export const onboarding = (shop: Shop) =>
     await step.waitFor("acted", { timeout: 3 * DAY });
     await step.do("charge", ({ id }) => shop.charge(user, id));
     await step.do("provision", () => shop.provision(user))
-      .catch(() => step.do("refund", () => shop.refund(user)));
+      .catch(() => step.shielded.do("refund", () => shop.refund(user)));
   });
 
 export const imports = (shop: Shop) =>
@@ -76,8 +76,7 @@ export function useOrders(node: Node, book: Book) {
       ids.map((id) => step.call(id, parcels, undefined, { id })),
     );
     const lost = ends.filter(({ status }) => status === "rejected").length;
-    const refund = () => step.call("refund", accounts.get(user), "add", -lost);
-    if (lost > 0) await refund().catch(refund); // a late cancel rejects the first
+    await step.shielded.call("refund", accounts.get(user), "add", -lost);
     return ids.length - lost;
   });
   return { accounts, parcels, orders: node.use("orders", order) };

@@ -474,3 +474,64 @@ Deno.test("a cancelled child that starts again replaces its children with explic
   const stranger = orders.result(await orders.start());
   assertStringIncludes((await causeOf(stranger)).message, "is taken");
 });
+
+Deno.test("a late cancel passes the shielded steps, and rejects the next other one", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const notes: string[] = [];
+  const gate = Promise.withResolvers<void>();
+  const stock = node.use("stock", objects(Stock));
+  const parcels = node.use("parcels", workflow(parcelOf(notes)));
+  const orders = node.use(
+    "orders",
+    workflow(async (step) => {
+      const { shielded } = step;
+      await Promise.race([step.sleep("loser", DAY), step.sleep("winner", 0)]);
+      await shielded.do("refund", async ({ signal }) => {
+        notes.push("refund");
+        await gate.promise;
+        signal.throwIfAborted();
+      });
+      await shielded.call("take", stock.get("tea"), "take", 6)
+        .catch(({ message }) => shielded.do("note", () => notes.push(message)));
+      await shielded.call("return", parcels, "a", { id: "a" });
+      await step.do("ship", () => notes.push("ship"));
+    }),
+  );
+  const id = await orders.start();
+  await eventually(() => notes.length > 0);
+  await orders.cancel(id);
+  gate.resolve();
+  await clock.advance(MINUTE);
+  await parcels.send("a", "go");
+  await clock.advance(MINUTE);
+  assertEquals(notes, ["refund", "sold out", "pack a"]);
+  assertEquals((await orders.get(id))?.state, "cancelled");
+});
+
+Deno.test("a cancel rejects the steps beside shielded ones, which go on", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const parcels = node.use("parcels", workflow(parcelOf([])));
+  const orders = node.use(
+    "orders",
+    workflow(async (step) => {
+      const ends = await Promise.allSettled([
+        step.call("a", parcels, "a"),
+        step.sleep("rest", DAY),
+        step.shielded.call("b", parcels, "b", { id: "b" }),
+        step.shielded.sleep("pause", 5 * MINUTE),
+        step.shielded.do("flaky", { backoff: 3 * MINUTE }, ({ attempt }) => {
+          if (attempt === 1) throw new Error("again");
+        }),
+      ]);
+      return await step.do("report", () => ends.map(({ status }) => status[0]));
+    }),
+  );
+  const id = await orders.start();
+  await clock.advance(0);
+  await orders.cancel(id);
+  await clock.advance(10 * MINUTE);
+  await parcels.send("b", "go");
+  assertEquals((await orders.result(id)).join(""), "rrfff");
+});

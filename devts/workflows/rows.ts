@@ -151,6 +151,8 @@ export interface ChildRow extends Child {
   readonly cancelledBy?: "run" | "timeout";
   /** `true` if it was cancelled, or has ended without a result while the run cancels. */
   readonly hasStopped?: true;
+  /** `true` if the `cancel` of the run does not reach it. */
+  readonly isShielded?: true;
   /** Time of the next start, if the child had no room. */
   readonly retryAt?: number;
   /** The token of the last start whose child has stopped. The steps of this one need other ids. */

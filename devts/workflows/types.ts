@@ -119,6 +119,11 @@ export interface WaitOptions {
 export interface Step<out M = unknown> {
   /** Id of the run. */
   readonly runId: string;
+  /**
+   * The same steps, for compensation: `cancel` neither aborts nor rejects them. If only such steps are open, it rejects
+   * the next one that is not shielded.
+   */
+  readonly shielded: Omit<Step<M>, "shielded">;
   /** Calls a function whose result has instances of classes. It resolves to their {@linkcode Stored} form. */
   do<T>(
     name: string,

@@ -97,6 +97,10 @@ export class Attempt {
     this.#timed.abort(reason);
   }
 
+  get isShielded(): boolean {
+    return this.#call.isShielded;
+  }
+
   /** `true` once only a result counts. */
   get isAborted(): boolean {
     return this.#isAborted;

@@ -45,6 +45,8 @@ interface CallOf<R extends Request> {
   /** `true` for the first step that its turn has asked for. */
   readonly isFirst: boolean;
   readonly request: R;
+  /** `true` if the `cancel` of the run does not reach it. */
+  readonly isShielded: boolean;
   /** Its row; `null` until it has begun. */
   row: StepRow | null;
   readonly promise: StepPromise<never>;
@@ -92,11 +94,11 @@ export interface Stepper extends Pick<Step, "runId" | "progress"> {
   patched(name: string, isRetired: boolean): boolean;
 }
 
-/** Returns the `step` for one execution. Its methods throw at once if an argument is wrong. */
+/** Returns the methods of `step`, or of `step.shielded`, for one execution. They throw at once if an argument is wrong. */
 export function stepOf(
   { logger, wallClock }: Scope,
   { runId, ask, patched, progress }: Stepper,
-): Step {
+): Omit<Step, "shielded"> {
   const check = (method: string, name: unknown): string => {
     checkText(`The first argument of step.${method}(), its name,`, name, 1);
     return name;

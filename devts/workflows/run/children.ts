@@ -79,6 +79,11 @@ export class Children {
     return this.#awaited.size;
   }
 
+  /** `true` if a cancel must wait for an answer. */
+  get holdsCancel(): boolean {
+    return this.#awaited.values().some(({ isShielded }) => !isShielded);
+  }
+
   /** `true` if steps wait for room. */
   get hasUnstarted(): boolean {
     return this.#unstarted.size > 0;
@@ -135,7 +140,7 @@ export class Children {
       );
       post(item);
       change(call, {
-        child: { ...child, address: item[0], token, ...round && { round } },
+        child: { ...child, address: item[0], token, ...round && { round }, ...call.isShielded && { isShielded: true } },
         ...!isAwaited(call.row) &&
           { due: timeout === undefined ? undefined : wallClock() + timeout },
         isQueued: undefined,
@@ -163,7 +168,9 @@ export class Children {
 
   /** Cancels each child once: a second cancel would abort its compensation. */
   cancelAll(): void {
-    for (const call of this.#cancellable) this.cancel(call, "run");
+    for (const call of this.#cancellable) {
+      if (!call.isShielded) this.cancel(call, "run");
+    }
   }
 
   cancel(call: ChildCall, cancelledBy: "run" | "timeout"): void {
@@ -177,8 +184,11 @@ export class Children {
     post(requestOf(this.#scope, this.#parent, call.key, child, "ask"));
   }
 
-  /** Forgets the steps that have not started, as they are rejected. */
+  /** Forgets the steps that have not started, as they are rejected. The shielded ones stay. */
   clear(): void {
-    this.#unstarted.clear();
+    for (let left = this.#unstarted.size; left > 0; left--) {
+      const call = this.#unstarted.shift();
+      if (call?.isShielded) this.#unstarted.push(call);
+    }
   }
 }

@@ -42,7 +42,7 @@ import {
   type StoredValue,
   titleOf,
 } from "../rows.ts";
-import type { RunError, RunState } from "../types.ts";
+import type { RunError, RunState, Step } from "../types.ts";
 import {
   errorOf,
   readValue,
@@ -273,7 +273,7 @@ export class Execution {
         this.#fail({ name: "TypeError", message: this.#randomness });
       }
       const isOver = this.#isOver();
-      const isCancelling = this.#run.isCancelling();
+      const isCancelling = this.#run.isCancelling() && !this.#isShielded;
       const isHeld = isCancelling || isOver;
       // To cancel a run is also the way out if its step crashes servers.
       if (isCancelling && this.#run.isSuspect()) this.#interrupted.clear();
@@ -283,7 +283,7 @@ export class Execution {
       }
       if (isOver && this.#underWay === 0) return this.#conclude();
       if (isCancelling && !isOver) this.#stopChildren();
-      const isStill = this.#underWay + this.#children.size === 0;
+      const isStill = this.#underWay + Number(this.#children.holdsCancel) === 0;
       if (isCancelling && isStill) this.#rejectOpen();
       else if (!isHeld) this.#begin();
       if (this.#hasTurn || this.#unsaved.size > 0) continue;
@@ -294,6 +294,18 @@ export class Execution {
       else if (this.#open.size > 0) return due;
       else this.#fail(ONLY_STEPS);
     }
+  }
+
+  /** `true` if a cancel has to wait for a later step. On a sleep or a wait that has lost a race, it would be lost. */
+  get #isShielded(): boolean {
+    let hasShielded = false;
+    for (const call of this.#open) {
+      const isIdle = !isDo(call) && !isChild(call) &&
+        call.promise.audience === "nobody";
+      if (call.isShielded) hasShielded = true;
+      else if (!isIdle) return false;
+    }
+    return hasShielded;
   }
 
   /** Time at which a step can go on without an event. */
@@ -376,7 +388,8 @@ export class Execution {
   /** Aborts the steps that run. The others are rejected once these have ended. */
   cancel(): void {
     for (const attempt of this.#running) {
-      if (!attempt.isAborted) attempt.abort(errorOf(CANCELLED));
+      if (attempt.isAborted || attempt.isShielded) continue;
+      attempt.abort(errorOf(CANCELLED));
     }
     this.#continue?.();
   }
@@ -490,17 +503,12 @@ export class Execution {
   }
 
   async #start(): Promise<void> {
-    const { scope, run, payloads } = this.#context;
+    const { run, payloads } = this.#context;
     this.#hasStarted = true;
     let outcome: Outcome;
     try {
       const bytes = this.#run.store.get<Uint8Array>(INPUT) ?? new Uint8Array();
-      const step = stepOf(scope, {
-        runId: this.#run.id,
-        ask: (name, request) => this.#ask(name, request),
-        patched: (name, isRetired) => this.#patched(name, isRetired),
-        progress: (value) => this.#report(value),
-      });
+      const step = { ...this.#stepOf(false), shielded: this.#stepOf(true) };
       // `start` has checked the type of the input.
       const input = readValue(payloads, { bytes }) as never;
       const result: unknown = await callHandler(run, step, input);
@@ -519,6 +527,15 @@ export class Execution {
     }
   }
 
+  #stepOf(isShielded: boolean): Step["shielded"] {
+    return stepOf(this.#context.scope, {
+      runId: this.#run.id,
+      ask: (name, request) => this.#ask(name, request, isShielded),
+      patched: (name, isRetired) => this.#patched(name, isRetired),
+      progress: (value) => this.#report(value),
+    });
+  }
+
   /** The step has had its effect, so the function must not take it for a failure. */
   #lose(error: RunError): void {
     this.#hasLostResult = true;
@@ -533,7 +550,7 @@ export class Execution {
     );
   }
 
-  #ask(name: string, request: Request): Promise<never> {
+  #ask(name: string, request: Request, isShielded: boolean): Promise<never> {
     const { promise, resolve, reject } = StepPromise.create();
     // A step that fails before it is awaited must not end the process.
     promise.ignoreRejection();
@@ -555,6 +572,7 @@ export class Execution {
       turn: this.#lastSettled,
       isFirst,
       request,
+      isShielded,
       row,
       promise,
       resolve,
@@ -870,9 +888,11 @@ export class Execution {
 
   #rejectOpen(): void {
     for (const call of [...this.#open]) {
+      if (call.isShielded) continue;
       this.#end(call, { error: CANCELLED, isCancelled: true });
     }
-    this.#asked = [];
+    // No step runs, so the shielded ones begin or wait anew.
+    this.#asked = [...this.#open];
     this.#ready.clear();
     this.#children.clear();
     this.#waits.clear();

@@ -99,7 +99,7 @@ export class Family {
     }
     const stopped = { child: { ...child, hasStopped: true } } as const;
     // It is rejected with the other open steps, once all children have stopped.
-    if (outcome.error && this.#head?.isCancelling) {
+    if (outcome.error && this.#head?.isCancelling && !child.isShielded) {
       return { ...row, ...stopped };
     }
     const ended = this.#context.scope.wallClock();

@@ -34,8 +34,8 @@ const RULES: Readonly<
   ],
   "30: cancel waits for the children": [
     "execution.ts",
-    "isStill = this.#underWay + this.#children.size",
-    "isStill = this.#underWay",
+    "Number(this.#children.holdsCancel)",
+    "0",
     "cancel",
     /: begin: begin,undo,undo/,
   ],
