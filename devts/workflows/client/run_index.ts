@@ -20,6 +20,8 @@ const AT_ONCE = 32;
 const MAX_COUNT = 100_000;
 /** Begins the keys by which calls reach the owner of a partition. They have no data. */
 const INDEX = "index/";
+/** Sorts after all rows of a run, so that a page has none. */
+const LAST = "\uffff";
 
 /** A key with its alarm. */
 type Entry = readonly [key: string, alarm: number];
@@ -66,6 +68,17 @@ export class RunIndex {
       }
     }
     return keys;
+  }
+
+  /** Returns the nonce of a run that is not done, or `null`. It loads no history. */
+  async nonceOf(id: string): Promise<string | null> {
+    const keys = await this.#partitionKeys();
+    const partition = partitionOf(RUN + id, keys.length);
+    const nonce = await this.#runners.get(keys[partition] ?? INDEX)
+      .nonceOf(partition, id);
+    if (nonce !== false) return nonce;
+    const run = await this.#runners.get(RUN + id).rows(LAST);
+    return run && run.summary.state !== "done" ? run.nonce : null;
   }
 
   /** Counts the runs that need attention, unless that was begun in the last `maxAge` ms. */

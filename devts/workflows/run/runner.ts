@@ -72,6 +72,7 @@ import { roundAfter } from "./children.ts";
 import { Family } from "./family.ts";
 import { Inbox } from "./inbox.ts";
 import { type Listed, withSummaries } from "./listing.ts";
+import { peekNonce } from "./open_steps.ts";
 import { OwnSteps } from "./own_steps.ts";
 import { RemoteSteps } from "./remote_steps.ts";
 import { Reporter } from "./reporter.ts";
@@ -113,6 +114,7 @@ export interface RowPage {
 export const IDEMPOTENT: ReadonlySet<string> = new Set([
   "receive",
   "index",
+  "nonceOf",
   "branches",
 ]);
 
@@ -431,6 +433,11 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const entries = await this.#context.lanes.read(partition, after, until);
     if (!hasSummaries) return entries;
     return await withSummaries(this.#context, partition, entries);
+  }
+
+  /** On any key of a partition: see {@linkcode peekNonce}. */
+  nonceOf(partition: number, id: string): Promise<string | null | false> {
+    return peekNonce(this.#context.lanes, partition, id);
   }
 
   override onWatch(): RunEvent {
