@@ -535,3 +535,29 @@ Deno.test("a cancel rejects the steps beside shielded ones, which go on", async 
   await parcels.send("b", "go");
   assertEquals((await orders.result(id)).join(""), "rrfff");
 });
+
+Deno.test("the log warns once if Promise.all abandons a child, and not of Promise.allSettled", async () => {
+  using clock = testClock();
+  const log = new Log();
+  await using node = nodeOf(log);
+  const stock = node.use("stock", objects(Stock));
+  const parcels = node.use("parcels", workflow(parcelOf([])));
+  const orders = node.use(
+    "orders",
+    workflow(async (step, isSafe: boolean) => {
+      const all = [
+        step.call("ship", parcels, "a"),
+        step.call("take", stock.get("tea"), "take", 6),
+      ];
+      await (isSafe ? Promise.allSettled(all) : Promise.all(all))
+        .catch(() => step.sleep("think", DAY));
+    }),
+  );
+  const counts = [];
+  for (const isSafe of [true, false, false]) {
+    await orders.start(isSafe);
+    await clock.advance(MINUTE);
+    counts.push(log.of("warn").filter((one) => /allSettled/.test(one)).length);
+  }
+  assertEquals(counts, [0, 1, 1]);
+});

@@ -84,6 +84,12 @@ export class Children {
     return this.#awaited.values().some(({ isShielded }) => !isShielded);
   }
 
+  /** The oldest step with an open job or run, if the function no longer awaits it. `Promise.all` abandons all at once. */
+  get abandoned(): ChildCall | undefined {
+    const [call] = this.#cancellable;
+    return call?.promise.audience === "awaited" ? undefined : call;
+  }
+
   /** `true` if steps wait for room. */
   get hasUnstarted(): boolean {
     return this.#unstarted.size > 0;

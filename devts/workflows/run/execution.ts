@@ -77,6 +77,8 @@ const MAX_TURNS = 100;
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
+/** Difference up to which two times of a step count as the same, in ms. Its start is read from the clock separately. */
+const SAME_TIME = 1_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
 /** Maximum number of habits of a function that a node warns of. */
@@ -195,6 +197,8 @@ export class Execution {
   #lastFollowed = -1;
   /** `true` once it has reached a step whose result is lost. */
   #hasLostResult = false;
+  /** `true` from the turn of a failed step until `advance` goes on. */
+  #hasSeenFailure = false;
   #hasProgressed = false;
   #hasStarted = false;
   #prepared: Promise<void> | null = null;
@@ -272,6 +276,7 @@ export class Execution {
       if (this.#randomness) {
         this.#fail({ name: "TypeError", message: this.#randomness });
       }
+      if (this.#hasSeenFailure) this.#warnOfAbandoned();
       const isOver = this.#isOver();
       const isCancelling = this.#run.isCancelling() && !this.#isShielded;
       const isHeld = isCancelling || isOver;
@@ -499,6 +504,7 @@ export class Execution {
     if (row.isLost) return this.#lose(row.error);
     const error = errorOf(row.error);
     if (row.isCancelled) this.#cancellations.add(error);
+    else this.#hasSeenFailure = true;
     call.reject(error);
   }
 
@@ -753,6 +759,7 @@ export class Execution {
     const now = scope.wallClock();
     const asked = this.#asked;
     for (const call of asked) {
+      this.#warnOfTime(call);
       const retryAt = call.row?.child?.retryAt;
       if (retryAt !== undefined) this.#waits.add(call, retryAt);
       if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
@@ -868,6 +875,34 @@ export class Execution {
   /** Notes that a step has ended. That is no progress beside one that may have crashed a server. */
   #noteProgress(): void {
     this.#hasProgressed ||= this.#repeats.size + this.#run.remote.size === 0;
+  }
+
+  #warnOfAbandoned(): void {
+    this.#hasSeenFailure = false;
+    const call = this.#children.abandoned;
+    if (!call) return;
+    this.#warnOnce(
+      "abandons a child",
+      `a step has failed while the child of ${
+        quoted(call.name)
+      } still runs, and the function no longer awaits that. The child goes on, so a compensation would miss its effect: use Promise.allSettled instead of Promise.all`,
+    );
+  }
+
+  /** Warns if a step that waits has begun with another time than the code now passes. */
+  #warnOfTime({ name, request, row }: Call): void {
+    if (request.kind === "do" || row?.due === undefined) return;
+    const time = request.kind === "call" ? request.timeout : request.time;
+    const due = time instanceof Date
+      ? time.getTime()
+      : row.started + (time ?? Infinity);
+    if (due === row.due || Math.abs(due - row.due) < SAME_TIME) return;
+    this.#warnOnce(
+      `changes the time of ${name}`,
+      `the step ${
+        quoted(name)
+      } keeps the time with which it began, although the code now passes another. To extend it for waiting runs, add a further step after it`,
+    );
   }
 
   #warnOfRace(name: string): void {

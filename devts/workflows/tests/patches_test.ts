@@ -1,5 +1,5 @@
 /** Changing the code with `step.patched` while runs are in flight. */
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import {
   PermanentError,
   type Step,
@@ -132,4 +132,20 @@ Deno.test("a step cannot be the first to ask for a patch", async () => {
   );
   const id = await flow.start();
   await assertRejects(() => flow.result(id), WorkflowError, "inside another");
+});
+
+Deno.test("the log warns if a deploy changes the time of a step that waits", async () => {
+  await using lab = new Lab();
+  const deploy = (timeout: number): Promise<Workflow<void, unknown>> =>
+    lab.deploy((step) => step.waitFor("paid", { timeout }));
+  const old = await deploy(2 * DAY);
+  const id = await old.start();
+  await lab.clock.advance(HOUR);
+  await old.send(id, "other");
+  await lab.clock.advance(HOUR);
+  assertEquals(lab.log.of("warn"), []);
+  const flow = await deploy(7 * DAY);
+  await lab.clock.advance(2 * DAY);
+  assertEquals(await flow.result(id), null);
+  assertMatch(lab.log.of("warn").join(), /"paid" keeps the time/);
 });
