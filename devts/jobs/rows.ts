@@ -125,6 +125,8 @@ export interface Schedule {
   readonly missed: "once" | "skip";
   /** Policy for times at which the previous job has not finished. */
   readonly overlap?: "allow" | "skip" | undefined;
+  /** `true` if a server has set it at its start. */
+  readonly isDeclared?: boolean;
 }
 
 /** A schedule with its state. */

@@ -410,6 +410,7 @@ export class QueueControl<T, R> {
       data,
       missed,
       overlap,
+      isDeclared: this.#client.declared.add(name),
     };
   }
 

@@ -2,6 +2,7 @@
 import type { Scope } from "@devts/node";
 import type { Objects, Remote } from "@devts/node/objects";
 import { CallGate } from "./call_gate.ts";
+import { DeclaredSchedules } from "../declared_schedules.ts";
 import { QUEUE_FULL } from "../errors.ts";
 import type { QueueState } from "../messages.ts";
 import type { QueueRules } from "../options.ts";
@@ -13,6 +14,7 @@ import { describeDifferences } from "../shared_options.ts";
 export class QueueClient {
   readonly queue: Remote<Queue>;
   readonly gate: CallGate;
+  readonly declared: DeclaredSchedules;
   /** `true` if the queue was paused when this node last heard of it. */
   isPaused = false;
   readonly #scope: Pick<Scope, "logger" | "name">;
@@ -24,7 +26,7 @@ export class QueueClient {
   #whyFull: Promise<string> | null = null;
 
   constructor(
-    scope: Pick<Scope, "logger" | "name">,
+    scope: Pick<Scope, "logger" | "name" | "wallClock">,
     queues: Objects<Queue>,
     rules: QueueRules,
   ) {
@@ -33,6 +35,7 @@ export class QueueClient {
     this.#rules = rules;
     this.queue = queues.get(QUEUE_KEY);
     this.gate = new CallGate(scope.name);
+    this.declared = new DeclaredSchedules(scope);
   }
 
   /** `true` if workers must wait for the watch. Its start drops pushed jobs, which a rate has counted by then. */
