@@ -425,7 +425,10 @@ Deno.test("while a queue is full, a step waits for room, and its timeout and its
   await clock.advance(0);
   assertEquals((await orders.get("late"))?.error?.name, "TimeoutError");
   assertEquals((await orders.get("cancelled"))?.state, "cancelled");
-  assertStringIncludes(log.of("warn").join(), 'start a job of "labels": the queue');
+  assertStringIncludes(
+    log.of("warn").join(),
+    'start a job of "labels": the queue',
+  );
   // It asks for its answer meanwhile.
   await clock.advance(15 * MINUTE);
   const printed: string[] = [];

@@ -60,9 +60,9 @@ const orders = node.use(
       parcelsOf(order).map((id) => step.call(id, parcels, order, { id })),
     );
     const lost = ends.filter(({ status }) => status === "rejected").length;
-    const refund = (): Promise<void> =>
-      step.call("refund", account, "add", `refund ${lost}`);
-    if (lost > 0) await refund().catch(refund);
+    if (lost > 0) {
+      await step.shielded.call("refund", account, "add", `refund ${lost}`);
+    }
     return ends.length - lost;
   }),
 );

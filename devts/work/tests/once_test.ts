@@ -583,6 +583,27 @@ const RULES: Readonly<Record<string, Rule>> = {
     faults: [["isOpen?.[at] ? open : over", "over", "postgres", "sweeper.ts"]],
   },
 
+  "the sweep of receipts loads no run": {
+    async check(shop) {
+      const { node, parts, pool } = shop;
+      await shop.sql(`delete from ${shop.schema}.effects`);
+      const flow = node.use(
+        "flow",
+        parts.workflow(async (step, isBroken: boolean) => {
+          await step.do("sell", ({ once }) => once(pool, () => {}));
+          if (isBroken) throw new Error("broken");
+        }, { ...PATIENT, idle: 100 }),
+      );
+      const runs = Array.from({ length: 100 }, (_, n) => flow.start(n === 0));
+      await Promise.allSettled(runs.map(async (id) => flow.result(await id)));
+      await eventually(() => flow.counters.objects === 0);
+      const { loaded } = flow.counters;
+      assertEquals(await shop.sweepAfter(73), 1);
+      // It asks each partition through a key without rows.
+      assert(flow.counters.loaded - loaded < runs.length);
+    },
+  },
+
   "an old attempt asks whether its work is still open": {
     async check(shop) {
       const queue = shop.node.use("sales", shop.parts.jobs<string>(PATIENT));

@@ -43,7 +43,14 @@ export function addresseeOf(
       check(what, options, { id: true });
       const { id = step } = propertiesOf(options);
       const start = payloads.encode(input, `${what}its input`);
-      const request = { op: "start", id: step, replyTo, start, round, line } as const;
+      const request = {
+        op: "start",
+        id: step,
+        replyTo,
+        start,
+        round,
+        line,
+      } as const;
       const item = itemOf(what, id, CHILD, request);
       return { item, kind: "run", name: scope.name, id: String(id) };
     },

@@ -146,7 +146,13 @@ export class Children {
       );
       post(item);
       change(call, {
-        child: { ...child, address: item[0], token, ...round && { round }, ...call.isShielded && { isShielded: true } },
+        child: {
+          ...child,
+          address: item[0],
+          token,
+          ...round && { round },
+          ...call.isShielded && { isShielded: true },
+        },
         ...!isAwaited(call.row) &&
           { due: timeout === undefined ? undefined : wallClock() + timeout },
         isQueued: undefined,

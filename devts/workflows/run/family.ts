@@ -120,7 +120,10 @@ export class Family {
   }
 
   /** Returns the row of a step whose child had no room. */
-  #postponed(row: StepRow & { readonly child: ChildRow }, why: string): StepRow {
+  #postponed(
+    row: StepRow & { readonly child: ChildRow },
+    why: string,
+  ): StepRow {
     const { scope, failureLog } = this.#context;
     const { child, started } = row;
     const now = scope.wallClock();

@@ -280,7 +280,12 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const nonce = round ? `${step} ${round}` : step;
     if (head) this.#clear();
     const trace = this.#context.tracer?.inject();
-    this.start(request.start, { nonce, trace, parent, ...nonce !== line && { line } });
+    this.start(request.start, {
+      nonce,
+      trace,
+      parent,
+      ...nonce !== line && { line },
+    });
   }
 
   /** Ends a step with the first answer of its child. */

@@ -14,9 +14,9 @@ async function orderOf(
     Promise.all([promise.then(() => {})]),
     Promise.resolve().then(() => promise),
   ].map(async (use, at) => {
- await use;
- order.push(`use ${at}`);
-});
+    await use;
+    order.push(`use ${at}`);
+  });
   resolve(undefined as never);
   for (let task = 0; task < 10; task++) order.push(await task);
   await Promise.all(uses);

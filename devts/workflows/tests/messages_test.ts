@@ -107,7 +107,7 @@ function betweenRaces(race: (step: Step) => Promise<unknown>): Scenario {
       await race(step).catch(() => {});
       await step.sleep("rest", DAY);
       return (await step.waitFor("m", { timeout: DAY }))?.data;
-    });
+    }, { keep: 9 * DAY });
     const id = await flow.start();
     await lab.clock.advance(2 * HOUR);
     await flow.send(id, "m", 1);
