@@ -236,12 +236,9 @@ export class Head extends KeyedObject<Announcement> {
     );
   }
 
-  /**
-   * Returns true if the topic has no room for messages from outboxes. The base does not count for them: a deletion
-   * that would shrink it may wait behind them.
-   */
+  /** Returns true if the topic has no room for messages from outboxes. */
   isFull(): boolean {
-    return this.#retention.isFull(true);
+    return this.#retention.isFullForOutboxes();
   }
 
   /** Returns the next batches for a reader. `before` is the generation of its cursor. */

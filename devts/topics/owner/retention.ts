@@ -20,6 +20,9 @@ const NEARLY_FULL = 0.75;
 /** Time after which the tail is sealed while the base is too large, in ms. Deletions then make room soon. */
 const SEAL_OVERFULL = 1_000;
 
+/** Size of the base up to which messages from outboxes arrive, in multiples of `maxBytes`. */
+const OUTBOX_ROOM = 2;
+
 /** The row with the options. */
 interface RetentionRow extends Omit<RetentionRules, "compact"> {
   /** Outlasts a restore, which replaces the row of the log. */
@@ -63,6 +66,12 @@ export class Retention {
   /** `true` if the latest messages of all keys take more than `maxBytes`. */
   get isOverfull(): boolean {
     return (this.#context.log.bases.current?.size ?? 0) > this.maxBytes;
+  }
+
+  /** Returns true if there is no room for messages from outboxes. They have more, as a deletion may wait behind them. */
+  isFullForOutboxes(): boolean {
+    const base = this.#context.log.bases.current?.size ?? 0;
+    return base > OUTBOX_ROOM * this.maxBytes || this.isFull(true);
   }
 
   /** Returns true if consumers and the base need more than `maxBytes`. The base must not keep out what may shrink it. */
@@ -204,7 +213,7 @@ export class Retention {
     if (this.isOverfull && Math.abs(now - this.#baseWarnedAt) >= STALLED) {
       this.#baseWarnedAt = now;
       warn(
-        `the latest values of the keys take more than maxBytes, so publish() rejects values. Messages from outboxes still arrive, and each causes a costly compaction; delete keys, or raise maxBytes from ${this.maxBytes}`,
+        `the latest values of the keys take more than maxBytes, so publish() rejects values. Messages from outboxes arrive up to twice that size, with costly compactions, and then wait; delete keys, or raise maxBytes from ${this.maxBytes}`,
       );
     }
     for (const consumer of [...consumers.values()]) {

@@ -217,6 +217,32 @@ Deno.test("deletions make room in a full topic, from an object and behind its va
   assertEquals(warnings.length, 1);
 });
 
+Deno.test("values from an object wait once a compacted topic has twice its maxBytes", async () => {
+  class Writer extends KeyedObject {
+    write(first: number, end: number): void {
+      for (const n of range(first, end)) {
+        this.publish(events, "x".repeat(100_000), { key: `k${n}` });
+      }
+    }
+  }
+  const storage = memoryStorage();
+  await using node = createNode({
+    cluster: "shop",
+    storage,
+    logger: new Log(),
+  });
+  const events = node.use("events", topic<Text>(SMALL));
+  const writers = node.use("writers", objects(Writer));
+  await node.start({ listen: "tcp://127.0.0.1:0" });
+  await overfill(events);
+  await writers.get("w").write(15, 22);
+  await writers.delivered("w");
+  await untilCompacted(events);
+
+  await writers.get("w").write(22, 23);
+  await assertRejects(() => writers.delivered("w"), Error, "maxBytes");
+});
+
 Deno.test("the values of a view cannot be changed in place", async () => {
   await using one = await started<{ tags: string[] } | undefined>(COMPACT);
   await one.events.publish({ tags: ["new"] }, { key: "tea" });
