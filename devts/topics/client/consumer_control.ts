@@ -115,6 +115,12 @@ export class ConsumerControl<T> implements Consumer<T> {
     await outbox?.flush();
     if (typeof place !== "string") {
       const page = await head.locate(place);
+      if (page.from < page.start) {
+        throw new TopicError(
+          "trimmed",
+          `${what}retention has deleted position ${page.from}, and the oldest message is at ${page.start}; pass "start" to handle the messages that are left`,
+        );
+      }
       checkPage(what, page, null);
       place = page.from;
     }
