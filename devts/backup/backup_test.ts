@@ -4,6 +4,7 @@ import { AdminClient } from "@devts/node/objects/internal";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { Cluster } from "./_clusters.ts";
 import { MemoryFile } from "./_memory_file.ts";
+import { backupWith } from "./backup.ts";
 import { type RestoreOptions, unfreeze } from "./mod.ts";
 
 const KEYS = [
@@ -357,6 +358,19 @@ Deno.test("a backup and a restore each survive the crash of a server", async () 
   await target.restore(file, {
     onProgress: ({ phase }) => phase === "copying" && target.crash("b"),
   });
+  assertEquals(await target.read(KEYS), all([1]));
+});
+
+Deno.test("a backup that starts right after a crash waits until that server has left", async () => {
+  const file = new MemoryFile();
+  const source = await Cluster.of(...THREE);
+  await source.write(KEYS, 1);
+  await source.operate((node) => {
+    source.crash("c");
+    return backupWith(file, node, "file", {});
+  });
+  const target = await Cluster.of("solo");
+  await target.restore(file);
   assertEquals(await target.read(KEYS), all([1]));
 });
 

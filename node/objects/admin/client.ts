@@ -160,26 +160,37 @@ export class AdminClient {
     isItem: (value: unknown) => value is T,
   ): Promise<{ readonly item: T; readonly server: string }[]> {
     const { scope } = this;
+    const end = scope.clock.now() + this.#timeout;
     const replies = await Promise.all(servers.map(async (server) => {
-      try {
-        const items = await ask(server, {
-          timeout: TIMEOUT,
-          signal: this.#signal,
-        });
-        if (!Array.isArray(items) || !items.every(isItem)) {
-          throw new Error("its reply is malformed");
+      for (;;) {
+        try {
+          const items = await ask(server, {
+            timeout: TIMEOUT,
+            signal: this.#signal,
+          });
+          if (!Array.isArray(items) || !items.every(isItem)) {
+            throw new Error("its reply is malformed");
+          }
+          return items.map((item: T) => ({ item, server }));
+        } catch (error) {
+          this.#signal.throwIfAborted();
+          // It may be the only one with a feature.
+          if (server !== scope.id && !scope.members.has(server)) return [];
+          const reason = error instanceof RequestError && error.reason;
+          if (reason === "unhandled") return [];
+          // A server that has crashed stays a member until its failure is detected.
+          // The name is that of `NodeUnreachableError`.
+          const isCutOff = reason === "lost" ||
+            error instanceof Error && error.name === "NodeNotFoundError";
+          if (!isCutOff || scope.clock.now() >= end) {
+            throw new Error(
+              `the server "${server}" does not report ${what}: ${
+                reasonOf(error)
+              }`,
+            );
+          }
         }
-        return items.map((item: T) => ({ item, server }));
-      } catch (error) {
-        this.#signal.throwIfAborted();
-        // It may be the only one with a feature.
-        if (server !== scope.id && !scope.members.has(server)) return [];
-        if (error instanceof RequestError && error.reason === "unhandled") {
-          return [];
-        }
-        throw new Error(
-          `the server "${server}" does not report ${what}: ${reasonOf(error)}`,
-        );
+        await pause(scope.clock, RETRY, this.#signal);
       }
     }));
     return replies.flat();
