@@ -60,7 +60,9 @@ const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
 
 /** Returns the message of an error, with advice for the command line. */
 export function advised(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
+  // A dial through the database has the words of the handshake, in which the command is the dialer.
+  const text = (error instanceof Error ? error.message : String(error))
+    .replace(/the dialer's(.*)the acceptor's/, "this node's$1its");
   for (const [pattern, advice] of ADVICE) {
     if (pattern.test(text)) return text.replace(pattern, advice);
   }

@@ -267,3 +267,12 @@ test(
     assertMatch(errors, /set DATABASE_URL, and omit --join/);
   },
 );
+
+test(
+  "a command names the router of the servers",
+  async ({ url }, variables) => {
+    await using _shop = await serve(url);
+    const { errors } = await run(variables, "members", "--router", "map");
+    assertStringIncludes(errors, "it uses another router: use --router peer");
+  },
+);
