@@ -2,10 +2,15 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import type { Clock } from "@devts/routing";
 import { systemClock } from "@devts/routing/clock";
 import { VirtualClock } from "@devts/routing/testing";
-import { pass, passFor, passUntil } from "../tests/_support.ts";
+import {
+  pass,
+  passFor,
+  passUntil,
+  START as FIRST_START,
+} from "../tests/_support.ts";
 import { memoryStorage } from "../storage/memory.ts";
 import type { Storage } from "../storage/types.ts";
-import { virtualWorld, type World } from "../tests/_world.ts";
+import { incarnationsFrom, virtualWorld, type World } from "../tests/_world.ts";
 import { coordination } from "./coordination.ts";
 import { newCounts } from "./counters.ts";
 import { CoordinationError } from "./errors.ts";
@@ -372,6 +377,35 @@ Deno.test("an old copy of the file of a voter has no vote", async () => {
   const { value } = await passFor(world.clock, at(nodes, 1).one.get("a"));
   assertEquals(value, 6);
 });
+
+for (const isOld of [true, false]) {
+  Deno.test(`a voter that returns to running ones with ${isOld ? "an old copy of its file logs that" : "its own file logs no error"}`, async () => {
+    const { storage, copy } = restorable();
+    await using world = virtualWorld();
+    const { clock } = world;
+    const nodes = await start(world, [...storages(2), storage]);
+    const set = (value: number) =>
+      passFor(clock, at(nodes, 0).one.set("a", value));
+    await set(1);
+    const restore = copy();
+    for (let i = 2; i < 6; i++) await set(i);
+    await passFor(clock, at(nodes, 2).node.close());
+    await set(6);
+    if (isOld) restore();
+    const incarnations = incarnationsFrom(FIRST_START + 1_000);
+    const { node, log } = world.add("n2", { incarnations });
+    await passFor(clock, node.listen("memory://n2"));
+    await passFor(clock, node.join("memory://n0"));
+    node.use("one", coordination({ voters: VOTERS, storage }));
+    await pass(clock, 1_000);
+    await set(7);
+    await pass(clock, 1_000);
+    assertEquals(
+      log.of("error").map((line) => line.includes("an old copy of its file")),
+      isOld ? [true] : [],
+    );
+  });
+}
 
 Deno.test("voters go on with the newest of their restored files if they accept the loss", async () => {
   const disks = VOTERS.map(() => restorable());

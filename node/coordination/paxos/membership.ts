@@ -25,6 +25,7 @@ import {
   type Configuration,
   decodeHello,
   decodeHelloAnswer,
+  decodeState,
   encodeHello,
   encodeHelloAnswer,
   type Hello,
@@ -37,6 +38,9 @@ import { VOTE_TIMEOUT } from "./ballots.ts";
 import { Proposer } from "./proposer.ts";
 import { Voter } from "./voter.ts";
 import type { VotersContext } from "./voters_context.ts";
+
+const OLD_COPY =
+  "this node has started with an old copy of its file. It lacks writes that it has acknowledged, and these may now be lost. To go back to a backup, stop all servers, put back the copy of each, and pass `acceptLoss`. To replace one disk, start its server with an empty file";
 
 /** Time for which a join request counts, in ms. */
 const JOIN_REQUEST_TIMEOUT = 5_000;
@@ -266,6 +270,9 @@ export class Membership {
     if (mayBeReplaced) {
       await voter.adopt(configuration);
       if (voter.isReplaced) this.#sleep.wake();
+    }
+    if (!this.#context.acceptsLoss && isOldCopy(voter, vote)) {
+      this.#context.warn(OLD_COPY, "error");
     }
     return await voter.vote(vote);
   }
@@ -631,4 +638,12 @@ function newestOf(
 
 function namesOf({ members }: Configuration): string {
   return listed(members.map(({ id }) => id));
+}
+
+/** Returns true if the first state that a voter gets after its start shows that it once accepted more than its disk has. */
+function isOldCopy(voter: Voter, { kind, state }: Vote): boolean {
+  if (kind !== "accept" || state === null || voter.hasAccepted) return false;
+  return decodeState(state).accepted.some(([uid, ballot]) =>
+    uid === voter.uid && ballot > voter.accepted.ballot
+  );
 }
