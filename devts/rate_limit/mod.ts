@@ -32,6 +32,7 @@ import type {
   RateLimitResult,
   RateLimitRule,
 } from "./types.ts";
+import { warnUnlessRead } from "./unread_refusals.ts";
 
 export type {
   RateLimitCounters,
@@ -150,12 +151,17 @@ export function rateLimit(options: RateLimitOptions): Behaviour<RateLimit> {
     const counts: Counts = memory
       ? new StoredCounts(scope, options, evictions, memory)
       : new MemoryCounts(scope, options, evictions);
+    let hasRefused = false;
     const take = async (
       key: string | number,
-      count: number,
+      count: number | undefined,
     ): Promise<RateLimitResult> => {
-      checkCount("take", count, limit);
-      return await counts.take(keyOf(key), count);
+      checkCount("take", count ?? 1, limit);
+      const result = await counts.take(keyOf(key), count ?? 1);
+      if (result.isAllowed || hasRefused || count !== undefined) return result;
+      // The first refusal shows the mistake, so the others cost nothing.
+      hasRefused = true;
+      return warnUnlessRead(scope, result);
     };
     const giveBack = async (
       key: string | number,
@@ -173,7 +179,7 @@ export function rateLimit(options: RateLimitOptions): Behaviour<RateLimit> {
       },
       ready: counts.ready,
       take: (key, count) => {
-        const result = scope.forProgram(take(key, count ?? 1));
+        const result = scope.forProgram(take(key, count));
         // With a count, an application may only meter, and not limit.
         return count === undefined ? scope.needsAwait(result) : result;
       },
