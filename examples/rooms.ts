@@ -9,7 +9,7 @@
  * Then open http://127.0.0.1:8001/lobby, or another room, on port 8001, 8002 or 8003. The data is in SQLite
  * files, or with `DATABASE_URL` in PostgreSQL, where one server is enough.
  *
- * In a project of your own: `npm install @devts/devts express pg`, then `node rooms.ts 1`.
+ * In a project of your own: `npm install @devts/devts express pg zod`, then `node rooms.ts 1`.
  *
  * @module
  */
@@ -22,6 +22,7 @@ import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 // @ts-types="@types/express"
 import express from "express";
+import { z } from "zod";
 
 const PAGE = `<!doctype html><meta charset="utf-8"><title>Chat</title>
 <form id="login" method="post" hidden><input name="name" placeholder="Name" required><button>Log in</button></form>
@@ -65,7 +66,12 @@ const api = gateway({
     rooms: {
       objects: node.use("rooms", objects(Room)),
       watch: () => true,
-      methods: { say: (room, me, text) => room.say(`${me.id}`, `${text}`) },
+      methods: {
+        say: {
+          args: [z.string()],
+          run: (room, me, text: string) => room.say(`${me.id}`, text),
+        },
+      },
     },
   },
 });

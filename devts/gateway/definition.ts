@@ -29,6 +29,8 @@ export interface ListedObjects {
     get(key: string, options?: CallOptions): object;
     watch(key: string, handler: WatchHandler<unknown, unknown>): Disposable;
     read(key: string, options: LogReadOptions): LogReader<unknown>;
+    /** Is missing in the objects of an earlier release, and in a test's own. */
+    warn?(message: string): void;
   };
   readonly watch: Rule | undefined;
   /** Is set only if the class has a log. */
@@ -195,6 +197,13 @@ function listedObjects(path: string, route: unknown): ListedObjects {
   const maySee = rule && ((user: unknown, key: unknown) => rule(user, key));
   // The types of the options describe the rest of it.
   const checked = objects as ListedObjects["objects"];
+  for (const [name, { run, args }] of listed) {
+    // The first two parameters are the object and the user.
+    if (args || run.length <= 2) continue;
+    checked.warn?.(
+      `the gateway passes ${path}.methods.${name} whatever a client sends, as types check no input. Write it as { args, run }, with a schema for each argument`,
+    );
+  }
   return {
     objects: checked,
     watch,

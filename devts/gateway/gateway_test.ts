@@ -1,11 +1,13 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { contract, createNode } from "@devts/devts";
-import { ObjectError } from "@devts/node/objects";
+import { ObjectError, objects } from "@devts/node/objects";
 import { SHARE, type SharedCallOptions } from "@devts/node/objects/internal";
+import { memoryStorage } from "@devts/node/storage";
 import fc from "fast-check";
 import { z } from "zod";
+import { Log } from "../../node/tests/_support.ts";
 import { JobError } from "../jobs/mod.ts";
-import { readUntil, startApp, until } from "./_app.ts";
+import { readUntil, Room, startApp, until } from "./_app.ts";
 import { definitionOf } from "./definition.ts";
 import { Problems } from "./errors.ts";
 import { gateway } from "./mod.ts";
@@ -528,4 +530,33 @@ Deno.test("a user's slow calls leave room for those of others, and all run in or
   gate.resolve();
   assertEquals(new Set(await Promise.all(calls)), new Set([200]));
   assertEquals(started, numbers);
+});
+
+Deno.test("gateway() warns of a method that declares arguments without a schema", async () => {
+  const log = new Log();
+  const storage = memoryStorage();
+  await using node = createNode({ cluster: "test", storage, logger: log });
+  const rooms = node.use("rooms", objects(Room));
+  gateway({
+    authorize: () => "ada",
+    objects: {
+      rooms: {
+        objects: rooms,
+        methods: {
+          plain: (room, _user, line: string) => room.say(line),
+          checked: {
+            args: [z.string()],
+            run: (room, _user, line: string) => room.say(line),
+          },
+          none: (room, user) => room.say(user),
+        },
+      },
+    },
+  });
+  assertEquals(
+    log.of("warn").flatMap((line) =>
+      line.match(/objects\.rooms\.methods\.\w+/) ?? []
+    ),
+    ["objects.rooms.methods.plain"],
+  );
 });

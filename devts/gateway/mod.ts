@@ -56,6 +56,7 @@ const CLIENT: Answer = {
  * import { gateway } from "@devts/devts/gateway";
  * import { KeyedObject, objects } from "@devts/devts/objects";
  * import { memoryStorage } from "@devts/devts/storage";
+ * import { z } from "zod";
  *
  * class Room extends KeyedObject<string> {
  *   say(line: string): void {
@@ -71,7 +72,10 @@ const CLIENT: Answer = {
  *       objects: node.use("rooms", objects(Room)),
  *       watch: (_user, key) => key === "lobby",
  *       methods: {
- *         say: (room, user, line: string) => room.say(`${user}: ${line}`),
+ *         say: {
+ *           args: [z.string().max(500)],
+ *           run: (room, user, line: string) => room.say(`${user}: ${line}`),
+ *         },
  *       },
  *     },
  *   },

@@ -39,6 +39,18 @@ import { node, start } from "./cluster.ts";
 import { PAGE } from "./page.ts";
 import { Room } from "./room.ts";
 
+/** Checks what a client sends. A library such as Zod has schemas for all types. */
+const string = {
+  "~standard": {
+    version: 1,
+    vendor: "rooms",
+    validate: (value: unknown) =>
+      typeof value === "string"
+        ? { value }
+        : { issues: [{ message: "expected a string" }] },
+  },
+} as const;
+
 const api = gateway({
   // Everybody is the same guest, and shares its limits. Return the logged-in user here, or null.
   authorize: () => "guest",
@@ -47,8 +59,11 @@ const api = gateway({
       objects: node.use("rooms", objects(Room)),
       watch: () => true,
       methods: {
-        say: (room, _user, name: string, text: string) =>
-          room.say({ name: String(name), text: String(text) }),
+        say: {
+          args: [string, string],
+          run: (room, _user, name: string, text: string) =>
+            room.say({ name, text }),
+        },
       },
     },
   },
