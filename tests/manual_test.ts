@@ -11,6 +11,7 @@ const PAGES = await Promise.all(
   [
     "README",
     "docs/tutorial",
+    "docs/deploy/rolling",
     "docs/deploy/shutdown",
     "docs/guides/testing",
     "docs/where-data-goes",
@@ -217,6 +218,34 @@ Deno.test({
     node.kill("SIGTERM");
     const { code, signal } = await node.status;
     assertEquals({ code, signal }, { code: 0, signal: null });
+  },
+});
+
+Deno.test({
+  name: "rolling deploy: the new server works after the old one has stopped",
+  ignore: POSTGRES_BIN === undefined || Deno.build.os === "windows",
+  fn: async () => {
+    await using database = await Postgres.start();
+    await using programs = new Programs();
+    programs.save("deploy.ts", "## Prepare the server");
+    const open = async (port: string) => {
+      const PORT = `${programs.port(port)}`;
+      const url = `http://127.0.0.1:${PORT}`;
+      const server = programs.run("deploy.ts", {
+        PORT,
+        DATABASE_URL: database.url,
+      });
+      assertEquals(await answerOf(`${url}/ready`), "ready");
+      return { server, url };
+    };
+    const old = await open("8001");
+    assertEquals(await answerOf(old.url), "added");
+    await old.server.line(/^mail to ada$/);
+    const next = await open("8002");
+    old.server.kill("SIGTERM");
+    assertEquals((await old.server.status).code, 0);
+    assertEquals(await answerOf(next.url), "added");
+    await next.server.line(/^mail to ada$/);
   },
 });
 
