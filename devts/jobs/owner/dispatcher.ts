@@ -58,6 +58,8 @@ export class Dispatcher {
   readonly #rate: RateWindow | null;
   /** The idle workers by name, in the order of their turns. */
   readonly #idle = new Map<string, IdleWorker>();
+  /** The last worker with a free slot that was woken, until it asks. It is not idle meanwhile. */
+  #woken: { readonly worker: string; readonly until: number } | null = null;
   #isPaused: boolean;
 
   constructor(queue: QueueObject, jobs: JobTable, context: DispatcherContext) {
@@ -91,10 +93,29 @@ export class Dispatcher {
 
   /** Gives jobs to a worker that asks. If there are too few, the worker is idle from now on. */
   take(worker: string, demand: Demand, now: number): Task[] {
-    const room = this.#roomOf(worker, demand);
+    const { capacity, slots = capacity } = demand;
+    if (this.#woken?.worker === worker) this.#woken = null;
+    // A prefetched job holds its key, so a worker with few keys would keep them all.
+    const isShared = capacity > slots && this.#isWanted(worker, now);
+    const room = this.#roomOf(worker, {
+      capacity: isShared ? slots : capacity,
+    });
     const tasks = this.#assign(worker, room, this.#context.maxLength, now);
     this.#setIdle(worker, demand, tasks.length < room);
     return tasks;
+  }
+
+  /** Returns true if another worker than this one could start a job at once. */
+  #isWanted(except: string, now: number): boolean {
+    // A worker that was woken may hang.
+    if (this.#woken && now < this.#woken.until) return true;
+    return this.#idle.entries().some(([worker, { demand }]) =>
+      worker !== except && this.#hasFreeSlot(worker, demand)
+    );
+  }
+
+  #hasFreeSlot(worker: string, { slots = 0 }: Demand): boolean {
+    return this.#jobs.workers.countOf(worker) < slots;
   }
 
   /** Notes the demand of a worker that has renewed its lease. It has room if jobs pushed to it were lost. */
@@ -167,6 +188,9 @@ export class Dispatcher {
     if (room <= 0) return 0;
     const { heartbeats } = this.#context;
     if (size > MAX_PUSH || !heartbeats.isAlive(node, process)) {
+      if (this.#hasFreeSlot(worker, demand)) {
+        this.#woken = { worker, until: now + MAX_INTERVAL };
+      }
       this.#queue.emit({ kind: "wake", id: worker });
       return 1;
     }
@@ -208,7 +232,7 @@ export class Dispatcher {
     return Math.min(this.#freeSlots, this.#rate?.room(now) ?? Infinity);
   }
 
-  #roomOf(worker: string, { capacity }: Demand): number {
+  #roomOf(worker: string, { capacity }: Pick<Demand, "capacity">): number {
     return capacity - this.#jobs.workers.countOf(worker);
   }
 

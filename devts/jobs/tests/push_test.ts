@@ -118,3 +118,22 @@ Deno.test("jobs start at once if they are pushed before the node of the worker g
     assertEquals(await clock.settle(queue.result(ids.at(-1) ?? ""), 500), 29);
   }
 });
+
+Deno.test("a worker that joins during a backlog gets the keys that another has only prefetched", async () => {
+  const cluster = await Cluster.start(jobs, "Awx");
+  const { clock } = cluster;
+  const all = Array.from({ length: 2_000 }, (_, n) => (
+    { data: "job", key: `${n % 8}` }
+  ));
+  await clock.settle(cluster.queue("A").addMany(all));
+  const done = { w: 0, x: 0 };
+  for (const id of ["w", "x"] as const) {
+    cluster.queue(id).work(async () => {
+      await new Promise<void>((resolve) => clock.after(20, resolve));
+      done[id]++;
+      return "done";
+    }, { concurrency: 4 });
+    await clock.pass(2_000);
+  }
+  assert(done.x > 200, `it has done ${done.x} jobs`);
+});
