@@ -13,7 +13,7 @@ import { mapAll, type Partition, partitionsOf } from "./parallel.ts";
 import type { Sink } from "./sink.ts";
 import { ClusterSnapshot, SnapshotLostError } from "./snapshot.ts";
 import type { BackupOptions, BackupSummary } from "./types.ts";
-import { warningsOf, withWarnings } from "./warnings.ts";
+import { TABLES_WARNINGS, warningsOf, withWarnings } from "./warnings.ts";
 
 /** Number of attempts to take a snapshot, one each second: at first, and after one was lost, as in a deploy. */
 const ATTEMPTS = 3;
@@ -69,6 +69,9 @@ export async function backupWith<E extends object>(
       file.replaces,
     );
     const { logger } = client.scope;
+    const warnings = contents.warnings.concat(
+      await client.hasReceipts() ? TABLES_WARNINGS.backup : [],
+    );
     const copyFrozen = (features: readonly Feature[]): Promise<BackupSummary> =>
       write(
         client,
@@ -83,11 +86,11 @@ export async function backupWith<E extends object>(
       ? whileFrozen(node, features, copyFrozen)
       : writeSnapshot(node, client, contents, file, options));
     if (typeof result !== "string") {
-      return withWarnings(result, contents.warnings, logger);
+      return withWarnings(result, warnings, logger);
     }
     return withWarnings(
       await write(client, { ...contents, noSnapshot: result }, file, options),
-      [...contents.warnings, ...warningsOf(result)],
+      [...warnings, ...warningsOf(result)],
       logger,
     );
   } catch (cause) {

@@ -22,7 +22,7 @@ import { countKeys } from "./outbox_items.ts";
 import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
 import { Room } from "./room.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
-import { warningsOf, withWarnings } from "./warnings.ts";
+import { TABLES_WARNINGS, warningsOf, withWarnings } from "./warnings.ts";
 
 /** A feature in a file. */
 interface Stored {
@@ -100,6 +100,7 @@ export async function restoreWith<E extends object>(
       mayReplace: overwrite || features.length > 0,
     });
     const { id, cluster, created, stored } = contents;
+    const hasReceipts = await client.hasReceipts();
     // The first feature is only marked as loaded when all are.
     if (!features.some((one) => isAt(one, { stage: "loaded", id }))) {
       features = await freezeEmpty(node, client, features, options);
@@ -130,6 +131,7 @@ export async function restoreWith<E extends object>(
     return withWarnings(summary, [
       ...coordinations.warnings,
       ...warningsOf(contents.noSnapshot),
+      ...hasReceipts ? [TABLES_WARNINGS.restore] : [],
     ], client.scope.logger);
   } catch (cause) {
     if (cause === options.signal?.reason) throw cause;

@@ -12,7 +12,15 @@ import { pause } from "@devts/routing/clock";
 import { inTransaction } from "./begin.ts";
 import { call, type Database } from "./database.ts";
 import { arrayOf, idOf, packName } from "./receipt_ids.ts";
-import { array, base64, bytes, nullable, string, tuple } from "./results.ts";
+import {
+  array,
+  base64,
+  boolean,
+  bytes,
+  nullable,
+  string,
+  tuple,
+} from "./results.ts";
 import { Sweeper } from "./sweeper.ts";
 import { LIBRARIES, type Transaction, transactionOf } from "./transactions.ts";
 
@@ -96,6 +104,10 @@ export class PostgresEffects implements EffectStore {
     await this.#query(transaction, { op: "rebuild", source, round: 0 });
     const round = await seek();
     await this.#query(transaction, { op: "rebuild", source, round });
+  }
+
+  hasReceipts(): Promise<boolean> {
+    return this.#database.once(call("has_effects", {}, boolean));
   }
 
   sweep(source: string, areOpen: AreOpen, signal: AbortSignal): void {

@@ -602,6 +602,7 @@ begin
     when 'snapshot_registers' then return snapshot_registers(a);
     when 'many' then return case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', many(a)) else many(a) end;
     when 'find_effects' then return find_effects(a);
+    when 'has_effects' then return to_json(exists (select from effects));
     when 'list_effects' then return list_effects();
     when 'sweep_effects' then return sweep_effects(a);
   end case;

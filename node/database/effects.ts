@@ -85,6 +85,8 @@ export interface EffectStore {
     source: string,
     seek: () => Promise<number>,
   ): Promise<void>;
+  /** Resolves to true if the database has any receipt. */
+  hasReceipts(): Promise<boolean>;
   /** Deletes the old receipts of a source whose work is over, at intervals, until the signal aborts. */
   sweep(source: string, areOpen: AreOpen, signal: AbortSignal): void;
 }

@@ -13,6 +13,7 @@ import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 // @ts-types="@types/pg"
 import pg from "pg";
+import { TABLES_WARNINGS } from "../../devts/backup/warnings.ts";
 import { tinyJobs } from "../../devts/jobs/tests/_database_cluster.ts";
 import { useLedger } from "../../examples/tests/_ledger.ts";
 import {
@@ -219,8 +220,13 @@ const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
     return ready + running === 0 && consumers.every(({ lag }) => lag === 0);
   },
   books: async () => JSON.stringify(await books()),
-  backup: async (file, mode) =>
-    (await backup(node, file, { freeze: mode === "freeze" })).warnings,
+  async backup(file, mode) {
+    const { warnings } = await backup(node, file, {
+      freeze: mode === "freeze",
+    });
+    // The restore rebuilds the table.
+    return warnings?.find((one) => one !== TABLES_WARNINGS.backup);
+  },
   async restore(file) {
     await restore(node, file, { overwrite: db !== undefined });
     if (!db) return;

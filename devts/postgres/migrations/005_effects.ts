@@ -139,6 +139,7 @@ export const EFFECTS: Part = {
   operations: {
     attach: "attach(with_effects(a))",
     "find_effects": "find_effects(a)",
+    "has_effects": "to_json(exists (select from effects))",
     "list_effects": "list_effects()",
     "sweep_effects": "sweep_effects(a)",
   },

@@ -215,6 +215,8 @@ const RULES: Readonly<Record<string, Rule>> = {
         await first.queue.add("job", { id: "x" });
         await backup(shop.node, `${folder}/file`);
         await run(first, "b");
+        const later = await backup(shop.node, `${folder}/later`);
+        assertMatch(String(later.warnings), /back up the whole database/);
         await shop.node[Symbol.asyncDispose]();
         await shop.sql(
           `delete from ${shop.schema}.rows; delete from ${shop.schema}.keys`,
@@ -230,7 +232,8 @@ const RULES: Readonly<Record<string, Rule>> = {
         );
         const second = features(next);
         await next.start();
-        await restore(next.node, `${folder}/file`);
+        const { warnings } = await restore(next.node, `${folder}/file`);
+        assertMatch(String(warnings), /rebuild your read models/);
         await run(second, "c");
         assertEquals(await shop.sold(), "a b c job");
       },

@@ -125,6 +125,18 @@ export class AdminClient {
     return [...new Set(names.map(({ item }) => item))];
   }
 
+  /** Returns true if handlers have written to a database of the cluster with `once`. */
+  async hasReceipts(): Promise<boolean> {
+    const all = await this.askAll(
+      this.#servers(),
+      "its receipts",
+      (server, options) =>
+        this.scope.request(server, "receipts", undefined, options),
+      (one) => typeof one === "boolean",
+    );
+    return all.some(({ item }) => item);
+  }
+
   /** Returns the oldest items of each server that their targets do not take. */
   async stuck(): Promise<StuckReport[]> {
     const all = await this.askAll(

@@ -32,6 +32,8 @@ export interface AdminEvents {
   features(): FeatureReport[];
   /** Replies with the features that have data in the databases of the server, also those that it lacks. */
   stored(): string[];
+  /** Replies for each database of the server whether it has receipts of `once`. */
+  receipts(): boolean[];
   /** Replies with `false` if the freeze is not the expected one. */
   freeze(request: FreezeRequest): boolean | null;
   chunk(request: ChunkRequest): ChunkReply | null;

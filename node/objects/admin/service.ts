@@ -136,6 +136,14 @@ export class AdminService {
       "stored",
       () => storedIn(this.#features.values().map((one) => one.database)),
     );
+    scope.on("receipts", () => {
+      const all = new Set(
+        this.#features.values().flatMap((one) =>
+          one.database?.backend.effects ? [one.database.backend.effects] : []
+        ),
+      );
+      return Promise.all(Array.from(all, (one) => one.hasReceipts()));
+    });
     scope.on("freeze", (request) => {
       check(isFreezeRequest(request));
       return this.#freeze(request);
