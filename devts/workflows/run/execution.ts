@@ -494,7 +494,7 @@ export class Execution {
     if (!next) return;
     const [call, row] = next;
     this.#lastSettled = row.order ?? 0;
-    this.#waits.settled(call);
+    this.#waits.settled(call, this.#lastFollowed > call.turn);
     if (!hasFailed(row)) {
       const message = messageNameFor(call, row.message);
       const result = resultOf(this.#context.payloads, { ...row, message });
@@ -570,6 +570,7 @@ export class Execution {
     const row = this.#unasked.get(key) ?? null;
     const [n, isFirst] = [this.#total, this.#lastFollowed < this.#lastSettled];
     if (!this.#outcome) this.#lastFollowed = this.#lastSettled;
+    this.#waits.followed();
     // It is a call of the kind of its request.
     const call = {
       name,

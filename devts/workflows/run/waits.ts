@@ -66,8 +66,10 @@ export class Waits {
   /** The names that the function has asked for beside an overtaken wait, and those whose message is held back. */
   readonly #raced = new Set<string>();
   readonly #held = new Set<string>();
-  /** The names whose message an overtaken wait has taken while the run had work. It may be swallowed. */
+  /** The names whose message may be swallowed: a wait has taken it after the function had gone on, and no step has followed. */
   readonly #doubtful = new Set<string>();
+  /** The one of these that the present turn has added. */
+  #newDoubt = "";
   readonly #parked = new Set<Wait>();
   #count = 0;
 
@@ -102,8 +104,18 @@ export class Waits {
     }
   }
 
-  /** Notes that the function has seen the end of a step, also in a replay. */
-  settled(call: Call): void {
+  /** Notes that the function asks for a step in the present turn. */
+  followed(): void {
+    this.#doubtful.delete(this.#newDoubt);
+  }
+
+  /** Notes that the function sees the end of a step, also in a replay. `hasGoneOn`: a later turn has asked for another. */
+  settled(call: Call, hasGoneOn: boolean): void {
+    const { value, message = call.name } = call.row ?? {};
+    const isDoubtful = hasGoneOn && value && call.request.kind === "waitFor" &&
+      !this.#doubtful.has(message);
+    this.#newDoubt = isDoubtful ? message : "";
+    if (isDoubtful) this.#doubtful.add(message);
     if (isDo(call) || isChild(call) || this.#winners.has(call.turn)) return;
     this.#winners.set(call.turn, call.name);
   }
@@ -145,9 +157,6 @@ export class Waits {
     ) {
       wakeups.push({ call: this.#end(reader), message });
       this.#changed.add(message.name);
-      const isDoubtful = reader.call.promise.audience === "callbacks" ||
-        hasWork && this.#isOvertaken(reader);
-      if (isDoubtful) this.#doubtful.add(message.name);
     }
     return wakeups;
   }

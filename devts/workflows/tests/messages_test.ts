@@ -301,3 +301,22 @@ Deno.test("a workflow declares the names and the data of its messages", async ()
   await loose.start(false, { id: "r" });
   assertEquals(await flow.result("r"), [5, "NO"]);
 });
+
+Deno.test("the log also warns if such a wait has taken a message during a sleep, and not if the function goes on from it", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step, isLost: boolean) => {
+    const wait = hidden(step, "m");
+    await Promise.race([wait, step.do("fast", () => {})]);
+    await step.sleep("gap", 0);
+    if (!isLost) await wait;
+    await step.sleep("rest", DAY);
+    await step.waitFor("m");
+  });
+  for (const isLost of [false, true]) {
+    const id = await flow.start(isLost);
+    await lab.clock.advance(HOUR);
+    await flow.send(id, "m");
+    await lab.clock.advance(DAY + HOUR);
+    assertEquals(lab.log.of("warn").length, Number(isLost));
+  }
+});
