@@ -3,7 +3,12 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 
 const PROGRAM =
   new URL("harness/rejections_program.ts", import.meta.url).pathname;
-const ENDS = ["cancel cancelled", "branch failed", "stray failed"];
+const ENDS = [
+  "cancel cancelled",
+  "branch failed",
+  "chain done",
+  "stray failed",
+];
 
 async function run(
   runtime: string,

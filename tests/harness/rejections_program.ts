@@ -28,6 +28,11 @@ const FLOWS: Readonly<Record<string, (step: Step) => Promise<void>>> = {
     });
     for (const part of parts) await part;
   },
+  async chain(step) {
+    const fail = (): Promise<void> => Promise.reject(new PermanentError("no"));
+    step.do("forgotten", fail).then(() => {});
+    await step.sleep("rest", 200);
+  },
   async stray(step) {
     const started = Promise.withResolvers<void>();
     started.promise.then(() => (asked.resolve(), step.do("late", () => {})));

@@ -89,7 +89,7 @@ export class StepPromise<T> extends Promise<T> {
   ): StepPromise<A | B> {
     this.#isInThen = true;
     // Meanwhile, `constructor` is this class.
-    const next = super.then(onValue, onError) as StepPromise<A | B>;
+    const next = super.then(onValue, onError ?? rethrow) as StepPromise<A | B>;
     this.#isInThen = false;
     return next;
   }
@@ -99,6 +99,11 @@ export class StepPromise<T> extends Promise<T> {
 function isResolvingFunction(callback: { readonly name: string }): boolean {
   return callback.name === "" &&
     /\{\s*\[native code\]\s*\}\s*$/.test(String(callback));
+}
+
+/** Passes a rejection on. Without a callback, Bun loses the async context by which `rejections.ts` knows its run. */
+function rethrow(reason: unknown): never {
+  throw reason;
 }
 
 function noting<A, R>(
