@@ -13,7 +13,6 @@ import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 // @ts-types="@types/pg"
 import pg from "pg";
-import { TABLES_WARNINGS } from "../../devts/backup/warnings.ts";
 import { tinyJobs } from "../../devts/jobs/tests/_database_cluster.ts";
 import { useLedger } from "../../examples/tests/_ledger.ts";
 import {
@@ -225,7 +224,7 @@ const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
       freeze: mode === "freeze",
     });
     // The restore rebuilds the table.
-    return warnings?.find((one) => one !== TABLES_WARNINGS.backup);
+    return warnings?.find((one) => !one.includes("with once()"));
   },
   async restore(file) {
     await restore(node, file, { overwrite: db !== undefined });
