@@ -18,6 +18,8 @@ const OLD = 1_800_000;
 /** Pause of work that has to wait, and the interval of the warning about that, in ms. */
 const PAUSE = 1_000;
 const WARN_INTERVAL = 60_000;
+/** Time for which a rebuild holds a consumer up without a warning, in ms. */
+const REBUILD = 5_000;
 
 /** The work of an attempt. */
 export interface Claim {
@@ -74,6 +76,8 @@ export class Receipts {
   readonly #context: ReceiptsContext;
   readonly #source: string;
   #warnAt = -Infinity;
+  /** Time since which the database has admitted no transaction, as a rebuild is under way. */
+  #fencedAt: number | null = null;
 
   constructor(context: ReceiptsContext) {
     const { scope: { cluster, name }, consumer = "" } = this.#context = context;
@@ -116,8 +120,11 @@ export class Receipts {
       },
     });
     if (answer !== "fenced") {
+      this.#fencedAt = null;
       return [readResult(payloads, answer.result), answer.commit];
     }
+    const now = this.#context.scope.clock.now();
+    if (now - (this.#fencedAt ??= now) < REBUILD) throw new RetryLater(PAUSE);
     throw this.#wait(
       `the consumer "${consumer}" waits, as its tables are those of another seek. If this lasts, a rebuild has rolled back or the topic was restored: repeat the seek`,
     );

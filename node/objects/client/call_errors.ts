@@ -138,7 +138,7 @@ function whyNoAnswer(
     return `node "${owner}" owns the key, but cannot execute the call; check that a majority of its replicas run, ${hint}`;
   }
   const runs =
-    "the method still runs there, perhaps as it calls `exclusive` inside `exclusive`, or as that node or its storage is overloaded";
+    "the method still runs there, perhaps as that node or its storage is overloaded, or as it calls `exclusive` inside `exclusive`";
   return entry.copies.every((host) => nodeOf(host) === node)
     ? `node "${node}" has not answered: ${runs}`
     : `node "${node}" has not answered: check that a majority of the replicas of the key run, ${hint}. Otherwise, ${runs}`;

@@ -71,7 +71,8 @@ export class MovedError extends Error {
 
 /** Is thrown inside this folder if no majority of the replicas answers for some seconds. */
 export class OutageError extends Error {
-  override message = "no majority of the replicas of the key answers";
+  override message =
+    "the storage of the key does not answer: its database, or a majority of its replicas";
 }
 
 /** @throws Errors that do not mean a failover. */
