@@ -60,7 +60,7 @@ export async function readyInRollout(
     if (isOver || signal.aborted || clock.now() - since < START) continue;
     const start = needed.ids ? "Start" : "If they should have it, start";
     scope.logger.warn(
-      `cannot be used yet, as these nodes run without it: ${others}. ${start} them with this version of the application`,
+      `cannot be used yet, as these nodes run without it: ${others}. ${start} them with this version of the application. If this server awaits a call of it before it reports ready, the deploy cannot go on: deploy node.use() first, and that call afterwards`,
     );
     return;
   }

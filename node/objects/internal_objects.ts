@@ -8,6 +8,8 @@ export interface InternalObjects<T extends KeyedObject<never>>
   extends Objects<T> {
   /** `null` unless this node has `callOnly`. */
   readonly servers: ServerMonitor | null;
+  /** `true` while the objects cannot begin, as servers with an earlier version of the application lack them. */
+  readonly awaitsDeploy: boolean;
   /** `true` while this node knows of a freeze. */
   readonly isFrozen: boolean;
   /**

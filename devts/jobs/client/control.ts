@@ -7,7 +7,7 @@ import {
   reasonOf,
   warnOfUnknown,
 } from "@devts/node/internal";
-import { TimeoutError } from "@devts/node/objects";
+import { ObjectError, TimeoutError } from "@devts/node/objects";
 import { checkCron, normalize } from "../cron.ts";
 import { JobError, QUEUE_FULL, WAITS_FOR_ROOM } from "../errors.ts";
 import {
@@ -362,22 +362,36 @@ export class QueueControl<T, R> {
     return this.#run(what, [options, ...others], async () => {
       warnOfUnknown(this.#scope.logger, options, SCHEDULE_OPTIONS);
       const schedule = this.#scheduleOf(what, name, cron, options);
-      // Applications call this when they start. Other servers may start minutes later.
-      for (;;) {
-        try {
-          const isSet = await this.#client.queue.schedule(name, schedule);
-          if (isSet) return;
-          throw new JobError(name, what + TOO_MANY_SCHEDULES);
-        } catch (error) {
-          if (!(error instanceof TimeoutError)) throw error;
-          this.#scope.logger.warn(
-            `the schedule ${quoted(name)} waits to be stored: ${
-              reasonOf(error)
-            }`,
-          );
-        }
-      }
+      const stored = this.#storeSchedule(what, name, schedule);
+      const isLeft = await Promise.race([stored, this.#client.awaitsDeploy()]);
+      if (!isLeft) return await stored;
+      // The deploy may wait for this server, whose start waits for this call.
+      stored.catch((error) => {
+        const isClosed = error instanceof ObjectError &&
+          error.reason === "closed";
+        if (!isClosed) this.#scope.logger.warn(reasonOf(error));
+      });
     });
+  }
+
+  /** Applications set schedules when they start. Other servers may start minutes later. */
+  async #storeSchedule(
+    what: string,
+    name: string,
+    schedule: Schedule,
+  ): Promise<void> {
+    for (;;) {
+      try {
+        const isSet = await this.#client.queue.schedule(name, schedule);
+        if (isSet) return;
+        throw new JobError(name, what + TOO_MANY_SCHEDULES);
+      } catch (error) {
+        if (!(error instanceof TimeoutError)) throw error;
+        this.#scope.logger.warn(
+          `the schedule ${quoted(name)} waits to be stored: ${reasonOf(error)}`,
+        );
+      }
+    }
   }
 
   #scheduleOf(

@@ -1,6 +1,7 @@
 /** Calls the owner of a queue, and follows its state. */
 import type { Scope } from "@devts/node";
-import type { Objects, Remote } from "@devts/node/objects";
+import type { Remote } from "@devts/node/objects";
+import type { InternalObjects } from "@devts/node/objects/internal";
 import { CallGate } from "./call_gate.ts";
 import { DeclaredSchedules } from "../declared_schedules.ts";
 import { QUEUE_FULL } from "../errors.ts";
@@ -18,7 +19,7 @@ export class QueueClient {
   /** `true` if the queue was paused when this node last heard of it. */
   isPaused = false;
   readonly #scope: Pick<Scope, "logger" | "name">;
-  readonly #queues: Objects<Queue>;
+  readonly #queues: InternalObjects<Queue>;
   readonly #rules: QueueRules;
   #isWatching = false;
   /** The last warning about the options of the owner; `null` if there was no cause. */
@@ -27,7 +28,7 @@ export class QueueClient {
 
   constructor(
     scope: Pick<Scope, "logger" | "name" | "wallClock">,
-    queues: Objects<Queue>,
+    queues: InternalObjects<Queue>,
     rules: QueueRules,
   ) {
     this.#scope = scope;
@@ -42,6 +43,12 @@ export class QueueClient {
   get isHeld(): boolean {
     const { rate, ratePerKey } = this.#rules;
     return !this.#isWatching && (rate ?? ratePerKey) !== null;
+  }
+
+  /** Resolves to true if the queue cannot begin before a deploy has reached other servers. */
+  awaitsDeploy(): Promise<boolean> {
+    const queues = this.#queues;
+    return queues.ready.then(() => queues.awaitsDeploy, () => false);
   }
 
   /** Returns the queue with another time limit for calls, in ms. */
