@@ -132,20 +132,20 @@ groups:
         annotations:
           summary: "Objects of {{ $labels.behaviour }} cannot publish"
           description: Their jobs, messages and calls wait. `devts stuck list` has the target and the reason.
-      # Every server reports the whole outbox.
+      # Every server reports the whole SQL outbox.
       - alert: DevtsOutboxWaiting
         expr: max by (job, namespace, queue) (devts_outbox_oldest_wait_seconds) > 60
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "A job of {{ $labels.queue }} has waited in the outbox for {{ $value | humanizeDuration }}"
+          summary: "A job of {{ $labels.queue }} has waited in the SQL outbox for {{ $value | humanizeDuration }}"
           description: Start a server that has this queue, make room in it, or correct the name in `add_job`.
       - alert: DevtsOutboxRefused
         expr: max by (job, namespace, queue) (devts_outbox_jobs{state="refused"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.queue }} has refused {{ $value }} jobs of the outbox"
+          summary: "{{ $labels.queue }} has refused {{ $value }} jobs of the SQL outbox"
           description: The view `devts.jobs` has their errors. After a fix, call `devts.retry_refused`.
       - alert: DevtsEventsLost
         expr: increase(devts_dropped_total[10m]) > 0 or increase(devts_missed_total[10m]) > 0 or increase(devts_deliveries_failed_total[10m]) > 0
