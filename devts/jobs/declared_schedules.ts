@@ -1,6 +1,7 @@
 /**
  * Finds schedules that a deploy has deleted or renamed in the code. They are stored, so they keep adding jobs. Those that
- * an application sets for its users are no mistake: only one that a server has set at its start should be set by all.
+ * an application sets for its users are no mistake: only one that two servers have set at their start is **declared**,
+ * and should be set by each later server that sets any.
  */
 import type { Scope } from "@devts/node";
 import { quoted } from "@devts/node/internal";
@@ -13,31 +14,37 @@ const MAX_NAMES = 1_000;
 /** The schedules of a queue that this process has set. */
 export class DeclaredSchedules {
   readonly #scope: Pick<Scope, "logger" | "name" | "wallClock">;
-  readonly #started: number;
+  readonly #created: number;
   /** Their names, and those that the log has warned of. */
   readonly #known = new Set<string>();
+  #hasDeclared = false;
 
   constructor(scope: Pick<Scope, "logger" | "name" | "wallClock">) {
     this.#scope = scope;
-    this.#started = scope.wallClock() + START;
+    this.#created = scope.wallClock();
   }
 
-  /** Notes that this process sets a schedule. Returns true if it does so at its start. */
+  /** Notes that this process sets a schedule. Returns true if it first does so at its start. */
   add(name: string): boolean {
+    const isAtStart = !this.#known.has(name) &&
+      this.#scope.wallClock() < this.#created + START;
     if (this.#known.size < MAX_NAMES) this.#known.add(name);
-    return this.#scope.wallClock() < this.#started;
+    this.#hasDeclared ||= isAtStart;
+    return isAtStart;
   }
 
-  /** Is called when a schedule that a server has set at its start adds a job. */
-  check(name: string): void {
+  /** Is called when a declared schedule adds a job. */
+  check(name: string, declaredAt: number): void {
+    // A script may set the schedules, or a later deploy may have added this one.
+    if (!this.#hasDeclared || declaredAt >= this.#created) return;
     const { logger, wallClock, name: queue } = this.#scope;
     const isKnown = this.#known.has(name) || this.#known.size >= MAX_NAMES;
-    if (isKnown || wallClock() < this.#started) return;
+    if (isKnown || wallClock() < this.#created + START) return;
     this.#known.add(name);
     logger.warn(
       `the schedule ${
         quoted(name)
-      } of "${queue}" still adds jobs. An earlier server has set it at its start, but this one has not. If it was deleted or renamed in the code, call unschedule(${
+      } of "${queue}" still adds jobs. Earlier servers have set it at their start, but this one has not. If it was deleted or renamed in the code, call unschedule(${
         quoted(name)
       })`,
     );

@@ -126,7 +126,7 @@ export interface Schedule {
   /** Policy for times at which the previous job has not finished. */
   readonly overlap?: "allow" | "skip" | undefined;
   /** `true` if a server has set it at its start. */
-  readonly isDeclared?: boolean;
+  readonly isAtStart?: boolean;
 }
 
 /** A schedule with its state. */
@@ -135,6 +135,8 @@ export interface ScheduleRow extends Schedule {
   readonly next: number;
   /** Id of the previous job. */
   readonly last?: string | undefined;
+  /** Time at which a second server has set it at its start. */
+  readonly declaredAt?: number | undefined;
 }
 
 /** The attempts that have started within the window of the rate limit, in groups, oldest first. */

@@ -424,7 +424,7 @@ export class QueueControl<T, R> {
       data,
       missed,
       overlap,
-      isDeclared: this.#client.declared.add(name),
+      isAtStart: this.#client.declared.add(name),
     };
   }
 
