@@ -296,6 +296,7 @@ export class Execution {
       const due = isHeld ? Infinity : this.#due;
       if (this.#underWay > 0) await this.#pause(due - scope.wallClock());
       else if (this.#ready.size > 0 && !isHeld) return scope.wallClock();
+      else if (this.#awaitsParked) this.#waits.unpark();
       else if (this.#open.size > 0) return due;
       else this.#fail(ONLY_STEPS);
     }
@@ -311,6 +312,14 @@ export class Execution {
       else if (!isIdle) return false;
     }
     return hasShielded;
+  }
+
+  /** `true` if the function seems to await no step at all. A hand-made race can hide that it awaits a parked one. */
+  get #awaitsParked(): boolean {
+    return this.#waits.hasParked &&
+      !this.#open.values().some(({ promise }) =>
+        promise.audience === "awaited"
+      );
   }
 
   /** Time at which a step can go on without an event. */

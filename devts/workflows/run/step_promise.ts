@@ -18,14 +18,17 @@ type Listener = readonly object[] | StepPromise<unknown>;
 
 /** The resolving functions that a step has called. */
 const called = new WeakSet<object>();
+/** Counts the creations and uses of all steps, to tell whether one use directly follows another. */
+let events = 0;
 
 export class StepPromise<T> extends Promise<T> {
   /** Is called each time that the function listens to it. */
   onListen: (() => void) | null = null;
   /** Number of reads of `constructor` that no `then` has followed. */
   #awaits = 0;
-  /** `true` if the last use was such a read. `Promise.race` and `finally` make one right before their `then`. */
-  #hasRead = false;
+  /** The event of the last such read. `Promise.race` and `finally` make one right before their `then`. */
+  #readAt = -1;
+  #thens = 0;
   #isInThen = false;
   #listeners: Listener[] | null = null;
 
@@ -34,7 +37,7 @@ export class StepPromise<T> extends Promise<T> {
       get(this: object): unknown {
         if (!(#awaits in this) || this.#isInThen) return StepPromise;
         this.#awaits++;
-        this.#hasRead = true;
+        this.#readAt = ++events;
         this.onListen?.();
         // With another class, `await` would take further microtasks, and stored histories could replay differently.
         return Promise;
@@ -46,6 +49,7 @@ export class StepPromise<T> extends Promise<T> {
   static create(): PromiseWithResolvers<never> & {
     readonly promise: StepPromise<never>;
   } {
+    events++;
     // `withResolvers` constructs the class on which it is called.
     return this.withResolvers<never>() as ReturnType<typeof StepPromise.create>;
   }
@@ -61,6 +65,16 @@ export class StepPromise<T> extends Promise<T> {
     return isAwaited ? "awaited" : left.length > 0 ? "callbacks" : "nobody";
   }
 
+  /** `true` if it was used more than once. The function then keeps it, and may look at it in any turn. */
+  get isKept(): boolean {
+    return this.#thens > 1;
+  }
+
+  /** `true` if the function may no longer expect its end, although that can be hidden by an async function. */
+  get mayHaveLost(): boolean {
+    return this.#awaits > 0 || this.audience !== "awaited";
+  }
+
   /** Keeps a rejection from ending the process, and does not count as a listener. */
   ignoreRejection(): void {
     this.#then(null, () => {});
@@ -72,8 +86,9 @@ export class StepPromise<T> extends Promise<T> {
   ): Promise<A | B> {
     const given = [onValue, onError].filter((one) => typeof one === "function");
     const isResolving = given.length > 0 && given.every(isResolvingFunction);
-    if (this.#hasRead && isResolving) this.#awaits--;
-    this.#hasRead = false;
+    const followsRead = this.#readAt === events++;
+    if (followsRead && isResolving && given.length === 2) this.#awaits--;
+    this.#thens++;
     const next = isResolving
       ? this.#then(noting(onValue), noting(onError))
       : this.#then(onValue, onError);

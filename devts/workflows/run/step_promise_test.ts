@@ -38,3 +38,14 @@ Deno.test("a callback that two steps share is no race", async () => {
   await first.promise.then(shared);
   assertEquals(second.promise.audience, "awaited");
 });
+
+Deno.test("an await still counts if a hand-made race follows after another step", async () => {
+  const loser = StepPromise.create().promise;
+  (async () => await loser)();
+  const { promise: winner, resolve } = StepPromise.create();
+  resolve(undefined as never);
+  await new Promise((resolve, reject) => {
+    for (const one of [loser, winner]) one.then(resolve, reject);
+  });
+  assertEquals(loser.audience, "awaited");
+});

@@ -3,13 +3,13 @@
  *
  * A wait that has lost a race stays open, as the function may await it again. Until then it is **parked**: it neither
  * takes a message nor times out. If callbacks or an async function stand between the wait and the race, these still
- * need its end. The following rules keep such a wait from taking a message that the function expects elsewhere:
+ * need its end. So does a function that races one wait again and again, as it may poll it. The following rules keep such
+ * a wait from taking a message that the function expects elsewhere:
  *
  * - The waits of the latest turn come first, and among these the oldest.
  * - The function sees each end before the next message is handed out, and so can ask again.
  * - A wait is **overtaken** if a sleep or another wait of its turn has ended first. Once the function has asked again
  *   beside such a wait, overtaken ones with that name get no message while the run has work that may lead to a new one.
- *   Neither does a wait that has only callbacks left.
  */
 import TinyQueue from "tinyqueue";
 import { arrivalOf, type MessageRow } from "../rows.ts";
@@ -70,7 +70,11 @@ export class Waits {
   readonly #doubtful = new Set<string>();
   /** The one of these that the present turn has added. */
   #newDoubt = "";
+  /** The turns of which any step has ended. Only in those can a wait have lost. */
+  readonly #decided = new Set<number>();
   readonly #parked = new Set<Wait>();
+  /** The steps that are not parked again. */
+  readonly #needed = new Set<Call>();
   #count = 0;
 
   /** `onRace` gets the name of a message for which the function asks beside or after an overtaken wait. */
@@ -83,6 +87,20 @@ export class Waits {
   get next(): number {
     while (this.#heap.peek()?.isOver) this.#heap.pop();
     return this.#heap.peek()?.due ?? Infinity;
+  }
+
+  get hasParked(): boolean {
+    return this.#parked.size > 0;
+  }
+
+  /** Lets the parked waits go on for good. */
+  unpark(): void {
+    const all = [...this.#parked];
+    this.#parked.clear();
+    for (const { call, due } of all) {
+      this.#needed.add(call);
+      this.add(call, due);
+    }
   }
 
   /** Adds a wait. */
@@ -113,7 +131,9 @@ export class Waits {
   settled(call: Call, hasGoneOn: boolean): void {
     const { value, message = call.name } = call.row ?? {};
     const isDoubtful = hasGoneOn && value && call.request.kind === "waitFor" &&
+      this.#decided.has(call.turn) && call.promise.mayHaveLost &&
       !this.#doubtful.has(message);
+    this.#decided.add(call.turn);
     this.#newDoubt = isDoubtful ? message : "";
     if (isDoubtful) this.#doubtful.add(message);
     if (isDo(call) || isChild(call) || this.#winners.has(call.turn)) return;
@@ -175,8 +195,7 @@ export class Waits {
       const { name, row } = offer;
       const reader = this.#readerOf(name);
       if (!reader || !this.#inbox.isUnread(row)) continue;
-      const hasLost = reader.call.promise.audience === "callbacks" ||
-        this.#raced.has(name) && this.#isOvertaken(reader);
+      const hasLost = this.#raced.has(name) && this.#isOvertaken(reader);
       if (hasLost && hasWork) this.#held.add(name);
       else return [offer, reader];
     }
@@ -197,6 +216,7 @@ export class Waits {
     if (request.kind !== "waitFor" || promise.audience !== "nobody") {
       return false;
     }
+    if (promise.isKept || this.#needed.has(call)) return false;
     this.#parked.add(wait);
     promise.onListen = () => this.#parked.delete(wait) && this.add(call, due);
     this.#end(wait);

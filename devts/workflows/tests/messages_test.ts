@@ -181,22 +181,59 @@ Deno.test("a wait that has lost a race still serves a branch that awaits it, and
   assertEquals(await flow.result(id), [1, 2]);
 });
 
-Deno.test("a wait with a callback that has lost a race takes no message during a step", async () => {
+/** Runs a function that gets one message after two hours, and resolves to its result. */
+async function resultWithMessage(
+  run: (step: Step) => Promise<unknown>,
+): Promise<unknown> {
   await using lab = new Lab();
-  const gate = Promise.withResolvers<void>();
-  const flow = await lab.deploy(async (step) => {
-    const wait = (): Promise<unknown> =>
-      step.waitFor("m").then((one) => one?.data);
-    await Promise.race([wait(), step.sleep("gap", 0)]);
-    await step.do("remind", () => (lab.seen.push("remind"), gate.promise));
-    return await Promise.race([wait(), step.sleep("limit", HOUR)]);
-  });
+  const flow = await lab.deploy(run);
   const id = await flow.start();
-  await eventually(() => lab.seen.length > 0);
+  await lab.clock.advance(2 * HOUR);
   await flow.send(id, "m", 1);
-  gate.resolve();
-  await lab.clock.advance(HOUR);
-  assertEquals(await flow.result(id), 1);
+  await lab.clock.advance(12 * HOUR);
+  assertEquals((await flow.get(id))?.state, "done");
+  return await flow.result(id);
+}
+
+Deno.test("the callback of a wait that has lost a race gets its message during a step", async () => {
+  const rounds = await resultWithMessage(async (step) => {
+    let isStopped = false;
+    const stop = step.waitFor("m").then(() => isStopped = true);
+    await Promise.race([stop, step.sleep("gap", 0)]);
+    let round = 0;
+    for (; round < 3 && !isStopped; round++) {
+      await step.do("work", { backoff: 3 * HOUR }, ({ attempt }) => {
+        if (attempt === 1) throw new Error("again");
+      });
+    }
+    return round;
+  });
+  assertEquals(rounds, 1);
+});
+
+Deno.test("a wait that has lost a hand-made race still serves a branch that awaits it", async () => {
+  const message = await resultWithMessage(async (step) => {
+    const [wait, gap] = [step.waitFor("m"), step.sleep("gap", HOUR)];
+    const branch = (async () => await wait)();
+    await new Promise<unknown>((resolve, reject) => {
+      wait.then(resolve, reject);
+      gap.then(resolve, reject);
+    });
+    return await branch;
+  });
+  assertEquals(message, { data: 1 });
+});
+
+Deno.test("a function can poll a wait by racing it against a step that has ended", async () => {
+  const message = await resultWithMessage(async (step) => {
+    const [wait, ended] = [step.waitFor("m"), step.do("first", () => null)];
+    for (let round = 0; round < 9; round++) {
+      const got = await Promise.race([wait, ended]);
+      if (got) return got;
+      await step.sleep("rest", HOUR);
+    }
+  });
+  assertEquals(message, { data: 1 });
 });
 
 Deno.test("the log warns if a wait that has lost a race unseen takes a message", async () => {
@@ -320,3 +357,36 @@ Deno.test("the log also warns if such a wait has taken a message during a sleep,
     assertEquals(lab.log.of("warn").length, Number(isLost));
   }
 });
+
+const UNRACED: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
+  async "is awaited later"(step) {
+    const wait = step.waitFor("m");
+    await step.do("ask", () => {});
+    await step.sleep("rest", 4 * HOUR);
+    return await wait;
+  },
+  "stands in Promise.all": (step) =>
+    Promise.all([
+      step.waitFor("m"),
+      step.do("ask", () => {}).then(() => step.sleep("rest", 4 * HOUR)),
+    ]),
+  "ends one of two branches": (step) =>
+    Promise.all([
+      step.sleep("first", 0).then(() => hidden(step, "m")),
+      step.sleep("gap", HOUR).then(() => step.sleep("rest", 4 * HOUR)),
+    ]),
+};
+for (const [how, round] of Object.entries(UNRACED)) {
+  Deno.test(`the log does not warn of a wait that ${how}`, async () => {
+    await using lab = new Lab();
+    const flow = await lab.deploy(async (step) => {
+      await round(step);
+      await step.waitFor("m");
+    });
+    const id = await flow.start();
+    await lab.clock.advance(2 * HOUR);
+    await flow.send(id, "m");
+    await lab.clock.advance(DAY);
+    assertEquals(lab.log.of("warn"), []);
+  });
+}
