@@ -564,3 +564,24 @@ Deno.test("the log warns once if Promise.all abandons a child, and not of Promis
   }
   assertEquals(counts, [0, 1, 1]);
 });
+
+Deno.test("nor does it warn if Promise.all fails the run, whose retry needs the child", async () => {
+  using clock = testClock();
+  const log = new Log();
+  await using node = nodeOf(log);
+  const stock = node.use("stock", objects(Stock));
+  const parcels = node.use("parcels", workflow(parcelOf([])));
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      Promise.all([
+        step.call("ship", parcels, "a"),
+        step.call("take", stock.get("tea"), "take", 6),
+      ])
+    ),
+  );
+  const id = await orders.start();
+  await clock.advance(MINUTE);
+  assertEquals((await orders.get(id))?.state, "failed");
+  assertEquals(log.of("warn").filter((one) => /allSettled/.test(one)), []);
+});

@@ -769,7 +769,7 @@ export class Execution {
     const now = scope.wallClock();
     const asked = this.#asked;
     for (const call of asked) {
-      this.#warnOfTime(call);
+      this.#warnOfTime(call, now);
       const retryAt = call.row?.child?.retryAt;
       if (retryAt !== undefined) this.#waits.add(call, retryAt);
       if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
@@ -890,7 +890,8 @@ export class Execution {
   #warnOfAbandoned(): void {
     this.#hasSeenFailure = false;
     const call = this.#children.abandoned;
-    if (!call) return;
+    // A run that ends compensates for nothing.
+    if (!call || this.#outcome) return;
     this.#warnOnce(
       "abandons a child",
       `a step has failed while the child of ${
@@ -899,14 +900,18 @@ export class Execution {
     );
   }
 
-  /** Warns if a step that waits has begun with another time than the code now passes. */
-  #warnOfTime({ name, request, row }: Call): void {
+  /** Warns if a step that waits has begun with another duration than the code now passes. */
+  #warnOfTime({ name, request, row }: Call, now: number): void {
     if (request.kind === "do" || row?.due === undefined) return;
     const time = request.kind === "call" ? request.timeout : request.time;
-    const due = time instanceof Date
-      ? time.getTime()
-      : row.started + (time ?? Infinity);
-    if (due === row.due || Math.abs(due - row.due) < SAME_TIME) return;
+    // A time from the clock differs in each replay: a date, an odd duration, or what is left.
+    if (time instanceof Date || (time ?? 0) % 1_000 !== 0) return;
+    const isSame = [row.due - row.started, Math.max(0, row.due - now)]
+      .some((one) =>
+        one === (time ?? Infinity) ||
+        Math.abs(one - (time ?? Infinity)) < SAME_TIME
+      );
+    if (isSame) return;
     this.#warnOnce(
       `changes the time of ${name}`,
       `the step ${

@@ -149,3 +149,18 @@ Deno.test("the log warns if a deploy changes the time of a step that waits", asy
   assertEquals(await flow.result(id), null);
   assertMatch(lab.log.of("warn").join(), /"paid" keeps the time/);
 });
+
+Deno.test("a time that the function computes from the clock is no change", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step, end: number) => {
+    await step.sleep("rest", Math.max(0, end - Date.now()));
+    await step.sleep("from now", new Date(Date.now() + HOUR));
+    await step.sleep("odd", Date.now() - end + 1);
+  });
+  const id = await flow.start(Date.now() + 2 * HOUR);
+  await lab.clock.advance(HOUR);
+  await flow.send(id, "other");
+  await lab.clock.advance(DAY);
+  await flow.result(id);
+  assertEquals(lab.log.of("warn"), []);
+});
