@@ -13,9 +13,10 @@ import type { Runner } from "../run/runner.ts";
 
 const PUBLISH_OPTIONS = { id: true, message: true } as const;
 
-/** Returns the addressee of a workflow. */
+/** Returns the addressee of a workflow. `onStart` is called when the start of a run is published. */
 export function addresseeOf(
   { scope, payloads }: Pick<WorkflowContext, "scope" | "payloads">,
+  onStart: () => void,
 ): Addressee {
   function itemOf<M extends "start" | "sendOrThrow" | typeof CHILD>(
     what: string,
@@ -59,6 +60,7 @@ export function addresseeOf(
       const { id, message } = propertiesOf(options);
       const bytes = payloads.encode(data, `${what}the data`);
       if (message === undefined) {
+        onStart();
         const nonce = crypto.randomUUID();
         const trace = internalsOf(scope).node.tracer?.inject();
         return itemOf(what, id ?? nonce, "start", bytes, { nonce, trace });

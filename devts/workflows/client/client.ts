@@ -65,11 +65,15 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   /** The functions that end the calls of `result` that wait. */
   readonly #waiting = new Set<(error: unknown) => void>();
 
+  /** `true` once this node has published a start. A run that is missing may then be in an outbox. */
+  #isPublished = false;
+  #hasWarnedOfCancel = false;
+
   constructor(context: ClientContext) {
     const { scope } = context;
     this.name = scope.name;
     this.#context = context;
-    this[ADDRESSEE] = addresseeOf(context);
+    this[ADDRESSEE] = addresseeOf(context, () => this.#isPublished = true);
     scope.defer(() => {
       for (const reject of this.#waiting) reject(this.#closed());
     });
@@ -209,7 +213,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     const run = `run ${quoted(id)} of "${this.name}"`;
     if (!end) {
       const message =
-        `There is no ${run}: it was not started, its transaction has not committed, it was removed, or it ended longer ago than \`keep\``;
+        `There is no ${run}: it was not started, its start is still in an outbox or an open transaction, it was removed, or it ended longer ago than \`keep\``;
       return new WorkflowError(id, "missing", message);
     }
     if (!end.error) {
@@ -253,12 +257,18 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   cancel(id: string, ...others: unknown[]): Promise<boolean> {
-    return this.#call(
-      "cancel",
-      id,
-      others,
-      async (runner) => await this.#found(id, () => runner.cancel()) ?? false,
-    );
+    return this.#call("cancel", id, others, async (runner) => {
+      const answer = await this.#found(id, () => runner.cancel());
+      if (answer === null && this.#isPublished && !this.#hasWarnedOfCancel) {
+        this.#hasWarnedOfCancel = true;
+        this.#context.scope.logger.warn(
+          `cancel() has found no run ${
+            quoted(id)
+          }. If its start is still in an outbox, the run will begin nevertheless: await delivered(key) of the object that publishes it, and then cancel`,
+        );
+      }
+      return answer ?? false;
+    });
   }
 
   retry(id: string, ...others: unknown[]): Promise<boolean> {

@@ -7,7 +7,7 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import { jobs } from "@devts/devts/jobs";
-import { ObjectError } from "@devts/devts/objects";
+import { KeyedObject, ObjectError, objects } from "@devts/devts/objects";
 import { partitionOf } from "@devts/node/objects/internal";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../../node/tests/_support.ts";
@@ -554,4 +554,27 @@ Deno.test("a scheduled job starts one run each time, also if it is repeated", as
   await ticks.schedule("nightly", "0 2 * * *", { data: "sales" });
   await lab.clock.advance(2 * DAY);
   assertEquals(lab.seen, ["sales", "sales"]);
+});
+
+Deno.test("a cancel that finds no run is a warning if its start could be in an outbox", async () => {
+  await using lab = new Lab();
+  const orders = await lab.deploy((step) => step.sleep("ship", DAY));
+  assert(lab.node);
+  class Customer extends KeyedObject {
+    order(id: string): void {
+      this.publish(orders, undefined, { id });
+    }
+  }
+  const customers = lab.node.use("customers", objects(Customer));
+  const warnings = (): string[] =>
+    lab.log.of("warn").filter((line) => line.includes("has found no run"));
+  assertEquals(await orders.cancel("unknown"), false);
+  assertEquals(warnings(), []);
+
+  await customers.get("ada").order("first");
+  await customers.delivered("ada");
+  assertEquals(await orders.cancel("first"), true);
+  assertEquals(warnings(), []);
+  assertEquals(await orders.cancel("second"), false);
+  assertMatch(warnings().join(), /await delivered/);
 });
