@@ -235,7 +235,7 @@ export class Retention {
         ? `a message keeps failing: ${error}`
         : workers.length > 0
         ? `add workers, or see whether the handler of message ${floor} hangs`
-        : "start workers, or remove the consumer";
+        : "start workers, or remove the consumer if it is no longer used";
       const erasure = log.isCompacted ? " erases no deleted key," : "";
       warn(
         `the consumer "${name}" is ${lag} messages and ${minutes} minutes behind. Retention keeps ${share} % of maxBytes for it,${erasure} and publish() rejects at 100 %; ${advice}`,
