@@ -80,13 +80,20 @@ async function count(
   node: Node<Events>,
   folder: string,
 ): Promise<Record<"seats" | "events" | "mails" | "runs", number>> {
-  const files = async (name: string): Promise<number> =>
-    (await Array.fromAsync(Deno.readDir(`${folder}/${name}`))).length;
+  const texts = (name: string): string[] =>
+    Array.from(
+      Deno.readDirSync(`${folder}/${name}`),
+      (file) => Deno.readTextFileSync(`${folder}/${name}/${file.name}`),
+    );
+  // A duplicate must not stand in for one that is still on its way.
+  const isComplete = (all: string[]): boolean =>
+    new Set(all.filter((text) => text.includes("seat"))).size >= CUSTOMERS;
   const deadline = AbortSignal.timeout(60_000);
   for (;; await sleep(100)) {
-    const [events, mails] = [await files("events"), await files("mails")];
-    if (Math.min(events, mails) >= CUSTOMERS || deadline.aborted) {
-      return { events, mails, ...await node.call("count") };
+    const [events, mails] = [texts("events"), texts("mails")];
+    if (isComplete(events) && isComplete(mails) || deadline.aborted) {
+      const counts = await node.call("count");
+      return { events: events.length, mails: mails.length, ...counts };
     }
   }
 }
