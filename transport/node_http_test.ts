@@ -95,9 +95,19 @@ Deno.test("handleUpgrade survives a client that resets its connection at once", 
       resolve();
     })
   );
-  const asking = ask(port, "/", "devts.1").catch(() => "");
-  await reset;
-  assertEquals(await asking, "");
+  // The handshake hashes its key in the background, which can outlast the connection.
+  const { subtle } = crypto;
+  const digest = subtle.digest.bind(subtle);
+  let hashed: Promise<ArrayBuffer> | undefined;
+  subtle.digest = (algorithm, data) => hashed = digest(algorithm, data);
+  try {
+    const asking = ask(port, "/", "devts.1").catch(() => "");
+    await reset;
+    assertEquals(await asking, "");
+    await hashed;
+  } finally {
+    Reflect.deleteProperty(subtle, "digest");
+  }
   await new Promise((resolve) => server.close(resolve));
 });
 
