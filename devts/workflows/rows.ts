@@ -181,6 +181,8 @@ export interface StepRow {
   readonly value?: StoredValue | undefined;
   /** Name of the message that a wait for an array of names has taken. */
   readonly message?: string | undefined;
+  /** Where its message was in the inbox, if the wait has lost a race and only keeps that: see `run/readers.ts`. */
+  readonly kept?: Pick<Message, "row" | "at"> | undefined;
   readonly child?: ChildRow;
   /** `true` for a patch that later code need not ask for. */
   readonly isRetired?: boolean;
@@ -218,6 +220,19 @@ export function lastOrderOf(
 export interface MessageRow {
   readonly at: number;
   readonly bytes: Uint8Array;
+}
+
+/** An unread message with its name, and the name of its row. */
+export interface Message extends MessageRow {
+  readonly name: string;
+  readonly row: string;
+}
+
+/** Returns the message that a wait has taken, and that the function has not seen. */
+export function keptBy(step: StepRow | null): Message | undefined {
+  const { kept, value } = step ?? {};
+  return kept && value &&
+    { ...kept, name: messageNameOf(kept.row), bytes: value.bytes };
 }
 
 /** Begins the rows of the unread messages with a name. The length keeps `a` apart from `a/b`. */

@@ -210,7 +210,7 @@ export interface Step<out M = unknown> {
   ): Promise<{ readonly data: M[N] } | null>;
   /**
    * Resolves to the oldest unread message that was sent with this name, or to `null` after `timeout` ms. A wait
-   * that has lost a `Promise.race` against another step takes no message until the function awaits it again.
+   * that has lost a `Promise.race` leaves its message to the next wait, unless the function uses it again first.
    */
   waitFor<T = unknown>(
     name: string & Record<keyof M, never>,
@@ -312,7 +312,7 @@ export interface Run<I, R> extends RunSummary {
   readonly progress?: unknown;
   /** Its steps, in the order in which the function has asked for them. One that waits for `concurrency` may be missing. */
   readonly steps: readonly StepRecord[];
-  /** The messages that no `waitFor` has taken, the oldest first. */
+  /** The messages that the function has not got from a `waitFor`, the oldest first. */
   readonly unread: readonly { readonly name: string; readonly data: unknown }[];
 }
 

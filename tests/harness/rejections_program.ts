@@ -31,6 +31,8 @@ const FLOWS: Readonly<Record<string, (step: Step) => Promise<void>>> = {
   async chain(step) {
     const fail = (): Promise<void> => Promise.reject(new PermanentError("no"));
     step.do("forgotten", fail).then(() => {});
+    step.do("forgotten", fail).finally(() => {});
+    Promise.race([step.do("forgotten", fail)]);
     await step.sleep("rest", 200);
   },
   async stray(step) {

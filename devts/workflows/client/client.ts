@@ -29,7 +29,7 @@ import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
 import { WorkflowError } from "../errors.ts";
 import { RESULT_OPTIONS, SEND_OPTIONS, START_OPTIONS } from "../options.ts";
 import { FILTERS, RUN } from "../rows.ts";
-import type { WorkflowContext } from "../run/context.ts";
+import { warnOnce, type WorkflowContext } from "../run/context.ts";
 import type { Retried, RunEvent, Runner } from "../run/runner.ts";
 import type {
   Run,
@@ -67,7 +67,6 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
 
   /** `true` once this node has published a start. A run that is missing may then be in an outbox. */
   #isPublished = false;
-  #hasWarnedOfCancel = false;
 
   constructor(context: ClientContext) {
     const { scope } = context;
@@ -259,9 +258,10 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   cancel(id: string, ...others: unknown[]): Promise<boolean> {
     return this.#call("cancel", id, others, async (runner) => {
       const answer = await this.#found(id, () => runner.cancel());
-      if (answer === null && this.#isPublished && !this.#hasWarnedOfCancel) {
-        this.#hasWarnedOfCancel = true;
-        this.#context.scope.logger.warn(
+      if (answer === null && this.#isPublished) {
+        warnOnce(
+          this.#context,
+          "cancels a missing run",
           `cancel() has found no run ${
             quoted(id)
           }. If its start is still in an outbox, the run will begin nevertheless: await delivered(key) of the object that publishes it, and then cancel`,

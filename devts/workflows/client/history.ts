@@ -6,6 +6,7 @@ import {
   type ChildRow,
   hasFailed,
   INPUT,
+  keptBy,
   MESSAGE,
   messageNameOf,
   type MessageRow,
@@ -42,6 +43,14 @@ export async function readRun(
   const steps = [...rows].filter(([name]) => name.startsWith(STEP))
     .map(([name, row]) => [name, row as StepRow] as const)
     .sort(([, a], [, b]) => a.n - b.n);
+  const unread = [...rows].filter(([row]) => row.startsWith(MESSAGE))
+    .map(([row, one]) => ({
+      ...one as MessageRow,
+      name: messageNameOf(row),
+      row,
+    }))
+    .concat(steps.flatMap(([, step]) => keptBy(step) ?? []))
+    .sort((a, b) => arrivalOf(a.row) < arrivalOf(b.row) ? -1 : 1);
   const { summary } = first;
   return {
     ...summary,
@@ -49,12 +58,10 @@ export async function readRun(
     input: readValue(payloads, { bytes }),
     result: result && readValue(payloads, result),
     ...progress && { progress: readValue(payloads, progress.value) },
-    unread: [...rows].filter(([name]) => name.startsWith(MESSAGE))
-      .sort(([a], [b]) => arrivalOf(a) < arrivalOf(b) ? -1 : 1)
-      .map(([name, row]) => ({
-        name: messageNameOf(name),
-        data: readValue(payloads, row as MessageRow),
-      })),
+    unread: unread.map(({ name, bytes }) => ({
+      name,
+      data: readValue(payloads, { bytes }),
+    })),
     steps: steps.map(([name, row]) => {
       const state = stateOf(row, summary.state);
       const { kind, started, due = Infinity, attempts = 0 } = row;

@@ -13,7 +13,7 @@ import { PATCH_OPTIONS, STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
 import type { StepRow } from "../rows.ts";
 import type { Effects } from "../../work/attempts/effect_types.ts";
 import type { Step, StepContext, StepOptions, WaitOptions } from "../types.ts";
-import type { StepPromise } from "./step_promise.ts";
+import type { Interest } from "./races.ts";
 
 export type Work = (context: StepContext & Effects) => unknown;
 
@@ -49,7 +49,7 @@ interface CallOf<R extends Request> {
   readonly isShielded: boolean;
   /** Its row; `null` until it has begun. */
   row: StepRow | null;
-  readonly promise: StepPromise<never>;
+  readonly interest: Interest;
   readonly resolve: (value: never) => void;
   readonly reject: (error: Error) => void;
 }

@@ -87,7 +87,7 @@ export class Children {
   /** The oldest step with an open job or run, if the function no longer awaits it. `Promise.all` abandons all at once. */
   get abandoned(): ChildCall | undefined {
     const [call] = this.#cancellable;
-    return call?.promise.audience === "awaited" ? undefined : call;
+    return call?.interest.mayHaveLost ? call : undefined;
   }
 
   /** `true` if steps wait for room. */

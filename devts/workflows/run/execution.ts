@@ -33,6 +33,7 @@ import {
   hasFailed,
   INPUT,
   isUnderWay,
+  keptBy,
   lastOrderOf,
   type Origin,
   OVERDUE,
@@ -41,6 +42,7 @@ import {
   type StepRow,
   type StoredValue,
   titleOf,
+  titleOfStep,
 } from "../rows.ts";
 import type { RunError, RunState, Step } from "../types.ts";
 import {
@@ -61,15 +63,17 @@ import {
   stepOf,
 } from "./calls.ts";
 import { Children, OUTBOX_CHECK } from "./children.ts";
-import type { WorkflowContext } from "./context.ts";
+import { warnOnce, type WorkflowContext } from "./context.ts";
 import type { Inbox } from "./inbox.ts";
 import type { OwnSteps } from "./own_steps.ts";
 import { Patches } from "./patches.ts";
 import { Progress } from "./progress.ts";
+import { Races, unwatchRaces } from "./races.ts";
+import { type Offer, Readers } from "./readers.ts";
 import { endTurns, guardTurn } from "./rejections.ts";
 import type { RemoteSteps } from "./remote_steps.ts";
-import { StepPromise } from "./step_promise.ts";
 import { Waits } from "./waits.ts";
+import { WrappedWaits } from "./wrapped_waits.ts";
 
 /** Maximum number of turns in a row. Then other work of the process gets its chance. */
 const MAX_TURNS = 100;
@@ -81,8 +85,6 @@ const LEAVING_CHECK = 1_000;
 const SAME_TIME = 1_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
-/** Maximum number of habits of a function that a node warns of. */
-const MAX_WARNINGS = 20;
 
 const CANCELLED: RunError = {
   name: "AbortError",
@@ -94,6 +96,8 @@ const ONLY_STEPS: RunError = {
     "the function awaits something that is not a step, which a replay cannot repeat: move it into step.do()",
 };
 const SUCCESSOR = "let a step start a successor, and return";
+const RACE_STEPS =
+  "pass the wait itself to Promise.race, or use step.waitFor(names, { timeout })";
 
 /** The end of an execution. */
 export interface Outcome {
@@ -166,6 +170,12 @@ export class Execution {
   #openWork = 0;
   #asked: Call[] = [];
   readonly #waits: Waits;
+  readonly #readers: Readers;
+  readonly #wrapped = new WrappedWaits({
+    asksBeside: (name) => this.#warnOfRace(name),
+    hasMissed: (name, wait) => this.#warnOfMissed(name, wait),
+  });
+  readonly #races = new Races((loser) => this.#wrapped.settledLate(loser));
   readonly #children: Children;
   readonly #patches = new Patches();
   readonly #progress: Progress;
@@ -214,7 +224,8 @@ export class Execution {
   constructor(context: WorkflowContext, run: ExecutedRun) {
     this.#context = context;
     this.#run = run;
-    this.#waits = new Waits(run.inbox, (name) => this.#warnOfRace(name));
+    this.#readers = new Readers(run.inbox, this.#wrapped);
+    this.#waits = new Waits(this.#readers);
     const { nonce, line } = run.origin;
     const parent = { id: run.id, nonce, line };
     this.#children = new Children(context.scope, parent, {
@@ -247,6 +258,11 @@ export class Execution {
   /** Number of steps that await the answer of a child. */
   get openCalls(): number {
     return this.#children.size;
+  }
+
+  /** Number of messages that waits have taken, and that the function has not seen. */
+  get keptMessages(): number {
+    return this.#readers.kept;
   }
 
   /** Lets the function ask for its first steps ahead of `advance`. None begins yet. */
@@ -296,7 +312,6 @@ export class Execution {
       const due = isHeld ? Infinity : this.#due;
       if (this.#underWay > 0) await this.#pause(due - scope.wallClock());
       else if (this.#ready.size > 0 && !isHeld) return scope.wallClock();
-      else if (this.#awaitsParked) this.#waits.unpark();
       else if (this.#open.size > 0) return due;
       else this.#fail(ONLY_STEPS);
     }
@@ -307,19 +322,11 @@ export class Execution {
     let hasShielded = false;
     for (const call of this.#open) {
       const isIdle = !isDo(call) && !isChild(call) &&
-        call.promise.audience === "nobody";
+        call.interest.mayHaveLost;
       if (call.isShielded) hasShielded = true;
       else if (!isIdle) return false;
     }
     return hasShielded;
-  }
-
-  /** `true` if the function seems to await no step at all. A hand-made race can hide that it awaits a parked one. */
-  get #awaitsParked(): boolean {
-    return this.#waits.hasParked &&
-      !this.#open.values().some(({ promise }) =>
-        promise.audience === "awaited"
-      );
   }
 
   /** Time at which a step can go on without an event. */
@@ -378,7 +385,7 @@ export class Execution {
 
   /** Notes that a message with this name has arrived. */
   received(name: string): void {
-    this.#waits.received(name);
+    this.#readers.received(name);
     this.#continue?.();
   }
 
@@ -467,6 +474,7 @@ export class Execution {
         for (let left = count; left > 0; left--) clock.soon(guarded);
         clock.soon(() => {
           endTurns();
+          unwatchRaces();
           TEST_TIME.onRandom = null;
           this.#isInTurn = false;
           resolve();
@@ -498,23 +506,36 @@ export class Execution {
   #turn(): void {
     if (!this.#hasTurn) return;
     this.#isInTurn = true;
+    this.#races.beginTurn();
     if (!this.#hasStarted) return void this.#start();
     const next = this.#ended.pop();
     if (!next) return;
     const [call, row] = next;
     this.#lastSettled = row.order ?? 0;
-    this.#waits.settled(call, this.#lastFollowed > call.turn);
-    if (!hasFailed(row)) {
-      const message = messageNameFor(call, row.message);
-      const result = resultOf(this.#context.payloads, { ...row, message });
-      // The application names the type of the result.
-      return call.resolve(result as never);
+    this.#wrapped.settled(call);
+    const kept = call.interest.hasLost && keptBy(row);
+    if (kept) {
+      return this.#readers.keep(
+        call,
+        kept.name,
+        () => this.#resolve(call, row),
+      );
     }
+    if (!hasFailed(row)) return this.#resolve(call, row);
     if (row.isLost) return this.#lose(row.error);
     const error = errorOf(row.error);
     if (row.isCancelled) this.#cancellations.add(error);
     else this.#hasSeenFailure = true;
     call.reject(error);
+  }
+
+  #resolve(call: Call, row: StepRow): void {
+    // A replay does not repeat a use inside a step, so the history must show it.
+    if (row.kept) this.#change(call, { kept: undefined });
+    const message = messageNameFor(call, row.message);
+    const result = resultOf(this.#context.payloads, { ...row, message });
+    // The application names the type of the result.
+    call.resolve(result as never);
   }
 
   async #start(): Promise<void> {
@@ -566,9 +587,10 @@ export class Execution {
   }
 
   #ask(name: string, request: Request, isShielded: boolean): Promise<never> {
-    const { promise, resolve, reject } = StepPromise.create();
+    const { promise, resolve, reject } = Promise.withResolvers<never>();
     // A step that fails before it is awaited must not end the process.
-    promise.ignoreRejection();
+    promise.catch(() => {});
+    const interest = this.#races.watchStep(promise);
     if (!this.#isInTurn || !this.#hasRoom()) {
       this.#rejectSoon(reject, this.#refuse(name));
       return promise;
@@ -579,7 +601,6 @@ export class Execution {
     const row = this.#unasked.get(key) ?? null;
     const [n, isFirst] = [this.#total, this.#lastFollowed < this.#lastSettled];
     if (!this.#outcome) this.#lastFollowed = this.#lastSettled;
-    this.#waits.followed();
     // It is a call of the kind of its request.
     const call = {
       name,
@@ -590,10 +611,11 @@ export class Execution {
       request,
       isShielded,
       row,
-      promise,
+      interest,
       resolve,
       reject,
     } as Call;
+    this.#wrapped.asked(call);
     if (row?.kind !== request.kind) this.#firstNew ??= call;
     if (row && row.kind !== request.kind) return promise;
     this.#unasked.delete(key);
@@ -787,22 +809,17 @@ export class Execution {
       if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
     }
     // The function has returned, so it would never see their messages.
-    if (this.#outcome) this.#waits.dropReaders();
+    if (this.#outcome) this.#readers.clear();
     const hasWork = this.#openWork + this.#children.size > 0;
-    for (const { call, message } of this.#waits.take(now, hasWork)) {
+    // A call that could not start may decide a race.
+    const wakeups = this.#hasTurn ? [] : this.#waits.take(now, hasWork);
+    for (const { call, message } of wakeups) {
       if (isDo(call)) this.#ready.push(call);
       else if (isChild(call)) {
         const again = this.#children.wake(call, now);
         if (again !== null) this.#waits.add(call, again);
-      } else if (!message) this.#end(call, {});
-      else {
-        const { name, bytes, row } = message;
-        this.#end(call, {
-          value: { bytes },
-          message: messageNameFor(call, name),
-        });
-        this.#taken.push(row);
-      }
+      } else if (message) this.#deliver(call, message);
+      else this.#end(call, {});
     }
     // A request is in the outbox already, so its row must not wait for the next turn.
     if (this.#children.size > 0) this.#save();
@@ -826,6 +843,20 @@ export class Execution {
     // Otherwise the next turn asks for more, which can share the commit.
     if (attempts.length > 0 || !this.#hasTurn) this.#save();
     if (attempts.length > 0) this.#attemptAll(attempts);
+  }
+
+  /** Ends a wait with a message. It leaves the inbox or its keeper in the same commit. */
+  #deliver(call: Call, { name, bytes, row, at, keeper }: Offer): void {
+    this.#end(call, {
+      value: { bytes },
+      message: messageNameFor(call, name),
+      ...call.interest.hasLost && { kept: { row, at } },
+    });
+    if (!keeper?.row) return void this.#taken.push(row);
+    const { kind, n, started, due } = keeper.row;
+    keeper.row = { kind, n, started, due };
+    this.#unsaved.add(keeper);
+    this.#place(keeper);
   }
 
   /** Repeats the steps that a crash has interrupted, although no other may begin: the run would have awaited them. */
@@ -924,16 +955,26 @@ export class Execution {
     const wait = `waits for ${quoted(name)}`;
     this.#warnOnce(
       wait,
-      `the function ${wait} again, although an older wait for it has stayed open. If that has lost a race behind then() or an async function, it can take a message that comes while no newer wait is open: pass the steps themselves to Promise.race, or use step.waitFor(names, { timeout })`,
+      `the function ${wait} again, although an older wait for it has lost a race behind then() or an async function. That one can take a message while no newer wait is open: ${RACE_STEPS}`,
+    );
+  }
+
+  #warnOfMissed(name: string, { key }: Call): void {
+    this.#context.failureLog.warn(
+      "failed",
+      `${titleOfStep(this.#run.id, key)} has taken a message ${
+        quoted(name)
+      } after it had lost a race behind then() or an async function, and the run now waits for another. If it has missed that message, send it again: the history has its data. To prevent this, ${RACE_STEPS}`,
     );
   }
 
   /** Warns of a habit of the function, unless another run has. */
   #warnOnce(habit: string, message: string): void {
-    const { scope, warned } = this.#context;
-    if (warned.has(habit) || warned.size >= MAX_WARNINGS) return;
-    warned.add(habit);
-    scope.logger.warn(`in the run ${quoted(this.#run.id)}, ${message}`);
+    warnOnce(
+      this.#context,
+      habit,
+      `in the run ${quoted(this.#run.id)}, ${message}`,
+    );
   }
 
   #rejectOpen(): void {

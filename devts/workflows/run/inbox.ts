@@ -1,7 +1,13 @@
 /** The messages of a run that no step has taken yet. */
 import type { KeyStore } from "@devts/node/objects/internal";
 import type { WorkflowRules } from "../options.ts";
-import { MESSAGE, type MessageRow, prefixOf, SENT } from "../rows.ts";
+import {
+  MESSAGE,
+  type Message,
+  type MessageRow,
+  prefixOf,
+  SENT,
+} from "../rows.ts";
 
 export class Inbox {
   readonly #store: KeyStore;
@@ -36,11 +42,6 @@ export class Inbox {
     return names === true || names?.includes(name) === true;
   }
 
-  /** Returns true if no step has taken the message in a row. */
-  isUnread(row: string): boolean {
-    return this.#store.has(row);
-  }
-
   /** Returns false if there is no room. The limits of messages and of steps also bound the number of ids. */
   add(name: string, message: MessageRow, id: string | null): boolean {
     const { maxMessages, maxBytes } = this.#rules;
@@ -55,9 +56,10 @@ export class Inbox {
     return true;
   }
 
-  /** Returns the oldest message with a name, and its row. */
-  next(name: string): [string, MessageRow] | undefined {
-    return this.#store.entries<MessageRow>(prefixOf(name), { first: 1 })[0];
+  /** Returns the oldest message with a name. */
+  next(name: string): Message | undefined {
+    const [one] = this.#store.entries<MessageRow>(prefixOf(name), { first: 1 });
+    return one && { ...one[1], name, row: one[0] };
   }
 
   delete(row: string): void {

@@ -658,6 +658,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     const { scope, rules, counts, failureLog } = this.#context;
     const now = scope.wallClock();
     const before = this.#head;
+    const kept = this.#execution?.keptMessages ?? 0;
     this.#stop("the run has ended");
     this.#remote.clear();
     this.#store.delete(LOSSES);
@@ -677,7 +678,7 @@ export abstract class Runner extends KeyedObject<RunEvent> {
     if (state === before?.state) return;
     counts[`${state}Runs`]++;
     // A failed or blocked run may still read them.
-    if (!error) counts.unreadMessages += this.#inbox.size;
+    if (!error) counts.unreadMessages += this.#inbox.size + kept;
     this.emit({ state, value, error });
     if (!error) return;
     const is = state === "blocked" ? "is blocked" : "has failed";

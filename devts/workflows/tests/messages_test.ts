@@ -21,7 +21,7 @@ async function remind(step: Step): Promise<number | "expired"> {
   return "expired";
 }
 
-const latestFirst: Scenario = async (lab) => {
+const inLoop: Scenario = async (lab) => {
   const flow = await lab.deploy(remind, { keep: 9 * DAY });
   const id = await flow.start();
   await lab.clock.advance(2.5 * DAY);
@@ -30,6 +30,23 @@ const latestFirst: Scenario = async (lab) => {
   assertEquals(await flow.result(id), 2);
   assertEquals(lab.log.of("warn").length, 1);
   assertMatch(lab.log.of("warn").join(), /"approval" again, although an older/);
+};
+
+const latestFirst: Scenario = async (lab) => {
+  const flow = await lab.deploy(async (step) => {
+    for (let day = 0; day < 3; day++) {
+      const approval = await new Promise((resolve) => {
+        step.waitFor("approval").then(resolve);
+        step.sleep("remind", DAY).then(resolve);
+      });
+      if (approval) return day;
+    }
+  }, { keep: 9 * DAY });
+  const id = await flow.start();
+  await lab.clock.advance(2.5 * DAY);
+  await flow.send(id, "approval");
+  await lab.clock.advance(DAY);
+  assertEquals(await flow.result(id), 2);
 };
 
 const afterDowntime: Scenario = async (lab) => {
@@ -79,10 +96,14 @@ const byNameAndId: Scenario = async (lab) => {
   assertEquals(unread.map(({ name }) => name), ["paid", "shipped"]);
 };
 
-testRule("a loop that races a wait gets its message", latestFirst, {
-  file: "waits.ts",
-  code: "?.at(-1)?.waits.values()",
-  fault: "?.at(0)?.waits.values()",
+Deno.test("a loop that races a wait gets its message", async () => {
+  await using lab = new Lab();
+  await inLoop(lab);
+});
+testRule("it also does in a hand-made race", latestFirst, {
+  file: "readers.ts",
+  code: "b.turn - a.turn",
+  fault: "a.turn - b.turn",
 });
 testRule("it also does if the run is late", afterDowntime, {
   file: "waits.ts",
@@ -90,8 +111,8 @@ testRule("it also does if the run is late", afterDowntime, {
   fault: "true",
 });
 testRule("its lost waits take nothing while it works", duringWork, {
-  file: "waits.ts",
-  code: "hasLost && hasWork",
+  file: "readers.ts",
+  code: "isStale && hasWork",
   fault: "false",
 });
 testRule("messages are duplicates by name and id", byNameAndId, {
@@ -117,11 +138,15 @@ function betweenRaces(race: (step: Step) => Promise<unknown>): Scenario {
 }
 
 testRule(
-  "a wait that has lost a race takes no message",
+  "a wait that has lost a race leaves its message to the next one",
   betweenRaces((step) =>
     Promise.race([step.waitFor("m"), step.sleep("gap", HOUR)])
   ),
-  { file: "waits.ts", code: 'promise.audience !== "nobody"', fault: "true" },
+  {
+    file: "execution.ts",
+    code: "call.interest.hasLost && keptBy(row)",
+    fault: "false",
+  },
 );
 
 const RACES: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
@@ -129,6 +154,12 @@ const RACES: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
     Promise.race([step.waitFor("m"), step.do("fast", () => {})]),
   "a step with a callback": (step) =>
     Promise.race([step.waitFor("m"), step.sleep("gap", 0).then(() => "late")]),
+  "an async function": (step) =>
+    Promise.race([
+      step.waitFor("m"),
+      (async () => await step.sleep("gap", 0))(),
+    ]),
+  "a value": (step) => Promise.race([step.waitFor("m"), null]),
   "another wait, in Promise.any": (step) =>
     Promise.any([step.waitFor("m"), step.waitFor("n", { timeout: HOUR })]),
   "a rejection, in Promise.all": (step) =>
@@ -138,7 +169,7 @@ const RACES: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
     ]),
 };
 for (const [winner, race] of Object.entries(RACES)) {
-  Deno.test(`nor does one that has lost against ${winner}`, async () => {
+  Deno.test(`so does one that has lost against ${winner}`, async () => {
     await using lab = new Lab();
     await betweenRaces(race)(lab);
   });
@@ -236,6 +267,84 @@ Deno.test("a function can poll a wait by racing it against a step that has ended
   assertEquals(message, { data: 1 });
 });
 
+Deno.test("a function can poll a wait that has lost a race against a resolved promise", async () => {
+  const message = await resultWithMessage(async (step) => {
+    const wait = step.waitFor("m");
+    await Promise.race([wait, step.sleep("gap", 0)]);
+    await step.sleep("rest", 3 * HOUR);
+    return await Promise.race([wait, Promise.resolve(null)]);
+  });
+  assertEquals(message, { data: 1 });
+});
+
+Deno.test("of two losers with messages, the first argument wins the next race", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    const waits = [step.waitFor("a"), step.waitFor("b")];
+    await Promise.race([...waits, step.sleep("gap", 0)]);
+    await step.sleep("rest", DAY);
+    return await Promise.race(waits);
+  });
+  const id = await flow.start();
+  await lab.clock.advance(HOUR);
+  for (const name of ["b", "a"]) await flow.send(id, name, name);
+  await lab.clock.advance(DAY);
+  assertEquals(await flow.result(id), { data: "a" });
+});
+
+/** Sends one message to a wait that has lost a race. Returns what `go` and a later wait get. */
+async function afterLoss(
+  lab: Lab,
+  go: (step: Step, loser: Promise<unknown>) => Promise<unknown>,
+): Promise<unknown> {
+  const flow = await lab.deploy(async (step) => {
+    const loser = step.waitFor("m");
+    await Promise.race([loser, step.sleep("gap", 0)]);
+    await step.sleep("rest", 2 * HOUR);
+    const first = await go(step, loser);
+    await step.sleep("replay", HOUR);
+    return [first, await step.waitFor("m", { timeout: HOUR })];
+  });
+  const id = await flow.start();
+  await lab.clock.advance(HOUR);
+  await flow.send(id, "m", 1);
+  await lab.clock.advance(0);
+  assertEquals((await flow.get(id))?.unread, [{ name: "m", data: 1 }]);
+  await lab.clock.advance(9 * HOUR);
+  return await flow.result(id);
+}
+
+testRule("a loser passes its message on only once", async (lab) => {
+  const got = await afterLoss(lab, (step) => step.waitFor("m"));
+  assertEquals(got, [{ data: 1 }, null]);
+}, { file: "execution.ts", code: "this.#unsaved.add(keeper);", fault: "" });
+
+testRule("a loser does not pass on what a step has read", async (lab) => {
+  const got = await afterLoss(
+    lab,
+    (step, loser) => step.do("read", () => loser),
+  );
+  assertEquals(got, [{ data: 1 }, null]);
+}, { file: "execution.ts", code: "if (row.kept)", fault: "if (false)" });
+
+testRule(
+  "an awaited wait comes before a later one that has lost",
+  async (lab) => {
+    const flow = await lab.deploy(async (step) => {
+      const first = step.waitFor("m", { timeout: 2 * HOUR });
+      await step.sleep("gap", 0);
+      await Promise.race([hidden(step, "m"), step.sleep("gap", 0)]);
+      return await first;
+    });
+    const id = await flow.start();
+    await lab.clock.advance(HOUR);
+    await flow.send(id, "m", 1);
+    await lab.clock.advance(2 * HOUR);
+    assertEquals(await flow.result(id), { data: 1 });
+  },
+  { file: "readers.ts", code: "!mayHaveLost", fault: "true" },
+);
+
 Deno.test("the log warns if a wait that has lost a race unseen takes a message", async () => {
   await using lab = new Lab();
   const gate = Promise.withResolvers<void>();
@@ -251,7 +360,10 @@ Deno.test("the log warns if a wait that has lost a race unseen takes a message",
   await eventually(async () => (await flow.get(id))?.unread.length === 0);
   gate.resolve();
   await lab.clock.advance(0);
-  assertMatch(lab.log.of("warn").join(), /"m" again, although an older wait/);
+  assertMatch(
+    lab.log.of("warn").join(),
+    /the step "m" of the run .* has taken a message "m" after it had lost/,
+  );
 });
 
 Deno.test("a wait for several names takes only the oldest message, also in a replay", async () => {
@@ -364,6 +476,12 @@ const UNRACED: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
     await step.do("ask", () => {});
     await step.sleep("rest", 4 * HOUR);
     return await wait;
+  },
+  async "loses behind an async function, and is raced again"(step) {
+    const wait = hidden(step, "m");
+    while (!await Promise.race([wait, step.sleep("gap", 0)])) {
+      await step.sleep("rest", 4 * HOUR);
+    }
   },
   "stands in Promise.all": (step) =>
     Promise.all([

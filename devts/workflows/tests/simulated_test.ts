@@ -72,7 +72,7 @@ const RULES: Readonly<
   "7: messages are stored before the start": [
     "runner.ts",
     'if (state === undefined) this.#plan("unstarted", at + rules.keep);',
-    "if (state === undefined) this.#store.delete(this.#inbox.next(name)[0]);",
+    "if (state === undefined) this.#store.delete(this.#inbox.next(name).row);",
     /has not ended/,
   ],
   "8: cancel awaits the steps that run": [
