@@ -1,12 +1,11 @@
 /** One reader of the log of an object in one request. It passes on each entry once and in order. */
-import { propertiesOf, type Slots, withoutBuffers } from "@devts/node/internal";
-import type { LogEntry, LogReadOptions } from "@devts/node/objects";
+import { propertiesOf, type Slots } from "@devts/node/internal";
+import type { LogReadOptions } from "@devts/node/objects";
 import type { LogReader } from "@devts/node/objects/internal";
 import { AFTER } from "../../client/names.ts";
 import { Refusal } from "../errors.ts";
 import { shuttingDown } from "../http.ts";
-import { asJson } from "../input.ts";
-import { type Texts, textsOf } from "./texts.ts";
+import { readerTexts } from "./texts.ts";
 import { pause } from "./time_slice.ts";
 import type { TopicReceiver } from "./topic_follower.ts";
 
@@ -63,7 +62,7 @@ export class LogFollower {
       if (busy) await busy;
       this.#abort.signal.throwIfAborted();
       if (done) throw shuttingDown();
-      const texts = entryTexts(value);
+      const texts = readerTexts({ position: value.position, data: value.data });
       let full = this.#receiver.room(texts.typed.length);
       if (!full) {
         this.#receiver.message(texts, after = value.cursor);
@@ -105,13 +104,6 @@ export class LogFollower {
     if (origin === null) throw shuttingDown();
     return [reader, origin];
   }
-}
-
-function entryTexts({ position, data }: LogEntry<unknown>): Texts {
-  const shown = { position, data: withoutBuffers(data) };
-  const { typed, plain } = textsOf(shown);
-  // A reader cannot skip an entry, so one with a bigint must not stop it.
-  return { typed, plain: plain ?? JSON.stringify(asJson(shown)) };
 }
 
 /** Returns the refusal for a place that the log does not have, and other errors unchanged. */

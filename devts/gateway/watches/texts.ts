@@ -1,6 +1,7 @@
 /** A state or an event as text. All who watch a key share it. */
 import { withoutBuffers } from "@devts/node/internal";
 import { tagged } from "../../client/values.ts";
+import { asJson } from "../input.ts";
 
 /** The two forms of a value. Most often they are the same string. */
 export interface Texts {
@@ -21,4 +22,13 @@ export function textsOf(decoded: unknown): Texts {
   } catch {
     return { typed, plain: null };
   }
+}
+
+/** Returns the texts of a message or a log entry. A reader cannot skip one, so a bigint must not stop it. */
+export function readerTexts(shown: object): Texts {
+  const { typed, plain } = textsOf(shown);
+  return {
+    typed,
+    plain: plain ?? JSON.stringify(asJson(withoutBuffers(shown))),
+  };
 }

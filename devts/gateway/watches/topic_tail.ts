@@ -1,11 +1,10 @@
 /** The newest messages of a topic. All its readers on a server share them, and one read of the topic. */
-import { propertiesOf, Slots, withoutBuffers } from "@devts/node/internal";
+import { propertiesOf, Slots } from "@devts/node/internal";
 import type { Message, ReadMessage, Topic } from "../../topics/types.ts";
 import { BusyError } from "../errors.ts";
 import { shuttingDown } from "../http.ts";
-import { asJson } from "../input.ts";
 import { IdleReaders } from "./idle_readers.ts";
-import { type Texts, textsOf } from "./texts.ts";
+import { readerTexts, type Texts } from "./texts.ts";
 
 /** Time for which a tail outlasts its last reader, whose next request is due soon, in ms. */
 const LINGER = 30_000;
@@ -32,10 +31,7 @@ export interface Link {
 export function messageTexts(
   { position, time, key, data }: Message<unknown>,
 ): Texts {
-  const shown = { position, time, key, data: withoutBuffers(data) };
-  const { typed, plain } = textsOf(shown);
-  // A reader cannot skip a message, so one with a bigint must not stop it.
-  return { typed, plain: plain ?? JSON.stringify(asJson(shown)) };
+  return readerTexts({ position, time, key, data });
 }
 
 /** The readers of one topic, in one gateway. */

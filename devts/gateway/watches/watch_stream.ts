@@ -1,6 +1,6 @@
 /**
  * The answer to one request for watches. A request proves its user's rights only for a **lease**, after which the
- * answer ends. [README.md](README.md) has the protocol.
+ * answer ends. `../README.md` has the protocol.
  */
 import { type Caller, demand, readableKeys } from "../access.ts";
 import type { Cursor } from "./cursors.ts";
