@@ -1,21 +1,14 @@
 /** The names of processes. Each start of a node is another process, even if the node keeps its id. */
 import type { Scope } from "./scope.ts";
-import { internalsOf } from "./scope_internals.ts";
-
-const own = new WeakMap<object, { readonly name: string; parts: number }>();
-
-function ownOf(scope: NamedScope): { readonly name: string; parts: number } {
-  const { node } = internalsOf(scope);
-  const known = own.get(node);
-  if (known) return known;
-  const start = Math.floor(scope.wallClock()).toString(36).padStart(9, "0");
-  const random = Math.floor(scope.random() * 2 ** 48).toString(36);
-  const made = { name: `${start}:${random}`, parts: 0 };
-  own.set(node, made);
-  return made;
-}
+import { perNode } from "./scope_internals.ts";
 
 type NamedScope = Pick<Scope, "wallClock" | "random">;
+
+const ownOf = perNode((scope: NamedScope) => {
+  const start = Math.floor(scope.wallClock()).toString(36).padStart(9, "0");
+  const random = Math.floor(scope.random() * 2 ** 48).toString(36);
+  return { name: `${start}:${random}`, parts: 0 };
+});
 
 /** Returns the name of the process of a scope. The names of later processes sort after it. */
 export function processName(scope: NamedScope): string {

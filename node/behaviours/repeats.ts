@@ -5,7 +5,7 @@
  */
 import { LogLimiter } from "../common/log_limiter.ts";
 import type { Scope } from "./scope.ts";
-import { internalsOf } from "./scope_internals.ts";
+import { perNode } from "./scope_internals.ts";
 
 /** Number of lines of a feature in a window, and the length of that, in ms. */
 const MAX_LINES = 5;
@@ -23,9 +23,6 @@ const REASONS = {
 export type RepeatReason = keyof typeof REASONS;
 
 type RepeatScope = Pick<Scope, "name" | "clock" | "logger" | "defer">;
-
-/** The features of each node. */
-const byNode = new WeakMap<object, Set<Repeats>>();
 
 /** The interrupted attempts of one feature that this node has learned of. */
 export class Repeats {
@@ -64,9 +61,6 @@ export class Repeats {
 }
 
 /** Returns those of all features of the node of a scope. */
-export function repeatsOf(scope: object): Set<Repeats> {
-  const { node } = internalsOf(scope);
-  const all = byNode.get(node) ?? new Set();
-  byNode.set(node, all);
-  return all;
-}
+export const repeatsOf: (scope: object) => Set<Repeats> = perNode(() =>
+  new Set()
+);

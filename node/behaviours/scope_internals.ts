@@ -56,6 +56,19 @@ export function internalsOf(scope: object): ScopeInternals {
   return hasInternals(scope) ? scope[INTERNALS] : inertInternals();
 }
 
+/** Returns a function that gives all scopes of a node the same value. Its first call for a node creates that. */
+export function perNode<T extends object, S extends object = object>(
+  create: (scope: S) => T,
+): (scope: S) => T {
+  const all = new WeakMap<object, T>();
+  return (scope) => {
+    const { node } = internalsOf(scope);
+    let value = all.get(node);
+    if (!value) all.set(node, value = create(scope));
+    return value;
+  };
+}
+
 /** Reports that a callback of the application has failed. The log also has the application's stack. */
 export function callbackFailed(
   scope: {

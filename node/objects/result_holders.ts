@@ -4,7 +4,7 @@
  * deletes the result.
  */
 import type { Scope } from "../behaviours/scope.ts";
-import { internalsOf } from "../behaviours/scope_internals.ts";
+import { perNode } from "../behaviours/scope_internals.ts";
 
 /** The name of a feature, and what that needs to find the work. */
 export type Holder = readonly [feature: string, ...work: string[]];
@@ -17,8 +17,8 @@ const STEP_ID = /[\da-f]{8}-[\da-f]{4}-8[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}/;
 
 /** The steps that run in this process, and have read their ids. */
 const running = new Map<string, Holder>();
-/** The features of each node that answer for holders. */
-const features = new WeakMap<object, Map<string, Ask>>();
+/** Returns the features of a node that answer for holders. */
+const featuresOf = perNode(() => new Map<string, Ask>());
 
 /** Lets calls with an id in their idempotency key name a holder. Returns a function that ends this. */
 export function holdResults(id: string, holder: Holder): () => void {
@@ -40,9 +40,7 @@ export function isHolder(value: unknown): value is Holder {
 
 /** Answers for the holders of the feature of a scope. */
 export function answerForHolders(scope: Scope<never>, ask: Ask): void {
-  const { node } = internalsOf(scope);
-  const all = features.get(node) ?? new Map<string, Ask>();
-  features.set(node, all.set(scope.name, ask));
+  const all = featuresOf(scope).set(scope.name, ask);
   scope.defer(() => void all.delete(scope.name));
 }
 
@@ -51,5 +49,5 @@ export function askHolder(
   scope: object,
   [feature, ...work]: Holder,
 ): Promise<boolean> | undefined {
-  return features.get(internalsOf(scope).node)?.get(feature)?.(work);
+  return featuresOf(scope).get(feature)?.(work);
 }
