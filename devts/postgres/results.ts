@@ -22,7 +22,7 @@ export const boolean: Shape<boolean> = (value) =>
 export const string: Shape<string> = (value) =>
   typeof value === "string" ? value : unexpected();
 export const anything: Shape<unknown> = (value) => value;
-export const record: Shape<Readonly<Record<string, unknown>>> = (value) =>
+const record: Shape<Readonly<Record<string, unknown>>> = (value) =>
   typeof value === "object" && value !== null ? { ...value } : unexpected();
 
 /** Reads a string that {@linkcode escape} has written. */

@@ -84,12 +84,7 @@ export { SHARE, type SharedCallOptions } from "./client/shares.ts";
 export type { ColdRows } from "./cold/cold_rows.ts";
 export type { ColdRange } from "./cold/current_rows.ts";
 export type { Needs } from "./cold/prepared_calls.ts";
-export {
-  type Delivery,
-  type DeliveryResult,
-  INBOX,
-  Inbox,
-} from "./outbox/inbox.ts";
+export { type Delivery, type DeliveryResult, Inbox } from "./outbox/inbox.ts";
 export {
   ADDRESSEE,
   type Addressee,

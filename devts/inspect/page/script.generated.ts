@@ -976,8 +976,7 @@ export const PAGE_SCRIPT: string = `(() => {
 
   // devts/inspect/page/timeline.ts
   var MIN_LABELLED = 0.07;
-  function timelineOf({ make, named }, run, open = () => {
-  }) {
+  function timelineOf({ make, named }, run, open) {
     const endOf = ({ ended }) => ended ?? run.ended ?? run.now;
     const { stretches, placeOf } = timeScale([
       run.started,

@@ -10,7 +10,7 @@ const MIN_LABELLED = 0.07;
 export function timelineOf(
   { make, named }: PageElements,
   run: RunView,
-  open: (workflow: string, id: string) => void = () => {},
+  open: (workflow: string, id: string) => void,
 ): PageElement[] {
   const endOf = ({ ended }: StepView): number => ended ?? run.ended ?? run.now;
   const { stretches, placeOf } = timeScale([
