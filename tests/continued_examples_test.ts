@@ -1,4 +1,4 @@
-/** Checks and runs the short examples of some pages. They continue the first program of their page, and each other. */
+/** Checks and runs the short examples of some pages. They continue the first program of their page. */
 import { assert } from "@std/assert";
 import { ROOT, TEST_CONFIG } from "../tools/members.ts";
 
@@ -10,18 +10,37 @@ const PAGES = [
   "guides/schedules",
   "guides/workflows",
   "reference/coordination",
+  "reference/events",
   "reference/jobs",
+  "reference/node",
   "reference/workflows",
 ];
 const IMPORT = /^import [^;]*;\n/gm;
 const CLOSE = /^await node\.close\(\);.*\n/m;
+/** The line of a program that each of its examples replaces. */
+const PLACE = "// An example goes here.";
 
-/** Returns the program of a page, with the examples in nested blocks before its node closes. */
+/** Returns the code of a page: its program and its examples. */
 function programOf(page: string): string {
   const [, first = ""] = /^```ts\n(.*?)^```/ms.exec(page) ?? [];
   const examples = [...page.matchAll(/^```ts ignore\n(.*?)^```/gms)]
     .map(([, code = ""]) => code);
   assert(examples.length > 0, "the page has no examples");
+  return (first.includes(PLACE) ? oneByOne : inRow)(first, examples);
+}
+
+/** Repeats a program for each example. */
+function oneByOne(first: string, examples: readonly string[]): string {
+  const blocks = examples.map((example) =>
+    `{\n${first.replace(PLACE, () => `{\n${example}}`)}}\n`
+  ).join("");
+  return [...new Set(blocks.match(IMPORT)), blocks.replace(IMPORT, "")].join(
+    "",
+  );
+}
+
+/** Puts the examples into nested blocks before the node of a program closes, so that they continue each other. */
+function inRow(first: string, examples: readonly string[]): string {
   return [
     ...examples.flatMap((code) => code.match(IMPORT) ?? []),
     first.replace(CLOSE, ""),

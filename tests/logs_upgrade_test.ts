@@ -1,6 +1,6 @@
 /** A server of the previous release has no logs. It keeps those of this one, and readers learn why it cannot answer. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { createNode, type Node } from "@devts/devts";
+import type { Node } from "@devts/devts";
 import {
   LogObject,
   type LogObjects,
@@ -8,9 +8,8 @@ import {
   objects,
 } from "@devts/devts/objects";
 import { checkoutOf } from "./harness/released.ts";
-import { serverOf } from "./harness/values_program.ts";
+import { joinReleased, serverOf } from "./harness/values_program.ts";
 
-const PROGRAM = new URL("./harness/values_program.ts", import.meta.url);
 const root = await checkoutOf("0.5.0");
 
 /** The next version of that program's class. */
@@ -51,24 +50,7 @@ Deno.test({
     await serve((describers) => describers.get("a").fill(30));
     {
       await using stack = new AsyncDisposableStack();
-      const config = new URL("deno.json", root).pathname;
-      const old = stack.use(
-        new Deno.Command(Deno.execPath(), {
-          args: ["run", "-A", "--config", config, PROGRAM.pathname, file],
-          stdin: "piped",
-          stdout: "piped",
-        }).spawn(),
-      );
-      stack.defer(() =>
-        old.stdin.close().then(() => old.status).then(() => {})
-      );
-      const output = old.stdout.getReader();
-      const { value: address } = await output.read();
-      await output.cancel();
-      const node = stack.use(
-        createNode({ cluster: "test", voters: ["a"], logLevel: "none" }),
-      );
-      await node.join(new TextDecoder().decode(address));
+      const node = await joinReleased(stack, root, file);
       const describers = use(node);
       assertEquals(await describers.get("a").mark("old"), ["old"]);
       await assertRejects(

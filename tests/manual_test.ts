@@ -25,10 +25,6 @@ const PAGES = await Promise.all(
     ),
 );
 
-/** The line of a reference's program that each of its examples replaces. */
-const PLACE = "// An example goes here.";
-const IMPORTS = /^import .*\n/gm;
-
 /** Programs of the pages in a folder of their own, with free ports. */
 class Programs implements AsyncDisposable {
   readonly #folder = Deno.makeTempDirSync();
@@ -293,28 +289,3 @@ Deno.test({
     }
   },
 });
-
-for (const name of ["node", "events"]) {
-  Deno.test(`reference/${name}: each example continues the program of the page`, async () => {
-    const page = await Deno.readTextFile(
-      new URL(`docs/reference/${name}.md`, ROOT),
-    );
-    const [, program = ""] = /^```ts\n(.*?)^```/ms.exec(page) ?? [];
-    const examples = [...page.matchAll(/^```ts ignore\n(.*?)^```/gms)];
-    assert(examples.length > 0 && program.includes(PLACE));
-    const blocks = examples.map(([, example]) =>
-      `{\n${program.replace(PLACE, () => `{\n${example}}`)}}\n`
-    ).join("");
-    const imports = new Set(blocks.match(IMPORTS));
-    await using programs = new Programs();
-    programs.write(
-      "examples.ts",
-      [...imports, blocks.replaceAll(IMPORTS, ""), 'console.log("done");'].join(
-        "",
-      ),
-    );
-    const process = programs.run("examples.ts");
-    await process.line(/^done$/);
-    assertEquals((await process.status).code, 0);
-  });
-}

@@ -1,12 +1,14 @@
 /** The previous release reads the values that this one stores and sends. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { createNode } from "@devts/devts";
 import { eventually } from "../node/tests/_support.ts";
 import { checkoutOf } from "./harness/released.ts";
-import { serverOf, useFeatures } from "./harness/values_program.ts";
+import {
+  joinReleased,
+  serverOf,
+  useFeatures,
+} from "./harness/values_program.ts";
 
-const PROGRAM = new URL("./harness/values_program.ts", import.meta.url);
 const root = await checkoutOf("0.5.0");
 
 class Row {
@@ -37,22 +39,7 @@ Deno.test({
       await eventually(async () => (await runs.get("run"))?.steps.length === 2);
     }
 
-    const config = new URL("deno.json", root).pathname;
-    const old = stack.use(
-      new Deno.Command(Deno.execPath(), {
-        args: ["run", "-A", "--config", config, PROGRAM.pathname, file],
-        stdin: "piped",
-        stdout: "piped",
-      }).spawn(),
-    );
-    stack.defer(() => old.stdin.close().then(() => old.status).then(() => {}));
-    const output = old.stdout.getReader();
-    const { value: address } = await output.read();
-    await output.cancel();
-    const node = stack.use(
-      createNode({ cluster: "test", voters: ["a"], logLevel: "none" }),
-    );
-    await node.join(new TextDecoder().decode(address));
+    const node = await joinReleased(stack, root, file);
     const { describers, queue, runs } = useFeatures(node);
     const describer = describers.get("a");
 

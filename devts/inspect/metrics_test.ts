@@ -12,7 +12,7 @@ import { assert, assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { MemoryDatabase } from "../../node/database/_memory.ts";
 import { pass, passFor } from "../../node/tests/_support.ts";
-import { virtualWorld } from "../../node/tests/_world.ts";
+import { joinedNodes, virtualWorld } from "../../node/tests/_world.ts";
 import { LIMITS, rulesOf } from "../workflows/options.ts";
 import { workflowWith } from "../workflows/workflow.ts";
 import { metricsOf } from "./metrics.ts";
@@ -54,11 +54,7 @@ Deno.test("the metrics of three servers count each job once, and show a missing 
   await using world = virtualWorld();
   const { clock } = world;
   const voters = ["a", "b", "c"];
-  const nodes = voters.map((id) => world.add(id).node);
-  for (const node of nodes) {
-    await passFor(clock, node.listen(`memory://${node.id}`));
-    if (node.id !== "a") await passFor(clock, node.join("memory://a"));
-  }
+  const nodes = await joinedNodes(world, voters);
   const queues = nodes.map((node) =>
     node.use(
       "mails",

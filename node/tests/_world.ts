@@ -181,6 +181,19 @@ export async function pair<E extends object = AnyEvents>(
   return { one, two };
 }
 
+/** Creates a node for each id. All others have joined the first. */
+export async function joinedNodes(
+  world: World,
+  ids: readonly string[],
+): Promise<Node[]> {
+  const nodes = ids.map((id) => world.add(id).node);
+  for (const [at, node] of nodes.entries()) {
+    await passFor(world.clock, node.listen(`memory://${node.id}`));
+    if (at > 0) await passFor(world.clock, node.join(`memory://${ids[0]}`));
+  }
+  return nodes;
+}
+
 const SYSTEM_EVENTS: readonly SystemEventName[] = [
   "ready",
   "join",

@@ -63,6 +63,31 @@ export function serverOf(file: string): Node {
   });
 }
 
+/** Runs this server with the release at `root`, and returns a node that has joined it. The stack ends both. */
+export async function joinReleased(
+  stack: AsyncDisposableStack,
+  root: URL,
+  file: string,
+): Promise<Node> {
+  const config = new URL("deno.json", root).pathname;
+  const old = stack.use(
+    new Deno.Command(Deno.execPath(), {
+      args: ["run", "-A", "--config", config, import.meta.url, file],
+      stdin: "piped",
+      stdout: "piped",
+    }).spawn(),
+  );
+  stack.defer(() => old.stdin.close().then(() => old.status).then(() => {}));
+  const output = old.stdout.getReader();
+  const { value: address } = await output.read();
+  await output.cancel();
+  const node = stack.use(
+    createNode({ cluster: "test", voters: ["a"], logLevel: "none" }),
+  );
+  await node.join(new TextDecoder().decode(address));
+  return node;
+}
+
 if (import.meta.main) {
   await using node = serverOf(Deno.args[0] ?? "");
   own = useFeatures(node);
