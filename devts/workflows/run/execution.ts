@@ -42,7 +42,6 @@ import {
   type StepRow,
   type StoredValue,
   titleOf,
-  titleOfStep,
 } from "../rows.ts";
 import type { RunError, RunState, Step } from "../types.ts";
 import {
@@ -68,12 +67,12 @@ import type { Inbox } from "./inbox.ts";
 import type { OwnSteps } from "./own_steps.ts";
 import { Patches } from "./patches.ts";
 import { Progress } from "./progress.ts";
+import { RaceWarnings } from "./race_warnings.ts";
 import { Races, unwatchRaces } from "./races.ts";
 import { type Offer, Readers } from "./readers.ts";
 import { endTurns, guardTurn } from "./rejections.ts";
 import type { RemoteSteps } from "./remote_steps.ts";
 import { Waits } from "./waits.ts";
-import { WrappedWaits } from "./wrapped_waits.ts";
 
 /** Maximum number of turns in a row. Then other work of the process gets its chance. */
 const MAX_TURNS = 100;
@@ -96,8 +95,6 @@ const ONLY_STEPS: RunError = {
     "the function awaits something that is not a step, which a replay cannot repeat: move it into step.do()",
 };
 const SUCCESSOR = "let a step start a successor, and return";
-const RACE_STEPS =
-  "pass the wait itself to Promise.race, or use step.waitFor(names, { timeout })";
 
 /** The end of an execution. */
 export interface Outcome {
@@ -171,11 +168,8 @@ export class Execution {
   #asked: Call[] = [];
   readonly #waits: Waits;
   readonly #readers: Readers;
-  readonly #wrapped = new WrappedWaits({
-    asksBeside: (name) => this.#warnOfRace(name),
-    hasMissed: (name, wait) => this.#warnOfMissed(name, wait),
-  });
-  readonly #races = new Races((loser) => this.#wrapped.settledLate(loser));
+  readonly #warnings: RaceWarnings;
+  readonly #races = new Races((loser) => this.#warnings.reached(loser));
   readonly #children: Children;
   readonly #patches = new Patches();
   readonly #progress: Progress;
@@ -224,7 +218,8 @@ export class Execution {
   constructor(context: WorkflowContext, run: ExecutedRun) {
     this.#context = context;
     this.#run = run;
-    this.#readers = new Readers(run.inbox, this.#wrapped);
+    this.#readers = new Readers(run.inbox);
+    this.#warnings = new RaceWarnings(context, run.id);
     this.#waits = new Waits(this.#readers);
     const { nonce, line } = run.origin;
     const parent = { id: run.id, nonce, line };
@@ -322,7 +317,7 @@ export class Execution {
     let hasShielded = false;
     for (const call of this.#open) {
       const isIdle = !isDo(call) && !isChild(call) &&
-        call.interest.mayHaveLost;
+        call.interest.hasLost;
       if (call.isShielded) hasShielded = true;
       else if (!isIdle) return false;
     }
@@ -506,13 +501,13 @@ export class Execution {
   #turn(): void {
     if (!this.#hasTurn) return;
     this.#isInTurn = true;
-    this.#races.beginTurn();
+    this.#races.beginTurn(this.#ended.peek()?.[0].interest);
     if (!this.#hasStarted) return void this.#start();
     const next = this.#ended.pop();
     if (!next) return;
     const [call, row] = next;
     this.#lastSettled = row.order ?? 0;
-    this.#wrapped.settled(call);
+    this.#warnings.settled(call);
     const kept = call.interest.hasLost && keptBy(row);
     if (kept) {
       return this.#readers.keep(
@@ -526,6 +521,7 @@ export class Execution {
     const error = errorOf(row.error);
     if (row.isCancelled) this.#cancellations.add(error);
     else this.#hasSeenFailure = true;
+    call.interest.state = "rejected";
     call.reject(error);
   }
 
@@ -534,6 +530,7 @@ export class Execution {
     if (row.kept) this.#change(call, { kept: undefined });
     const message = messageNameFor(call, row.message);
     const result = resultOf(this.#context.payloads, { ...row, message });
+    call.interest.state = "resolved";
     // The application names the type of the result.
     call.resolve(result as never);
   }
@@ -615,7 +612,7 @@ export class Execution {
       resolve,
       reject,
     } as Call;
-    this.#wrapped.asked(call);
+    this.#warnings.asked(call);
     if (row?.kind !== request.kind) this.#firstNew ??= call;
     if (row && row.kind !== request.kind) return promise;
     this.#unasked.delete(key);
@@ -810,9 +807,8 @@ export class Execution {
     }
     // The function has returned, so it would never see their messages.
     if (this.#outcome) this.#readers.clear();
-    const hasWork = this.#openWork + this.#children.size > 0;
     // A call that could not start may decide a race.
-    const wakeups = this.#hasTurn ? [] : this.#waits.take(now, hasWork);
+    const wakeups = this.#hasTurn ? [] : this.#waits.take(now);
     for (const { call, message } of wakeups) {
       if (isDo(call)) this.#ready.push(call);
       else if (isChild(call)) {
@@ -948,23 +944,6 @@ export class Execution {
       `the step ${
         quoted(name)
       } keeps the time with which it began, although the code now passes another. To extend it for waiting runs, add a further step after it`,
-    );
-  }
-
-  #warnOfRace(name: string): void {
-    const wait = `waits for ${quoted(name)}`;
-    this.#warnOnce(
-      wait,
-      `the function ${wait} again, although an older wait for it has lost a race behind then() or an async function. That one can take a message while no newer wait is open: ${RACE_STEPS}`,
-    );
-  }
-
-  #warnOfMissed(name: string, { key }: Call): void {
-    this.#context.failureLog.warn(
-      "failed",
-      `${titleOfStep(this.#run.id, key)} has taken a message ${
-        quoted(name)
-      } after it had lost a race behind then() or an async function, and the run now waits for another. If it has missed that message, send it again: the history has its data. To prevent this, ${RACE_STEPS}`,
     );
   }
 

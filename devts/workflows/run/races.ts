@@ -5,14 +5,17 @@
  * note their arguments, and then call the originals. Each other use of a promise, by `await` or `then`, reads its
  * `constructor`. A race that bypasses these functions thus counts as a plain use, and has no losers.
  *
+ * A **wrapper** is an argument of a race that is no step, such as the result of `then` or of an async function. Which
+ * steps it awaits is a guess. That may order waits and cause warnings, but must never withhold a message or a cancel.
+ *
  * Callbacks run in the same order as with plain promises, so stored histories replay alike.
  */
 
-/** For each method of `Promise`: whether a value, and whether an error of one argument makes the others lose. */
+/** For each method of `Promise`, the states in which one argument makes the others lose. */
 const METHODS = [
-  ["race", true, true],
-  ["any", true, false],
-  ["all", false, true],
+  ["race", ["resolved", "rejected"]],
+  ["any", ["resolved"]],
+  ["all", ["rejected"]],
 ] as const;
 
 const interests = new WeakMap<object, Interest>();
@@ -25,9 +28,11 @@ let current: Races | null = null;
 export class Interest {
   /** Is called each time that the function uses the promise, before that takes effect. */
   onUse: (() => void) | null = null;
-  /** Of a step: the arguments of a race that are no steps, and of which one may wrap this step. */
-  wrappers: readonly Interest[] = [];
-  isSettled = false;
+  /** Is called at its next use. */
+  onRevival: (() => void) | null = null;
+  /** Of a step: the wrapper that seems to await it. */
+  wrapper: Interest | undefined;
+  state: "pending" | "resolved" | "rejected" = "pending";
   /** `true` after a use outside of a race. */
   #isAwaited = false;
   #wasRaced = false;
@@ -44,24 +49,24 @@ export class Interest {
 
   /** `true` if only races have used it, and all are decided. No code would see it settle. */
   get hasLost(): boolean {
-    return this.#wasRaced && !this.#hasListeners && !this.isSettled;
+    return this.#wasRaced && !this.#hasListeners && this.state === "pending";
   }
 
-  /** Also `true` if it seems to have lost behind `then` or an async function. That code would still see it settle. */
+  /** Also `true` if its wrapper has lost. The code of that would still see it settle. */
   get mayHaveLost(): boolean {
-    return this.hasLost || this.#hasListeners && this.#hasLostWrapper;
-  }
-
-  get #hasLostWrapper(): boolean {
-    return this.wrappers.some(({ hasLost }) => hasLost);
+    return this.hasLost ||
+      this.state === "pending" && this.wrapper?.hasLost === true;
   }
 
   use(isRace: boolean): void {
-    if (this.#hasLostWrapper) this.wrappers = [];
+    // Further code awaits it, beside the wrapper.
+    if (this.#isAwaited) this.wrapper = undefined;
     if (isRace) this.#openRaces++;
     else this.#isAwaited = true;
     this.#wasRaced ||= isRace;
     this.onUse?.();
+    this.onRevival?.();
+    this.onRevival = null;
   }
 
   leaveRace(): void {
@@ -120,21 +125,25 @@ export class Races {
   readonly #onLateLoser: (loser: Interest) => void;
   /** The steps of the present turn, since the last race with wrappers. */
   #steps: Interest[] = [];
+  /** The wrapper whose code seems to run in this turn. */
+  #wrapper: Interest | undefined;
 
-  /** `onLateLoser` is called when a promise settles after it has lost. */
+  /** `onLateLoser` is called when a wrapper settles after it has lost. */
   constructor(onLateLoser: (loser: Interest) => void) {
     this.#onLateLoser = onLateLoser;
   }
 
-  /** Watches the races of the process, until {@linkcode unwatchRaces}. */
-  beginTurn(): void {
+  /** Watches the races of the process, until {@linkcode unwatchRaces}. `settled` is the step that begins the turn. */
+  beginTurn(settled?: Interest): void {
     if (!current) swapMethods("original", "watching");
     current = this;
     this.#steps = [];
+    this.#wrapper = settled?.wrapper;
   }
 
   watchStep(promise: Promise<unknown>): Interest {
     const interest = watch(promise, true);
+    interest.wrapper = this.#wrapper;
     this.#steps.push(interest);
     return interest;
   }
@@ -142,47 +151,52 @@ export class Races {
   /** Passes the arguments on to a race, and notes when one of them decides it. */
   *enter(
     values: Iterable<unknown>,
-    endsAtValue: boolean,
-    endsAtError: boolean,
+    deciding: readonly Interest["state"][],
   ): Iterable<unknown> {
     const entrants: Interest[] = [];
-    const settle = (interest: Interest, decides: boolean): void => {
-      if (interest.hasLost) this.#onLateLoser(interest);
-      interest.isSettled = true;
-      if (decides) entrants.splice(0).forEach((one) => one.leaveRace());
+    const wrappers: Interest[] = [];
+    let hasWinner = false;
+    const settle = (interest: Interest, state: Interest["state"]): void => {
+      if (interest.hasLost && !interest.isStep) this.#onLateLoser(interest);
+      interest.state = state;
+      if (!deciding.includes(state)) return;
+      for (const one of entrants.splice(0)) one.leaveRace();
     };
     for (const value of values) {
       inspected = value;
       const promise = inspected = Promise.resolve(value);
-      const interest = interests.get(promise) ?? watch(promise, false);
-      entrants.push(interest);
-      interest.use(true);
+      const known = interests.get(promise);
+      const interest = known ?? watch(promise, false);
+      if (!known && promise === value) wrappers.push(interest);
+      // A loser that cannot win this race either must keep its message.
+      if (!(hasWinner && interest.hasLost)) {
+        entrants.push(interest);
+        interest.use(true);
+      }
+      hasWinner ||= deciding.includes(interest.state);
       promise.then(
-        () => settle(interest, endsAtValue),
-        () => settle(interest, endsAtError),
+        () => settle(interest, "resolved"),
+        () => settle(interest, "rejected"),
       );
       yield promise;
       inspected = null;
     }
-    this.#noteWrappers(entrants);
+    if (wrappers.length > 0) this.#pair(wrappers, new Set(entrants));
   }
 
-  /** Nothing links an async function to the steps that it awaits. The likely ones were asked for just before. */
-  #noteWrappers(entrants: readonly Interest[]): void {
-    const wrappers = entrants.filter(({ isStep }) => !isStep);
-    if (wrappers.length === 0) return;
-    const direct = new Set(entrants);
-    for (const step of this.#steps.splice(0)) {
-      if (!direct.has(step)) step.wrappers = wrappers;
+  /** Guesses that each wrapper has asked for one of the last steps that are not in the race themselves. */
+  #pair(wrappers: Interest[], entrants: ReadonlySet<Interest>): void {
+    for (const step of this.#steps.splice(0).reverse()) {
+      if (!entrants.has(step)) step.wrapper = wrappers.pop() ?? step.wrapper;
     }
   }
 }
 
-const methods = METHODS.map(([name, endsAtValue, endsAtError]) => {
+const methods = METHODS.map(([name, deciding]) => {
   const original: (values: Iterable<unknown>) => unknown = Promise[name];
   function watching(this: unknown, values: Iterable<unknown>): unknown {
     const races = this === Promise ? current : null;
-    const entrants = races?.enter(values, endsAtValue, endsAtError);
+    const entrants = races?.enter(values, deciding);
     return original.call(this, entrants ?? values);
   }
   return { name, original, watching };

@@ -11,14 +11,13 @@
  *        takes the message
  * ```
  *
- * A keeper resolves before that use takes effect, so the function cannot tell it from a wait that has resolved earlier.
+ * A keeper resolves before that use takes effect. So it behaves like a wait that has resolved earlier, also in a race.
  */
 import TinyQueue from "tinyqueue";
 import { arrivalOf, keptBy, type Message } from "../rows.ts";
 import { type Call, messageNamesOf } from "./calls.ts";
 import type { Inbox } from "./inbox.ts";
 import type { Interest } from "./races.ts";
-import type { WrappedWaits } from "./wrapped_waits.ts";
 
 export interface Wait {
   readonly call: Call;
@@ -32,36 +31,36 @@ export interface Offer extends Message {
   readonly keeper: Call | undefined;
 }
 
-/** The waits that the function awaits come first. Within a rank, the latest turn does, and then the oldest wait. */
+/** The order of waits: awaited ones, those whose wrapper has lost, and those that have lost themselves. */
 const RANKS: readonly ((interest: Interest) => boolean)[] = [
   ({ mayHaveLost }) => !mayHaveLost,
   ({ hasLost }) => !hasLost,
   () => true,
 ];
 
+/** Within a rank, the latest turn comes first, and then the oldest wait. */
 function byTurn({ call: a }: Wait, { call: b }: Wait): number {
   return b.turn - a.turn || a.n - b.n;
 }
 
 export class Readers {
   readonly #inbox: Inbox;
-  readonly #wrapped: WrappedWaits;
   /** For each name and rank, its waits, and some that are over or no longer have that rank. */
   readonly #queues = new Map<string, TinyQueue<Wait>[]>();
   /** For each name, its keepers, the oldest message first. The messages in the inbox are newer. */
   readonly #keepers = new Map<string, Set<Call>>();
   /** The names whose offers must be looked up again. */
   readonly #changed = new Set<string>();
-  /** The last offer of each name, and these with outdated ones in the order of their arrival. */
+  /** The last offer of each name. */
   readonly #offers = new Map<string, Offer>();
+  /** Also has offers that were replaced. */
   readonly #byArrival = new TinyQueue<Offer>(
     [],
     (a, b) => arrivalOf(a.row) < arrivalOf(b.row) ? -1 : 1,
   );
 
-  constructor(inbox: Inbox, wrapped: WrappedWaits) {
+  constructor(inbox: Inbox) {
     this.#inbox = inbox;
-    this.#wrapped = wrapped;
   }
 
   /** Number of messages that keepers have. */
@@ -99,8 +98,8 @@ export class Readers {
     if (this.#queues.has(name)) this.#changed.add(name);
   }
 
-  /** Returns the oldest message that a wait may take. `hasWork`: a `do` or a `call` is open. */
-  next(hasWork: boolean): Offer | null {
+  /** Returns the oldest message that a wait may take. */
+  next(): Offer | null {
     for (const name of this.#changed) this.#renew(name);
     this.#changed.clear();
     for (let old; (old = this.#byArrival.pop());) {
@@ -113,8 +112,7 @@ export class Readers {
         continue;
       }
       this.#changed.add(name);
-      const isStale = this.#wrapped.isStale(offer.reader.call, name);
-      if (!(isStale && hasWork)) return offer;
+      return offer;
     }
     return null;
   }

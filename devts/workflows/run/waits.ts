@@ -45,11 +45,11 @@ export class Waits {
   /**
    * Removes the next waits that are over, and returns them in the order of their ends. So after downtime, a race has
    * the winner that it would have had. The function sees all ends before the next message is handed out, and so can
-   * ask again. The caller deletes that message before the next call. `hasWork`: a `do` or a `call` is open.
+   * ask again. The caller deletes that message before the next call.
    */
-  take(now: number, hasWork: boolean): Wakeup[] {
+  take(now: number): Wakeup[] {
     const wakeups: Wakeup[] = [];
-    const message = this.#readers.next(hasWork);
+    const message = this.#readers.next();
     // The clock of an earlier owner may have been ahead.
     const arrival = message ? Math.min(message.at, now) : Infinity;
     while (this.next <= now && this.next < arrival) {

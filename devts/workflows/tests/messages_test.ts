@@ -73,9 +73,9 @@ const duringWork: Scenario = async (lab) => {
   const flow = await lab.deploy(async (step) => {
     const all = [];
     for (let round = 0; round < 5; round++) {
-      const waits = [hidden(step, "m"), step.sleep("remind", DAY)];
+      const waits = [step.waitFor("m"), step.sleep("remind", DAY)];
       const message = await Promise.race(waits);
-      if (message) all.push(await step.do("handle", () => message));
+      if (message) all.push(await step.do("handle", () => message.data));
     }
     return all;
   }, { keep: 9 * DAY });
@@ -110,11 +110,15 @@ testRule("it also does if the run is late", afterDowntime, {
   code: "wakeups.every(({ call }) => isDo(call) || isChild(call))",
   fault: "true",
 });
-testRule("its lost waits take nothing while it works", duringWork, {
-  file: "readers.ts",
-  code: "isStale && hasWork",
-  fault: "false",
-});
+testRule(
+  "it gets the messages that come while it works, in order",
+  duringWork,
+  {
+    file: "readers.ts",
+    code: "hasLost ? []",
+    fault: "true ? []",
+  },
+);
 testRule("messages are duplicates by name and id", byNameAndId, {
   file: "inbox.ts",
   code: "names?.includes(name) === true",
@@ -364,6 +368,49 @@ Deno.test("the log warns if a wait that has lost a race unseen takes a message",
     lab.log.of("warn").join(),
     /the step "m" of the run .* has taken a message "m" after it had lost/,
   );
+});
+
+Deno.test("it also warns if the wrapper has further steps", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    async function ask(): Promise<void> {
+      await step.do("mail", () => {});
+      await step.waitFor("m");
+      await step.do("record", () => {});
+    }
+    await Promise.race([ask(), step.sleep("gap", 0)]);
+    await step.sleep("rest", 2 * HOUR);
+    await ask();
+  });
+  const id = await flow.start();
+  await lab.clock.advance(HOUR);
+  await flow.send(id, "m");
+  await lab.clock.advance(2 * HOUR);
+  assertMatch(lab.log.of("warn").join(), /has taken a message "m"/);
+});
+
+Deno.test("the log warns if the function uses a loser after a newer wait", async () => {
+  await using lab = new Lab();
+  await afterLoss(lab, async (step, loser) => {
+    await step.waitFor("m");
+    await Promise.race([loser, null]);
+  });
+  assertMatch(lab.log.of("warn").join(), /a newer one may have taken its/);
+});
+
+Deno.test("wrappers that have lost count their votes while the run works", async () => {
+  const count = await resultWithMessage(async (step) => {
+    let votes = 0;
+    for (let round = 0; round < 2; round++) {
+      const vote = step.waitFor("m").then(() => votes++);
+      await Promise.race([vote, step.sleep("gap", 0)]);
+    }
+    await step.do("work", { backoff: 9 * HOUR }, ({ attempt }) => {
+      if (attempt === 1) throw new Error("again");
+    });
+    return votes;
+  });
+  assertEquals(count, 1);
 });
 
 Deno.test("a wait for several names takes only the oldest message, also in a replay", async () => {
