@@ -1,5 +1,6 @@
 /** Begins a transaction with the pool or the ORM of an application. As in `transactions.ts`, its methods tell which it is. */
 import { type Properties, propertiesOf } from "@devts/node/internal";
+import { withoutPool } from "./pool_guard.ts";
 import {
   has,
   invoke,
@@ -58,9 +59,11 @@ export async function inTransaction<T>(
   const run = async (given: unknown): Promise<void> => {
     const transaction = transactionOf(given);
     if (!transaction) throw noPool();
-    result = { value: await work(given, transaction) };
+    result = { value: await withoutPool(own, () => work(given, transaction)) };
   };
   if (isConnection(own)) throw noPool();
+  const pool = propertiesOf(own.$client ?? own);
+  if (typeof pool.totalCount === "number") ignoreErrors(pool);
   if (typeof own.totalCount === "number") await inPgPool(own, run);
   else if (has(own, "$transaction")) await invoke(own, "$transaction", run);
   else if (has(own, "unsafe", "begin")) await inSqlPool(own, run);
@@ -148,7 +151,7 @@ async function inDrizzle(database: Properties, run: Run): Promise<void> {
 
 const ignoring = new WeakSet<object>();
 
-/** The statements of a broken connection reject, so its event adds nothing. */
+/** Keeps a broken connection from ending the process. Its statements reject, and its pool replaces it. */
 function ignoreErrors(client: Properties): void {
   if (ignoring.has(client)) return;
   ignoring.add(client);

@@ -27,6 +27,7 @@ import {
   sql,
 } from "./_server.ts";
 import { inTransaction, type TransactionOf } from "./begin.ts";
+import { isClient } from "./driver.ts";
 import { postgres } from "./mod.ts";
 
 type Work = (run: (text: string) => PromiseLike<unknown>) => Promise<string>;
@@ -35,6 +36,8 @@ type Work = (run: (text: string) => PromiseLike<unknown>) => Promise<string>;
 interface Library {
   readonly database: unknown;
   transact(once: Once, work: Work, options?: OnceOptions): Promise<string>;
+  /** Runs a statement outside of any transaction. */
+  onPool(text: string): PromiseLike<unknown>;
   close(): PromiseLike<unknown>;
 }
 
@@ -57,6 +60,11 @@ function library<D>(
     database,
     transact: (once, work, options) =>
       once(database, (tx) => work((text) => run(tx, text)), options),
+    // All but Sequelize use their pool as they use a transaction.
+    onPool: (text) =>
+      database instanceof Sequelize
+        ? database.query(text)
+        : run(database as TransactionOf<D>, text),
     close,
   };
 }
@@ -220,6 +228,72 @@ Deno.test({
         });
       }
     }
+  },
+});
+
+Deno.test({
+  name:
+    "once refuses its own statements on the pool, but not those of other code or of the storage",
+  ignore: !POSTGRES_BIN,
+  async fn(test) {
+    await using server = await Postgres.start();
+    await sql(server.url, "create table strays (n int)");
+    for (const [name, connect] of Object.entries(LIBRARIES)) {
+      await test.step(name, async () => {
+        await using stack = new AsyncDisposableStack();
+        const { database, transact, onPool, close } = connect(server.url);
+        stack.defer(async () => void await close());
+        const isDriver = ["pg", "postgres.js"].includes(name) &&
+          isClient(database);
+        const storage = postgres(isDriver ? database : server.url);
+        const logger = new Log();
+        await using node = createNode({ cluster: name, storage, logger });
+        const queue = node.use("sales", jobs<null, string>({ backoff: 1 }));
+        const mails = node.use("mails", jobs<null>());
+        const inside = Promise.withResolvers<void>();
+        const beside = inside.promise.then(() => onPool("select 1"));
+        queue.work(async (_, { once, attempt }) => {
+          await transact(once, async (run) => {
+            await run("select 1");
+            inside.resolve();
+            await beside;
+            await mails.add(null, { id: "one" });
+            if (attempt === 1) await onPool("insert into strays values (1)");
+            return "";
+          });
+          await onPool("select 1");
+          return `attempt ${attempt}`;
+        });
+        assertEquals(await queue.result(await queue.add(null)), "attempt 2");
+        assertEquals(await sql(server.url, "select from strays"), []);
+        const [warning = "", ...others] = logger.of("warn");
+        assertMatch(
+          warning,
+          /threw in attempt 1.*Cannot use the pool inside once/s,
+        );
+        assertEquals(others, []);
+      });
+    }
+    await test.step("the end of an idle connection does not end the process", async () => {
+      for (
+        const wrap of [
+          (pool: pg.Pool) => pool,
+          (pool: pg.Pool) => drizzlePg(pool),
+        ]
+      ) {
+        const pool = new pg.Pool({
+          connectionString: server.url,
+          "application_name": "idle",
+        });
+        await inTransaction(wrap(pool), () => Promise.resolve());
+        await sql(
+          server.url,
+          "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'idle'",
+        );
+        await eventually(() => pool.totalCount === 0);
+        await pool.end();
+      }
+    });
   },
 });
 

@@ -2,7 +2,7 @@
  * A pool of postgres.js or `Bun.SQL` that the application has passed. Neither can drop a silent connection without
  * closing entirely. So after a statement without an answer, the node opens a twin with the same options.
  */
-import { propertiesOf } from "@devts/node/internal";
+import { outsideSections, propertiesOf } from "@devts/node/internal";
 import type { Session } from "./session.ts";
 import { failureOf } from "./failures.ts";
 
@@ -64,7 +64,8 @@ export class TwinPool {
     if (twin) twin.running++;
     try {
       const rows = await Promise.race([
-        this.#send(twin, text, values),
+        // The function of `once` must not use this pool, but may call devts, which does.
+        outsideSections(() => this.#send(twin, text, values)),
         abandoned,
       ]);
       return Array.isArray(rows) ? rows : [];

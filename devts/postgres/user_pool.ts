@@ -1,5 +1,5 @@
 /** A pool of `pg` that the application has passed. Its `query` would keep a silent connection indefinitely. */
-import { propertiesOf } from "@devts/node/internal";
+import { outsideSections, propertiesOf } from "@devts/node/internal";
 import type { Session } from "./session.ts";
 
 /** The parts of a `PoolClient` that are used here. */
@@ -38,7 +38,7 @@ export class UserPool {
     values: string[],
     signal: AbortSignal,
   ): Promise<readonly unknown[]> {
-    const client = await this.#pool.connect();
+    const client = await this.#connect();
     const generation = this.#generation;
     let isReleased = false;
     const release = (isSound: boolean): void => {
@@ -65,7 +65,7 @@ export class UserPool {
 
   async reserve(signal: AbortSignal): Promise<Session | null> {
     if (propertiesOf(propertiesOf(this.#pool).options).max === 1) return null;
-    const client = await this.#pool.connect();
+    const client = await this.#connect();
     if (signal.aborted) client.release(false);
     signal.throwIfAborted();
     client.on("error", ignore);
@@ -78,8 +78,13 @@ export class UserPool {
   reconnect(): void {
     this.#generation++;
     for (let left = this.#pool.idleCount; left > 0; left--) {
-      this.#pool.connect().then(destroy).catch(ignore);
+      this.#connect().then(destroy).catch(ignore);
     }
+  }
+
+  /** The function of `once` must not use this pool, but may call devts, which does. */
+  #connect(): Promise<PooledClient> {
+    return outsideSections(() => this.#pool.connect());
   }
 
   close(): Promise<void> {

@@ -17,6 +17,8 @@ export function outsideRequest<T>(work: () => T): T {
 export interface AsyncStore<V> {
   getStore(): V | undefined;
   run<T>(value: V, work: () => T): T;
+  /** Ends the cost of the store until its next `run`. */
+  disable(): void;
 }
 
 /** `true` in Node.js 22, where the first `run` of any store slows down each later `await` of the process. */

@@ -95,7 +95,12 @@ export class Attempt {
       }
       if (this.#isStopped) return null;
       result = await this.#call.run(
-        () => this.#call.call((isAgain) => this.#handle(isAgain)),
+        () =>
+          this.#call.call(
+            this.#context,
+            this.#isRepeated,
+            (isAgain) => this.#handle(isAgain),
+          ),
         runTimeout,
       );
       commit = this.#call.returned();
@@ -106,15 +111,20 @@ export class Attempt {
     return this.#call.isCutShort ? null : this.#returned(result, commit);
   }
 
+  get #isRepeated(): boolean {
+    const { attempt, isRepeated, hasRun } = this.task;
+    return isRepeated || hasRun === true || attempt > 1;
+  }
+
   #handle(isAgain: boolean): unknown {
     const { payloads, handler, observed: { name, tracer } } = this.#context;
-    const { id, key, attempt, data, trace, isRepeated, hasRun } = this.task;
+    const { id, key, attempt, data, trace } = this.task;
     const call = this.#call;
     const own: JobContext = {
       id,
       key,
       attempt,
-      isRepeated: isAgain || isRepeated || hasRun === true || attempt > 1,
+      isRepeated: isAgain || this.#isRepeated,
       get signal() {
         return call.signal;
       },

@@ -207,8 +207,10 @@ export class Lanes {
       try {
         const handled = call.run(
           () =>
-            call.call((isAgain) =>
-              invoke(tasks, call, isAgain || isRepeated, age)
+            call.call(
+              this,
+              isRepeated,
+              (isAgain) => invoke(tasks, call, isAgain || isRepeated, age),
             ),
           Infinity,
         );

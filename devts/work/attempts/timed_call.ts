@@ -7,6 +7,7 @@ import {
 } from "@devts/node/internal";
 import type { AttemptEffects } from "./effects.ts";
 import { RetryLater } from "./errors.ts";
+import { followHandler } from "./plain_calls.ts";
 
 /** Further time for a handler whose `once` commits at its time limit, in ms. */
 const COMMIT_TIME = 5_000;
@@ -57,9 +58,17 @@ export class TimedCall {
     return new TypeError("Cannot run once(): its handler has ended");
   }
 
-  /** Calls a handler, and under a test clock with `repeat`, once more as if its success were lost. */
-  call(handler: (isRepeated: boolean) => unknown): unknown {
-    return TEST_TIME.repeats ? this.#twice(handler) : handler(false);
+  /** Calls a handler, and under a test clock with `repeat`, once more as if its success were lost. See {@linkcode followHandler}. */
+  call(
+    source: object,
+    isRepeated: boolean,
+    handler: (isRepeated: boolean) => unknown,
+  ): unknown {
+    return followHandler(
+      source,
+      isRepeated,
+      () => TEST_TIME.repeats ? this.#twice(handler) : handler(false),
+    );
   }
 
   async #twice(handler: (isRepeated: boolean) => unknown): Promise<unknown> {

@@ -18,6 +18,7 @@ import {
   commitOfCaller,
   watchSourceOf,
 } from "@devts/node/objects/internal";
+import { notePlainCall } from "../../work/attempts/plain_calls.ts";
 import {
   checkChoice,
   checkText,
@@ -107,6 +108,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     const origin = { nonce, trace: tracer?.inject() };
     const rowsOf = (): NewOutboxRow[] => [outboxRowOf({ id, input, origin })];
     if (!isTransactional) {
+      if (id === nonce) notePlainCall(scope, "start");
       const commit = commitOfCaller(scope);
       if (commit) await commit;
       const call = async (signal?: AbortSignal): Promise<void> => {

@@ -124,7 +124,12 @@ export class Attempt {
     let attempted: Attempted;
     try {
       const result = await this.#timed.run(
-        () => this.#timed.call((isAgain) => this.#handle(isAgain)),
+        () =>
+          this.#timed.call(
+            this.#context,
+            this.#isRepeated,
+            (isAgain) => this.#handle(isAgain),
+          ),
         runTimeout,
       );
       const commit = this.commit = this.#timed.returned();

@@ -33,7 +33,7 @@ interface Waiting {
 }
 
 /** The number of the running work. It is created for the first one, and `null` where there is none, as in browsers. */
-let callers: AsyncStore<number> | null | undefined;
+let callers: AsyncStore<number> | null = null;
 /** Number of the last work. */
 let lastId = 0;
 
@@ -66,7 +66,7 @@ export class ExclusiveQueue {
   /** Runs work after all that was added before. */
   add<T>(work: () => T | Promise<T>): Promise<T> {
     const { clock, scope } = this.#context;
-    callers = callers === undefined ? asyncStore() : callers;
+    callers ??= asyncStore();
     const id = ++lastId;
     const isFirst = this.#begunAt < 0;
     const calledAt = (isFirst ? this.#calls : this.#waitingCalls).line();

@@ -10,6 +10,7 @@ import { DATA, type Row, type RowChanges } from "../wire/replica.ts";
 import { MAX_DATA, RESERVED } from "../reserved_rows.ts";
 import type { Sendable } from "../sendable.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
+import type { RowReads } from "./row_reads.ts";
 import { refusal, UndoLog } from "./undo_log.ts";
 
 /** Selects the rows that {@linkcode Store.list} and {@linkcode Store.entries} return. */
@@ -81,6 +82,10 @@ export interface StoredObject {
   setAlarm(at: null): void;
   readonly log?: { clear(): void } | null;
   committed(): Promise<boolean>;
+  /** The reads of the running method, if that may await. */
+  readonly reads?: RowReads | null;
+  /** Reports that this method overwrites a change of a row that it has not read. */
+  lostUpdate?(name: string): void;
 }
 
 /** Options of a {@linkcode KeyStore}. */
@@ -199,6 +204,7 @@ export class KeyStore implements Store {
 
   get<T>(name: string): T | undefined {
     const row = this.#row(name);
+    this.#object.reads?.read(name, row?.bytes ?? null);
     // The application names the type, as for the events of a node without a contract.
     return row === undefined ? undefined : this.#valueOf(row) as T;
   }
@@ -219,6 +225,11 @@ export class KeyStore implements Store {
     }
     if (!this.#object.change()) return;
     if (this.undo.isOpen) this.#remember(name);
+    const { reads } = this.#object;
+    if (reads?.isOutdated(name, this.#rows.get(name)?.bytes ?? null, value)) {
+      this.#object.lostUpdate?.(name);
+    }
+    reads?.changed(name);
     const isPrimitive = typeof value !== "object" || value === null;
     const state = isPrimitive ? "decoded" : "encoded";
     this.#put(name, { bytes, value: isPrimitive ? value : undefined, state });
@@ -246,6 +257,7 @@ export class KeyStore implements Store {
 
   delete(name: string): boolean {
     const row = this.#row(name);
+    this.#object.reads?.changed(name);
     if (!row || !this.#object.change()) return false;
     if (this.undo.isOpen) this.#remember(name);
     this.#remove(name);

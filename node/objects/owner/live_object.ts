@@ -8,6 +8,7 @@ import { encodeExact } from "../../wire/exact_data.ts";
 import type { RepeatReason, Repeats } from "../../behaviours/repeats.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
+import { CallSite, see } from "../../common/call_sites.ts";
 import { quoted } from "../../common/options.ts";
 import type { Logger } from "../../types.ts";
 import { describeThrown } from "../../errors.ts";
@@ -71,6 +72,7 @@ import { isKeyed } from "./keyed_results.ts";
 import { errorOf, withoutLines } from "./method_errors.ts";
 import { encodeError, encodeResult, isError } from "./replies.ts";
 import { type CallId, type ExpiryOf, keyedId, Results } from "./results.ts";
+import type { RowReads } from "./row_reads.ts";
 import { type Segments, type SegmentsContext, segmentsOf } from "./segments.ts";
 import { refusal } from "./undo_log.ts";
 import type { WriteNumbers } from "../replication/write_numbers.ts";
@@ -86,6 +88,9 @@ const FIRST_ALARM = Date.UTC(2000, 0, 1);
 
 /** The scopes of classes that the log has reported for lacking `onAlarm`. */
 const withoutOnAlarm = new WeakSet<object>();
+
+/** The same for lost updates. */
+const withLostUpdates = new WeakSet<object>();
 
 /** What objects need from their node. */
 export interface LiveObjectContext
@@ -1159,6 +1164,23 @@ export class LiveObject
       const rows = name[0] === DATA ? this.store : this.#results;
       return [name, rows.bytesOf(name.slice(1))];
     });
+  }
+
+  get reads(): RowReads | null {
+    return this.#isUndoable ? this.#outgoing.reads : null;
+  }
+
+  lostUpdate(name: string): void {
+    const { scope, warn } = this.#context;
+    if (withLostUpdates.has(scope)) return;
+    withLostUpdates.add(scope);
+    warn(
+      `a method of ${this.title} overwrites the row ${
+        quoted(name)
+      }, which another call has changed since the method read it; read the row after the last \`await\`, or use this.exclusive() in each method that changes it${
+        see(new CallSite().line())
+      }`,
+    );
   }
 
   exclusive<T>(work: () => T | Promise<T>): Promise<T> {

@@ -14,8 +14,10 @@ import {
   IS_CONTEXT_SLOW,
 } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
+import { outsideSections } from "../../common/sections.ts";
 import { InterruptedError } from "../errors.ts";
 import { isAsync } from "../outbox/durable_calls.ts";
+import { RowReads } from "./row_reads.ts";
 
 /** An object whose methods make calls. */
 export interface CallingObject {
@@ -35,6 +37,12 @@ interface Suspects {
   commit: Promise<void> | null;
 }
 
+/** One call of a method that may await. */
+interface AsyncCall {
+  readonly calls: OutgoingCalls;
+  readonly reads: RowReads;
+}
+
 const suspectsOf = new WeakMap<object, Suspects>();
 /** The methods that have run, each with `true` if it has ever returned a promise. */
 const awaits = new WeakMap<object, boolean>();
@@ -42,7 +50,9 @@ const awaits = new WeakMap<object, boolean>();
 let recent: OutgoingCalls | null = null;
 /** The object whose code runs now, before its first `await`, and after it. */
 let current: OutgoingCalls | null = null;
-let contexts: AsyncStore<OutgoingCalls> | null = null;
+let contexts: AsyncStore<AsyncCall> | null = null;
+/** The reads of the method of `current`, if that may await. */
+let currentReads: RowReads | null = null;
 
 /**
  * Returns what a call must wait for, if a method may be making it; otherwise `null`. That rejects if the changes of the
@@ -50,7 +60,7 @@ let contexts: AsyncStore<OutgoingCalls> | null = null;
  */
 export function commitOfCaller(scope: object): Promise<void> | null {
   if (current) return current.commit();
-  const caller = contexts?.getStore() ?? recent;
+  const caller = contexts?.getStore()?.calls ?? recent;
   const own = caller?.isRunning ? caller.commit() : null;
   const others = commitOfSuspects(suspectsOf.get(nodeOf(scope)));
   return own && others ? own.then(() => others) : own ?? others;
@@ -98,15 +108,27 @@ export class OutgoingCalls {
     return this.#commit;
   }
 
+  /** The reads of the running code, if that is a method of this object that may await. */
+  get reads(): RowReads | null {
+    if (current) return current === this ? currentReads : null;
+    const call = this.isRunning ? contexts?.getStore() : undefined;
+    return call?.calls === this ? call.reads : null;
+  }
+
   /** Runs code of the object. `method` is the function that `run` calls. */
   run<T>(method: object, run: () => T): T {
     const outer = current;
+    const outerReads = currentReads;
     current = this;
     try {
       const known = awaits.get(method);
       const mayAwait = known ?? (!IS_CONTEXT_SLOW || isAsync(method));
       const context = mayAwait ? contexts ??= asyncStore() : null;
-      const value = context ? context.run(this, run) : run();
+      const reads = currentReads = context && new RowReads();
+      // A method must behave the same whether or not its caller is on this server.
+      const value = outsideSections(
+        context && reads ? () => context.run({ calls: this, reads }, run) : run,
+      );
       const isPromise = isThenable(value);
       if (isPromise ? !known : known === undefined) {
         awaits.set(method, isPromise);
@@ -115,6 +137,7 @@ export class OutgoingCalls {
       return value;
     } finally {
       current = outer;
+      currentReads = outerReads;
     }
   }
 

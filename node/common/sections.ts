@@ -1,0 +1,49 @@
+/**
+ * Tells whether running code belongs to a **section**, such as a handler or the function of `once`, also after an
+ * `await`. A section ends with its function, so a timer that it leaves behind is no part of it.
+ */
+import { asyncStore, IS_CONTEXT_SLOW } from "./async_context.ts";
+
+interface Section {
+  /** `null` once it has ended. */
+  mark: object | null;
+  readonly outer: Section | undefined;
+}
+
+const sections = asyncStore<Section | undefined>();
+/** Number of sections that have not ended. */
+let open = 0;
+
+/** Runs `work` as a section, and returns its result. */
+export function inSection<T>(mark: object, work: () => T): T {
+  if (!sections) return work();
+  const section: Section = { mark, outer: sections.getStore() };
+  const end = (): void => {
+    section.mark = null;
+    if (--open === 0 && IS_CONTEXT_SLOW) sections.disable();
+  };
+  let result: T | undefined;
+  open++;
+  try {
+    return result = sections.run(section, work);
+  } finally {
+    // The `then` of a query builder would run its query.
+    if (result instanceof Promise && result.constructor === Promise) {
+      result.then(end, end);
+    } else end();
+  }
+}
+
+/** Returns true if the running code belongs to a section with this mark. */
+export function isInSection(mark: object): boolean {
+  let section = open > 0 ? sections?.getStore() : undefined;
+  while (section && section.mark !== mark) section = section.outer;
+  return section !== undefined;
+}
+
+/** Runs work that a section may cause, but that is no part of it. */
+export function outsideSections<T>(work: () => T): T {
+  return open > 0 && sections?.getStore()
+    ? sections.run(undefined, work)
+    : work();
+}
