@@ -186,8 +186,10 @@ export class Races {
 
   /** Guesses that each wrapper has asked for one of the last steps that are not in the race themselves. */
   #pair(wrappers: Interest[], entrants: ReadonlySet<Interest>): void {
-    for (const step of this.#steps.splice(0).reverse()) {
-      if (!entrants.has(step)) step.wrapper = wrappers.pop() ?? step.wrapper;
+    const steps = this.#steps.splice(0).filter((one) => !entrants.has(one));
+    if (steps.length < wrappers.length) return;
+    for (const [at, step] of steps.slice(-wrappers.length).entries()) {
+      step.wrapper = wrappers[at];
     }
   }
 }
