@@ -6,14 +6,20 @@ import { type Contents, contentsOf } from "./contents.ts";
 import { Coordinations } from "./coordinations.ts";
 import { DISK, type Files } from "./files.ts";
 import { exportPartition } from "./export.ts";
-import { BackupEncoder, type Block, type Header } from "./format.ts";
+import {
+  BackupEncoder,
+  type Block,
+  type Header,
+  type Tallies,
+} from "./format.ts";
 import { whileFrozen } from "./freeze.ts";
 import { countKeys } from "./outbox_items.ts";
 import { mapAll, type Partition, partitionsOf } from "./parallel.ts";
 import type { Sink } from "./sink.ts";
 import { ClusterSnapshot, SnapshotLostError } from "./snapshot.ts";
+import { steadyTallies, tablesWarnings, talliesOf } from "./tables.ts";
 import type { BackupOptions, BackupSummary } from "./types.ts";
-import { TABLES_WARNINGS, warningsOf, withWarnings } from "./warnings.ts";
+import { warningsOf, withWarnings } from "./warnings.ts";
 
 /** Number of attempts to take a snapshot, one each second: at first, and after one was lost, as in a deploy. */
 const ATTEMPTS = 3;
@@ -69,18 +75,17 @@ export async function backupWith<E extends object>(
       file.replaces,
     );
     const { logger } = client.scope;
-    const warnings = contents.warnings.concat(
-      await client.hasReceipts() ? TABLES_WARNINGS.backup : [],
-    );
-    const copyFrozen = (features: readonly Feature[]): Promise<BackupSummary> =>
+    const copyFrozen = async (
+      features: readonly Feature[],
+    ): Promise<BackupSummary> =>
       write(
         client,
-        { ...contents, features },
+        await planOf(client, { ...contents, features }),
         file,
         { ...options, freeze: true },
         () => checkStillFrozen(client, features, options.skip ?? []),
       );
-    const { features } = contents;
+    const { features, warnings } = contents;
     const isFrozen = features.length > 0 && features.every((one) => one.freeze);
     const result = await (options.freeze || isFrozen
       ? whileFrozen(node, features, copyFrozen)
@@ -88,8 +93,9 @@ export async function backupWith<E extends object>(
     if (typeof result !== "string") {
       return withWarnings(result, warnings, logger);
     }
+    const plan = await planOf(client, contents);
     return withWarnings(
-      await write(client, { ...contents, noSnapshot: result }, file, options),
+      await write(client, { ...plan, noSnapshot: result }, file, options),
       [...warnings, ...warningsOf(result)],
       logger,
     );
@@ -99,6 +105,15 @@ export async function backupWith<E extends object>(
       cause,
     });
   }
+}
+
+/** What goes into a file, and the tallies from before its first key is read, or its snapshot is taken. */
+interface Plan extends Contents, Pick<Header, "noSnapshot"> {
+  readonly before: Tallies;
+}
+
+async function planOf(client: AdminClient, contents: Contents): Promise<Plan> {
+  return { ...contents, before: await talliesOf(client, contents.features) };
 }
 
 /** Writes a snapshot, and another one if that is lost. Resolves to a clause if the cluster has no snapshots. */
@@ -112,6 +127,7 @@ async function writeSnapshot<E extends object>(
   const { signal } = options;
   for (let losses = 0;; losses++) {
     const attempts = losses > 0 ? ATTEMPTS_AFTER_LOSS : ATTEMPTS;
+    const plan = await planOf(client, contents);
     const taken = await ClusterSnapshot.take(
       client,
       contents,
@@ -129,7 +145,7 @@ async function writeSnapshot<E extends object>(
       signal: AbortSignal.any([snapshot.lost, ...signal ? [signal] : []]),
     });
     const held = {
-      ...contents,
+      ...plan,
       features: contents.features.map((one) => snapshot.of(one)),
       coordinations: contents.coordinations.map((one) => snapshot.of(one)),
     };
@@ -146,9 +162,7 @@ async function writeSnapshot<E extends object>(
 /** Writes and commits the file. `confirm` rejects if what was read does not count. */
 async function write(
   client: AdminClient,
-  { features, coordinations, skipped, noSnapshot }:
-    & Contents
-    & Pick<Header, "noSnapshot">,
+  { features, coordinations, skipped, noSnapshot, before }: Plan,
   file: Sink,
   { freeze: isFrozen, onProgress }: BackupOptions,
   confirm?: () => Promise<void>,
@@ -212,14 +226,16 @@ async function write(
   }
   // Values come last, so that a counter is not below a number that an object has drawn from it.
   await appendAll("values");
+  const tallies = steadyTallies(before, await talliesOf(client, features));
   await confirm?.();
-  await file.append(encoder.end({ epoch }));
+  await file.append(encoder.end({ epoch, tallies }));
   await file.commit();
   return {
     cluster,
     created,
     bytes: file.size,
     features: Array.from(counts, ([name, keys]) => ({ name, keys })),
+    warnings: tablesWarnings(tallies),
   };
 }
 

@@ -1,8 +1,9 @@
 /** Encodes and parses backup files, without I/O. `README.md` specifies the bytes. */
-import { propertiesOf } from "@devts/node/internal";
+import { propertiesOf, type ReceiptTally } from "@devts/node/internal";
 import { crc32 } from "node:zlib";
 import {
   encodeEntries,
+  isTally,
   type KeyEntry,
   type KeyPiece,
   MAX_ENTRIES,
@@ -46,10 +47,14 @@ export interface Header {
   readonly noSnapshot?: string | undefined;
 }
 
+/** The tallies of the features that have had receipts; `null` for one that changed during the backup. See `tables.ts`. */
+export type Tallies = Readonly<Record<string, ReceiptTally | null>>;
+
 /** What is known at the end of a backup. */
 export interface Trailer {
   /** The highest epoch of any feature. */
   readonly epoch: number;
+  readonly tallies?: Tallies | undefined;
 }
 
 /** Keys of one feature, or a piece of a large one. */
@@ -176,7 +181,9 @@ export class BackupParser {
     const isEpoch = typeof epoch === "number" && Number.isInteger(epoch) &&
       epoch >= 0 && epoch < 2 ** 47;
     if (!isEpoch || this.position !== this.#source.size) throw this.#damaged();
-    this.#trailer = { epoch };
+    const tallies = trailer?.tallies;
+    if (tallies !== undefined && !areTallies(tallies)) throw this.#damaged();
+    this.#trailer = { epoch, ...tallies && { tallies } };
   }
 
   async #frame(): Promise<
@@ -251,6 +258,11 @@ function isHeader(
     areNames(features) && new Set(features).size === features.length &&
     areNames(coordinations) && areNames(skipped) &&
     typeof noSnapshot === "string";
+}
+
+function areTallies(value: unknown): value is Tallies {
+  return typeof value === "object" && value !== null &&
+    Object.values(value).every((one) => one === null || isTally(one));
 }
 
 function areNames(value: unknown): value is string[] {

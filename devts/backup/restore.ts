@@ -14,15 +14,21 @@ import {
 import type { Codec } from "@devts/protocol";
 import { CoordinationRestore, missingFeature } from "./coordination_restore.ts";
 import { DISK, type Files } from "./files.ts";
-import { BackupParser, type Header, type Source } from "./format.ts";
+import {
+  BackupParser,
+  type Header,
+  type Source,
+  type Trailer,
+} from "./format.ts";
 import { checkReady, whileFrozen } from "./freeze.ts";
 import { FeatureImport } from "./import.ts";
 import { LargeKeys, staysPartial } from "./large_keys.ts";
 import { countKeys } from "./outbox_items.ts";
 import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
 import { Room } from "./room.ts";
+import { checkTables } from "./tables.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
-import { TABLES_WARNINGS, warningsOf, withWarnings } from "./warnings.ts";
+import { warningsOf, withWarnings } from "./warnings.ts";
 
 /** A feature in a file. */
 interface Stored {
@@ -34,8 +40,7 @@ interface Stored {
 }
 
 /** What the first pass finds in a file. */
-interface Contents extends Header {
-  readonly epoch: number;
+interface Contents extends Header, Trailer {
   /** The features to restore. */
   readonly stored: ReadonlyMap<string, Stored>;
 }
@@ -55,7 +60,8 @@ interface Contents extends Header {
  * @param node Any node of the cluster that is no guest. It needs no features of its own.
  * @param path A file or a pipe; `-` is the standard input.
  * @returns Rejects, before anything changes, if the file is truncated or damaged, or if the cluster has data,
- * lacks a feature of the file, or cannot hold one of its queues.
+ * lacks a feature of the file, or cannot hold one of its queues, or if the tables that handlers write with `once` do not
+ * fit the file.
  */
 export function restore<E extends object>(
   node: Node<E>,
@@ -79,6 +85,7 @@ export async function restoreWith<E extends object>(
       onProgress: true,
       signal: true,
       overwrite: true,
+      ignoreTables: true,
       skip: true,
     });
     await using source = await files.open(path, options.signal);
@@ -100,10 +107,9 @@ export async function restoreWith<E extends object>(
       mayReplace: overwrite || features.length > 0,
     });
     const { id, cluster, created, stored } = contents;
-    const hasReceipts = await client.hasReceipts();
     // The first feature is only marked as loaded when all are.
     if (!features.some((one) => isAt(one, { stage: "loaded", id }))) {
-      features = await freezeEmpty(node, client, features, options);
+      features = await freezeEmpty(node, client, features, contents, options);
       if (features.length > 0) {
         advice = ". The cluster takes no calls until you repeat the restore";
       }
@@ -131,7 +137,6 @@ export async function restoreWith<E extends object>(
     return withWarnings(summary, [
       ...coordinations.warnings,
       ...warningsOf(contents.noSnapshot),
-      ...hasReceipts ? [TABLES_WARNINGS.restore] : [],
     ], client.scope.logger);
   } catch (cause) {
     if (cause === options.signal?.reason) throw cause;
@@ -199,7 +204,7 @@ async function verify(
       bytes: parser.position,
     });
   }
-  return { ...header, epoch: parser.trailer.epoch, stored };
+  return { ...header, ...parser.trailer, stored };
 }
 
 /** Returns the features of the cluster that get data. Throws if it cannot hold the file. */
@@ -233,16 +238,18 @@ function targetsOf(
   );
 }
 
-/** Freezes the features. Rejects, and leaves them as they were, if they have data. */
+/** Freezes the features. Rejects, and leaves them as they were, if they have data, or their tables do not fit. */
 async function freezeEmpty<E extends object>(
   node: Node<E>,
   client: AdminClient,
   features: readonly Feature[],
-  { overwrite }: RestoreOptions,
+  { tallies = {} }: Trailer,
+  { overwrite, ignoreTables }: RestoreOptions,
 ): Promise<readonly Feature[]> {
   const checkEmpty = async (
     all: readonly Feature[],
   ): Promise<readonly Feature[]> => {
+    if (!ignoreTables) await checkTables(client, all, tallies);
     // What an interrupted restore has left was never in use.
     const checked = overwrite
       ? []

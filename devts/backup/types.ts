@@ -58,6 +58,13 @@ export interface RestoreOptions extends TransferOptions {
    * @default {false}
    */
   readonly overwrite?: boolean;
+  /**
+   * Restores although the tables that handlers write with `once` are ahead of the file or behind it, instead of
+   * refusing. You must then repair those tables.
+   *
+   * @default {false}
+   */
+  readonly ignoreTables?: boolean;
   /** Features of the file to leave out, such as one that the application no longer has. */
   readonly skip?: readonly string[];
 }

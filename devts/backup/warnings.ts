@@ -9,20 +9,14 @@ export function warningsOf(noSnapshot: string | undefined): string[] {
   ];
 }
 
-/** The warnings for a cluster whose handlers write with `once`. Its tables and its data belong to one moment. */
-export const TABLES_WARNINGS = {
-  backup:
-    "Handlers write tables of this database with once(), and the file has neither those tables nor the receipts. A restore or a move with this file can double writes to them: back up the whole database instead, as with pg_dump",
-  restore:
-    "Handlers have written tables of this database with once(), and those have not gone back to the backup. Work that runs again can double writes there: rebuild your read models, and check other tables",
-} as const;
-
-/** Logs warnings, and returns a summary with them. */
+/** Adds warnings to a summary, and logs all that it has. */
 export function withWarnings(
   summary: BackupSummary,
-  warnings: readonly string[],
+  further: readonly string[],
   logger: Logger,
 ): BackupSummary {
+  const { warnings: own = [], ...rest } = summary;
+  const warnings = [...further, ...own];
   for (const warning of warnings) logger.warn(warning);
-  return warnings.length > 0 ? { ...summary, warnings } : summary;
+  return warnings.length > 0 ? { ...rest, warnings } : rest;
 }

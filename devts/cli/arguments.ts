@@ -29,7 +29,13 @@ export const JOIN_OPTIONS: readonly string[] = [
 const LISTS: readonly string[] = ["emit", "handle", "skip"];
 
 /** The options without a value. */
-export const FLAGS: readonly string[] = ["json", "help", "freeze", "overwrite"];
+export const FLAGS: readonly string[] = [
+  "json",
+  "help",
+  "freeze",
+  "overwrite",
+  "ignore-tables",
+];
 
 /** Matches values that begin with "-" as options do: numbers, and 1 of 64 public keys. */
 const VALUE = /^-(?:\.?\d|[\w-]{42}$)/;
@@ -91,7 +97,7 @@ export function readArguments(given: readonly string[]): Arguments {
   const names = [...OPTIONS.keys()];
   // The parser reads every value but "false" as true.
   const valued = given.find((arg) =>
-    /^--(freeze|overwrite)=(?!(true|false)$)/.test(arg)
+    /^--(freeze|overwrite|ignore-tables)=(?!(true|false)$)/.test(arg)
   );
   if (valued) {
     throw new UsageError(`The option ${valued.split("=")[0]} takes no value`);

@@ -34,9 +34,9 @@ export const BACKUP_COMMANDS: readonly SessionCommand[] = [
   {
     name: "restore",
     args: "FILE",
-    options: ["overwrite", "skip"],
+    options: ["overwrite", "skip", "ignore-tables"],
     about:
-      "loads a backup into a running, empty cluster, with - from the input;\n--overwrite deletes its data first, and --skip NAMES leaves features out",
+      "loads a backup into a running, empty cluster, with - from the input;\n--overwrite deletes its data first, --skip NAMES leaves features out, and\n--ignore-tables accepts tables of once() that do not fit the file",
     run: runRestore,
   },
   {
@@ -99,10 +99,20 @@ async function runRestore(
     "Restoring",
     "The restore has not finished: repeat it",
     (options) =>
-      restore(node, file, { ...options, overwrite: flag("overwrite"), skip }),
+      restore(node, file, {
+        ...options,
+        overwrite: flag("overwrite"),
+        ignoreTables: flag("ignore-tables"),
+        skip,
+      }),
   );
   if (isJson) return printJson({ file, ...summary });
   printFeatures(summary);
+  if (summary.features.some(({ name }) => name.endsWith("/topic"))) {
+    console.log(
+      "Consumers continue at their saved positions. If they write to another database, rebuild its tables, unless you have copied them at this backup.",
+    );
+  }
   console.log(
     printable(
       `Restored the backup of "${summary.cluster}" from ${

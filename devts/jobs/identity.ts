@@ -1,6 +1,6 @@
 /** What tells a job from all others, also from those with its id: its **origin**, a number that it gets when it is added. */
 import type { Piece, Subject } from "@devts/node/internal";
-import { digestOf, tagOf } from "../work/attempts/receipts.ts";
+import { digestOf, tagOf, uuidOf } from "../work/attempts/receipts.ts";
 import type { FoundJob } from "./messages.ts";
 import type { JobRow } from "./rows.ts";
 
@@ -11,6 +11,16 @@ export const UNIQUE_ID = 0;
 export function originsOf(process: string): () => number {
   let last = parseInt(digestOf(process), 16);
   return () => ++last;
+}
+
+/** Returns what identifies a job that was published with the origin of an item. `id` is that of the application, or "". */
+export function identityFrom(
+  item: string,
+  id: string,
+): { readonly id: string; readonly origin: number } {
+  return id === ""
+    ? { id: uuidOf(item), origin: UNIQUE_ID }
+    : { id, origin: parseInt(item.slice(0, 12), 16) };
 }
 
 /** Returns the origin of a stored job. For those that 0.5.0 has added, it is the time of that. */

@@ -7,6 +7,7 @@ import {
   type EffectResult,
   type EffectStore,
   propertiesOf,
+  type ReceiptPage,
 } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
 import { inTransaction } from "./begin.ts";
@@ -15,8 +16,8 @@ import { arrayOf, idOf, packName } from "./receipt_ids.ts";
 import {
   array,
   base64,
-  boolean,
   bytes,
+  integer,
   nullable,
   string,
   tuple,
@@ -27,6 +28,8 @@ import { LIBRARIES, type Transaction, transactionOf } from "./transactions.ts";
 const RECEIPTS = array(tuple(string, nullable(bytes), nullable(bytes)));
 const CLAIM = tuple(string, RECEIPTS);
 const FOUND = nullable(RECEIPTS);
+const TALLY = tuple(integer, integer);
+const PAGE = tuple(TALLY, TALLY, nullable(string));
 /** Interval at which a commit without an answer is looked up, in ms. */
 const LOOKUP = 200;
 /** Longest `idle_in_transaction_session_timeout`, in ms. */
@@ -106,8 +109,11 @@ export class PostgresEffects implements EffectStore {
     await this.#query(transaction, { op: "rebuild", source, round });
   }
 
-  hasReceipts(): Promise<boolean> {
-    return this.#database.once(call("has_effects", {}, boolean));
+  async count(feature: number, from: string | null): Promise<ReceiptPage> {
+    const [kept, swept, after] = await this.#database.once(
+      call("count_effects", { feature, after: from }, PAGE),
+    );
+    return { kept, swept, after };
   }
 
   sweep(source: string, areOpen: AreOpen, signal: AbortSignal): void {
@@ -115,8 +121,11 @@ export class PostgresEffects implements EffectStore {
   }
 
   async #transact(request: EffectRequest): Promise<EffectAnswer> {
-    const { source, pieces, round, isolation } = request;
-    const ids = pieces.map((piece) => idOf(source, piece));
+    const { source, feature, pieces, round, isolation } = request;
+    const all = pieces.map((piece) => idOf(source, piece));
+    // A topic has a message twice if only its publisher was restored.
+    const names = new Map(all.map((id, at) => [id, pieces[at]?.name ?? ""]));
+    const ids = [...names.keys()];
     const instance = this.#database.instance.number;
     /** The id of the transaction, once its commit may have been sent. */
     let committing = "";
@@ -132,11 +141,12 @@ export class PostgresEffects implements EffectStore {
             op: "claim",
             instance,
             source,
+            feature,
             round,
             keep: this.#sweeper.keep,
             idle: Math.min(Math.ceil(request.idleTimeout), MAX_IDLE),
             ids: arrayOf(ids),
-            subjects: arrayOf(pieces.map(({ name }) => packName(name))),
+            subjects: arrayOf([...names.values()].map(packName)),
           }),
         );
         if (claim === "elsewhere" || claim === "fenced") {
@@ -146,7 +156,11 @@ export class PostgresEffects implements EffectStore {
         const seen = new Set(known.map(([id]) => id));
         fresh = ids.filter((id) => !seen.has(id));
         if (fresh.length === 0) return resultIn(known);
-        const made = await request.work(given, ids.map((id) => !seen.has(id)));
+        const left = new Set(fresh);
+        const made = await request.work(
+          given,
+          all.map((id) => left.delete(id)),
+        );
         await this.#store(own, transaction, fresh, made);
         request.committing();
         committing = transaction;

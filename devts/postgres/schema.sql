@@ -115,9 +115,16 @@ CREATE TABLE devts.effect_rounds (
     round bigint NOT NULL
 );
 
+CREATE TABLE devts.effect_tallies (
+    feature integer NOT NULL,
+    count bigint NOT NULL,
+    sum bigint NOT NULL
+);
+
 CREATE TABLE devts.effects (
     id uuid NOT NULL,
     hour integer NOT NULL,
+    feature integer NOT NULL,
     subject bytea NOT NULL,
     result bytea,
     notes bytea
@@ -238,6 +245,9 @@ ALTER TABLE ONLY devts.admissions
 
 ALTER TABLE ONLY devts.effect_rounds
     ADD CONSTRAINT effect_rounds_pkey PRIMARY KEY (source);
+
+ALTER TABLE ONLY devts.effect_tallies
+    ADD CONSTRAINT effect_tallies_pkey PRIMARY KEY (feature);
 
 ALTER TABLE ONLY devts.effects
     ADD CONSTRAINT effects_pkey PRIMARY KEY (id);
@@ -601,8 +611,8 @@ begin
     when 'snapshot_head' then return coalesce((select json_build_array(epoch, n, size, due) from keys where id = key_id(a->>'feature', a->>'key')), 'null');
     when 'snapshot_registers' then return snapshot_registers(a);
     when 'many' then return case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', many(a)) else many(a) end;
+    when 'count_effects' then return count_effects(a);
     when 'find_effects' then return find_effects(a);
-    when 'has_effects' then return to_json(exists (select from effects));
     when 'list_effects' then return list_effects();
     when 'sweep_effects' then return sweep_effects(a);
   end case;
@@ -670,6 +680,25 @@ begin
       group by feature order by feature limit 500) fenced);
 end $$;
 
+CREATE FUNCTION devts.count_effects(a jsonb) RETURNS json
+    LANGUAGE plpgsql STABLE
+    SET enable_sort TO 'off'
+    AS $$
+declare
+  _id uuid = coalesce(a->>'after', repeat('0', 32)); _feature int = a->>'feature'; _found int; _last uuid;
+begin
+  loop
+    select id, feature into _id, _found from effects where id > _id order by id limit 1;
+    _last = (left(_id::text, 14) || 'ffff-ffff-ffffffffffff')::uuid;
+    exit when _id is null or _found = _feature;
+    _id = _last;
+  end loop;
+  _last = coalesce((select id from effects where id between _id and _last order by id offset 20000 limit 1), _last);
+  return json_build_array(
+    (select json_build_array(count(*), coalesce(sum(uuid_hash(id)), 0) & 4294967295) from effects where id between _id and _last),
+    coalesce((select json_build_array(count, sum) from effect_tallies where feature = _feature), '[0, 0]'), _last);
+end $$;
+
 CREATE FUNCTION devts.count_outbox(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$
@@ -716,6 +745,7 @@ declare
   a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
   _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
   _hour int = floor(extract(epoch from now()) / 3600)::int + (a->>'keep')::int; _idle interval = current_setting('idle_in_transaction_session_timeout');
+  _feature int = a->>'feature';
 begin
   case a->>'op'
   when 'claim' then
@@ -742,18 +772,21 @@ begin
     -- In order, so that batches with common messages cannot deadlock. "on conflict" makes each row a third slower.
     if cardinality(_ids) > 1 then
       begin
-        insert into effects (id, hour, subject) select id, _hour, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id;
+        insert into effects (id, hour, feature, subject) select id, _hour, _feature, decode(subject, 'hex') as subject from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id;
         return json_build_array(pg_current_xact_id()::text, _known);
       exception when unique_violation then null;
       end;
     end if;
     with claimed as (
-      insert into effects (id, hour, subject) select id, _hour, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id
+      insert into effects (id, hour, feature, subject) select id, _hour, _feature, decode(subject, 'hex') as subject from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id
       on conflict (id) do nothing returning id)
     select coalesce(array_agg(id), '{}') into _new from claimed;
     if cardinality(_new) < cardinality(_ids) then
       select json_agg(json_build_array(encode(uuid_send(id), 'hex'), encode(result, 'base64'), encode(notes, 'base64'))) into _known
         from (select unnest(_ids) except select unnest(_new)) known (id) left join effects using (id);
+      -- After a restore, a message may have another position, and the sweep must ask for that one.
+      update effects set subject = moved.subject from (select id, _hour, _feature, decode(subject, 'hex') as subject from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id) moved
+        where effects.id = any (_ids) and effects.id = moved.id and effects.subject <> moved.subject;
     end if;
     return json_build_array(pg_current_xact_id()::text, _known);
   when 'store' then
@@ -1127,7 +1160,8 @@ begin
     raise invalid_parameter_value using message = 'Cannot publish the message: ' || _fault;
   end if;
   insert into outbox (cluster, queue, id, data, options) values (cluster, topic, coalesce(id, ''),
-    coalesce(data, 'null'), jsonb_build_object('message', 1, 'key', coalesce(key, '')));
+    coalesce(data, 'null'), jsonb_build_object('message', 1, 'key', coalesce(key, ''),
+      'origin', left(encode(sha256(uuid_send(gen_random_uuid())), 'hex'), 24)));
 end $_$;
 
 CREATE FUNCTION devts.publish(cluster character varying, topic text, data json, key text DEFAULT NULL::text, id text DEFAULT NULL::text) RETURNS void
@@ -1447,9 +1481,14 @@ CREATE FUNCTION devts.sweep_effects(a jsonb) RETURNS json
     AS $$
 declare _source bytea = decode(a->>'source', 'hex'); _before int = floor(extract(epoch from now()) / 3600)::int - (a->>'grace')::int; _count int;
 begin
-  delete from effects where id = any (array(
-    select id from effects where id = any ((a->>'over')::uuid[]) and hour < _before for update skip locked));
-  get diagnostics _count = row_count;
+  with deleted as (
+    delete from effects where id = any (array(
+      select id from effects where id = any ((a->>'over')::uuid[]) and hour < _before for update skip locked))
+    returning id, feature),
+  tallied as (
+    insert into effect_tallies as t select feature, count(*), coalesce(sum(uuid_hash(id)), 0) & 4294967295 from deleted group by feature
+    on conflict (feature) do update set count = t.count + excluded.count, sum = (t.sum + excluded.sum) & 4294967295)
+  select count(*) into _count from deleted;
   update effects set hour = floor(extract(epoch from now()) / 3600)::int + (a->>'keep')::int where id = any (array(
     select id from effects where id = any ((a->>'open')::uuid[]) for update skip locked));
   return json_build_array(_count, array(
@@ -1707,6 +1746,7 @@ REVOKE ALL ON FUNCTION devts.change_mark(result json) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.change_register(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.check_stamp(op text, s jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_alarms(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.count_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_waiting(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.effect(args text) FROM PUBLIC;

@@ -9,6 +9,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { parseExactly } from "../work/outbox/exact_json.ts";
 import type { Encoded } from "./batch.ts";
+import { withoutOrigin } from "./origin.ts";
 
 /** To a tracer, this begins a header that it does not know. */
 export const MARK = "devts-sql=";
@@ -49,7 +50,7 @@ export function exactJsonOf(value: unknown): string | null {
 
 /** Returns true if SQL has published a record. */
 export function isFromSql({ trace }: Pick<Content, "trace">): boolean {
-  return trace.startsWith(MARK);
+  return withoutOrigin(trace).startsWith(MARK);
 }
 
 /** Returns the original of such a record. */
@@ -57,6 +58,6 @@ export function originalOf(
   { data, trace }: Content,
   decode: (bytes: Uint8Array) => unknown,
 ): unknown {
-  const json = trace.slice(MARK.length);
+  const json = withoutOrigin(trace).slice(MARK.length);
   return json === "" ? decode(data) : parseExactly(json);
 }

@@ -39,6 +39,8 @@ export interface EffectRequest {
   readonly database: unknown;
   /** 12 hexadecimal digits that name a queue, a consumer or a workflow. */
   readonly source: string;
+  /** Signed 32 bits that name the queue, the topic or the workflow. */
+  readonly feature: number;
   readonly pieces: readonly Piece[];
   /** Of a consumer: rises with each seek, and is odd after a rebuild. */
   readonly round?: number | undefined;
@@ -71,6 +73,18 @@ export interface EffectCounters {
   readonly receiptsDeleted: number;
 }
 
+/** The number of some receipts, and the sum of their hashes modulo 2 ** 32. */
+export type ReceiptTally = readonly [count: number, sum: number];
+
+/** A step in counting the receipts of a feature. */
+export interface ReceiptPage {
+  readonly kept: ReceiptTally;
+  /** All of its receipts that were deleted by then. */
+  readonly swept: ReceiptTally;
+  /** Where to continue; `null` at the end. */
+  readonly after: string | null;
+}
+
 /** The receipts in one database. */
 export interface EffectStore {
   readonly counters: EffectCounters;
@@ -85,8 +99,8 @@ export interface EffectStore {
     source: string,
     seek: () => Promise<number>,
   ): Promise<void>;
-  /** Resolves to true if the database has any receipt. */
-  hasReceipts(): Promise<boolean>;
+  /** Counts the next receipts of a feature. */
+  count(feature: number, after: string | null): Promise<ReceiptPage>;
   /** Deletes the old receipts of a source whose work is over, at intervals, until the signal aborts. */
   sweep(source: string, areOpen: AreOpen, signal: AbortSignal): void;
 }

@@ -108,5 +108,7 @@ export {
   DELIVER,
   type DurableCall,
 } from "./outbox/durable_calls.ts";
+export { isTally } from "./admin/receipts.ts";
+export { isOrigin, newOrigin, Origins } from "./outbox/origins.ts";
 export { itemIn, offerTarget } from "./outbox/targets.ts";
 export type { Publisher } from "./outbox/types.ts";

@@ -227,7 +227,10 @@ const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
     return warnings?.find((one) => !one.includes("with once()"));
   },
   async restore(file) {
-    await restore(node, file, { overwrite: db !== undefined });
+    await restore(node, file, {
+      overwrite: db !== undefined,
+      ignoreTables: true,
+    });
     if (!db) return;
     // The totals still count the events after the backup.
     const transaction = await db.connect();

@@ -8,21 +8,28 @@ const TABLES = `
 -- The receipts of the jobs, messages and steps whose transaction has committed. An id has 6 bytes for the queue,
 -- consumer or workflow, a tag of 4 bytes, and a hash. "hour" is that of its expiry, from 1970, and "subject" names the
 -- work for its owner. Rows with the same source and hour share an entry of the index.
-create table effects (id uuid primary key, hour int not null, subject bytea not null, result bytea, notes bytea);
+create table effects (id uuid primary key, hour int not null, feature int not null, subject bytea not null,
+  result bytea, notes bytea);
 create index effects_by_age on effects (substring(uuid_send(id) for 6), hour);
 -- The latest round of each consumer that was moved.
 create table effect_rounds (source bytea primary key, round bigint not null);
+-- The number and the checksum of the deleted receipts of each queue, topic or workflow. A restore compares them.
+create table effect_tallies (feature int primary key, count bigint not null, sum bigint not null);
 `;
 
 const HOUR = "floor(extract(epoch from now()) / 3600)::int";
 const SOURCE = "substring(uuid_send(id) for 6)";
+/** The checksum of some rows of `effects`. */
+const SUM = "coalesce(sum(uuid_hash(id)), 0) & 4294967295";
+/** The highest id that the source of the receipt `_id` can have. */
+const LAST = "(left(_id::text, 14) || 'ffff-ffff-ffffffffffff')::uuid";
 /** Each row of `effects` as JSON. */
 const RECEIPT =
   "json_build_array(encode(uuid_send(id), 'hex'), encode(result, 'base64'), encode(notes, 'base64'))";
 
 /** The receipts of a claim. */
 const GIVEN =
-  "select id, _hour, decode(subject, 'hex') from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id";
+  "select id, _hour, _feature, decode(subject, 'hex') as subject from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id";
 
 const IN_TRANSACTIONS = `
 create function effect(args text) returns text language plpgsql security definer
@@ -31,6 +38,7 @@ declare
   a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
   _lock bigint = ('x' || (a->>'source'))::bit(48)::bigint; _ids uuid[] = a->>'ids'; _new uuid[]; _known json = '[]';
   _hour int = ${HOUR} + (a->>'keep')::int; _idle interval = current_setting('idle_in_transaction_session_timeout');
+  _feature int = a->>'feature';
 begin
   case a->>'op'
   when 'claim' then
@@ -57,18 +65,21 @@ begin
     -- In order, so that batches with common messages cannot deadlock. "on conflict" makes each row a third slower.
     if cardinality(_ids) > 1 then
       begin
-        insert into effects (id, hour, subject) ${GIVEN};
+        insert into effects (id, hour, feature, subject) ${GIVEN};
         return json_build_array(pg_current_xact_id()::text, _known);
       exception when unique_violation then null;
       end;
     end if;
     with claimed as (
-      insert into effects (id, hour, subject) ${GIVEN}
+      insert into effects (id, hour, feature, subject) ${GIVEN}
       on conflict (id) do nothing returning id)
     select coalesce(array_agg(id), '{}') into _new from claimed;
     if cardinality(_new) < cardinality(_ids) then
       select json_agg(${RECEIPT}) into _known
         from (select unnest(_ids) except select unnest(_new)) known (id) left join effects using (id);
+      -- After a restore, a message may have another position, and the sweep must ask for that one.
+      update effects set subject = moved.subject from (${GIVEN}) moved
+        where effects.id = any (_ids) and effects.id = moved.id and effects.subject <> moved.subject;
     end if;
     return json_build_array(pg_current_xact_id()::text, _known);
   when 'store' then
@@ -118,13 +129,36 @@ begin
   return to_json(_found);
 end $$;
 
+-- Returns the tallies of the next receipts of a feature and of its deleted ones, and where to continue. It is stable,
+-- so both are of one moment.
+create function count_effects(a jsonb) returns json language plpgsql stable set enable_sort = off as $$
+declare
+  _id uuid = coalesce(a->>'after', repeat('0', 32)); _feature int = a->>'feature'; _found int; _last uuid;
+begin
+  loop
+    select id, feature into _id, _found from effects where id > _id order by id limit 1;
+    _last = ${LAST};
+    exit when _id is null or _found = _feature;
+    _id = _last;
+  end loop;
+  _last = coalesce((select id from effects where id between _id and _last order by id offset 20000 limit 1), _last);
+  return json_build_array(
+    (select json_build_array(count(*), ${SUM}) from effects where id between _id and _last),
+    coalesce((select json_build_array(count, sum) from effect_tallies where feature = _feature), '[0, 0]'), _last);
+end $$;
+
 -- Deletes the receipts in "over", renews those in "open", and returns their number and the next old ones of a source.
 create function sweep_effects(a jsonb) returns json language plpgsql set enable_bitmapscan = off as $$
 declare _source bytea = decode(a->>'source', 'hex'); _before int = ${HOUR} - (a->>'grace')::int; _count int;
 begin
-  delete from effects where id = any (array(
-    select id from effects where id = any ((a->>'over')::uuid[]) and hour < _before for update skip locked));
-  get diagnostics _count = row_count;
+  with deleted as (
+    delete from effects where id = any (array(
+      select id from effects where id = any ((a->>'over')::uuid[]) and hour < _before for update skip locked))
+    returning id, feature),
+  tallied as (
+    insert into effect_tallies as t select feature, count(*), ${SUM} from deleted group by feature
+    on conflict (feature) do update set count = t.count + excluded.count, sum = (t.sum + excluded.sum) & 4294967295)
+  select count(*) into _count from deleted;
   update effects set hour = ${HOUR} + (a->>'keep')::int where id = any (array(
     select id from effects where id = any ((a->>'open')::uuid[]) for update skip locked));
   return json_build_array(_count, array(
@@ -133,13 +167,33 @@ begin
 end $$;
 `;
 
+const PUBLISH = `
+-- The function of version 3, which now gives each message an origin. A restore can reuse the number of its row.
+create or replace function publish(cluster text, topic text, data jsonb, key text = null, id text = null)
+returns void language plpgsql security definer set search_path from current as $$
+declare _fault text = case
+  when coalesce(cluster, '') = '' or coalesce(topic, '') = '' then 'name its cluster and its topic'
+  when length(id) not between 1 and 100 then 'its id must have 1 to 100 characters'
+  when length(key) > 100 then 'its key must have at most 100 characters'
+  when octet_length(data::text) > 500000 then 'its data must have at most 500,000 bytes' end;
+begin
+  ${REFUSE_IF_RENAMED}
+  if _fault is not null then
+    raise invalid_parameter_value using message = 'Cannot publish the message: ' || _fault;
+  end if;
+  insert into outbox (cluster, queue, id, data, options) values (cluster, topic, coalesce(id, ''),
+    coalesce(data, 'null'), jsonb_build_object('message', 1, 'key', coalesce(key, ''),
+      'origin', left(encode(sha256(uuid_send(gen_random_uuid())), 'hex'), 24)));
+end $$;
+`;
+
 /** Runs with the schema as `search_path`. */
 export const EFFECTS: Part = {
-  sql: TABLES + IN_TRANSACTIONS + FOR_SERVERS,
+  sql: TABLES + IN_TRANSACTIONS + FOR_SERVERS + PUBLISH,
   operations: {
     attach: "attach(with_effects(a))",
+    "count_effects": "count_effects(a)",
     "find_effects": "find_effects(a)",
-    "has_effects": "to_json(exists (select from effects))",
     "list_effects": "list_effects()",
     "sweep_effects": "sweep_effects(a)",
   },

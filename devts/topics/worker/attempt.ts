@@ -12,6 +12,7 @@ import {
 } from "../../work/attempts/effects.ts";
 import { digestOf, uuidOf } from "../../work/attempts/receipts.ts";
 import { pieceOf, textOf } from "../identity.ts";
+import { withoutOrigin } from "../origin.ts";
 import { errorText, storable } from "../../work/attempts/error_text.ts";
 import type { FailureLog } from "../../work/attempts/failure_log.ts";
 import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
@@ -222,7 +223,7 @@ function withIdentities(
 }
 
 function traceOf({ record }: Task): string {
-  return isFromSql(record) ? "" : record.trace;
+  return isFromSql(record) ? "" : withoutOrigin(record.trace);
 }
 
 /** Logs the error of an attempt, and returns what the owner learns of it. */

@@ -85,8 +85,13 @@ export class AttemptEffects {
       );
     }
     this.checkRoom?.();
-    const { scope, payloads } = this.#source;
-    (this.#items ??= new PublishedItems(scope, payloads)).add(args);
+    const { scope, payloads, receipts } = this.#source;
+    this.#items ??= new PublishedItems(
+      scope,
+      payloads,
+      receipts.originsOf(this.#claim()),
+    );
+    this.#items.add(args);
   };
 
   /** Adds the effects to a context. They are not enumerable, so a copy of the context is still data. */

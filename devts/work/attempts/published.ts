@@ -1,7 +1,7 @@
 /** What a handler publishes. The items travel with its success, and enter the outbox of their owner in that commit. */
 import type { Scope } from "@devts/node";
 import { decodeExact } from "@devts/node/internal";
-import { type Item, itemIn } from "@devts/node/objects/internal";
+import { type Item, itemIn, type Origins } from "@devts/node/objects/internal";
 import type { Payloads } from "./payloads.ts";
 
 /** Upper bound for what an item takes in a message besides its bytes. */
@@ -31,17 +31,23 @@ export class PublishedItems {
   readonly all: Uint8Array[] = [];
   readonly #scope: Pick<Scope, "name">;
   readonly #payloads: Payloads;
+  readonly #origins: Origins | undefined;
   #size = 0;
 
-  constructor(scope: Pick<Scope, "name">, payloads: Payloads) {
+  constructor(
+    scope: Pick<Scope, "name">,
+    payloads: Payloads,
+    origins: Origins | undefined,
+  ) {
     this.#scope = scope;
     this.#payloads = payloads;
+    this.#origins = origins;
   }
 
   /** @throws {TypeError | RangeError} If the arguments of `publish` are refused, or the items do not fit into a message. */
   add(args: readonly unknown[]): void {
     const from = `a handler of "${this.#scope.name}"`;
-    const item = itemIn(this.#scope, from, args);
+    const item = itemIn(this.#scope, from, args, this.#origins);
     const bytes = this.#payloads.encode(item, "the item", Infinity);
     const size = this.#size + bytes.length + OVERHEAD;
     if (size > this.#payloads.max) {

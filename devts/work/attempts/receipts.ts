@@ -9,6 +9,7 @@ import type {
   EffectStore,
   Piece,
 } from "@devts/node/internal";
+import { Origins } from "@devts/node/objects/internal";
 import { RetryLater } from "./errors.ts";
 import type { Payloads } from "./payloads.ts";
 import { readResult, storeResult } from "./results.ts";
@@ -71,10 +72,16 @@ export function digestOf(identity: string | Uint8Array): string {
   return hash("sha256", identity).slice(8, 20);
 }
 
+/** Returns the signed 32 bits that name a queue, a topic or a workflow in its receipts. */
+export function numberOfFeature(cluster: string, name: string): number {
+  return tagOf(JSON.stringify([cluster, name])) | 0;
+}
+
 /** Runs the transactions of one source, each with the receipts of its work. */
 export class Receipts {
   readonly #context: ReceiptsContext;
   readonly #source: string;
+  readonly #feature: number;
   #warnAt = -Infinity;
   /** Time since which the database has admitted no transaction, as a rebuild is under way. */
   #fencedAt: number | null = null;
@@ -82,6 +89,15 @@ export class Receipts {
   constructor(context: ReceiptsContext) {
     const { scope: { cluster, name }, consumer = "" } = this.#context = context;
     this.#source = digestOf(JSON.stringify([cluster, name, consumer]));
+    this.#feature = numberOfFeature(cluster, name);
+  }
+
+  /** Returns the origins of what some work publishes. They are new exactly if its receipts are. */
+  originsOf(claim: Claim | null): Origins | undefined {
+    if (!claim) return undefined;
+    const text = claim.pieces.map(({ tag, hash }) => hash + tag).join();
+    const isBatch = claim.pieces.length > 1;
+    return new Origins(this.#source + (isBatch ? uuidOf(text) : text));
   }
 
   /** Deletes old receipts from now on. */
@@ -103,6 +119,7 @@ export class Receipts {
     const answer = await store.run({
       ...call,
       source: this.#source,
+      feature: this.#feature,
       pieces,
       round,
       idleTimeout: lease,

@@ -70,6 +70,7 @@ function attempt(
   database = shop.pool,
 ): Promise<EffectAnswer> {
   return shop.backend.effects!.run({
+    feature: 0,
     database,
     source: `0000${shop.name.slice(-8)}`,
     pieces: [{ name: "job", tag: 1, hash: "0123456789ab" }],
@@ -232,8 +233,7 @@ const RULES: Readonly<Record<string, Rule>> = {
         );
         const second = features(next);
         await next.start();
-        const { warnings } = await restore(next.node, `${folder}/file`);
-        assertMatch(String(warnings), /rebuild your read models/);
+        await restore(next.node, `${folder}/file`, { ignoreTables: true });
         await run(second, "c");
         assertEquals(await shop.sold(), "a b c job");
       },
@@ -350,6 +350,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       await effects.rebuild(transaction, source, () => Promise.resolve(5));
       await transaction.query("commit").finally(() => transaction.release());
       const answer = await effects.run({
+        feature: 0,
         database: shop.pool,
         source,
         round: 2,
@@ -560,7 +561,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       await many[Symbol.asyncDispose]();
       // Of a source that no node has.
       await shop.sql(
-        `insert into ${shop.schema}.effects select ('00000000000a' || left(md5(n::text), 20))::uuid, hour, ''
+        `insert into ${shop.schema}.effects select ('00000000000a' || left(md5(n::text), 20))::uuid, hour, 0, ''
         from (select hour from ${shop.schema}.effects limit 1) one, generate_series(1, 600) n`,
       );
       assertEquals(await shop.sweepAfter(71), 608);
@@ -844,7 +845,7 @@ Deno.test({
       assertEquals(await shop.sold(), "job message step");
     });
 
-    await test.step("a receipt takes at most 120 bytes", async () => {
+    await test.step("a receipt takes at most 130 bytes", async () => {
       await using shop = await new Shop(REAL, server, server.url).start();
       const kinds = [
         () => pieceOfJob(crypto.randomUUID(), 0),
@@ -858,6 +859,7 @@ Deno.test({
         await shop.sql("truncate devts.effects");
         for (let first = 0; first < 20_000; first += 100) {
           await shop.backend.effects!.run({
+            feature: 0,
             database: shop.pool,
             // Several sources, as only the last one of an index fills its pages.
             source: `00000000000${first / 100 % 2}`,
@@ -870,7 +872,7 @@ Deno.test({
         const [row] = await shop.sql(
           "select pg_relation_size('devts.effects') + pg_indexes_size('devts.effects') as size",
         );
-        assertLessOrEqual(Number(row?.size) / 20_000, 120);
+        assertLessOrEqual(Number(row?.size) / 20_000, 130);
       }
     });
   },

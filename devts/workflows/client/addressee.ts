@@ -6,6 +6,7 @@ import {
   type Item,
 } from "@devts/node/objects/internal";
 import { checkText, hasTransaction } from "../../work/attempts/checks.ts";
+import { uuidOf } from "../../work/attempts/receipts.ts";
 import { CHILD } from "../../work/children.ts";
 import { addressOfRun } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
@@ -55,13 +56,14 @@ export function addresseeOf(
       const item = itemOf(what, id, CHILD, request);
       return { item, kind: "run", name: scope.name, id: String(id) };
     },
-    item(what, [data, options = {}]) {
+    item(what, [data, options = {}], origins) {
       check(what, options, PUBLISH_OPTIONS);
       const { id, message } = propertiesOf(options);
       const bytes = payloads.encode(data, `${what}the data`);
       if (message === undefined) {
         onStart();
-        const nonce = crypto.randomUUID();
+        const origin = origins?.next([scope.name, String(id ?? "")], bytes);
+        const nonce = origin ? uuidOf(origin) : crypto.randomUUID();
         const trace = internalsOf(scope).node.tracer?.inject();
         return itemOf(what, id ?? nonce, "start", bytes, { nonce, trace });
       }

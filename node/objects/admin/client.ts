@@ -1,7 +1,9 @@
 /** Reaches the stored data of all features of a cluster, from any node that is no guest. */
+import { NodeUnreachableError } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { quoted } from "../../common/options.ts";
+import type { ReceiptPage } from "../../database/effects.ts";
 import { reasonOf, RequestError } from "../../errors.ts";
 import type { Node } from "../../node.ts";
 import { unpack } from "../../wire/carried_bytes.ts";
@@ -23,6 +25,7 @@ import {
   type TaskResult,
   type UnstickRequest,
 } from "./messages.ts";
+import { isReceiptPage, NO_RECEIPTS } from "./receipts.ts";
 import { type AdminService, CHUNK_TIMEOUT, serviceOf } from "./service.ts";
 
 /** Time that a server has for a request other than a chunk, in ms. A call of an object takes up to 30 s. */
@@ -43,6 +46,12 @@ export interface AdminOptions {
   readonly timeout?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
+
+/** Sends one request to a server. */
+type Ask = (
+  server: string,
+  options: { timeout: number; signal: AbortSignal },
+) => Promise<unknown>;
 
 /** Sends the requests of a tool. Its errors state the cause; the caller adds what was attempted. */
 export class AdminClient {
@@ -97,11 +106,9 @@ export class AdminClient {
       internals.handles(id, "features") && !internals.handles(id, "stored")
     );
     if (old.length > 0) throw new Error(tooOld(old));
-    const reports = await this.askAll(
-      this.#servers(),
+    const reports = await this.#list(
+      "features",
       "its features",
-      (server, options) =>
-        this.scope.request(server, "features", undefined, options),
       isFeatureReport,
     );
     const byName = Map.groupBy(
@@ -115,37 +122,43 @@ export class AdminClient {
 
   /** Returns the features that have data in a database. */
   async stored(): Promise<string[]> {
-    const names = await this.askAll(
-      this.#servers(),
+    const names = await this.#list(
+      "stored",
       "what its database has",
-      (server, options) =>
-        this.scope.request(server, "stored", undefined, options),
       (name) => typeof name === "string",
     );
     return [...new Set(names.map(({ item }) => item))];
   }
 
-  /** Returns true if handlers have written to a database of the cluster with `once`. */
-  async hasReceipts(): Promise<boolean> {
-    const all = await this.askAll(
-      this.#servers(),
-      "its receipts",
-      (server, options) =>
-        this.scope.request(server, "receipts", undefined, options),
-      (one) => typeof one === "boolean",
-    );
-    return all.some(({ item }) => item);
+  /** Counts the next receipts of `once` in the database of a feature: see `EffectStore.count`. */
+  receipts(
+    { name, servers }: Feature,
+    number: number,
+    after: string | null,
+  ): Promise<ReceiptPage> {
+    const request = { feature: name, number, after };
+    // Servers of 0.5.0 have no `once`.
+    const old = new Set<string>();
+    return this.retry({ name, servers }, 0, async (server) => {
+      try {
+        const page = await this.scope.request(
+          server,
+          "receipts",
+          request,
+          this.#options,
+        );
+        return isReceiptPage(page) ? page : null;
+      } catch (error) {
+        if (!hasReason(error, "unhandled")) throw error;
+        old.add(server);
+        return servers.every((id) => old.has(id)) ? NO_RECEIPTS : null;
+      }
+    });
   }
 
   /** Returns the oldest items of each server that their targets do not take. */
   async stuck(): Promise<StuckReport[]> {
-    const all = await this.askAll(
-      this.#servers(),
-      "its stuck items",
-      (server, options) =>
-        this.scope.request(server, "stuck", undefined, options),
-      isStuckReport,
-    );
+    const all = await this.#list("stuck", "its stuck items", isStuckReport);
     return all.map(({ item }) => item).sort((a, b) => a.since - b.since);
   }
 
@@ -165,47 +178,58 @@ export class AdminClient {
   async askAll<T>(
     servers: readonly string[],
     what: string,
-    ask: (
-      server: string,
-      options: { timeout: number; signal: AbortSignal },
-    ) => Promise<unknown>,
+    ask: Ask,
     isItem: (value: unknown) => value is T,
   ): Promise<{ readonly item: T; readonly server: string }[]> {
-    const { scope } = this;
-    const end = scope.clock.now() + this.#timeout;
     const replies = await Promise.all(servers.map(async (server) => {
-      for (;;) {
-        try {
-          const items = await ask(server, {
-            timeout: TIMEOUT,
-            signal: this.#signal,
-          });
-          if (!Array.isArray(items) || !items.every(isItem)) {
-            throw new Error("its reply is malformed");
-          }
-          return items.map((item: T) => ({ item, server }));
-        } catch (error) {
-          this.#signal.throwIfAborted();
-          // It may be the only one with a feature.
-          if (server !== scope.id && !scope.members.has(server)) return [];
-          const reason = error instanceof RequestError && error.reason;
-          if (reason === "unhandled") return [];
-          // A server that has crashed stays a member until its failure is detected.
-          // The name is that of `NodeUnreachableError`.
-          const isCutOff = reason === "lost" ||
-            error instanceof Error && error.name === "NodeNotFoundError";
-          if (!isCutOff || scope.clock.now() >= end) {
-            throw new Error(
-              `the server "${server}" does not report ${what}: ${
-                reasonOf(error)
-              }`,
-            );
-          }
+      try {
+        const items = await this.#askMember(server, ask);
+        if (!Array.isArray(items) || !items.every(isItem)) {
+          throw new Error("its reply is malformed");
         }
-        await pause(scope.clock, RETRY, this.#signal);
+        return items.map((item: T) => ({ item, server }));
+      } catch (error) {
+        this.#signal.throwIfAborted();
+        throw new Error(
+          `the server "${server}" does not report ${what}: ${reasonOf(error)}`,
+        );
       }
     }));
     return replies.flat();
+  }
+
+  /** Resolves to the reply of a server, or to an empty list if it has left the cluster or lacks the request. */
+  async #askMember(server: string, ask: Ask): Promise<unknown> {
+    const { scope } = this;
+    const end = scope.clock.now() + this.#timeout;
+    for (;; await pause(scope.clock, RETRY, this.#signal)) {
+      try {
+        return await ask(server, this.#options);
+      } catch (error) {
+        this.#signal.throwIfAborted();
+        const hasLeft = server !== scope.id && !scope.members.has(server);
+        if (hasLeft || hasReason(error, "unhandled")) return [];
+        // A server that has crashed stays a member until its failure is detected.
+        const isCutOff = hasReason(error, "lost") ||
+          error instanceof NodeUnreachableError;
+        if (!isCutOff || scope.clock.now() >= end) throw error;
+      }
+    }
+  }
+
+  /** Sends a request without data to all servers, as {@linkcode askAll} does. */
+  #list<T>(
+    request: "features" | "stored" | "stuck",
+    what: string,
+    isItem: (value: unknown) => value is T,
+  ): Promise<{ readonly item: T; readonly server: string }[]> {
+    const ask: Ask = (server, options) =>
+      this.scope.request(server, request, undefined, options);
+    return this.askAll(this.#servers(), what, ask, isItem);
+  }
+
+  get #options(): Parameters<Ask>[1] {
+    return { signal: this.#signal, timeout: TIMEOUT };
   }
 
   /** Changes the freeze of a feature. Resolves to the feature as it is then. */
@@ -223,11 +247,7 @@ export class AdminClient {
     const isMade = await this.retry(
       feature,
       0,
-      (server) =>
-        this.scope.request(server, "freeze", request, {
-          timeout: TIMEOUT,
-          signal: this.#signal,
-        }),
+      (server) => this.scope.request(server, "freeze", request, this.#options),
     );
     if (isMade === true) return { ...feature, freeze: to };
     throw new Error(
@@ -274,10 +294,7 @@ export class AdminClient {
       key,
       method,
       args,
-    }, {
-      timeout: TIMEOUT,
-      signal: this.#signal,
-    });
+    }, this.#options);
     if (reply.error !== undefined) throw new Error(String(reply.error));
     return reply.result;
   }
@@ -373,6 +390,10 @@ export class AdminClient {
       await pause(clock, RETRY, this.#signal);
     }
   }
+}
+
+function hasReason(error: unknown, reason: RequestError["reason"]): boolean {
+  return error instanceof RequestError && error.reason === reason;
 }
 
 /** Combines the reports of all servers about a feature. */

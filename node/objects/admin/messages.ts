@@ -20,6 +20,8 @@ import {
   readerOf,
 } from "./entries.ts";
 import { type KeyPiece, readPiece, writePiece } from "./pieces.ts";
+import type { ReceiptPage } from "../../database/effects.ts";
+import type { ReceiptsRequest } from "./receipts.ts";
 
 /** Marks a result with a piece. */
 const WITH_PIECE = 2;
@@ -32,8 +34,8 @@ export interface AdminEvents {
   features(): FeatureReport[];
   /** Replies with the features that have data in the databases of the server, also those that it lacks. */
   stored(): string[];
-  /** Replies for each database of the server whether it has receipts of `once`. */
-  receipts(): boolean[];
+  /** Counts receipts of `once`. Replies with `null` if the server lacks the feature. */
+  receipts(request: ReceiptsRequest): ReceiptPage | null;
   /** Replies with `false` if the freeze is not the expected one. */
   freeze(request: FreezeRequest): boolean | null;
   chunk(request: ChunkRequest): ChunkReply | null;

@@ -41,6 +41,7 @@ import {
   type TaskResult,
 } from "./messages.ts";
 import { Exports } from "./exports.ts";
+import { isReceiptsRequest, NO_RECEIPTS } from "./receipts.ts";
 import { exportSnapshot } from "./snapshot_export.ts";
 import { listStuck, unstick } from "./stuck.ts";
 import { runTask } from "./tasks.ts";
@@ -136,13 +137,12 @@ export class AdminService {
       "stored",
       () => storedIn(this.#features.values().map((one) => one.database)),
     );
-    scope.on("receipts", () => {
-      const all = new Set(
-        this.#features.values().flatMap((one) =>
-          one.database?.backend.effects ? [one.database.backend.effects] : []
-        ),
-      );
-      return Promise.all(Array.from(all, (one) => one.hasReceipts()));
+    scope.on("receipts", (request) => {
+      check(isReceiptsRequest(request));
+      const feature = this.#features.get(request.feature);
+      if (!feature) return null;
+      const store = feature.database?.backend.effects;
+      return store?.count(request.number, request.after) ?? NO_RECEIPTS;
     });
     scope.on("freeze", (request) => {
       check(isFreezeRequest(request));

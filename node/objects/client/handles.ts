@@ -16,6 +16,7 @@ import {
   isAsync,
   whyNotAsync,
 } from "../outbox/durable_calls.ts";
+import { Origins } from "../outbox/origins.ts";
 import { commitOfCaller } from "../owner/outgoing_calls.ts";
 import { traitsOf } from "../traits.ts";
 import type { CallOptions, Calls } from "./calls.ts";
@@ -109,6 +110,7 @@ function addresseeOf(
   function item(
     what: string,
     [method, ...args]: readonly unknown[],
+    origins?: Origins,
     replyTo?: ReplyTo,
   ): Item {
     if (typeof method !== "string" || !methods.has(method)) {
@@ -128,13 +130,13 @@ function addresseeOf(
       );
     }
     const address = addressOf(scope.name, handle[KEY]);
-    return callItem(scope, what, address, method, args, replyTo);
+    return callItem(scope, what, address, method, args, replyTo, origins);
   }
   return {
     item,
     hasOptions: false,
-    child: (what, args, _, replyTo) => ({
-      item: item(what, args, replyTo),
+    child: (what, args, step, replyTo) => ({
+      item: item(what, args, new Origins(step), replyTo),
       kind: "method",
       name: scope.name,
       id: handle[KEY],

@@ -2,6 +2,7 @@
 import { hashText } from "../../common/hash.ts";
 import { quoted } from "../../common/options.ts";
 import { propertiesOf } from "../../common/properties.ts";
+import type { Origins } from "./origins.ts";
 import type { OutboxTarget } from "./sender.ts";
 
 /** Separates a feature from one of its keys. */
@@ -29,7 +30,7 @@ export interface Child {
 /** Checks and encodes the arguments after the target of `publish` or `step.call`. `what` starts the message of an error. */
 export interface Addressee {
   /** A queue has none, as it takes published jobs in batches. */
-  item?(what: string, args: readonly unknown[]): Item;
+  item?(what: string, args: readonly unknown[], origins?: Origins): Item;
   /** `true` if the last argument has options. */
   readonly hasOptions: boolean;
   /** `step` is the id of the step. `round` tells this start from earlier ones whose child was cancelled. `line` is the id that the step has had before its run was restarted. */
@@ -80,7 +81,8 @@ export function addresseeOf(to: unknown): Addressee | undefined {
 }
 
 /**
- * Returns the item for the arguments of `publish`. `from` names the object or the handler.
+ * Returns the item for the arguments of `publish`. `from` names the object or the handler. Work that a restore can
+ * repeat passes `origins`.
  *
  * @throws {TypeError | RangeError} If the target or its arguments are refused.
  */
@@ -88,8 +90,13 @@ export function itemOf(
   from: string,
   targetOf: (name: string) => OutboxTarget<unknown> | undefined,
   [to, ...args]: readonly unknown[],
+  origins?: Origins,
 ): Item {
-  const item = addresseeOf(to)?.item?.(`Cannot publish from ${from}: `, args);
+  const item = addresseeOf(to)?.item?.(
+    `Cannot publish from ${from}: `,
+    args,
+    origins,
+  );
   if (item) return item;
   const { name } = propertiesOf(to);
   if (typeof name !== "string") {
@@ -107,5 +114,5 @@ export function itemOf(
     );
   }
   const [data, options = {}] = args;
-  return [name, target.encode(what, data, options)];
+  return [name, target.encode(what, data, options, origins)];
 }

@@ -56,7 +56,7 @@ export class CallInbox {
   /** Passes the new calls to `accept` in order, until it returns why it cannot take one. */
   receive<Call>(
     delivery: Delivery<Call>,
-    accept: (call: Call) => string | null,
+    accept: (call: Call, id: string) => string | null,
   ): DeliveryResult {
     const store = this.#store;
     const now = this.#context.wallClock();
@@ -77,7 +77,7 @@ export class CallInbox {
     for (const [id, call] of delivery.entries) {
       if (!this.#has(id)) {
         why = store.undo.transaction(() => {
-          const why = accept(call);
+          const why = accept(call, id);
           if (why === null) store.set(RECEIPTS + id, now);
           return why;
         });

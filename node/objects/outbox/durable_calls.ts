@@ -4,6 +4,7 @@ import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
 import { decodeExact, encodeExact } from "../../wire/exact_data.ts";
 import type { Item, ReplyTo } from "./addresses.ts";
+import type { Origins } from "./origins.ts";
 
 /**
  * The methods that devts adds to every class. The first takes a delivery of calls, and the second waits until the outbox
@@ -30,6 +31,8 @@ export interface DurableCall {
   /** Trace context of its caller. */
   readonly trace?: string | undefined;
   readonly replyTo?: ReplyTo | undefined;
+  /** Identifies a call that repeated work can make again. Any other call has only its id in the outbox. */
+  readonly origin?: string | undefined;
 }
 
 /** The answers of objects. Jobs and runs have further kinds. */
@@ -67,6 +70,7 @@ export function callItem(
   method: string,
   args: readonly unknown[],
   replyTo?: ReplyTo,
+  origins?: Origins,
 ): Item {
   const bytes = encodeExact(scope.codec, args, scope.logger);
   const max = maxArguments(scope);
@@ -81,6 +85,7 @@ export function callItem(
     args: packerOf(scope).pack(bytes),
     ...trace && { trace },
     ...replyTo && { replyTo },
+    ...origins && { origin: origins.next([address, method], bytes) },
   };
   return [address, call];
 }

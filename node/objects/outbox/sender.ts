@@ -4,6 +4,7 @@ import { outsideRequest } from "../../common/async_context.ts";
 import { Fifo } from "../../common/fifo.ts";
 import { nextTurn } from "../../common/turns.ts";
 import type { Confirmation, Delivery, DeliveryResult } from "./inbox.ts";
+import type { Origins } from "./origins.ts";
 
 /** Maximum number of entries in a delivery. */
 export const MAX_ENTRIES = 500;
@@ -22,7 +23,12 @@ export interface OutboxTarget<Item> {
    * Checks the arguments of `this.publish()`, and returns what the outbox stores. Later releases must read it.
    * `what` starts the message of an error. A key has an `Addressee` instead.
    */
-  encode?(what: string, data: unknown, options: unknown): Item;
+  encode?(
+    what: string,
+    data: unknown,
+    options: unknown,
+    origins?: Origins,
+  ): Item;
   /** Calls the method of the target's object that runs `Inbox.receive`. */
   deliver(delivery: Delivery<Item>): Promise<DeliveryResult>;
 }

@@ -3,6 +3,7 @@ import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { setBounded } from "../../common/bounded.ts";
 import { type Item, itemOf, partsOf } from "./addresses.ts";
+import type { Origins } from "./origins.ts";
 import { type OutboxTarget, Sender, type SenderScope } from "./sender.ts";
 
 /** Maximum number of keys of a feature whose senders are kept. A new sender costs one further call. */
@@ -78,8 +79,9 @@ export function itemIn(
   scope: object,
   from: string,
   args: readonly unknown[],
+  origins?: Origins,
 ): Item {
-  return itemOf(from, (name) => senderOf(scope, name)?.target, args);
+  return itemOf(from, (name) => senderOf(scope, name)?.target, args, origins);
 }
 
 /** Returns true if the node of a scope has a queue or a topic. */

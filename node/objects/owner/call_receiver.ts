@@ -15,6 +15,7 @@ import {
   whyNotAsync,
 } from "../outbox/durable_calls.ts";
 import type { Delivery, DeliveryResult } from "../outbox/inbox.ts";
+import { Origins } from "../outbox/origins.ts";
 import { bytesOf, type Encoder } from "../wire/encoded_values.ts";
 import { explainFrozen, type KeyStore } from "./key_store.ts";
 import { errorOf } from "./method_errors.ts";
@@ -50,6 +51,8 @@ export interface CalleeContext extends CallInboxContext {
 
 /** The receiving end of the durable calls of one object in memory. */
 export class CallReceiver {
+  /** Identifies what the running call publishes. */
+  origins: Origins | undefined;
   readonly #callee: Callee;
   readonly #context: CalleeContext;
   readonly #scope: CallScope;
@@ -68,11 +71,11 @@ export class CallReceiver {
   }
 
   receive(delivery: Delivery<DurableCall>): DeliveryResult {
-    return this.#inbox.receive(delivery, (call) => this.#accept(call));
+    return this.#inbox.receive(delivery, (call, id) => this.#accept(call, id));
   }
 
   /** Returns `null` if a call is over, and otherwise why its source must send it again. */
-  #accept(call: DurableCall): string | null {
+  #accept(call: DurableCall, id: string): string | null {
     const callee = this.#callee;
     const { method: name, replyTo } = call;
     if (name === "" && replyTo) {
@@ -85,12 +88,15 @@ export class CallReceiver {
       return `${callee.title} has no method ${name}() on its server; deploy it there`;
     }
     if (isAsync(method)) return whyNotAsync(name, callee.title);
+    this.origins = new Origins(call.origin ?? id);
     try {
       callee.store.undo.transaction(() => this.#run(method, call));
       return null;
     } catch (thrown) {
       explainFrozen(thrown);
       return this.#failed(call, errorOf(thrown, name));
+    } finally {
+      this.origins = undefined;
     }
   }
 

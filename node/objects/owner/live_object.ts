@@ -1060,6 +1060,7 @@ export class LiveObject
         title,
         (name) => this.#context.senderOf(name)?.target,
         args,
+        this.#receiver?.origins,
       );
       this.checkOutbox(`Cannot publish from ${title} to ${titleOf(item[0])}: `);
       this.post([item]);
