@@ -559,9 +559,10 @@ export class Messenger implements ScopeHost {
 /** Returns what features know of their node. */
 function nodeInternals(
   { storage, voters, acceptLoss = false, middleware = [] }: NodeParts,
-  { context, network, behaviours }: Messenger,
+  messenger: Messenger,
   services: Services,
 ): NodeInternals {
+  const { context, network, behaviours } = messenger;
   // Each maps to its own result. An application has one or two.
   const shared = new Map<unknown, never>();
   let storages = 0;
@@ -585,6 +586,13 @@ function nodeInternals(
       services.interest.follow(follower, signal),
     dial: (id, address) => network.dial(id, address),
     knock: (id, address) => network.knock(id, address),
+    refuse(error): void {
+      messenger.startup.refusal = error;
+      messenger.close();
+    },
+    // Each has events of its own.
+    standIn: (name, behaviour) =>
+      behaviours.standIn(name, behaviour as Behaviour<void>),
     shared<T>(behaviour: (scope: never) => T, own?: string): T {
       const key = own ?? behaviour;
       if (!shared.has(key)) {

@@ -32,6 +32,8 @@ export interface StartupContext {
 
 /** The start of a node. */
 export class Startup {
+  /** Why the node has closed itself; `null` if it has not. */
+  refusal: Error | null = null;
   readonly #context: StartupContext;
   #started: Promise<void> | null = null;
   #hasJoined = false;
@@ -85,9 +87,12 @@ export class Startup {
       for (let left = this.#waiting(); left.size > 0; left = this.#waiting()) {
         await unlessAborted(Promise.all(left.values()), signal);
       }
+    } catch (error) {
+      throw this.refusal ?? error;
     } finally {
       cancel();
     }
+    if (this.refusal) throw this.refusal;
   }
 
   /** Returns the connection to the storage of the node, if all nodes share it. */

@@ -168,6 +168,8 @@ export class Behaviours extends Closable {
   // Only this program adds names, so the maps need no bound.
   readonly #scopes = new Map<string, BehaviourScope>();
   readonly #generations = new Map<string, number>();
+  /** The names of the stand-ins, whose creator limits their number. */
+  readonly #standIns = new Set<string>();
   /** The results of the behaviours that run, by name. */
   readonly results = new Map<string, unknown>();
   /** The time limit of the drain, in ms; `null` until one begins. */
@@ -182,14 +184,41 @@ export class Behaviours extends Closable {
   /** Returns true if an event belongs to one of the behaviours. */
   owns(event: string): boolean {
     const end = event.indexOf(SEPARATOR);
-    return end > 0 && this.#scopes.has(event.slice(0, end));
+    return end > 0 &&
+      (this.#scopes.has(event.slice(0, end)) || this.#isOfStandIn(event));
   }
 
   /** Returns true if an event belongs to a feature of devts, and not to the application. */
   isBuiltIn(event: string): boolean {
     const end = event.indexOf(SEPARATOR);
     const scope = end > 0 ? this.#scopes.get(event.slice(0, end)) : undefined;
-    return scope?.isBuiltIn(event.slice(end + 1)) ?? false;
+    return scope?.isBuiltIn(event.slice(end + 1)) || this.#isOfStandIn(event);
+  }
+
+  #isOfStandIn(event: string): boolean {
+    let end = this.#standIns.size > 0 ? event.indexOf(SEPARATOR) : -1;
+    while (end > 0 && !this.#standIns.has(event.slice(0, end))) {
+      end = event.indexOf(SEPARATOR, end + 1);
+    }
+    return end > 0;
+  }
+
+  /** Creates a behaviour with the full name of a feature, which the application can still use. */
+  standIn(name: string, behaviour: Behaviour<void>): void {
+    if (this.closing) return;
+    const key = SEPARATOR + name;
+    const scope = new BehaviourScope(this.#host, name, 0, () => {
+      this.#scopes.delete(key);
+      this.#standIns.delete(name);
+    });
+    this.#scopes.set(key, scope);
+    this.#standIns.add(name);
+    try {
+      behaviour(typed(scope));
+    } catch (error) {
+      scope.close();
+      throw error;
+    }
   }
 
   /**

@@ -67,4 +67,8 @@ export interface NodeInternals {
    * a name, it is the next connection to a storage.
    */
   shared<T>(behaviour: (scope: never) => T, name?: string): T;
+  /** Closes a node that must not be in the cluster. `start` rejects with the error. */
+  refuse(error: Error): void;
+  /** Creates a behaviour with the full name of a feature that this node lacks: see `coordination/stand_ins.ts`. */
+  standIn(name: string, behaviour: (scope: never) => void): void;
 }

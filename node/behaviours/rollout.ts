@@ -1,6 +1,7 @@
 /**
  * The time in which a program is updated server by server, and only the first ones have a new behaviour.
  * The next server gets it after a health check of this one has succeeded. So this one must not wait for it.
+ * That only matters where others run no stand-in: see `../coordination/stand_ins.ts`.
  */
 import { Sleep } from "../common/sleep.ts";
 import { listed } from "../common/options.ts";

@@ -30,6 +30,7 @@ import { type MemoryEvents, noticeOtherMemories } from "./other_memories.ts";
 import { canDecide } from "./paxos/membership.ts";
 import type { OwnRegisters, Registers } from "./registers.ts";
 import { Room, withRoom } from "./room.ts";
+import { type StandIn, type StandInSettings, standInsOf } from "./stand_ins.ts";
 import { type VoterEvents, voterRegisters } from "./paxos/scope_voters.ts";
 import { VoterRegisters } from "./paxos/voters.ts";
 import type {
@@ -113,7 +114,13 @@ export function coordination(
     throw optionsError(error, coordination, options, OPTIONS);
   }
   return (scope: Scope<CoordinationEvents>) => {
-    const one = create(scope, options);
+    const standIns = standInsOf(scope);
+    const one = create(scope, options, standIns?.vacate(scope.name));
+    standIns?.need(scope, options, {
+      kind: "coordination",
+      event: "free",
+      settings: { acceptLoss: options.acceptLoss ?? null },
+    });
     backupServiceOf(scope).add(scope, {
       registers: one.registers,
       database: databaseOf(one.own),
@@ -129,20 +136,51 @@ export function coordination(
 /** As {@linkcode coordination}, for the table of objects alone. It has nothing for a backup. */
 export function tableCoordination(
   options: CoordinationOptions,
+  vacated?: Promise<void>,
 ): Behaviour<Coordination> {
   checkOptions(options);
-  return (scope: Scope<CoordinationEvents>) => create(scope, options);
+  // There are no locks. With a short ttl, nodes soon turn to another voter if one hangs.
+  return (scope: Scope<CoordinationEvents>) =>
+    create(scope, { ...options, ttl: MIN_TTL }, vacated);
 }
 
+/** Returns the stand-in for a coordination: a voter that makes no calls. */
+function votingStandIn(
+  { acceptLoss }: StandInSettings,
+): Behaviour<StandIn, CoordinationEvents> {
+  return (scope) => {
+    const { node } = internalsOf(scope);
+    const registers = voterRegisters(scope, node.voters ?? [], {
+      storage: node.storage,
+      isSole: false,
+      acceptsLoss: typeof acceptLoss === "boolean"
+        ? acceptLoss
+        : node.acceptLoss,
+      commandTimeout: MAX_COMMAND_TIMEOUT,
+      counters: newCounts(),
+    });
+    scope.on("time", scope.wallClock);
+    scope.defer(() => registers.close());
+    return {
+      get isRecovering(): boolean {
+        return registers.hasLostDisk;
+      },
+    };
+  };
+}
+
+/** `vacated` resolves once a stand-in has closed the table of the votes. */
 function create(
   scope: Scope<CoordinationEvents>,
   options: CoordinationOptions,
+  vacated: Promise<void> | undefined,
 ): NodeCoordination {
   const { ttl = DEFAULT_TTL } = options;
   warnOfOptions(scope, options, OPTIONS);
   const { registers, voters, storage, isSole } = decidersOf(scope, options);
   const given = options.voters ?? internalsOf(scope).node.voters;
   if (voters && given) checkVoters(voters);
+  standInsOf(scope)?.offer("coordination", votingStandIn);
   const counters = newCounts();
   // In a large cluster, the clocks of the voters are enough.
   if (!voters || voters.includes(scope.id)) {
@@ -160,6 +198,7 @@ function create(
     acceptsLoss: acceptsLoss(scope, options),
     commandTimeout,
     counters,
+    vacated,
   });
   return new NodeCoordination(scope, counters, own, ttl, own, voters);
 }

@@ -11,6 +11,7 @@ import {
 } from "../behaviours/scope_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { wasPaused } from "../common/pause_detector.ts";
+import { copyCheckOf } from "../coordination/copy_check.ts";
 import { Reader, Writer } from "../wire/bytes.ts";
 import { Packer, unpack, type Wire } from "../wire/carried_bytes.ts";
 import {
@@ -90,7 +91,16 @@ export class Exchange {
     this.maxBody = this.packer.capacityOf(scope.maxMessage) - OVERHEAD;
     // Late answers to an earlier run of this node name other numbers.
     this.#lastId = Math.floor(scope.random() * 2 ** 47);
-    scope.on("m", (messages, { from }) => this.#receive(messages, from));
+    const check = copyCheckOf(scope);
+    scope.on("m", (messages, { from }) => {
+      const verdict = check?.admits(from) ?? true;
+      if (verdict === true) this.#receive(messages, from);
+      else if (verdict) {
+        verdict.then((isAdmitted) => {
+          if (isAdmitted && !this.#isClosed) this.#receive(messages, from);
+        });
+      }
+    });
     scope.onSystem("leave", ({ member }) => this.#lose(member.id));
   }
 

@@ -19,6 +19,7 @@ import { listed } from "../../common/options.ts";
 import { MemoryTable } from "../../storage/memory.ts";
 import { NO_SNAPSHOTS, snapshotSourceOf } from "../../storage/snapshots.ts";
 import type { StoredTable } from "../../storage/types.ts";
+import { OLD_COPY } from "../copy_check.ts";
 import type { Whereabouts } from "../snapshot_service.ts";
 import {
   type Command,
@@ -38,9 +39,6 @@ import { VOTE_TIMEOUT } from "./ballots.ts";
 import { Proposer } from "./proposer.ts";
 import { Voter } from "./voter.ts";
 import type { VotersContext } from "./voters_context.ts";
-
-const OLD_COPY =
-  "this node has started with an old copy of its file. It lacks writes that it has acknowledged, and these may now be lost. To go back to a backup, stop all servers, put back the copy of each, and pass `acceptLoss`. To replace one disk, start its server with an empty file";
 
 /** Time for which a join request counts, in ms. */
 const JOIN_REQUEST_TIMEOUT = 5_000;
@@ -349,6 +347,8 @@ export class Membership {
     this.#isClosed = true;
     this.#proposer?.close();
     await this.#table?.close();
+    // A table that is still being opened would be busy for the next voter.
+    await this.#opening?.catch(() => {});
   }
 
   async #open(): Promise<void> {
@@ -373,6 +373,7 @@ export class Membership {
     );
     const { configuration } = this.#voter;
     const members = configuration?.members.map((member) => member.id) ?? [];
+    this.#voter.onCommit = this.#context.onCommit;
     this.#voter.isRestored = acceptsLoss && configuration !== null;
     this.#unverified = new Set(configuration ? [...voters, ...members] : []);
     this.#unverified.delete(id);

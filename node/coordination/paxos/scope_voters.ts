@@ -6,7 +6,8 @@ import { internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { RequestError } from "../../errors.ts";
 import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
-import type { Storage } from "../../storage/types.ts";
+import type { Storage, StoredTable } from "../../storage/types.ts";
+import { copyCheckOf } from "../copy_check.ts";
 import type { Counts } from "../counters.ts";
 import { checkAtStart } from "../join_check.ts";
 import { VoterRegisters } from "./voters.ts";
@@ -28,7 +29,9 @@ const KINDS: readonly MessageKind[] = ["vote", "order", "hello"];
 export function voterRegisters(
   scope: Scope<VoterEvents>,
   voters: readonly string[],
-  { storage, isSole, acceptsLoss, commandTimeout, counters }: {
+  { storage, isSole, acceptsLoss, commandTimeout, counters, vacated }: {
+    /** Resolves once a stand-in has closed the table. */
+    readonly vacated?: Promise<void> | undefined;
     readonly storage: Storage | undefined;
     readonly isSole: boolean;
     readonly acceptsLoss: boolean;
@@ -47,6 +50,10 @@ export function voterRegisters(
     );
   }
   const usedAt = internals.callsOf("use").line();
+  const check = copyCheckOf(scope);
+  const open = (): Promise<StoredTable> =>
+    storage?.open({ cluster, name }, scope.logger) ??
+      Promise.reject(new TypeError("There is no storage"));
   const registers = new VoterRegisters({
     id,
     voters,
@@ -57,13 +64,13 @@ export function voterRegisters(
     acceptsLoss,
     commandTimeout,
     counters,
-    openTable: () =>
-      storage?.open({ cluster, name }, scope.logger) ??
-        Promise.reject(new TypeError("There is no storage")),
+    openTable: () => vacated?.then(open) ?? open(),
+    onCommit: () => check?.changed(),
     others: () =>
       [...scope.members.keys()].filter((id) => !internals.isGuest(id)),
     isPresent: (id) => scope.members.has(id),
     async send(to, kind, bytes, timeout) {
+      if (check && !await check.admits(to)) return "refused";
       try {
         const answer = await scope.request(to, kind, packer.pack(bytes), {
           timeout,
@@ -80,6 +87,11 @@ export function voterRegisters(
     internals.neverAwait(kind);
     scope.on(kind, async (data, { from }) => {
       const bytes = unpack(data);
+      if (check && !await check.admits(from)) {
+        throw new Error(
+          "this node has no vote, as its file may be an old copy",
+        );
+      }
       return packer.pack(
         internals.isGuest(from)
           ? await registers.receiveFromGuest(kind, bytes, isPrivate)

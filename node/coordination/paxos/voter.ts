@@ -72,6 +72,8 @@ export class Voter {
   hasAccepted = false;
   /** `true` while its disk may be a backup: from a start with `acceptLoss` until it accepts a state. */
   isRestored = false;
+  /** Is called once a vote is stored. */
+  onCommit: (() => void) | undefined;
   readonly #table: StoredTable;
   #configuration: Configuration | null = null;
   #isBlank = true;
@@ -383,6 +385,7 @@ export class Voter {
       this.#sleep.wake();
       throw this.#failure;
     }
+    this.onCommit?.();
   }
 }
 

@@ -29,6 +29,8 @@ export interface VotersContext {
   readonly counters: Counts;
   /** Opens the table with the votes of this node. */
   openTable(): Promise<StoredTable>;
+  /** Is called once a vote is stored. */
+  onCommit?(): void;
   /** Returns the ids of all other nodes. */
   others(): Iterable<string>;
   /** Returns true if another node is in the cluster. Without it, a voter never asks whether it was replaced. */

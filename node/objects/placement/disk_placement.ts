@@ -1,7 +1,8 @@
-/** Replicas on the disks of the hosts. Only a host with a replica of a partition may own it. */
+/** Replicas on the disks of the hosts. A host with a replica of a partition owns it, unless those are stand-ins. */
 import { pause } from "@devts/routing/clock";
 import { LastingProblem } from "../../behaviours/lasting_problem.ts";
 import { majorityHas } from "../../common/majority.ts";
+import { copyCheckOf } from "../../coordination/copy_check.ts";
 import type { Whereabouts } from "../../coordination/snapshot_service.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import {
@@ -31,6 +32,7 @@ import {
   nodeOf,
   type ObjectTable,
   type PartitionEntry,
+  targetsOf,
   withHost,
   withRenamed,
 } from "./table.ts";
@@ -122,6 +124,7 @@ export class DiskPlacement implements Placement {
   static async open(context: DiskPlacementContext): Promise<DiskPlacement> {
     const { scope, storage, times, onPromise } = context;
     const { cluster, name, logger, clock, random, signal } = scope;
+    const check = copyCheckOf(scope);
     const table = await storage.open({ cluster, name }, logger);
     const disk = await DiskReplica.open({
       clock,
@@ -131,6 +134,7 @@ export class DiskPlacement implements Placement {
       lease: times.lease,
       table: await withRandomReads(table),
       onPromise,
+      onCommit: () => check?.changed(),
       onFailure: (error, verb) => scope.fault(error, `cannot ${verb} replicas`),
     });
     return new DiskPlacement(context, disk, table);
@@ -257,6 +261,17 @@ export class DiskPlacement implements Placement {
 
   candidates(partition: number, entry: PartitionEntry): readonly string[] {
     return this.replicasAfterClaim(partition, entry);
+  }
+
+  /** Stand-ins may have all replicas that answer, so hosts without one come last. */
+  ownersFor(candidates: readonly string[]): readonly string[] {
+    const { table: { current }, hosts: { standIns } } = this.#context;
+    if (!current || standIns.size === 0) return candidates;
+    const hasClass = (host: string): boolean => !standIns.has(nodeOf(host));
+    if (candidates.every(hasClass)) return candidates;
+    return [...new Set([...candidates, ...targetsOf(current)])].filter(
+      hasClass,
+    );
   }
 
   /** If a majority of the disks is lost and the application accepts that, these are the rest, or new ones. */

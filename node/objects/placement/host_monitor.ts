@@ -1,5 +1,6 @@
 /** What this host knows of the others: which of them answer, and which are draining. */
 import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
 import { LEAVING, Use } from "../wire/object_messages.ts";
 import { Liveness, type LivenessFollower } from "./liveness.ts";
@@ -17,6 +18,8 @@ export interface HostFollower {
 export class HostMonitor implements LivenessFollower {
   readonly liveness: Liveness;
   follower: HostFollower | null = null;
+  /** The members that store replicas, and lack the class. */
+  readonly standIns: Set<string> = new Set();
   readonly #id: string;
   #hosts: readonly string[] = [];
   #alive: ReadonlySet<string> = new Set();
@@ -30,6 +33,7 @@ export class HostMonitor implements LivenessFollower {
     scope.onSystem("join", ({ id }) => this.#draining.delete(id));
     scope.onSystem("leave", ({ member }) => {
       this.#draining.delete(member.id);
+      this.standIns.delete(member.id);
       if (this.#isHost(member.id)) {
         this.#leftAt.set(member.id, scope.clock.now());
       }
@@ -44,6 +48,23 @@ export class HostMonitor implements LivenessFollower {
       this.follower?.useChanged();
       return null;
     });
+    this.#followStandIns(scope);
+  }
+
+  /** A stand-in handles no calls. A node that drains announces no events at all, and stays what it was. */
+  #followStandIns(scope: Scope<ExchangeEvents>): void {
+    const internals = internalsOf(scope);
+    const judge = (id: string): void => {
+      if (!scope.members.has(id) || !internals.handles(id, "m")) return;
+      const isStandIn = !internals.handles(id, "c");
+      if (isStandIn === this.standIns.has(id)) return;
+      if (isStandIn) this.standIns.add(id);
+      else this.standIns.delete(id);
+      this.changed();
+    };
+    internals.node.followHandlers(judge, scope.signal);
+    scope.onSystem("join", ({ id }) => judge(id));
+    for (const id of scope.members.keys()) judge(id);
   }
 
   /** The other hosts that answer. */

@@ -22,7 +22,7 @@
 import { pause } from "@devts/routing/clock";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { Condition } from "../../common/condition.ts";
-import { isMajority } from "../../common/majority.ts";
+import { majorityHas } from "../../common/majority.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { settledWithin } from "../../drainer.ts";
@@ -418,6 +418,12 @@ export class Ownership implements HostFollower {
     else own.quorum.seal();
   }
 
+  /** Returns the hosts that can own a partition, the preferred one first. */
+  #ownersOf(n: number, entry: PartitionEntry): readonly string[] {
+    const candidates = this.#placement.candidates(n, entry);
+    return this.#placement.ownersFor?.(candidates) ?? candidates;
+  }
+
   #isForeign({ owner }: PartitionEntry): boolean {
     return owner !== this.#placement.self && this.#placement.isAlive(owner);
   }
@@ -446,8 +452,9 @@ export class Ownership implements HostFollower {
       return false;
     }
     const candidates = placement.candidates(n, entry);
-    const alive = candidates.filter((host) => placement.isAlive(host));
-    if (!alive.includes(self) || !isMajority(alive.length, candidates.length)) {
+    const isAlive = (host: string): boolean => placement.isAlive(host);
+    const alive = this.#ownersOf(n, entry).filter(isAlive);
+    if (!alive.includes(self) || !majorityHas(candidates, isAlive)) {
       return false;
     }
     if (this.#phase === "draining" && alive.some((one) => hosts.stays(one))) {
@@ -647,7 +654,7 @@ export class Ownership implements HostFollower {
   async #successorOf(n: number): Promise<string> {
     const { table, hosts } = this.#context;
     const entry = table.current?.partitions[n];
-    for (const host of entry ? this.#placement.candidates(n, entry) : []) {
+    for (const host of entry ? this.#ownersOf(n, entry) : []) {
       if (!hosts.stays(host)) continue;
       if (await hosts.liveness.isReady(nodeOf(host))) return host;
     }
@@ -756,7 +763,7 @@ export class Ownership implements HostFollower {
   #betterOwner(n: number): string {
     const placement = this.#placement;
     const entry = this.#context.table.current?.partitions[n];
-    const [first = ""] = entry ? placement.candidates(n, entry) : [];
+    const [first = ""] = entry ? this.#ownersOf(n, entry) : [];
     return first !== placement.self && placement.isAlive(first) ? first : "";
   }
 

@@ -80,6 +80,8 @@ export interface Placement {
   isCutOff?(): boolean;
   /** Returns the hosts that can own a partition, the preferred one first. Some may be down. */
   candidates(partition: number, entry: PartitionEntry): readonly string[];
+  /** Returns the hosts that own a partition in place of its candidates, if some of these lack the class. */
+  ownersFor?(candidates: readonly string[]): readonly string[];
   /** Returns the `copies` that a claim writes to the table: those of `entry`, unless they are lost. */
   replicasAfterClaim(
     partition: number,

@@ -131,6 +131,18 @@ export function withPartitions(
   return { ...table, partitions };
 }
 
+/** Returns a table in which others can claim the partitions of a host, or `null` if it owns none. */
+export function withoutOwner(
+  table: ObjectTable,
+  host: string,
+): ObjectTable | null {
+  if (!table.partitions.some(({ owner }) => owner === host)) return null;
+  const partitions = table.partitions.map((entry) =>
+    stoppedEntry(entry, { host, epoch: entry.epoch }, false, "") ?? entry
+  );
+  return { ...table, partitions };
+}
+
 /** Names an owner, as it knows itself. */
 export interface Owner {
   readonly host: string;

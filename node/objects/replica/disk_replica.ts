@@ -114,6 +114,8 @@ export interface DiskReplicaContext {
   readonly piece: number;
   /** Called as soon as another owner is promised a partition. */
   onPromise(partition: number, epoch: number): void;
+  /** Called once rows are stored. */
+  onCommit?(): void;
   /** Called if the disk fails, but not each time. */
   onFailure?(error: unknown, verb: "read" | "store"): void;
 }
@@ -843,6 +845,7 @@ export class DiskReplica implements ComparableReplica {
     try {
       await this.#context.table.commit(rows);
       this.#isFailing = false;
+      this.#context.onCommit?.();
       return true;
     } catch (error) {
       this.#failures++;

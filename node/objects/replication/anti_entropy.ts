@@ -239,7 +239,9 @@ export class AntiEntropy {
 
   /** Sends a new replica the keys of this host. If some of them are stale, the comparison finds them. */
   async #fill(host: string): Promise<void> {
-    const { quorum, counters, readOwn } = this.#context;
+    const { quorum, counters, readOwn, self } = this.#context;
+    // A former replica may still have keys that were deleted since.
+    if (!quorum.copies.includes(self)) return;
     for (let after: string | null = ""; after !== null;) {
       const page = await readOwn(quorum.partition, after);
       await inParallel(page.keys, REPAIRS, async (data) => {
