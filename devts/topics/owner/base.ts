@@ -37,7 +37,7 @@ export interface Chunk {
 }
 
 /** Batches of a chunk. There may be one for each message, so they are parsed only on demand. A reader needs the bytes alone. */
-export class Batches {
+class Batches {
   readonly bytes: Uint8Array;
   #all: readonly Batch[] | null;
 

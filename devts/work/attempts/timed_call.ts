@@ -13,7 +13,7 @@ import { followHandler } from "./plain_calls.ts";
 const COMMIT_TIME = 5_000;
 
 /** Says why an attempt was aborted. */
-export function timedOut(runTimeout: number): string {
+function timedOut(runTimeout: number): string {
   return `the attempt took longer than its runTimeout of ${runTimeout} ms`;
 }
 

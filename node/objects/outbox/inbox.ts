@@ -5,7 +5,7 @@
 import type { Store } from "../owner/key_store.ts";
 
 /** Name of the row with the {@linkcode Generation}. It also begins the names of the receipts. */
-export const INBOX = "inbox";
+const INBOX = "inbox";
 const RECEIPTS = `${INBOX}/`;
 
 /** A generation ends after this time in ms, or after this number of ids. */

@@ -1,6 +1,6 @@
 /** The features of a node to which outboxes can send, each with its senders. */
 import type { Scope } from "../../behaviours/scope.ts";
-import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { perNode } from "../../behaviours/scope_internals.ts";
 import { setBounded } from "../../common/bounded.ts";
 import { type Item, itemOf, partsOf } from "./addresses.ts";
 import type { Origins } from "./origins.ts";
@@ -15,14 +15,10 @@ interface Targets {
   readonly keyed: Map<string, (key: string) => Sender>;
 }
 
-const all = new WeakMap<object, Targets>();
-
-function targetsOf(scope: object): Targets {
-  const { node } = internalsOf(scope);
-  const targets = all.get(node) ?? { whole: new Map(), keyed: new Map() };
-  all.set(node, targets);
-  return targets;
-}
+const targetsOf = perNode<Targets>(() => ({
+  whole: new Map(),
+  keyed: new Map(),
+}));
 
 /** Returns the parts of a scope for senders. It cancels their timers when it closes, however many they are. */
 function scopeOfSenders(
