@@ -131,11 +131,23 @@ async function inSqlPool(pool: Properties, run: Run): Promise<void> {
   }
 }
 
-/** Drizzle passes on the habits of both drivers. */
+/** Drizzle passes on the habits of both drivers. With pg, it keeps a connection whose `begin` fails. */
 async function inDrizzle(database: Properties, run: Run): Promise<void> {
   const guard = new Guard();
+  let release = (): void => {};
+  const watched = onConnection(database, (client) => {
+    ignoreErrors(client);
+    const own = { release: client.release };
+    let isReleased = false;
+    release = (): void => {
+      if (!isReleased) invoke(own, "release");
+      isReleased = true;
+    };
+    // The pool replaces this function each time that it lends the connection.
+    Object.assign(client, { release });
+  });
   try {
-    await invoke(database, "transaction", (transaction: Properties) => {
+    await invoke(watched, "transaction", (transaction: Properties) => {
       const session = propertiesOf(transaction.session);
       const client = propertiesOf(session.client);
       if (has(client, "listeners", "on")) ignoreErrors(client);
@@ -146,7 +158,26 @@ async function inDrizzle(database: Properties, run: Run): Promise<void> {
     });
   } finally {
     guard.end();
+    release();
   }
+}
+
+/** Returns a database of Drizzle that reports each connection which it takes from a pool of pg. */
+function onConnection(
+  database: Properties,
+  report: (client: Properties) => void,
+): Properties {
+  const session = propertiesOf(database.session);
+  const pool = propertiesOf(session.client);
+  if (typeof pool.totalCount !== "number") return database;
+  const replace = (base: object, name: string, value: unknown): Properties =>
+    propertiesOf(Object.create(base, { [name]: { value } }));
+  const reporting = replace(pool, "connect", async () => {
+    const client = propertiesOf(await invoke(pool, "connect"));
+    report(client);
+    return client;
+  });
+  return replace(database, "session", replace(session, "client", reporting));
 }
 
 const ignoring = new WeakSet<object>();

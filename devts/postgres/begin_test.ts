@@ -297,6 +297,23 @@ Deno.test({
   },
 });
 
+Deno.test({
+  name: "a connection that breaks at begin leaves the pool of Drizzle",
+  ignore: !POSTGRES_BIN,
+  async fn() {
+    await using server = await Postgres.start();
+    const pool = new pg.Pool({ connectionString: server.url, max: 1 });
+    const db = drizzlePg(pool);
+    pool.once("acquire", (client) => {
+      if (client instanceof pg.Client) client.connection.stream.destroy();
+    });
+    await assertRejects(() => inTransaction(db, () => Promise.resolve()));
+    assertEquals(pool.totalCount, 0);
+    assertEquals(await inTransaction(db, () => Promise.resolve(1)), 1);
+    await pool.end();
+  },
+});
+
 Deno.test("once commits once in a PGlite that is also the storage", async () => {
   await using db = new PGlite();
   const lite = library(
