@@ -69,8 +69,8 @@ export class CopyCheck {
   readonly #scope: Scope<CopyEvents>;
   readonly #opening: Promise<void>;
   readonly #others = new Map<string, Omit<Report, "opened">>();
-  /** The servers that know no later revision, or are being asked. */
-  readonly #verdicts = new Map<string, true | Promise<boolean>>();
+  /** The servers that know no later revision, are being asked, or have not announced that they can be asked. */
+  readonly #verdicts = new Map<string, true | "unasked" | Promise<boolean>>();
   #table: StoredTable | null = null;
   /** `null` until the table is open. If that fails, the features report it. */
   #own: Report | null = null;
@@ -89,7 +89,10 @@ export class CopyCheck {
       "report",
       (report, { from }) => internals.isGuest(from) || this.#note(from, report),
     );
-    node.followHandlers((id) => void this.#verdictOf(id), scope.signal);
+    node.followHandlers((id) => {
+      if (this.#verdicts.get(id) === "unasked") this.#verdicts.delete(id);
+      this.#verdictOf(id);
+    }, scope.signal);
     // It may come back as another process, which knows no revision.
     scope.onSystem("leave", ({ member }) => this.#verdicts.delete(member.id));
     node.start.checks.add(async () => {
@@ -182,12 +185,12 @@ export class CopyCheck {
   #verdictOf(id: string): boolean | Promise<boolean> {
     if (this.#isRefused) return false;
     const known = this.#verdicts.get(id);
-    if (known) return known;
+    if (known) return known === "unasked" || known;
     const { node } = internalsOf(this.#scope);
     if (!this.#isWitness(id) && !node.isUnannounced(id)) return true;
     const verdict = this.#ask(id).catch(() => false).then((isAdmitted) => {
       if (this.#verdicts.get(id) !== verdict) return isAdmitted;
-      if (isAdmitted) this.#verdicts.set(id, true);
+      if (isAdmitted) this.#verdicts.set(id, this.#isWitness(id) || "unasked");
       else this.#verdicts.delete(id);
       return isAdmitted;
     });
