@@ -1,5 +1,4 @@
 /** Reaches the stored data of all features of a cluster, from any node that is no guest. */
-import { NodeUnreachableError } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { quoted } from "../../common/options.ts";
@@ -210,8 +209,9 @@ export class AdminClient {
         const hasLeft = server !== scope.id && !scope.members.has(server);
         if (hasLeft || hasReason(error, "unhandled")) return [];
         // A server that has crashed stays a member until its failure is detected.
+        // The name is that of `NodeUnreachableError`: this package imports only types from the routers.
         const isCutOff = hasReason(error, "lost") ||
-          error instanceof NodeUnreachableError;
+          error instanceof Error && error.name === "NodeNotFoundError";
         if (!isCutOff || scope.clock.now() >= end) throw error;
       }
     }

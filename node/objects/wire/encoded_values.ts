@@ -3,7 +3,6 @@
  * would take longer than all other steps of a call together.
  */
 import type { Codec } from "@devts/protocol";
-import { hashBytes } from "../../common/hash.ts";
 import {
   encodeExact,
   needsLongHeader,
@@ -126,9 +125,13 @@ export function lengthOf({ start, end }: Encoded): number {
   return end - start;
 }
 
-/** Returns the hash of an encoded value, in 32 bits. */
+/** Returns the FNV-1a hash of an encoded value, in 32 bits. */
 export function hashOf({ bytes, start, end }: Encoded): number {
-  return hashBytes(bytes, start, end, 0) >>> 0;
+  let hash = 0x811c9dc5;
+  for (let at = start; at < end; at++) {
+    hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x01000193);
+  }
+  return hash >>> 0;
 }
 
 /** Returns an array of an encoded value alone. */
