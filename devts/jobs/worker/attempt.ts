@@ -65,6 +65,8 @@ export class Attempt {
   readonly #context: AttemptContext;
   readonly #call: TimedCall;
   #isStopped = false;
+  /** Time of the first check since its start or its last progress, in ms. */
+  #silentSince: number | null = null;
 
   constructor(task: Task, context: AttemptContext) {
     this.task = task;
@@ -76,6 +78,12 @@ export class Attempt {
   stop(reason: string): void {
     this.#isStopped = true;
     this.#call.abort(new Error(reason));
+  }
+
+  /** Returns for how long checks have found no progress, in ms; 0 if a time limit ends the attempt anyway. */
+  checkSilence(now: number): number {
+    const { runTimeout = this.#context.rules.runTimeout } = this.task;
+    return runTimeout === Infinity ? now - (this.#silentSince ??= now) : 0;
   }
 
   /**
@@ -131,6 +139,7 @@ export class Attempt {
       progress: (value) => {
         const what = `The progress of the job "${id}"`;
         this.progress = payloads.encode(value, what, MAX_PROGRESS);
+        this.#silentSince = null;
       },
     };
     const context = this.#withEffects(own);
