@@ -6,7 +6,7 @@ import { quoted } from "@devts/node/internal";
 import { titleOfStep } from "../rows.ts";
 import { type Call, messageNamesOf } from "./calls.ts";
 import { warnOnce, type WorkflowContext } from "./context.ts";
-import type { Interest } from "./races.ts";
+import { areRacesWatched, type Interest } from "./races.ts";
 
 const WRAPPED = "lost a race behind then() or an async function";
 const ADVICE =
@@ -40,13 +40,19 @@ export class RaceWarnings {
           this.#warnOnce(
             `uses a wait for ${
               quoted(name)
-            } that has lost a race, although a newer one may have taken its message: await the older wait before you ask for the next`,
+            } that has lost a race, although a newer one may have taken its message: reuse the older wait in the next race, or await it before you ask for another`,
           );
       } else if (older?.mayHaveLost) {
         this.#warnOnce(
           `waits for ${
             quoted(name)
           } again, although an older wait for it has ${WRAPPED}. That one can take a message while no newer wait is open: ${ADVICE}`,
+        );
+      } else if (older?.state === "pending" && !areRacesWatched()) {
+        this.#warnOnce(
+          `waits for ${
+            quoted(name)
+          } again while an older wait for it is open. Other code has replaced or frozen Promise.race, so the loser of a race can swallow a message: use step.waitFor(names, { timeout })`,
         );
       }
     }

@@ -215,6 +215,11 @@ function swapMethods(from: Version, to: Version): void {
   }
 }
 
+/** During a turn: returns false if the application has replaced or frozen `Promise.race`. */
+export function areRacesWatched(): boolean {
+  return methods.some(({ watching }) => watching === Promise.race);
+}
+
 /** Restores the methods of `Promise`. Call it in the task that directly follows the last turn. */
 export function unwatchRaces(): void {
   current = null;

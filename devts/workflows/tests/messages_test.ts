@@ -370,6 +370,23 @@ Deno.test("the log warns if a wait that has lost a race unseen takes a message",
   );
 });
 
+Deno.test("it also warns if other code has replaced Promise.race", async () => {
+  const { race } = Promise;
+  using undo = new DisposableStack();
+  undo.defer(() => void (Promise.race = race));
+  Promise.race = race.bind(Promise);
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    for (const _ of [1, 2]) await step.waitFor("in turn", { timeout: 0 });
+    await Promise.race([step.waitFor("m"), step.sleep("gap", 0)]);
+    await step.waitFor("m");
+  });
+  await flow.start();
+  await lab.clock.advance(0);
+  assertEquals(lab.log.of("warn").length, 1);
+  assertMatch(lab.log.of("warn").join(), /"m" again .* replaced or frozen/);
+});
+
 Deno.test("it also warns if the wrapper has further steps", async () => {
   await using lab = new Lab();
   const flow = await lab.deploy(async (step) => {
