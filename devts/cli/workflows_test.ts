@@ -94,6 +94,42 @@ Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to th
   assertEquals(await orders.get("b"), null);
 });
 
+Deno.test("`workflows retry-all` retries each failed run once, over several pages", async () => {
+  await using node = createNode({
+    cluster: "shop",
+    logLevel: "none",
+    storage: memoryStorage(),
+  });
+  let isDown = true;
+  let attempts = 0;
+  const orders = node.use(
+    "orders",
+    workflow((step, n: number) =>
+      step.do("charge", () => {
+        attempts++;
+        if (isDown || n < 10) throw new PermanentError("declined");
+      })
+    ),
+  );
+  const join = [
+    "--join",
+    await node.listen("tcp://127.0.0.1:0"),
+    "--cluster",
+    "shop",
+  ];
+  const ids = await Promise.all(
+    Array.from({ length: 520 }, (_, n) => orders.start(n)),
+  );
+  const countFailed = async (): Promise<number> =>
+    (await Promise.allSettled(ids.map((id) => orders.result(id))))
+      .filter(({ status }) => status === "rejected").length;
+  assertEquals(await countFailed(), 520);
+  isDown = false;
+  const { out } = await run("workflows", "retry-all", "orders", ...join);
+  assertEquals(out, 'Retried 520 failed runs of "orders".\n');
+  assertEquals([await countFailed(), attempts], [10, 2 * 520]);
+});
+
 Deno.test("`workflows patches` says whether a run needs an old branch, also one that has not woken", async () => {
   await using node = createNode({
     cluster: "shop",
