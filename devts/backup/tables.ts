@@ -16,13 +16,18 @@ const NONE: ReceiptTally = [0, 0];
 /** Pause before a count that a sweep has disturbed starts again, in ms. */
 const RECOUNT = 1_000;
 
+/** Returns true for the name of a queue, a topic or a workflow. */
+export function hasHandlers(feature: string): boolean {
+  return KIND.test(feature);
+}
+
 /** Returns the tallies of the features that have had receipts. */
 export async function talliesOf(
   client: AdminClient,
   features: readonly Feature[],
 ): Promise<Tallies> {
   const all = await mapAll(
-    features.filter(({ name }) => KIND.test(name)),
+    features.filter(({ name }) => hasHandlers(name)),
     async (one) => [one.name, await tallyOf(client, one)] as const,
   );
   return Object.fromEntries(all.filter(([, [count]]) => count > 0));
@@ -81,7 +86,7 @@ export async function checkTables(
 ): Promise<void> {
   const present = await talliesOf(client, features);
   const name = features.map(({ name }) => name)
-    .find((name) => KIND.test(name) && !isSame(saved[name], present[name]));
+    .find((name) => hasHandlers(name) && !isSame(saved[name], present[name]));
   if (name === undefined) return;
   throw new Error(
     `the tables that the handlers of ${quoted(name)} write with once() ${

@@ -13,6 +13,7 @@ import {
   unfreeze,
 } from "../backup/mod.ts";
 import { isStandardOutput } from "../backup/pipes.ts";
+import { hasHandlers } from "../backup/tables.ts";
 import { exitOnSignal } from "../compose/shutdown.ts";
 import { namesIn } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
@@ -106,19 +107,16 @@ async function runRestore(
         skip,
       }),
   );
-  if (isJson) return printJson({ file, ...summary });
-  printFeatures(summary);
-  if (summary.features.some(({ name }) => name.endsWith("/topic"))) {
-    console.log(
-      "Consumers continue at their saved positions. If they write to another database, rebuild its tables, unless you have copied them at this backup.",
+  const created = new Date(summary.created).toISOString();
+  if (summary.features.some(({ name }) => hasHandlers(name))) {
+    console.error(
+      `Warning: what handlers have done after ${created} is not undone in other databases and systems, and they can get it again under new idempotency keys. Unless the old cluster has been frozen since then, restore or rebuild those tables, and compare the records of those systems with yours`,
     );
   }
+  if (isJson) return printJson({ file, ...summary });
+  printFeatures(summary);
   console.log(
-    printable(
-      `Restored the backup of "${summary.cluster}" from ${
-        new Date(summary.created).toISOString()
-      }.`,
-    ),
+    printable(`Restored the backup of "${summary.cluster}" from ${created}.`),
   );
 }
 

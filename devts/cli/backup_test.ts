@@ -94,7 +94,7 @@ Deno.test("`backup`, `restore` and `unfreeze`", async (test) => {
   });
 });
 
-Deno.test("`jobs` and `objects` say that a cluster is frozen", async () => {
+Deno.test("`jobs` and `objects` say that a cluster is frozen, and `restore` what it does not undo", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
@@ -120,4 +120,9 @@ Deno.test("`jobs` and `objects` say that a cluster is frozen", async () => {
   const why = '"mails/jobs" takes no calls: it is frozen';
   assertStringIncludes((await run("jobs", "list", ...join)).errors, why);
   assertStringIncludes((await run("objects", ...join)).out, why);
+  assertStringIncludes(
+    (await run("restore", `${folder}/shop.devts`, "--overwrite", ...join))
+      .errors,
+    "is not undone in other databases and systems",
+  );
 });

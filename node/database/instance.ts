@@ -76,7 +76,7 @@ const NEWS: Readonly<Record<InstanceCause, string>> = {
   failover:
     "has failed over. If the replica was asynchronous, the last commits of the application and of servers that have stopped may be lost",
   restore:
-    "is a restore or a copy. Writes, jobs and locks from after the backup are lost, and jobs that have finished since then run again",
+    "is a restore or a copy. If the cluster has served after that backup, the later writes, jobs and locks are lost, and work that has finished since then runs again. Other systems can get that work under new idempotency keys: compare their records of that time with yours",
 };
 
 /** The instance of the database that a node uses. */
