@@ -48,7 +48,7 @@ Deno.test("with repeat, each kind of handler doubles a plain update, but none wi
     handle(
       "batch",
       context,
-      (text) => context.once(db, (tx) => tx.query(text)),
+      (text) => context.once(db, (tx, _unseen) => tx.query(text)),
     )).ready;
   await Promise.all([
     queue.add("job"),

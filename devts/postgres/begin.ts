@@ -1,9 +1,11 @@
 /** Begins a transaction with the pool or the ORM of an application. As in `transactions.ts`, its methods tell which it is. */
 import { type Properties, propertiesOf } from "@devts/node/internal";
+import { dropBrokenConnections, onConnection } from "./pg_pool.ts";
 import { withoutPool } from "./pool_guard.ts";
 import {
   has,
   invoke,
+  isPgPool,
   LIBRARIES,
   type Transaction,
   transactionOf,
@@ -62,9 +64,7 @@ export async function inTransaction<T>(
     result = { value: await withoutPool(own, () => work(given, transaction)) };
   };
   if (isConnection(own)) throw noPool();
-  const pool = propertiesOf(own.$client ?? own);
-  if (typeof pool.totalCount === "number") ignoreErrors(pool);
-  if (typeof own.totalCount === "number") await inPgPool(own, run);
+  if (isPgPool(own)) await inPgPool(own, run);
   else if (has(own, "$transaction")) await invoke(own, "$transaction", run);
   else if (has(own, "unsafe", "begin")) await inSqlPool(own, run);
   else if (has(own, "executeQuery", "transaction")) {
@@ -98,21 +98,19 @@ function isConnection(own: Properties): boolean {
 type Run = (given: unknown) => Promise<void>;
 
 async function inPgPool(pool: Properties, run: Run): Promise<void> {
+  dropBrokenConnections(pool);
   const client = propertiesOf(await invoke(pool, "connect"));
   let isBroken = false;
-  // Without a listener, the end of the connection would end the process.
-  const onError = (): boolean => isBroken = true;
-  invoke(client, "on", "error", onError);
   const guard = new Guard();
   try {
     await invoke(client, "query", "begin");
     await run(guard.around(client)).finally(() => guard.end());
     await invoke(client, "query", "commit");
   } catch (error) {
-    await Promise.resolve(invoke(client, "query", "rollback")).catch(onError);
+    await Promise.resolve(invoke(client, "query", "rollback"))
+      .catch(() => isBroken = true);
     throw error;
   } finally {
-    if (!isBroken) invoke(client, "off", "error", onError);
     invoke(client, "release", isBroken);
   }
 }
@@ -134,13 +132,12 @@ async function inSqlPool(pool: Properties, run: Run): Promise<void> {
 /** Drizzle passes on the habits of both drivers. With pg, it keeps a connection whose `begin` fails. */
 async function inDrizzle(database: Properties, run: Run): Promise<void> {
   const guard = new Guard();
-  let release = (): void => {};
+  let release: ((mustClose?: unknown) => void) | undefined;
   const watched = onConnection(database, (client) => {
-    ignoreErrors(client);
     const own = { release: client.release };
     let isReleased = false;
-    release = (): void => {
-      if (!isReleased) invoke(own, "release");
+    release = (mustClose): void => {
+      if (!isReleased) invoke(own, "release", mustClose);
       isReleased = true;
     };
     // The pool replaces this function each time that it lends the connection.
@@ -150,7 +147,6 @@ async function inDrizzle(database: Properties, run: Run): Promise<void> {
     await invoke(watched, "transaction", (transaction: Properties) => {
       const session = propertiesOf(transaction.session);
       const client = propertiesOf(session.client);
-      if (has(client, "listeners", "on")) ignoreErrors(client);
       if (has(client, "unsafe")) {
         Object.assign(session, { client: guard.around(client) });
       }
@@ -158,35 +154,9 @@ async function inDrizzle(database: Properties, run: Run): Promise<void> {
     });
   } finally {
     guard.end();
-    release();
+    // A `begin` that has timed out may still open a transaction.
+    release?.(true);
   }
-}
-
-/** Returns a database of Drizzle that reports each connection which it takes from a pool of pg. */
-function onConnection(
-  database: Properties,
-  report: (client: Properties) => void,
-): Properties {
-  const session = propertiesOf(database.session);
-  const pool = propertiesOf(session.client);
-  if (typeof pool.totalCount !== "number") return database;
-  const replace = (base: object, name: string, value: unknown): Properties =>
-    propertiesOf(Object.create(base, { [name]: { value } }));
-  const reporting = replace(pool, "connect", async () => {
-    const client = propertiesOf(await invoke(pool, "connect"));
-    report(client);
-    return client;
-  });
-  return replace(database, "session", replace(session, "client", reporting));
-}
-
-const ignoring = new WeakSet<object>();
-
-/** Keeps a broken connection from ending the process. Its statements reject, and its pool replaces it. */
-function ignoreErrors(client: Properties): void {
-  if (ignoring.has(client)) return;
-  ignoring.add(client);
-  invoke(client, "on", "error", () => {});
 }
 
 /** Keeps statements from a connection once its transaction has ended. They would commit without the receipt. */

@@ -314,6 +314,37 @@ Deno.test({
   },
 });
 
+Deno.test({
+  name:
+    "once gets a connection after Drizzle's own transaction has lost the only one",
+  ignore: !POSTGRES_BIN,
+  async fn() {
+    await using server = await Postgres.start();
+    const pool = new pg.Pool({ connectionString: server.url, max: 1 });
+    const db = drizzlePg(pool);
+    const work = (): Promise<number> => Promise.resolve(1);
+    await inTransaction(db, work);
+    pool.once("acquire", (client) => {
+      if (client instanceof pg.Client) client.connection.stream.destroy();
+    });
+    const own = assertRejects(() => db.transaction(work));
+    const waiting = inTransaction(db, work);
+    await own;
+    await eventually(() => pool.waitingCount === 0);
+    assertEquals(await waiting, 1);
+
+    // A holder can still release its broken connection.
+    const held = await pool.connect();
+    await assertRejects(() =>
+      held.query("select pg_terminate_backend(pg_backend_pid())")
+    );
+    await eventually(() => pool.totalCount === 0);
+    held.release();
+    assertEquals(await inTransaction(db, work), 1);
+    await pool.end();
+  },
+});
+
 Deno.test("once commits once in a PGlite that is also the storage", async () => {
   await using db = new PGlite();
   const lite = library(

@@ -32,8 +32,20 @@ const TALLY = tuple(integer, integer);
 const PAGE = tuple(TALLY, TALLY, nullable(string));
 /** Interval at which a commit without an answer is looked up, in ms. */
 const LOOKUP = 200;
+/** Wait for a transaction after which the log warns, and the interval of that warning, in ms. */
+const SLOW_BEGIN = 20_000;
+const WARN_INTERVAL = 60_000;
 /** Longest `idle_in_transaction_session_timeout`, in ms. */
 const MAX_IDLE = 2 ** 31 - 1;
+
+/** Says what to change if a rebuild could miss rows that handlers commit until it has paused them; otherwise "". */
+const REBUILD_ADVICE = `select case
+  when current_setting('transaction_isolation') not like 'read %'
+    then 'begin the transaction with the isolation level "read committed"'
+  else coalesce((select 'call seek() before the transaction changes ' || quote_ident(relname)
+    from pg_locks join pg_class on pg_class.oid = relation
+    where pid = pg_backend_pid() and mode = 'RowExclusiveLock' and relkind in ('r', 'p') and relname <> 'effect_rounds'
+    limit 1), '') end as advice`;
 
 /** Rolls a transaction back that the database has not admitted. */
 class Refusal extends Error {
@@ -56,6 +68,7 @@ export class PostgresEffects implements EffectStore {
   readonly #context: BackendContext;
   readonly #statement: string;
   readonly #sweeper: Sweeper;
+  #warnAt = -Infinity;
 
   /** `keep` is the time for which receipts stay, in ms. */
   constructor(
@@ -104,6 +117,12 @@ export class PostgresEffects implements EffectStore {
         `Cannot rebuild a consumer: pass an open transaction of ${LIBRARIES}, such as the argument of its callback`,
       );
     }
+    const advice = textOf(await transaction.query(REBUILD_ADVICE));
+    if (advice !== "") {
+      throw new TypeError(
+        `Cannot rebuild a consumer: ${advice}. Otherwise, the rows that handlers write meanwhile would stay, and count twice`,
+      );
+    }
     await this.#query(transaction, { op: "rebuild", source, round: 0 });
     const round = await seek();
     await this.#query(transaction, { op: "rebuild", source, round });
@@ -131,8 +150,10 @@ export class PostgresEffects implements EffectStore {
     let committing = "";
     let fresh: readonly string[] = [];
     let result: EffectResult;
+    const endWait = this.#context.clock.after(SLOW_BEGIN, this.#warnOfPool);
     try {
       result = await inTransaction(request.database, async (given, own) => {
+        endWait();
         if (isolation) {
           await own.query(`set transaction isolation level ${isolation}`);
         }
@@ -167,6 +188,7 @@ export class PostgresEffects implements EffectStore {
         return made;
       });
     } catch (error) {
+      endWait();
       if (committing === "") throw error;
       const found = await this.#lookUp(ids, instance, committing);
       if (found.length < ids.length) throw error;
@@ -180,6 +202,17 @@ export class PostgresEffects implements EffectStore {
     const receipts = fresh.length > 0 ? fresh.slice(0, 1) : ids;
     return { result, commit: { instance, receipts } };
   }
+
+  readonly #warnOfPool = (): void => {
+    const { clock, logger, signal } = this.#context;
+    if (signal.aborted || clock.now() < this.#warnAt) return;
+    this.#warnAt = clock.now() + WARN_INTERVAL;
+    logger.warn(
+      `once() has waited ${
+        SLOW_BEGIN / 1_000
+      } s for the application's pool to begin a transaction. If the database answers, all connections of that pool are in use: enlarge it, or find the code that does not release them`,
+    );
+  };
 
   /** Stores a result. This fails if the work has caught an error of SQL, after which `commit` rolls back without one. */
   async #store(

@@ -9,7 +9,7 @@ import {
   type Properties,
   propertiesOf,
 } from "@devts/node/internal";
-import { has, invoke } from "./transactions.ts";
+import { has, invoke, isPgPool } from "./transactions.ts";
 
 /** The objects with a wrapped method. */
 const guarded = new WeakSet<object>();
@@ -25,8 +25,7 @@ export function withoutPool<T>(
 
 /** Returns the object that stands for the pool of a library; `null` if that cannot be guarded. */
 function guardPool(own: Properties): object | null {
-  // pg
-  if (typeof own.totalCount === "number") return guard(own, "connect");
+  if (isPgPool(own)) return guard(own, "connect");
   // Prisma
   if (has(own, "$transaction")) {
     return guard(

@@ -106,8 +106,8 @@ export function transactionOf(value: unknown): Transaction | null {
 /** Returns true for a pool of a driver, and for a connection without an open transaction. */
 function isAutocommit(client: unknown): boolean {
   const own = propertiesOf(client);
-  // pg
-  if (typeof own.totalCount === "number") return true;
+  if (isPgPool(own)) return true;
+  // A connection of pg
   if (has(own, "getTransactionStatus")) {
     return invoke(own, "getTransactionStatus") === "I";
   }
@@ -139,6 +139,11 @@ function adapted(
 
 function valuesOf(value: string | undefined): string[] {
   return value === undefined ? [] : [value];
+}
+
+/** Returns true for a pool of pg. */
+export function isPgPool(object: Properties): boolean {
+  return typeof object.totalCount === "number";
 }
 
 /** Returns true if an object has all these methods. */

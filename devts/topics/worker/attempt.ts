@@ -191,6 +191,12 @@ export function invokeBatch<T>(
     const all = messages.slice();
     const once: BatchOnce<ConsumedMessage<T>> = (database, work, options) =>
       effects.run(database, work, options, async (transaction, isNew) => {
+        // A wrapper with `...args` has the length 0.
+        if (work.length === 1) {
+          throw new TypeError(
+            "Cannot run once() for a batch: its function must take (tx, unseen), and write only those messages. After a crash, the batch also has messages that are already written",
+          );
+        }
         // The application names the type of its transaction. The result is not stored.
         await work(transaction as never, all.filter((_, at) => isNew[at]));
       }) as Promise<void>;

@@ -279,6 +279,43 @@ const RULES: Readonly<Record<string, Rule>> = {
     ]],
   },
 
+  "a batch that ignores its unseen messages is refused": {
+    async check(shop) {
+      const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+      sales.consumeBatches(
+        "sell",
+        (all, { once }) =>
+          once(
+            shop.pool,
+            (tx) => shop.sell(tx, ...all.map(({ data }) => data)),
+          ),
+        { attempts: 1 },
+      );
+      await sales.publish("a");
+      await caughtUp(sales);
+      assertEquals(await shop.sold(), "");
+      assertMatch(shop.log.of("warn").join(), /must take \(tx, unseen\)/);
+    },
+    faults: [["work.length === 1", "false", "topic", "attempt.ts"]],
+  },
+
+  "the log names a pool that has no connection left": {
+    async check(shop) {
+      const { pool } = shop;
+      const queue = shop.node.use("queue", shop.parts.jobs<string>(PATIENT));
+      const held = await Promise.all(
+        Array.from({ length: pool.options.max }, () => pool.connect()),
+      );
+      queue.work((item, { once }) => once(pool, (tx) => shop.sell(tx, item)));
+      const id = await queue.add("a");
+      await eventually(() => pool.waitingCount === 1);
+      shop.hurry(20_000);
+      for (const client of held) client.release();
+      await queue.result(id);
+      assertMatch(shop.log.of("warn").join(), /for the application's pool/);
+    },
+  },
+
   "each step of each run has its own receipt": {
     async check(shop) {
       const flow = shop.node.use(
@@ -339,6 +376,36 @@ const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await shop.sold(), "a");
     },
     faults: [["perform pg_advisory_xact_lock_shared(_lock);", ""]],
+  },
+
+  "a rebuild that could miss rows is refused": {
+    async check(shop) {
+      const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+      for (const name of "ab") await sales.consume(name, () => {}).ready;
+      async function seekAfter(statements: string): Promise<void> {
+        const transaction = await shop.pool.connect();
+        try {
+          await transaction.query(statements);
+          for (const name of "ab") {
+            await sales.consumer(name).seek(0, { transaction });
+          }
+        } finally {
+          transaction.release(true);
+        }
+      }
+      await assertRejects(
+        () => seekAfter(`begin; delete from ${shop.name}`),
+        TypeError,
+        `before the transaction changes ${shop.name}`,
+      );
+      await assertRejects(
+        () => seekAfter("begin isolation level repeatable read"),
+        TypeError,
+        "read committed",
+      );
+      await seekAfter(`begin; select from ${shop.name}`);
+    },
+    faults: [['advice !== ""', "false", "postgres", "effects.ts"]],
   },
 
   "a rebuild fences older rounds": {

@@ -1,0 +1,47 @@
+/**
+ * Keeps an application's pool of pg usable when connections break. In pg, a broken connection without a listener ends
+ * the process. And Drizzle never releases one whose `begin` has failed, so its own transactions can use up the pool.
+ */
+import { type Properties, propertiesOf } from "@devts/node/internal";
+import { invoke, isPgPool } from "./transactions.ts";
+
+/** The pools and connections that have listeners. */
+const watched = new WeakSet<object>();
+
+/** From now on, a broken connection leaves the pool, and only its statements reject. */
+export function dropBrokenConnections(pool: Properties): void {
+  if (watched.has(pool)) return;
+  watched.add(pool);
+  invoke(pool, "on", "error", () => {});
+  invoke(pool, "on", "acquire", (client: Properties) => {
+    if (watched.has(client)) return;
+    watched.add(client);
+    invoke(client, "on", "error", () => {
+      if (!Array.isArray(pool._clients) || !pool._clients.includes(client)) {
+        return;
+      }
+      // After a `release` here, that of its holder would throw.
+      invoke(pool, "_remove", client);
+      invoke(pool, "_pulseQueue");
+    });
+  });
+}
+
+/** Returns a database of Drizzle that reports each connection which it takes from a pool of pg. */
+export function onConnection(
+  database: Properties,
+  report: (client: Properties) => void,
+): Properties {
+  const session = propertiesOf(database.session);
+  const pool = propertiesOf(session.client);
+  if (!isPgPool(pool)) return database;
+  dropBrokenConnections(pool);
+  const replace = (base: object, name: string, value: unknown): Properties =>
+    propertiesOf(Object.create(base, { [name]: { value } }));
+  const reporting = replace(pool, "connect", async () => {
+    const client = propertiesOf(await invoke(pool, "connect"));
+    report(client);
+    return client;
+  });
+  return replace(database, "session", replace(session, "client", reporting));
+}
