@@ -3,7 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
-import { TRACER, type Tracer } from "@devts/node/internal";
+import { HANDLER, inSection, TRACER, type Tracer } from "@devts/node/internal";
 import { ObjectsProcess } from "./harness/objects_process.ts";
 import { checkoutOf } from "./harness/released.ts";
 
@@ -17,7 +17,8 @@ class Count extends KeyedObject {
 }
 
 Deno.test({
-  name: "a server of 0.5.0 runs each traced call and job once",
+  name:
+    "a server of 0.5.0 runs each traced call and job once, and each call of a handler",
   ignore: root === null,
   async fn() {
     assert(root !== null);
@@ -34,13 +35,14 @@ Deno.test({
       ),
     );
     const spans = new Set<string>();
+    let trace: string | undefined = "traceparent=00";
     const tracer: Tracer = {
       start: (
         operation,
         name,
         work,
       ) => (spans.add(`${operation} ${name}`), work()),
-      inject: () => "traceparent=00",
+      inject: () => trace,
       resume: (_trace, _name, work) => work(),
     };
     const middleware = [{
@@ -59,6 +61,10 @@ Deno.test({
     assertEquals(sums.sort(), [1, 2, 3]);
     assertEquals(await doubles.result(await doubles.add(21)), 42);
     assertEquals([...spans], ["call Count.add", "add doubles"]);
+    for (trace of [trace, undefined]) {
+      const count = counts.get(`handler ${trace}`);
+      assertEquals((await inSection(HANDLER, () => count.add(1)))[0], 1);
+    }
     assertEquals(counts.counters.malformed, 0);
   },
 });

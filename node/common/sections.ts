@@ -10,6 +10,9 @@ interface Section {
   readonly outer: Section | undefined;
 }
 
+/** Marks the handler of a job, a message or a step, which may run again. */
+export const HANDLER: object = {};
+
 const sections = asyncStore<Section | undefined>();
 /** Number of sections that have not ended. */
 let open = 0;

@@ -1,13 +1,18 @@
 /**
  * Warns of a handler that passes work on without `publish` and without an id, as each repeat doubles that work. To
- * follow a handler costs more than a short one takes, so only first calls and repeats are followed.
+ * follow a handler costs more than a short one takes, so only first calls and repeats are followed. The owner of an
+ * object warns of the calls that change it: see `node/objects/owner/call_changes.ts`.
  */
 import type { Scope } from "@devts/node";
-import { inSection, isInSection, warnWithLine } from "@devts/node/internal";
+import {
+  HANDLER,
+  inSection,
+  isInSection,
+  warnWithLine,
+} from "@devts/node/internal";
 
 /** Number of calls of each worker or workflow that are followed although they are no repeats. */
 const FIRST_CALLS = 100;
-const HANDLER = {};
 
 const callsOf = new WeakMap<object, number>();
 /** The scopes of the targets that have warned. */

@@ -19,6 +19,7 @@ import {
   type Reply,
   type SentCall,
   TRACE_METHOD,
+  withHandler,
   writeCall,
   writeCaller,
   writeReply,
@@ -137,16 +138,19 @@ export class CallChannel {
     writeCall(outbox.writer, ticket, call);
   }
 
-  /** Sends a call together with its trace context. No call has the ticket `spare`. */
-  sendTraced(
+  /** Sends a call together with its trace context and its `handlerLine`. No call has the ticket `spare`. */
+  sendWithCarrier(
     to: string,
     ticket: number,
     call: SentCall,
-    trace: string,
+    trace: string | null,
     spare: number,
   ): void {
     const { caller, encoder } = this.#context;
-    const args = encoder.encodeList([trace]);
+    const { handlerLine } = call.id;
+    const args = encoder.encodeList(
+      handlerLine === undefined ? [trace] : [trace, handlerLine],
+    );
     const carrier = { ...call, epoch: 0, key: "", method: TRACE_METHOD, args };
     const size = maxCallSize(carrier) + maxCallSize(call);
     if (size + MIN_ROOM > this.#maxLength) return this.send(to, ticket, call);
@@ -290,7 +294,7 @@ export class CallChannel {
           : isGuest && call.method.includes(FOR_SERVERS)
           ? runner.refuse(call, "a guest cannot publish from a handler")
           : carrier
-          ? this.#executeTraced(carrier, call, args, now)
+          ? this.#executeCarried(carrier, call, args, now)
           : runner.run(call, args, now);
       } catch (error) {
         reply = encodeError(error);
@@ -301,15 +305,18 @@ export class CallChannel {
     }
   }
 
-  #executeTraced(
+  #executeCarried(
     carrier: ReceivedCall,
     call: ReceivedCall,
     args: readonly unknown[],
     now: number,
   ): Reply | Promise<Reply> {
-    const [trace] = this.#context.encoder.decodeList(carrier.args);
+    const [trace, line] = this.#context.encoder.decodeList(carrier.args);
+    const marked = line === undefined
+      ? call
+      : { ...call, id: withHandler(call.id, line) };
     const run = (): Reply | Promise<Reply> =>
-      this.#context.runner.run(call, args, now);
+      this.#context.runner.run(marked, args, now);
     return this.#context.runner.traced(trace, call.method, run);
   }
 

@@ -18,6 +18,7 @@ import {
   KEYED_METHOD,
   type Refused,
   type Reply,
+  withHandler,
 } from "../wire/call_messages.ts";
 import {
   bytesOf,
@@ -136,6 +137,7 @@ interface OpenCall extends Settling<unknown>, HeldCall {
   args: Encoded;
   /** The trace context of the caller. */
   readonly trace: string | undefined;
+  readonly handlerLine: string | undefined;
   readonly begun: number;
   readonly until: number;
   readonly outageTimeout: number;
@@ -213,6 +215,7 @@ export class Calls implements CallTarget {
    *
    * @param calledAt The line of the application that makes the call, if it is known.
    * @param commit What the call waits for, as a method makes it.
+   * @param handlerLine Marks the plain call of a handler: see `SentId`.
    */
   call(
     key: string,
@@ -221,6 +224,7 @@ export class Calls implements CallTarget {
     options: CallOptions,
     calledAt: string | null,
     commit: Promise<void> | null = null,
+    handlerLine?: string,
   ): Promise<unknown> {
     const { timeout = this.#context.timeout, signal, idempotencyKey } = options;
     const isKeyed = idempotencyKey !== undefined;
@@ -236,7 +240,7 @@ export class Calls implements CallTarget {
       const partition = this.#partitionOf(key);
       const own = this.#context.owned.get(partition);
       const reply = own && !isKeyed && !commit && !this.#numbers.has(key)
-        ? this.#callOwn(own, key, number, method, encoded, timeout)
+        ? this.#callOwn(own, key, number, method, encoded, timeout, handlerLine)
         : null;
       // Most calls of objects on this node end here.
       if (typeof reply === "object" && reply && !(reply instanceof Promise)) {
@@ -262,6 +266,7 @@ export class Calls implements CallTarget {
         isKeyed,
         args: encoded,
         trace: this.#context.tracer?.inject(),
+        handlerLine,
         begun: now,
         until: now + timeout,
         outageTimeout: options.outageTimeout ?? timeout,
@@ -439,10 +444,12 @@ export class Calls implements CallTarget {
     method: string,
     args: Encoded,
     timeout: number,
+    handlerLine: string | undefined,
   ): Reply | Promise<Reply> {
     const caller = this.#caller;
     const id = { caller, number, lowest: number, received: NONE, timeout };
-    return own.call(key, id, method, this.#encoder.decodeList(args));
+    const list = this.#encoder.decodeList(args);
+    return own.call(key, withHandler(id, handlerLine), method, list);
   }
 
   /** Waits for the reply of an object of this node. */
@@ -487,7 +494,7 @@ export class Calls implements CallTarget {
     if (!entry || node === "") return void call.attempts++;
     const { epoch } = entry;
     if (epoch !== call.epoch) call.refusals = 0;
-    const id = this.#idOf(call, now);
+    const id = withHandler(this.#idOf(call, now), call.handlerLine);
     const here = node === scope.id ? owned.get(partition) : undefined;
     if (here?.quorum.epoch === epoch) {
       const list = this.#encoder.decodeList(args);
@@ -503,9 +510,17 @@ export class Calls implements CallTarget {
     call.epoch = epoch;
     call.sentAt = now;
     const sent = { partition, epoch, key, method, args, id };
-    const { ticket, trace } = call;
-    if (trace === undefined) return this.#channel.send(node, ticket, sent);
-    this.#channel.sendTraced(node, ticket, sent, trace, this.#open.nextId());
+    const { ticket, trace = null, handlerLine } = call;
+    if (trace === null && handlerLine === undefined) {
+      return this.#channel.send(node, ticket, sent);
+    }
+    this.#channel.sendWithCarrier(
+      node,
+      ticket,
+      sent,
+      trace,
+      this.#open.nextId(),
+    );
   }
 
   /** Gives a call another ticket, so that replies to earlier attempts are ignored. */

@@ -1,6 +1,8 @@
 /** The result of `get`: an object with the methods of a class, each of which calls the owner of its key. */
 import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { CallSite } from "../../common/call_sites.ts";
 import { quoted } from "../../common/options.ts";
+import { HANDLER, isInSection } from "../../common/sections.ts";
 import type { Tracer } from "../../common/tracer.ts";
 import { atCall } from "../../errors.ts";
 import {
@@ -23,6 +25,8 @@ import type { CallOptions, Calls } from "./calls.ts";
 
 const KEY = Symbol("key");
 const OPTIONS = Symbol("options");
+/** Number of plain calls of each method by handlers that the owner checks for changes. A mark lengthens its call. */
+const MARKED_CALLS = 1_000;
 
 /** Matches the name in `name = () => …` or `name = function`, but not in a declaration of a variable. Node.js leaves spaces for types. */
 const FUNCTION_FIELD =
@@ -45,6 +49,8 @@ export interface RemoteContext {
   /** The class of the application, and its name. */
   readonly Class: { readonly prototype: object };
   readonly title: string;
+  /** `true` for a class of devts, which includes that of sessions. */
+  readonly isOwnClass: boolean;
   readonly methods: ReadonlySet<string>;
   readonly calls: Calls;
   readonly tracer: Tracer | null;
@@ -73,10 +79,18 @@ export function remoteClass(context: RemoteContext): typeof RemoteObject {
   }
   for (const method of methods) {
     const site = internalsOf(scope).callsOf(`${method}()`);
+    let marksLeft = context.isOwnClass ? 0 : MARKED_CALLS;
+    let handlerLine: string | undefined;
     Object.defineProperty(Remote.prototype, method, {
       value(this: RemoteObject, ...args: unknown[]): Promise<unknown> {
         const calledAt = site.left > 0 ? site.line() : null;
         const commit = isOfDevts ? null : commitOfCaller(scope);
+        const isMarked = marksLeft > 0 && isInSection(HANDLER) &&
+          this[OPTIONS].idempotencyKey === undefined;
+        if (isMarked) {
+          marksLeft--;
+          handlerLine ??= new CallSite().line() ?? "";
+        }
         return target.call(
           this[KEY],
           method,
@@ -84,6 +98,7 @@ export function remoteClass(context: RemoteContext): typeof RemoteObject {
           this[OPTIONS],
           calledAt,
           commit,
+          isMarked ? handlerLine : undefined,
         );
       },
     });

@@ -101,6 +101,7 @@ export class ObjectLog implements Log<unknown> {
       throw store.refusal(error);
     }
     if (!this.#owner.change()) return position;
+    this.#owner.noteChange?.();
     store.setBytes(rowOf(this.#base + position), bytes);
     this.#end = position + 1;
     this.#last = generation;
@@ -230,6 +231,7 @@ export class ObjectLog implements Log<unknown> {
   /** Prepares a change of the positions. Returns false if the object may not change any more. */
   #change(): boolean {
     if (!this.#owner.change()) return false;
+    this.#owner.noteChange?.();
     const before = [this.#base, this.#start, this.#end, this.#last] as const;
     this.#owner.store.undo.add(() => {
       [this.#base, this.#start, this.#end, this.#last] = before;

@@ -35,7 +35,8 @@ export interface RowRange {
  * to change a value, set another.
  *
  * If a method without `await` ends with an error of the store, its changes are undone. If it throws an error of its
- * own, they stay, except those of a {@linkcode Store.transaction}.
+ * own, they stay, except those of a {@linkcode Store.transaction} that the error ends. The log warns if a change
+ * outside any transaction stays that way.
  */
 export interface Store {
   /** Returns the value of a row, or `undefined` if there is none. */
@@ -79,6 +80,8 @@ export interface StoredObject {
   readonly title: string;
   /** Notes that the next version has a change. Returns false if the object may not change any more. */
   change(): boolean;
+  /** Attributes a change of the application's data to the running call. */
+  noteChange?(): void;
   setAlarm(at: null): void;
   readonly log?: { clear(): void } | null;
   committed(): Promise<boolean>;
@@ -225,6 +228,7 @@ export class KeyStore implements Store {
     }
     if (!this.#object.change()) return;
     if (this.undo.isOpen) this.#remember(name);
+    if (!name.startsWith(RESERVED)) this.#object.noteChange?.();
     const { reads } = this.#object;
     if (reads?.isOutdated(name, this.#rows.get(name)?.bytes ?? null, value)) {
       this.#object.lostUpdate?.(name);
@@ -260,6 +264,7 @@ export class KeyStore implements Store {
     this.#object.reads?.changed(name);
     if (!row || !this.#object.change()) return false;
     if (this.undo.isOpen) this.#remember(name);
+    if (!name.startsWith(RESERVED)) this.#object.noteChange?.();
     this.#remove(name);
     this.#changes.set(name, null);
     return true;

@@ -10,11 +10,16 @@ import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { CallSite, see } from "../../common/call_sites.ts";
 import { quoted } from "../../common/options.ts";
+import type { Thrown } from "../../common/tracer.ts";
 import type { Logger } from "../../types.ts";
 import { describeThrown } from "../../errors.ts";
 import { ColdRows } from "../cold/cold_rows.ts";
 import type { ColdContext } from "../cold/load.ts";
-import { KEYED_METHOD, type Reply } from "../wire/call_messages.ts";
+import {
+  KEYED_METHOD,
+  type Reply,
+  type SentId,
+} from "../wire/call_messages.ts";
 import {
   type Encoded,
   encodedIn,
@@ -42,6 +47,7 @@ import { type LogContext, ObjectLog } from "../log/object_log.ts";
 import { storedTraitsOf, type Traits, traitsOf } from "../traits.ts";
 import type { NameOf, ObjectCounts } from "../counters.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
+import { CallChanges, warnOfHandler, warnOfThrow } from "./call_changes.ts";
 import { type ExclusiveContext, ExclusiveQueue } from "./exclusive.ts";
 import {
   explainFrozen,
@@ -510,9 +516,11 @@ export class LiveObject
     let value: unknown;
     const isNested = this.#isInMethod;
     this.#isInMethod = true;
+    const changes = new CallChanges();
     try {
-      value = this.#run(method, args);
+      value = this.#run(method, args, changes);
     } catch (error) {
+      this.#checkChanges(id, method, changes, { error });
       return this.#end(
         id,
         this.#thrown(method, error),
@@ -524,6 +532,7 @@ export class LiveObject
     if (!isThenable(value)) {
       const result = this.#encode(method, value);
       this.store.undo.end(this.store.undo.serial, isError(result));
+      this.#checkChanges(id, method, changes);
       if (this.#emitted > emitted) return this.#end(id, result, true);
       const isRead = !this.#hasChanges && this.replicas.isCommitted;
       if (isRead) return result;
@@ -532,7 +541,27 @@ export class LiveObject
         : result;
       return this.#end(id, result, false, stored);
     }
-    return this.#await(id, method, value, emitted);
+    return this.#await(id, method, value, emitted, changes);
+  }
+
+  /** Warns if the changes of a call that has ended are a likely mistake. */
+  #checkChanges(
+    { handlerLine }: SentId,
+    method: string,
+    { kind }: CallChanges,
+    thrown?: Thrown,
+  ): void {
+    if (kind === "none" || this.#isGone) return;
+    if (handlerLine !== undefined) {
+      warnOfHandler(this.#context, method, handlerLine);
+    }
+    if (thrown && kind === "bare") {
+      warnOfThrow(this.#context, method, thrown.error);
+    }
+  }
+
+  noteChange(): void {
+    if (this.#isUndoable) this.#outgoing.changes?.add(this.store.undo);
   }
 
   /** Calls a method without storing its result. A handoff waits for its changes, but not for the method. */
@@ -628,6 +657,7 @@ export class LiveObject
     method: string,
     value: PromiseLike<unknown>,
     emitted: number,
+    changes: CallChanges,
   ): Promise<Reply> {
     if (this.#hasChanges) this.#flushLater();
     const { promise, resolve, reject } = Promise.withResolvers<Reply>();
@@ -659,9 +689,13 @@ export class LiveObject
       (value) => {
         const result = this.#encode(method, value);
         undo.end(serial, isError(result));
+        this.#checkChanges(id, method, changes);
         end(result);
       },
-      (error) => end(this.#thrown(method, error)),
+      (error) => {
+        this.#checkChanges(id, method, changes, { error });
+        end(this.#thrown(method, error));
+      },
     );
     return promise;
   }
@@ -1064,6 +1098,7 @@ export class LiveObject
       );
       this.checkOutbox(`Cannot publish from ${title} to ${titleOf(item[0])}: `);
       this.post([item]);
+      this.noteChange();
     } catch (error) {
       throw refusal(error);
     }
@@ -1100,17 +1135,23 @@ export class LiveObject
     return this.#outbox?.release(lane, discarded) ?? false;
   }
 
-  #run(method: string, args: readonly unknown[]): unknown {
+  #run(
+    method: string,
+    args: readonly unknown[],
+    changes?: CallChanges,
+  ): unknown {
     const object = this.#instance();
     const run: unknown = Reflect.get(object, method);
     if (typeof run !== "function") return null;
-    return this.#undoable(run, () => callHandler(run, object, args));
+    return this.#undoable(run, () => callHandler(run, object, args), changes);
   }
 
   /** Runs code of the class, which a refusal undoes. `method` is the function that `run` calls. */
-  #undoable<T>(method: object, run: () => T): T {
+  #undoable<T>(method: object, run: () => T, changes?: CallChanges): T {
     if (!this.#isUndoable) return run();
-    return this.store.undo.method(() => this.#outgoing.run(method, run));
+    return this.store.undo.method(() =>
+      this.#outgoing.run(method, run, changes)
+    );
   }
 
   #encode(method: string, value: unknown): Encoded {

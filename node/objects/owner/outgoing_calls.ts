@@ -17,6 +17,7 @@ import { isThenable } from "../../common/callbacks.ts";
 import { outsideSections } from "../../common/sections.ts";
 import { InterruptedError } from "../errors.ts";
 import { isAsync } from "../outbox/durable_calls.ts";
+import type { CallChanges } from "./call_changes.ts";
 import { RowReads } from "./row_reads.ts";
 
 /** An object whose methods make calls. */
@@ -41,6 +42,7 @@ interface Suspects {
 interface AsyncCall {
   readonly calls: OutgoingCalls;
   readonly reads: RowReads;
+  readonly changes: CallChanges | undefined;
 }
 
 const suspectsOf = new WeakMap<object, Suspects>();
@@ -53,6 +55,8 @@ let current: OutgoingCalls | null = null;
 let contexts: AsyncStore<AsyncCall> | null = null;
 /** The reads of the method of `current`, if that may await. */
 let currentReads: RowReads | null = null;
+/** Its changes, if it runs for a plain call. */
+let currentChanges: CallChanges | undefined;
 
 /**
  * Returns what a call must wait for, if a method may be making it; otherwise `null`. That rejects if the changes of the
@@ -111,15 +115,28 @@ export class OutgoingCalls {
   /** The reads of the running code, if that is a method of this object that may await. */
   get reads(): RowReads | null {
     if (current) return current === this ? currentReads : null;
+    return this.#resumed?.reads ?? null;
+  }
+
+  /** The changes of the running code, if that is a plain call of this object. */
+  get changes(): CallChanges | undefined {
+    if (current) return current === this ? currentChanges : undefined;
+    return this.#resumed?.changes;
+  }
+
+  /** The call of this object that runs now, after an `await`. */
+  get #resumed(): AsyncCall | null {
     const call = this.isRunning ? contexts?.getStore() : undefined;
-    return call?.calls === this ? call.reads : null;
+    return call?.calls === this ? call : null;
   }
 
   /** Runs code of the object. `method` is the function that `run` calls. */
-  run<T>(method: object, run: () => T): T {
+  run<T>(method: object, run: () => T, changes?: CallChanges): T {
     const outer = current;
     const outerReads = currentReads;
+    const outerChanges = currentChanges;
     current = this;
+    currentChanges = changes;
     try {
       const known = awaits.get(method);
       const mayAwait = known ?? (!IS_CONTEXT_SLOW || isAsync(method));
@@ -127,7 +144,9 @@ export class OutgoingCalls {
       const reads = currentReads = context && new RowReads();
       // A method must behave the same whether or not its caller is on this server.
       const value = outsideSections(
-        context && reads ? () => context.run({ calls: this, reads }, run) : run,
+        context && reads
+          ? () => context.run({ calls: this, reads, changes }, run)
+          : run,
       );
       const isPromise = isThenable(value);
       if (isPromise ? !known : known === undefined) {
@@ -138,6 +157,7 @@ export class OutgoingCalls {
     } finally {
       current = outer;
       currentReads = outerReads;
+      currentChanges = outerChanges;
     }
   }
 

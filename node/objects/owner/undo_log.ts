@@ -37,11 +37,16 @@ export class UndoLog {
   /** Lets the work of {@linkcode UndoLog.after} go on, in order. */
   readonly #waiting: Step[] = [];
   #depth = 0;
+  #transactions = 0;
   #isParked = false;
 
   /** `true` while a method or a transaction runs. Each change must then call {@linkcode UndoLog.add}. */
   get isOpen(): boolean {
     return this.#depth > 0;
+  }
+
+  get isInTransaction(): boolean {
+    return this.#transactions > 0;
   }
 
   /** `true` if other work must wait: a commit would include changes that may be undone. */
@@ -77,12 +82,14 @@ export class UndoLog {
     const steps = this.#steps.length;
     const effects = this.#effects.length;
     this.#depth++;
+    this.#transactions++;
     try {
       return work();
     } catch (error) {
       this.#undo(steps, effects);
       throw error;
     } finally {
+      this.#transactions--;
       if (--this.#depth === 0) this.#close();
     }
   }

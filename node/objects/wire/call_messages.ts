@@ -82,6 +82,12 @@ export interface ErrorDetails {
   readonly brand?: unknown;
 }
 
+/** The id of a call, with what its carrier has said about it. */
+export interface SentId extends CallId {
+  /** Marks a plain call of a job, a message or a step: the line that makes it, or "" if that is unknown. */
+  readonly handlerLine?: string;
+}
+
 /** A call to the owner of a key. */
 export interface SentCall {
   readonly partition: number;
@@ -89,16 +95,23 @@ export interface SentCall {
   readonly epoch: number;
   readonly key: string;
   readonly method: string;
-  readonly id: CallId;
+  readonly id: SentId;
   /** The list of its arguments. */
   readonly args: Encoded;
 }
 
 /**
- * The method of a call that only carries the trace context of the next call, as its argument. Its epoch is 0,
- * so a node that does not know it answers `moved`, to a ticket for which nobody waits.
+ * The method of a **carrier**: a call whose arguments are the trace context of the next call or `null`, and its
+ * `handlerLine` if it has one. 0.5.0 reads only the first. Its epoch is 0, so a node that does not know it
+ * answers `moved`, to a ticket for which nobody waits.
  */
 export const TRACE_METHOD = "\0trace";
+
+/** Marks a call as that of a handler if `line` is a string. A line that is unfit for a log is left out. */
+export function withHandler(id: CallId, line: unknown): SentId {
+  if (typeof line !== "string") return id;
+  return { ...id, handlerLine: /^[^\s\p{C}]{1,500}$/u.test(line) ? line : "" };
+}
 
 /** A call that has arrived. Its ticket names it in the reply. */
 export interface ReceivedCall extends SentCall {
