@@ -11,6 +11,7 @@ import type { Logger } from "../types.ts";
 import type { Counts } from "./counters.ts";
 import { CoordinationError } from "./errors.ts";
 import { forEachOf } from "./for_each_of.ts";
+import { JobFailures } from "./job_failures.ts";
 import { BEGUN, isTime, recordOf, renewed, timeOf } from "./job_record.ts";
 import { PREFIX } from "./keys.ts";
 import {
@@ -66,10 +67,12 @@ interface PastJob {
 /** Runs jobs, and deletes the records of those that nobody needs. */
 export class Jobs {
   readonly #context: JobsContext;
+  readonly #failures: JobFailures;
   #warnAt = -Infinity;
 
   constructor(context: JobsContext) {
     this.#context = context;
+    this.#failures = new JobFailures(context);
   }
 
   /** Runs a job as {@linkcode Coordination.once} does. */
@@ -92,7 +95,10 @@ export class Jobs {
       if (stop.aborted) throw this.#context.closedError();
       const since = locks.hints(key);
       const done = await this.#isDone(name, run).catch(nullIfTemporary);
-      if (done) return false;
+      if (done) {
+        await this.#failures.skipped(name, run);
+        return false;
+      }
       const lock = done === null
         ? null
         : await locks.attempt(key).catch(nullIfTemporary);
@@ -122,12 +128,15 @@ export class Jobs {
       if (begun === null) return false;
       const [result] = await Promise.allSettled([
         (async () => await work(lease))(),
+        this.#failures.delete(name),
       ]);
       const hasFailed = result.status === "rejected";
       const hasEnded = !lock.isHeld || stop.aborted;
       const isStopped = hasEnded && (hasFailed || lease.hasNoticed) ||
         hasFailed && signal?.aborted;
       if (isStopped) return false;
+      // First, as other nodes skip the job as soon as its end is stored.
+      if (hasFailed) await this.#failures.store(name, run, result.reason);
       await this.#end(name, run, begun, lock);
       if (hasFailed) throw result.reason;
       return true;
@@ -177,13 +186,17 @@ export class Jobs {
       await this.#context.records.set(name, next, { since: version })
         .catch(nullIfChanged);
     });
+    await this.#failures.sweep("orphans");
   }
 
   /**
    * Deletes a quarter of the names of past runs: first those of jobs without a due time, and of these
-   * the oldest. Resolves to their number.
+   * the oldest. If errors are stored, deletes only those, as no job runs again for that. Resolves to
+   * the number of deleted keys.
    */
   async forgetOldest(): Promise<number> {
+    const errors = await this.#failures.sweep("all");
+    if (errors > 0) return errors;
     const jobs = await this.#past();
     const rank = ({ record }: PastJob): number =>
       record === BEGUN ? 0 : timeOf(record) ?? 0;

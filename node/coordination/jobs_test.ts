@@ -1,7 +1,7 @@
 /** Names of jobs: how many fit, how long they stay, and what released nodes read. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
 import { BackgroundWork } from "../behaviours/background_work.ts";
@@ -211,4 +211,39 @@ Deno.test("a node whose clock is ahead does not end a job for the others", async
     ]);
   }
   assertEquals(runs, 3);
+});
+
+function fail(): never {
+  throw new Error("no such column");
+}
+
+Deno.test("each call that skips a failed job logs its error, on any node", async () => {
+  await using world = virtualWorld();
+  const registers = memoryRegisters();
+  const first = world.add("ada").node.use("one", coordination({ registers }));
+  await assertRejects(() => first.once("euros", fail), Error, "no such column");
+  const { node, log } = world.add("bob");
+  const one = node.use("one", coordination({ registers }));
+  for (const count of [1, 2]) {
+    assertEquals(await one.once("euros", fail), false);
+    assertEquals(log.of("warn").length, count);
+  }
+  assertMatch(log.of("warn").join(), /"euros".*no such column.*another name/);
+  assert(await one.once("euros", () => {}, { due: 1 }));
+  assertEquals(await one.once("euros", fail), false);
+  assertEquals(log.of("warn").length, 2);
+});
+
+Deno.test("the error of a job is deleted with its name, and before it if room is short", async () => {
+  const registers = memoryRegisters();
+  const { time, jobs } = jobsAt(registers);
+  await assertRejects(() => jobs.once("euros", fail, {}));
+  await jobs.clean();
+  assertEquals((await registers.keys?.("j/"))?.length, 2);
+  time.now += 31 * DAY;
+  await jobs.clean();
+  assertEquals(await registers.keys?.("j/"), []);
+  await assertRejects(() => jobs.once("euros", fail, {}));
+  await jobs.forgetOldest();
+  assertEquals(await registers.keys?.("j/"), ["j/euros"]);
 });

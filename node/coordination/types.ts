@@ -117,7 +117,7 @@ export interface Coordination extends AsyncDisposable {
    * Runs a job on one of the nodes that call this. Resolves when the job is done: to true if it
    * ran here. If its node fails halfway, another one starts the job again. It also does if the node
    * drains or loses the lease, and the job then throws or has read from `signal` that it must stop.
-   * Otherwise, a job that returns or throws is done.
+   * Otherwise, a job that returns or throws is done. Each call that skips a job that threw logs its error.
    *
    * @returns Rejects if `work` does.
    */
