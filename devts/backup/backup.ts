@@ -183,8 +183,13 @@ async function write(
     noSnapshot,
   });
   await file.append(encoder.start());
-  const partitions = partitionsOf(features);
   let epoch = Math.max(0, ...features.map(({ epoch }) => epoch));
+  const partitions = (await mapAll(features, async (feature) => {
+    const empty = isFrozen ? await client.emptyPartitions(feature) : null;
+    epoch = Math.max(epoch, ...empty?.values() ?? []);
+    // The first one is always read, so that the progress reaches its end.
+    return partitionsOf([feature]).filter(([, n]) => n === 0 || !empty?.has(n));
+  })).flat();
   let keys = 0;
   let finished = 0;
   const append = async (block: Block): Promise<void> => {

@@ -16,6 +16,7 @@ import {
   encodeTask,
   type FeatureReport,
   isChunkReply,
+  isEmptyPartition,
   isFeatureReport,
   isStuckReport,
   joinChunks,
@@ -29,6 +30,8 @@ import { type AdminService, CHUNK_TIMEOUT, serviceOf } from "./service.ts";
 
 /** Time that a server has for a request other than a chunk, in ms. A call of an object takes up to 30 s. */
 const TIMEOUT = 35_000;
+/** Time that it has to name its empty partitions, in ms. */
+const EMPTY_TIMEOUT = 6_000;
 /** Pause before a retry, in ms. */
 const RETRY = 100;
 
@@ -253,6 +256,24 @@ export class AdminClient {
     throw new Error(
       `another backup or restore has changed ${quoted(feature.name)} meanwhile`,
     );
+  }
+
+  /** Returns partitions of a frozen feature that have no keys, with their epochs. It may miss some. */
+  async emptyPartitions(
+    { name, freeze, servers, partitions }: Feature,
+  ): Promise<ReadonlyMap<number, number>> {
+    if (!freeze || partitions === 1) return new Map();
+    const { scope } = this;
+    const without = internalsOf(scope).nodesWithout("empty");
+    const options = { signal: this.#signal, timeout: EMPTY_TIMEOUT };
+    const replies = await Promise.all(
+      servers.filter((id) => !without.has(id)).map((id) =>
+        scope.request(id, "empty", { feature: name, freeze }, options).catch(
+          () => [],
+        )
+      ),
+    );
+    return new Map(replies.flat().filter(isEmptyPartition));
   }
 
   /** Lets the owner of a partition run a task. */

@@ -38,12 +38,23 @@ export interface AdminEvents {
   receipts(request: ReceiptsRequest): ReceiptPage | null;
   /** Replies with `false` if the freeze is not the expected one. */
   freeze(request: FreezeRequest): boolean | null;
+  /** Replies with partitions of the server that have no keys. Servers of 0.5.0 lack it. */
+  empty(request: EmptyRequest): EmptyPartition[];
   chunk(request: ChunkRequest): ChunkReply | null;
   call(request: CallRequest): CallReply;
   stuck(): StuckReport[];
   /** Replies with the ids of the items that it has found. */
   unstick(request: UnstickRequest): string[];
 }
+
+/** Names a feature, and the freeze for which the reply holds. */
+export interface EmptyRequest {
+  readonly feature: string;
+  readonly freeze: Freeze;
+}
+
+/** A partition without keys, and the epoch of its owner. */
+export type EmptyPartition = readonly [partition: number, epoch: number];
 
 /** The first item that an object cannot send to a target. */
 export interface StuckReport {
@@ -343,6 +354,14 @@ export const isFreezeRequest: (value: unknown) => value is FreezeRequest =
     to: orNull(isFreeze),
     minEpoch: isCount,
   });
+
+export const isEmptyRequest: (value: unknown) => value is EmptyRequest = shape<
+  EmptyRequest
+>({ feature: isString, freeze: isFreeze });
+
+export function isEmptyPartition(value: unknown): value is EmptyPartition {
+  return Array.isArray(value) && value.length === 2 && value.every(isCount);
+}
 
 export const isChunkRequest: (value: unknown) => value is ChunkRequest = shape<
   ChunkRequest

@@ -17,7 +17,7 @@ import type { NameOf } from "../counters.ts";
 import type { ExchangeEvents } from "../exchange.ts";
 import { isKey } from "../owner/key_store.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
-import { describeFreeze, isSameFreeze } from "../placement/freeze.ts";
+import { type Freeze, isSameFreeze } from "../placement/freeze.ts";
 import { highestEpoch, withMinEpoch } from "../placement/restore.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import { nodeOf } from "../placement/table.ts";
@@ -35,11 +35,13 @@ import {
   type FreezeRequest,
   isCallRequest,
   isChunkRequest,
+  isEmptyRequest,
   isFreezeRequest,
   isUnstickRequest,
   type ReceivedTask,
   type TaskResult,
 } from "./messages.ts";
+import { emptyPartitions } from "./empty_partitions.ts";
 import { Exports } from "./exports.ts";
 import { isReceiptsRequest, NO_RECEIPTS } from "./receipts.ts";
 import { exportSnapshot } from "./snapshot_export.ts";
@@ -98,6 +100,8 @@ export class AdminService {
   readonly #features = new Map<string, AdminFeature>();
   readonly #transfers: Transfers;
   readonly #exports: Exports;
+  /** The id of the last freeze in the log; `null` if the log has its end, too. */
+  #logged: string | null = "";
 
   constructor(scope: Scope<AdminEvents>) {
     this.scope = scope;
@@ -147,6 +151,11 @@ export class AdminService {
     scope.on("freeze", (request) => {
       check(isFreezeRequest(request));
       return this.#freeze(request);
+    });
+    scope.on("empty", (request) => {
+      check(isEmptyRequest(request));
+      const feature = this.#features.get(request.feature);
+      return feature ? emptyPartitions(feature, request.freeze) : [];
     });
     scope.on("chunk", (request) => {
       check(isChunkRequest(request));
@@ -207,12 +216,25 @@ export class AdminService {
         : null;
     });
     if (!isMade) return isConflict ? false : null;
-    const { logger } = feature.scope;
-    if (!to) logger.info("takes calls again");
-    else if (to.stage === "frozen") {
-      logger.warn(`takes no calls: ${describeFreeze(to)}`);
-    }
+    this.#log(to);
     return true;
+  }
+
+  /** Logs the start and the end of a freeze, once for all features. */
+  #log(freeze: Freeze | undefined): void {
+    const { logger } = this.scope;
+    if (freeze?.stage === "frozen" && freeze.id !== this.#logged) {
+      this.#logged = freeze.id;
+      logger.warn(
+        "the cluster takes no calls: a backup has frozen it until `devts unfreeze`, or a restore until it has finished",
+      );
+    }
+    const isFrozen = this.#features.values().some(({ table }) =>
+      table.current?.freeze
+    );
+    if (freeze || isFrozen || this.#logged === null) return;
+    this.#logged = null;
+    logger.info("the cluster takes calls again");
   }
 
   async #route(request: ChunkRequest): Promise<ChunkReply | null> {

@@ -21,7 +21,7 @@ export interface TaskContext {
 
 /** @throws {MovedError} If the task needs a freeze that this owner has not seen yet, or that has ended. */
 export function checkFreeze(
-  { own, table }: TaskContext,
+  { own, table }: Pick<TaskContext, "own" | "table">,
   freeze: Freeze | undefined,
 ): void {
   if (freeze === undefined) return;

@@ -216,8 +216,8 @@ async function exportPage(
 }
 
 /** Returns the key that a backup reads first, as it names the other keys or has their pending data. They must not be older. */
-function mainKeyOf(
-  { own, traits: { pending, restore } }: TaskContext,
+export function mainKeyOf(
+  { own, traits: { pending, restore } }: Pick<TaskContext, "own" | "traits">,
 ): string | undefined {
   return pending?.key ?? restore?.key ??
     (pending && own.quorum.partition === 0 ? PENDING : undefined);
