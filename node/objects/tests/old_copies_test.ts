@@ -1,9 +1,12 @@
 /** Servers that start with an old copy of their storage. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { copyCheckOf } from "../../coordination/copy_check.ts";
 import { coordination } from "../../coordination/mod.ts";
 import { importMutant } from "../../coordination/tests/_mutant.ts";
 import type { Storage } from "../../storage/mod.ts";
 import { pass, passFor } from "../../tests/_support.ts";
+import { World } from "../../tests/_world.ts";
 import * as product from "../mod.ts";
 import { Deploy, VOTERS } from "./_deploy.ts";
 
@@ -157,4 +160,29 @@ Deno.test("copies of different ages restore all servers, also one that was refus
   await deploy.write("n0");
   for (const id of VOTERS) await deploy.replace(id, true);
   await deploy.write("n0");
+});
+
+Deno.test("a server that announces its events late is still asked", async () => {
+  await using world = new World();
+  const { clock } = world;
+  const join = ["memory://n0"];
+  const { node: witness } = world.add("n0");
+  const { node, log } = world.add("n1", {
+    storage: new Disk(),
+    voters: VOTERS,
+  });
+  await passFor(
+    clock,
+    Promise.all([witness, node].map((one) => one.start({ join }))),
+  );
+  const check = node.use("check", (scope) => {
+    internalsOf(scope).node.isUnannounced = (id) =>
+      !internalsOf(scope).handles(id, "late");
+    return copyCheckOf(scope);
+  });
+  assert(await passFor(clock, Promise.resolve(check?.admits("n0"))));
+  witness.use("check", (scope) => scope.on("late", () => {}));
+  witness.use("devts.revision", (scope) => scope.on("report", () => false));
+  await pass(clock, 5_000);
+  assert(log.of("error").join().includes(REFUSAL));
 });
