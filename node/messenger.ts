@@ -571,6 +571,8 @@ function nodeInternals(
     voters,
     acceptLoss,
     start: { isAlone: false, checks: new Set() },
+    isExiting: false,
+    hasLeft: () => context.isClosing(),
     tracer: tracerOf(middleware),
     mayListenOutside: network.policy.security !== null ||
       network.policy.insecure,

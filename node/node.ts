@@ -67,8 +67,8 @@ const DRAIN_OPTIONS: OptionNames<DrainOptions> = { timeout: true };
 /** Returns the messenger of a node. A function, as a method might clash with one of a subclass. */
 let messengerOf: <E extends object>(node: Node<E>) => Messenger;
 
-/** Returns the logger of a node; `null` for a node of another copy of devts. */
-let ownLoggerOf: (node: object) => Logger | null;
+/** Returns the messenger of a node; `null` for a node of another copy of devts. */
+let ownMessengerOf: (node: object) => Messenger | null;
 
 /** Returns the validator of a node; `null` for anything else. */
 let validatorOf: (node: object) => ContractValidator | null;
@@ -80,7 +80,13 @@ export function dataSchemaOf(node: object, name: string): unknown {
 
 /** Returns the logger of a node, for functions that get the node. */
 export function loggerOf(node: object): Logger {
-  return ownLoggerOf(node) ?? console;
+  return ownMessengerOf(node)?.logger ?? console;
+}
+
+/** Tells the features of a node that its process is about to exit. */
+export function announceExit(node: object): void {
+  const messenger = ownMessengerOf(node);
+  if (messenger) messenger.node.isExiting = true;
 }
 
 /**
@@ -131,7 +137,7 @@ export function nodeReport<E extends object>(node: Node<E>): NodeReport {
 export class Node<E extends object = AnyEvents> implements AsyncDisposable {
   static {
     messengerOf = (node) => node.#messenger;
-    ownLoggerOf = (node) => #messenger in node ? node.#messenger.logger : null;
+    ownMessengerOf = (node) => #messenger in node ? node.#messenger : null;
     validatorOf = (node) => #validator in node ? node.#validator : null;
   }
 

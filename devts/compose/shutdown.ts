@@ -4,6 +4,7 @@
  */
 import { ClosedError, type DrainOptions, type Node } from "@devts/node";
 import {
+  announceExit,
   loggerOf,
   type OptionNames,
   optionsError,
@@ -138,7 +139,10 @@ async function leave(all: readonly Leaving[]): Promise<void> {
   const start = performance.now();
   const limit = Math.max(...all.map(({ timeout }) => timeout));
   const work = Promise.all(all.map(async ({ before }) => await before()))
-    .catch(report).then(stopWebServers).catch(report);
+    .catch(report).then(() => {
+      for (const { node } of all) announceExit(node);
+      return stopWebServers();
+    }).catch(report);
   await Promise.race([work, pause(limit / 2)]);
   const taken = performance.now() - start;
   await Promise.all(

@@ -113,9 +113,10 @@ async function answerOf(
   kind: string,
   path: string,
   timeout: number,
+  program = WEB,
 ): Promise<{ answer: string; rest: string; code: number }> {
   const child = new Deno.Command(Deno.execPath(), {
-    args: ["eval", "--no-check", WEB, kind, String(timeout)],
+    args: ["eval", "--no-check", program, kind, String(timeout)],
     cwd: new URL(".", import.meta.url),
     stdout: "piped",
     stderr: "null",
@@ -171,6 +172,37 @@ for (const kind of ["Deno.serve", "node:http"]) {
     },
   });
 }
+
+/** A program whose answers need a frozen object. */
+const FROZEN = `
+  import { createNode, exitOnSignal } from "@devts/devts";
+  import { backup } from "@devts/devts/backup";
+  import { KeyedObject, objects } from "@devts/devts/objects";
+  import { memoryStorage } from "@devts/devts/storage";
+  const node = createNode({ cluster: "demo", logLevel: "none", storage: memoryStorage() });
+  exitOnSignal(node, { timeout: Number(Deno.args[1]) });
+  const rooms = node.use("rooms", objects(class Room extends KeyedObject { say() {} }));
+  await rooms.ready;
+  const folder = await Deno.makeTempDir();
+  await backup(node, folder + "/file", { freeze: true });
+  await Deno.remove(folder, { recursive: true });
+  Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: ({ port }) => console.log(port) }, () => {
+    console.log("/say");
+    return rooms.get("lobby").say().catch(({ reason }) => new Response(reason));
+  });
+`;
+
+Deno.test({
+  name: "a signal ends the calls of requests that wait for a freeze",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    assertEquals(await answerOf("Deno.serve", "/say", 2 ** 31 - 1, FROZEN), {
+      answer: "closed",
+      rest: "",
+      code: 0,
+    });
+  },
+});
 
 /**
  * A program with a web server and a client that keeps its connection. The client sends its second request

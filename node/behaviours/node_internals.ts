@@ -36,6 +36,10 @@ export interface NodeInternals {
   readonly voters: readonly string[] | undefined;
   readonly acceptLoss: boolean;
   readonly start: StartFacts;
+  /** `true` once the process waits for its last requests, after which it drains the node and exits. */
+  isExiting: boolean;
+  /** Returns true once the node has left the cluster, so that its cleanups reach no other node. */
+  hasLeft(): boolean;
   /** Records the spans of object calls and jobs; `null` without telemetry. */
   readonly tracer: Tracer | null;
   /** `true` if the node may listen outside loopback. */

@@ -61,6 +61,8 @@ interface CoordinationEvents extends VoterEvents, MemoryEvents {
 
 /** Time for which a node that closes waits until jobs and leaders have ended, in ms. */
 const WORK_TIMEOUT = 1_000;
+/** Time that other voters then have to release its locks, in ms. Otherwise, those expire. */
+const RELEASE_TIMEOUT = 2_000;
 /** Time that other nodes have to return their time of day, in ms. */
 const TIME_TIMEOUT = 1_000;
 const DEFAULT_TTL = 10_000;
@@ -339,7 +341,16 @@ class NodeCoordination implements Coordination {
       this.#locks.refuse(this.#closedError());
       // Nobody may take over while jobs and leaders of this node still work.
       await settledWithin(clock, background.ended(), WORK_TIMEOUT);
-      await this.#locks.close(this.#closedError(), own?.mayDecide?.());
+      const needsOthers = this.voters?.some((id) => id !== scope.id);
+      const isCutOff = needsOthers && internalsOf(scope).node.hasLeft();
+      const released = this.#locks.close(
+        this.#closedError(),
+        !isCutOff && own?.mayDecide?.(),
+      );
+      // Voters that close together are still members, but no longer answer each other.
+      await (needsOthers
+        ? settledWithin(clock, released, RELEASE_TIMEOUT)
+        : released);
       await own?.close();
     }, { needsNodes: true });
   }

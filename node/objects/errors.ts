@@ -68,6 +68,14 @@ export class InterruptedError extends ObjectError {
   }
 }
 
+/** Ends a call of a frozen feature on a node that shuts down. After a move, the freeze never ends. */
+export class FrozenAtExitError extends ObjectError {
+  /** Creates the error. */
+  constructor(message: string) {
+    super("closed", message);
+  }
+}
+
 /** Is thrown if a log does not have the place at which a reader begins or continues. */
 export class LogError extends Error {
   static {

@@ -70,6 +70,7 @@ export {
   type Freeze,
   isRestoring,
 } from "./placement/freeze.ts";
+export { FrozenAtExitError } from "./errors.ts";
 export { epochAt } from "./placement/restore.ts";
 export { partitionOf } from "./placement/table.ts";
 export {

@@ -188,6 +188,24 @@ const PROMISES = {
     assertEquals(world.calls.length, 2);
   },
 
+  async "a drain does not wait for the end of a freeze"(feature) {
+    const world = await World.start(
+      feature,
+      (world) => () => world.sleep(3_000),
+    );
+    const { clock, server: { node } } = world;
+    await world.submit("mail");
+    await clock.passUntil(() => world.calls.length === 1);
+    await clock.settle(
+      backupWith(new MemoryFile(), node, "file", { freeze: true }),
+    );
+    await clock.pass(4_000);
+    assert(await clock.settle(node.drain(), 1_000));
+    await world.deploy();
+    await clock.settle(unfreeze(world.server.node));
+    assertEquals(await world.finish(), []);
+  },
+
   // -- Repeats --
 
   async "isRepeated tells of a crash"(feature) {

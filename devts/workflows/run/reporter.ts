@@ -64,7 +64,7 @@ export class Reporter {
         // Another cluster may repeat them. After `unfreeze`, the report spares the owner the lease.
         own.abandon(aborted("the workflow is frozen"), "failover");
         if (draining.aborted) return;
-        await this.#sleep.take(clock, interval, signal);
+        await this.#sleep.take(clock, interval, draining);
         answeredAt = clock.now();
         continue;
       }

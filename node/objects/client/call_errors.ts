@@ -2,7 +2,12 @@
 import { listed } from "../../common/options.ts";
 import type { Lack } from "./outages.ts";
 import { NO_OWNER } from "./server_monitor.ts";
-import { InterruptedError, ObjectError, TimeoutError } from "../errors.ts";
+import {
+  FrozenAtExitError,
+  InterruptedError,
+  ObjectError,
+  TimeoutError,
+} from "../errors.ts";
 import { describeFreeze, type Freeze } from "../placement/freeze.ts";
 import { nodeOf, type PartitionEntry } from "../placement/table.ts";
 
@@ -48,6 +53,13 @@ export function closedMeanwhile({ title, method }: CallTitle): ObjectError {
   return new ObjectError(
     "closed",
     `Call of ${method}() of ${title} got no answer: this node was closed`,
+  );
+}
+
+/** Returns the error of a call that waits for the end of a freeze when its node shuts down. */
+export function frozenAtExit({ title, method }: CallTitle): ObjectError {
+  return new FrozenAtExitError(
+    `Call of ${method}() of ${title} got no answer: it is frozen, and this node shuts down`,
   );
 }
 

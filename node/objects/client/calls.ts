@@ -34,6 +34,7 @@ import { keyArgument } from "./shares.ts";
 import { CallChannel, type CallTarget } from "./call_channel.ts";
 import {
   closedMeanwhile,
+  frozenAtExit,
   interrupted,
   refusedCall,
   timedOut,
@@ -624,12 +625,14 @@ export class Calls implements CallTarget {
 
   /** Ends calls whose time is over, and asks owners that do not answer whether they run. */
   #sweepLater(): void {
-    const { counters, table, owners } = this.#context;
+    const { counters, table, owners, scope } = this.#context;
     this.#cancelSweep = sharedTimers(this.#clock).after(SWEEP, () => {
       this.#cancelSweep = null;
       const now = this.#clock.now();
       const slow = new Set<string>();
       const isAnyAway = this.#isAnyAway();
+      const isFrozenAtExit = table.current?.freeze !== undefined &&
+        (scope.draining.aborted || internalsOf(scope).node.isExiting);
       for (const call of this.#open.values()) {
         // The arguments of long calls must not keep those of short ones in memory.
         if (lengthOf(call.args) < call.args.bytes.length) {
@@ -638,7 +641,9 @@ export class Calls implements CallTarget {
         const isLate = call.until <= now ||
           isAnyAway && this.#waitsInVain(call, now);
         if (isLate) this.#reject(call, this.#timeoutOf(call));
-        else if (call.node !== "" && now - call.sentAt > SUSPECT_AFTER) {
+        else if (isFrozenAtExit) {
+          this.#reject(call, frozenAtExit(this.#titleOf(call)));
+        } else if (call.node !== "" && now - call.sentAt > SUSPECT_AFTER) {
           slow.add(call.node);
         }
       }
