@@ -3,13 +3,14 @@
  * has little data. So each server names its empty ones in one reply, and the backup skips them.
  */
 import { pause } from "@devts/routing/clock";
+import type { Scope } from "../../behaviours/scope.ts";
 import { inParallel } from "../../common/in_parallel.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
 import { type Freeze, isSameFreeze } from "../placement/freeze.ts";
 import { nodeOf } from "../placement/table.ts";
 import { storedTraitsOf } from "../traits.ts";
 import type { EmptyPartition } from "./messages.ts";
-import type { AdminFeature } from "./service.ts";
-import { checkFreeze } from "./task_context.ts";
+import { checkFreeze, type TaskContext } from "./task_context.ts";
 import { mainKeyOf } from "./tasks.ts";
 
 /** Time after which a server looks at no further partition, in ms. The backup reads the others one by one. */
@@ -19,9 +20,15 @@ const POLL = 20;
 /** Number of partitions that it lists at the same time. */
 const AT_ONCE = 16;
 
+interface HostedFeature extends Pick<TaskContext, "table"> {
+  readonly scope: Pick<Scope, "clock" | "signal" | "id">;
+  readonly owned: ReadonlyMap<number, OwnedPartition>;
+  readonly Class: object;
+}
+
 /** Returns partitions of this server that have no keys during a freeze. */
 export async function emptyPartitions(
-  { scope: { clock, signal, id }, table, owned, Class }: AdminFeature,
+  { scope: { clock, signal, id }, table, owned, Class }: HostedFeature,
   freeze: Freeze,
 ): Promise<EmptyPartition[]> {
   const end = clock.now() + TIME;
