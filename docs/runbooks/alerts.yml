@@ -139,7 +139,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A job of {{ $labels.queue }} has waited in the SQL outbox for {{ $value | humanizeDuration }}"
-          description: Start a server that has this queue, make room in it, or correct the name in `add_job`.
+          description: The log line `the outbox has held` names the cause and the remedy.
       - alert: DevtsOutboxRefused
         expr: max by (job, namespace, queue) (devts_outbox_jobs{state="refused"}) > 0
         for: 5m

@@ -60,7 +60,12 @@ export interface Backlog {
   readonly oldestWait: number;
   /** Number of rows that the feature has refused. */
   readonly refused: number;
+  /** Why the rows are overdue, if the servers can say. */
+  readonly cause?: BacklogCause | undefined;
 }
+
+/** Why the rows of a feature wait. `slow`: a server has the feature, and knows of no obstacle. */
+export type BacklogCause = "frozen" | "failing" | "full" | "slow" | "unserved";
 
 /** The waiting rows of a feature at one instant. */
 export interface RowCount {

@@ -7,7 +7,7 @@ import { internalsOf } from "../behaviours/scope_internals.ts";
 import { quoted } from "../common/options.ts";
 import { printable } from "../common/printable.ts";
 import { propertiesOf } from "../common/properties.ts";
-import type { Backlog, Outbox } from "./outbox.ts";
+import type { Backlog, BacklogCause, Outbox } from "./outbox.ts";
 import type { Roster } from "./roster.ts";
 
 /** Name of the behaviour that answers the dashboard and the command line. */
@@ -23,8 +23,20 @@ const MAX_BACKLOGS = 100;
 const MAX_NAME = 200;
 /** What a row is to each kind of feature. */
 const ITEMS = { queue: "job", topic: "message", workflow: "start" } as const;
+/** Time that a server has to say why rows wait, in ms. */
+const CAUSE_TIMEOUT = 500;
+/** If servers name different causes, the first one counts: only the owner knows of a failure, or a lack of room. */
+const CAUSES: readonly BacklogCause[] = [
+  "frozen",
+  "failing",
+  "full",
+  "slow",
+  "unserved",
+];
 
 interface MonitorEvents {
+  /** Replies with a cause for each name of a feature. Servers of 0.5.0 lack it. */
+  causes(names: readonly string[]): BacklogCause[];
   backlogs(): readonly Backlog[];
 }
 
@@ -32,14 +44,69 @@ interface MonitorService {
   readonly scope: Scope<MonitorEvents>;
   /** One for each database of the node. */
   readonly monitors: OutboxMonitor[];
+  /** The features of the node that take rows, by name. */
+  readonly features: Map<string, () => BacklogCause>;
 }
 
 function createService(scope: Scope<MonitorEvents>): MonitorService {
-  return { scope, monitors: [] };
+  return { scope, monitors: [], features: new Map() };
 }
 
 function serviceOf(scope: object): MonitorService {
   return internalsOf(scope).node.shared(createService, SERVICE);
+}
+
+/** Lets the feature of a scope say why its rows wait, until it ends. */
+export function explainBacklog(
+  scope: Pick<Scope, "name" | "signal">,
+  cause: () => BacklogCause,
+): void {
+  const { features } = serviceOf(scope);
+  features.set(scope.name, cause);
+  scope.signal.addEventListener("abort", () => features.delete(scope.name));
+}
+
+function causesIn(
+  { features }: MonitorService,
+  names: readonly unknown[],
+): BacklogCause[] {
+  return names.map((name) => features.get(String(name))?.() ?? "unserved");
+}
+
+/** Asks all servers for the causes of backlogs, if one is overdue. */
+async function withCauses(
+  service: MonitorService,
+  backlogs: readonly Backlog[],
+): Promise<readonly Backlog[]> {
+  if (!backlogs.some(isOverdue)) return backlogs;
+  const { scope } = service;
+  const internals = internalsOf(scope);
+  const names = backlogs.map(({ name }) => name);
+  const servers = [...scope.members.keys()].filter((id) =>
+    internals.handles(id, "backlogs") && !internals.isGuest(id)
+  );
+  const replies = await Promise.all(
+    servers.map((id) =>
+      internals.handles(id, "causes")
+        ? scope.request(id, "causes", names, { timeout: CAUSE_TIMEOUT }).catch(
+          () => null,
+        )
+        : null
+    ),
+  );
+  replies.push(causesIn(service, names));
+  return backlogs.map((backlog, at) => {
+    const named = replies.map((reply) => reply?.[at]);
+    const cause = CAUSES.find((one) => named.includes(one));
+    // A server that has not answered may be the owner.
+    const isUnsure = named.includes(undefined) &&
+      (cause === "slow" || cause === "unserved");
+    return isUnsure ? backlog : { ...backlog, cause };
+  });
+}
+
+function isOverdue({ waiting, oldestWait }: Backlog): boolean {
+  return waiting > 0 && oldestWait >= OVERDUE;
 }
 
 /** Reads the outboxes of a cluster. */
@@ -76,9 +143,10 @@ export function backlogReader(from: object): BacklogReader {
 }
 
 function checked(backlog: unknown): Backlog {
-  const { kind, cluster, name, waiting, oldestWait, refused } = propertiesOf(
-    backlog,
-  );
+  const { kind, cluster, name, waiting, oldestWait, refused, cause } =
+    propertiesOf(
+      backlog,
+    );
   const text = (value: unknown): string =>
     typeof value === "string" ? value.slice(0, MAX_NAME) : "";
   const number = (value: unknown): number =>
@@ -91,6 +159,7 @@ function checked(backlog: unknown): Backlog {
     waiting: number(waiting),
     oldestWait: number(oldestWait),
     refused: number(refused),
+    cause: CAUSES.find((one) => one === cause),
   };
 }
 
@@ -114,6 +183,13 @@ export class OutboxMonitor {
     roster.follow({ heard: (names) => this.#heard(names) }, scope.signal);
     const service = serviceOf(scope);
     if (service.monitors.push(this) > 1) return;
+    service.scope.on(
+      "causes",
+      (names, { from }) =>
+        Array.isArray(names) && !internalsOf(scope).isGuest(from)
+          ? causesIn(service, names.slice(0, MAX_BACKLOGS))
+          : [],
+    );
     service.scope.on("backlogs", (_, { from }) => {
       if (!internalsOf(scope).isGuest(from)) return backlogReader(scope).own();
       throw new Error("a guest cannot read the outbox");
@@ -124,6 +200,7 @@ export class OutboxMonitor {
   read(): Promise<readonly Backlog[]> {
     if (this.#checkedAt === null) return Promise.resolve([]);
     return this.#reading ??= this.#outbox.backlogs()
+      .then((backlogs) => withCauses(serviceOf(this.#scope), backlogs))
       .finally(() => this.#reading = null);
   }
 
@@ -172,18 +249,19 @@ export function titleOfBacklog(
 
 /** Returns the problem of a backlog with its remedy, or `null`. `own` is the name of this node's cluster. */
 export function describeBacklog(
-  { kind, cluster, name, waiting, oldestWait, refused }: Backlog,
+  backlog: Backlog,
   own: string,
 ): string | null {
+  const { kind, cluster, name, waiting, oldestWait, refused } = backlog;
   const items = (count: number): string =>
     `${count} ${ITEMS[kind]}${count === 1 ? "" : "s"} of ${quoted(name)}`;
   const cause = cluster === own
-    ? `if their number does not fall, start a server that has this ${kind}, make room in it, or correct the name`
+    ? adviceFor(backlog)
     : `no server has ever used the cluster ${
       quoted(cluster)
     }; correct its name`;
   const problems = [
-    waiting > 0 && oldestWait >= OVERDUE &&
+    isOverdue(backlog) &&
     `the outbox has held ${items(waiting)} for up to ${
       Math.round(oldestWait / 1_000)
     } s: ${cause}`,
@@ -193,4 +271,21 @@ export function describeBacklog(
     } that the ${kind} has refused: their errors are in the SQL view \`jobs\`, and the function \`retry_refused\` offers them again`,
   ].filter((problem) => problem !== false);
   return problems.length > 0 ? printable(problems.join("; ")) : null;
+}
+
+function adviceFor({ kind, cause }: Backlog): string {
+  switch (cause) {
+    case "frozen":
+      return `the ${kind} is frozen; finish the move or restore, or run \`devts unfreeze\``;
+    case "failing":
+      return `the last attempt to move them into the ${kind} has failed; the logs of its servers say why`;
+    case "full":
+      return `the ${kind} is full; make room in it`;
+    case "slow":
+      return `a server has this ${kind}, and is behind; if their number does not fall, check the latency and load of the database and the servers`;
+    case "unserved":
+      return `start a server that has this ${kind}, or correct the name`;
+    default:
+      return `not every server has said why; check that one has this ${kind}, that it has room, and that the database keeps up, or correct the name`;
+  }
 }

@@ -6,6 +6,7 @@ import { MemoryDatabase } from "./_memory.ts";
 import { EMPTY_OUTBOX } from "./_outbox.ts";
 import { databaseStorage } from "./connection.ts";
 import type { Backlog } from "./outbox.ts";
+import { explainBacklog } from "./outbox_monitor.ts";
 
 class Room extends KeyedObject {}
 
@@ -96,4 +97,36 @@ Deno.test("rows that have waited only for an outage of the database cause no war
   assertEquals(log.of("warn").filter((line) => /outbox/.test(line)), []);
   await pass(clock, 70_000);
   assertMatch(log.of("warn").join(), /the outbox has held 1 job/);
+});
+
+Deno.test("the advice follows from what another server knows of the feature", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const database = new MemoryDatabase(clock);
+  const [a, b] = [world.add("a"), world.add("b")];
+  const backlogs = ["slow", "full", "typo"].map((name): Backlog => ({
+    kind: "topic",
+    cluster: a.node.cluster,
+    name,
+    waiting: 1,
+    oldestWait: 60_000,
+    refused: 0,
+  }));
+  const outbox = { ...EMPTY_OUTBOX, backlogs: () => Promise.resolve(backlogs) };
+  for (const { node } of [a, b]) {
+    const storage = databaseStorage(
+      "database",
+      (context) => Object.assign(database.connect(context), { outbox }),
+    );
+    node.use("rooms", objects(Room, { storage }));
+    await passFor(clock, node.start({ join: ["memory://a"] }));
+  }
+  for (const cause of ["slow", "full"] as const) {
+    b.node.use(cause, (scope) => explainBacklog(scope, () => cause));
+  }
+  await pass(clock, 190_000);
+  assertMatch(
+    a.log.of("warn").join("\n"),
+    /"slow".*latency.*\n.*"full".*is full.*\n.*"typo".* s: start a server/,
+  );
 });

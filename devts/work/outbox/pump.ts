@@ -5,6 +5,7 @@
 import type { Scope } from "@devts/node";
 import {
   type DatabaseConnection,
+  explainBacklog,
   followInTests,
   type NewOutboxRow,
   reasonOf,
@@ -48,7 +49,10 @@ export interface OutboxPumpContext {
   /** Returns true if this node owns the object that takes the rows. */
   readonly isOwner: () => boolean;
   /** The objects that take the rows. */
-  readonly objects: Pick<InternalObjects<never>, "servers" | "unlessFrozen">;
+  readonly objects: Pick<
+    InternalObjects<never>,
+    "servers" | "isFrozen" | "unlessFrozen"
+  >;
   /** Time limit of `flush`, in ms. */
   readonly timeout: number;
 }
@@ -72,12 +76,14 @@ export class OutboxPump {
   #isLong = false;
   /** `true` if the last heartbeat or pass has shown rows that wait. */
   #hasRows = false;
+  /** `true` if the feature had no room for a row in the last pass. */
+  #isFull = false;
   #cancelLook: (() => void) | null = null;
   /** Why the last pass has failed, or "". */
   #failure = "";
 
   constructor(context: OutboxPumpContext) {
-    const { scope, connection, isOwner } = context;
+    const { scope, connection, isOwner, objects } = context;
     this.#context = context;
     connection.roster.follow({
       heard: (names) => {
@@ -87,6 +93,14 @@ export class OutboxPump {
     }, scope.signal);
     scope.signal.addEventListener("abort", () => this.#cancelLook?.());
     followInTests(scope, { catchUp: () => this.flush() });
+    explainBacklog(scope, () => {
+      if (objects.isFrozen) return "frozen";
+      if (connection.isCallOnly) return "unserved";
+      // Only the owner keeps making passes.
+      if (!isOwner()) return "slow";
+      if (this.#failure !== "") return "failing";
+      return this.#isFull ? "full" : "slow";
+    });
   }
 
   /** `true` if this node knows of rows that may be committed. It takes no statement, and misses those of others for a second. */
@@ -247,6 +261,7 @@ export class OutboxPump {
     );
     const blockedAt = last === null ? null : await this.#move(last);
     this.#hasRows = blockedAt !== null;
+    this.#isFull = this.#hasRows && this.#isWanted();
     const isOpen = new Set(open);
     for (const [id, time] of asked) {
       const isOld = clock.now() - time > MAX_OPEN_TIME;
