@@ -176,6 +176,7 @@ async function write(
     id: crypto.randomUUID(),
     cluster,
     created,
+    expired: features.map((one) => one.expired ?? created),
     codec: codec.name,
     features: [...counts.keys()],
     coordinations: coordinations.map(({ name }) => name),

@@ -36,6 +36,8 @@ export interface Header {
   readonly cluster: string;
   /** Time at which it began, in ms since 1970. */
   readonly created: number;
+  /** For each of `features`, the time up to which its ids had expired. An outage keeps it before `created`, the default. */
+  readonly expired?: readonly number[] | undefined;
   /** Name of the codec of the values. */
   readonly codec: string;
   readonly features: readonly string[];
@@ -246,6 +248,7 @@ function isHeader(
     id,
     cluster,
     created,
+    expired = [],
     codec,
     features,
     coordinations = [],
@@ -254,10 +257,15 @@ function isHeader(
   } = value ?? {};
   return typeof id === "string" && /^[\w-]{1,64}$/.test(id) &&
     typeof cluster === "string" && typeof codec === "string" &&
-    typeof created === "number" && Math.abs(created) < 2 ** 48 &&
+    isTime(created) &&
+    Array.isArray(expired) && expired.every(isTime) &&
     areNames(features) && new Set(features).size === features.length &&
     areNames(coordinations) && areNames(skipped) &&
     typeof noSnapshot === "string";
+}
+
+function isTime(value: unknown): boolean {
+  return typeof value === "number" && Math.abs(value) < 2 ** 48;
 }
 
 function areTallies(value: unknown): value is Tallies {

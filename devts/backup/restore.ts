@@ -291,14 +291,15 @@ async function firstKeyOf(
 async function prepare(
   client: AdminClient,
   feature: Feature,
-  { id, epoch }: Contents,
+  { id, epoch, created, features, expired }: Contents,
   { onProgress }: RestoreOptions,
 ): Promise<Feature> {
   if (isAt(feature, { stage: "loading", id })) return feature;
   // The source may have given out further tokens since the backup.
   const minEpoch = Math.max(epoch, epochAt(client.scope.wallClock()));
   const freeze = { stage: "clearing", id } as const;
-  const clearing = await client.setFreeze(feature, freeze, minEpoch);
+  const time = expired?.[features.indexOf(feature.name)] ?? created;
+  const clearing = await client.setFreeze(feature, freeze, minEpoch, time);
   await mapAll(partitionsOf([clearing]), async ([, partition]) => {
     const pages = client.pages(clearing, partition, { kind: "clear", freeze });
     for await (const { after } of pages) {

@@ -5,7 +5,12 @@
  *
  * @module
  */
-export { nextContext, type ObjectContext, SCANNED } from "./keyed_object.ts";
+export {
+  type Grace,
+  nextContext,
+  type ObjectContext,
+  SCANNED,
+} from "./keyed_object.ts";
 export type { Segments } from "./owner/segments.ts";
 export { MovedError } from "./replication/quorum.ts";
 export { AlarmLanes, type Expiry } from "./owner/alarm_lanes.ts";

@@ -6,6 +6,15 @@ import type { AbstractPublisher, Publisher } from "./outbox/types.ts";
 import type { Store } from "./owner/key_store.ts";
 import type { Segments } from "./owner/segments.ts";
 
+/** Keeps the ids of requests through an outage: see `placement/uptime.ts`. */
+export interface Grace {
+  /**
+   * Returns the time for which an id stays although its window has ended at `due`, in ms, or 0. Ask again after that
+   * time. The arguments are in ms since 1970.
+   */
+  left(due: number, now: number): number;
+}
+
 /** What an object gets from the node that owns it. */
 export interface ObjectContext {
   readonly key: string;
@@ -28,6 +37,7 @@ export interface ObjectContext {
   setAlarm(at: number | null): void;
   exclusive<T>(work: () => T | Promise<T>): Promise<T>;
   readonly segments: Segments;
+  readonly grace?: Grace | undefined;
   /** The log, if the class has one. */
   readonly log?: ObjectLog | null;
   /** Resolves once all changes so far are committed, or to false if the object has ended before. */

@@ -73,6 +73,8 @@ export interface Traits {
     args: readonly unknown[],
     result: unknown,
   ) => boolean;
+  /** `true` if ids stay stored for long after they have expired, so that a crash must not bring them back. */
+  readonly storesExpiredIds?: boolean;
   /** `true` if its objects have a log. */
   readonly hasLog?: boolean;
   /** Lets its keys be partly loaded. */

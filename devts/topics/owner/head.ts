@@ -158,7 +158,7 @@ export class Head extends KeyedObject<Announcement> {
         calls.seal(end);
       },
     }, tail);
-    const ids = new RecentIds(store, log.tail);
+    const ids = new RecentIds(store, log.tail, own.grace);
     const calls = this.#calls = new LastCalls(store, tail);
     const consumers = this.#consumers = new Consumers(store, {
       ...common,

@@ -1,5 +1,6 @@
 /** The ids of the last messages, by which a topic drops duplicates. */
 import { Writer } from "@devts/node/internal";
+import type { Grace } from "@devts/node/objects/internal";
 import { type Batch, type Encoded, readerOf, recordsOf } from "../batch.ts";
 import { type HeadStore, IDS, numberOf, padded } from "./rows.ts";
 
@@ -16,6 +17,7 @@ interface IdGroup {
 /** The ids in the tail are stored with their messages. Those of each segment get a row. */
 export class RecentIds {
   readonly #store: HeadStore;
+  readonly #grace: Grace | undefined;
   readonly #positions = new Map<string, number>();
   /** The groups, the oldest first. Those before `#oldest` have expired. */
   #groups: IdGroup[] = [];
@@ -23,7 +25,8 @@ export class RecentIds {
   /** Index of the first group that is in no row. */
   #unsealed = 0;
 
-  constructor(store: HeadStore, tail: readonly Batch[]) {
+  constructor(store: HeadStore, tail: readonly Batch[], grace?: Grace) {
+    this.#grace = grace;
     this.#store = store;
     for (const row of store.list<Uint8Array>(IDS)) {
       for (const reader = readerOf(row); !reader.done;) {
@@ -60,7 +63,8 @@ export class RecentIds {
   expire(now: number): void {
     const positions = this.#positions;
     for (let group; (group = this.#groups[this.#oldest]); this.#oldest++) {
-      const isKnown = group.time + WINDOW.time > now &&
+      const due = group.time + WINDOW.time;
+      const isKnown = (due > now || this.#grace?.left(due, now)) &&
         positions.size - group.ids.length < WINDOW.count;
       if (isKnown) break;
       // After a failover, a later group may have the same id.

@@ -240,9 +240,11 @@ export class AdminClient {
     feature: Feature,
     to: Freeze | null,
     minEpoch = 0,
+    expired: number | null = null,
   ): Promise<Feature> {
     const request = {
       feature: feature.name,
+      expired,
       from: feature.freeze,
       to,
       minEpoch,

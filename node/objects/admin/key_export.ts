@@ -59,7 +59,7 @@ export function entryOf(object: LiveObject): KeyEntry {
 }
 
 function addResults(object: LiveObject, rows: Map<string, Uint8Array>): void {
-  for (const row of savedResults(object.storedResults(), object.timeOfDay)) {
+  for (const row of savedResults(object.storedResults())) {
     rows.set(...row);
   }
 }

@@ -88,6 +88,8 @@ export interface FeatureReport {
   /** The highest epoch so far. */
   readonly epoch: number;
   readonly freeze: Freeze | null;
+  /** Time up to which its ids have expired, in ms since 1970, if an outage or a freeze delays that. */
+  readonly expired?: number | null;
   /** Maximum length of a row, and of a chunk, in bytes. */
   readonly maxRow: number;
   readonly maxChunk: number;
@@ -117,6 +119,8 @@ export interface FreezeRequest {
   readonly from: Freeze | null;
   readonly to: Freeze | null;
   readonly minEpoch: number;
+  /** Of a restore: the time up to which the ids in the backup had expired, in ms since 1970. */
+  readonly expired?: number | null;
 }
 
 /** Sends a chunk of a task, or without `bytes`, fetches a chunk of its result. */
@@ -304,6 +308,8 @@ const isCount: Check = (value) =>
 const isStrings: Check = (value) =>
   Array.isArray(value) && value.every(isString);
 const isWire: Check = (value) => isString(value) || value instanceof Uint8Array;
+const isTimeOrMissing: Check = (value) => Number.isFinite(value ?? 0);
+
 const isFreeze: Check = shape<Freeze>({
   stage: (value) => STAGES.some((stage) => stage === value),
   id: (value) => typeof value === "string" && value.length <= 64,
@@ -337,6 +343,7 @@ export const isFeatureReport: (value: unknown) => value is FeatureReport =
     partitions: isCount,
     epoch: isCount,
     freeze: orNull(isFreeze),
+    expired: isTimeOrMissing,
     maxRow: Number.isInteger,
     maxChunk: (value) => isCount(value) && value !== 0,
     methods: orNull(isStrings),
@@ -352,6 +359,7 @@ export const isFreezeRequest: (value: unknown) => value is FreezeRequest =
     feature: isString,
     from: orNull(isFreeze),
     to: orNull(isFreeze),
+    expired: isTimeOrMissing,
     minEpoch: isCount,
   });
 

@@ -11,16 +11,15 @@ import type { Rows } from "./entries.ts";
 const SAVED_RESULT = `${RESERVED}result/`;
 
 /**
- * Yields the rows of a backup for the results among some stored rows of a key, unless they have expired by a time in
- * ms since 1970. A key without data and without an alarm can have such results, too.
+ * Yields the rows of a backup for the results among some stored rows of a key. The restore decides which have
+ * expired. A key without data and without an alarm can have such results, too.
  */
 export function* savedResults(
   stored: Iterable<Row>,
-  timeOfDay: number,
 ): Generator<[name: string, value: Uint8Array]> {
   for (const [name, value] of stored) {
     if (name[0] !== RESULT || value === null) continue;
-    const isKept = (expiryOfKeyed(value) ?? 0) > timeOfDay;
+    const isKept = expiryOfKeyed(value) !== null;
     if (isKept) yield [SAVED_RESULT + name.slice(1), value];
   }
 }

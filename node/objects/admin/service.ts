@@ -20,7 +20,7 @@ import type { OwnedPartition } from "../owner/partition.ts";
 import { type Freeze, isSameFreeze } from "../placement/freeze.ts";
 import { highestEpoch, withMinEpoch } from "../placement/restore.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
-import { nodeOf } from "../placement/table.ts";
+import { expiredIn, nodeOf, servedAt } from "../placement/table.ts";
 import { MovedError, OutageError } from "../replication/quorum.ts";
 import {
   type AdminEvents,
@@ -188,6 +188,7 @@ export class AdminService {
       partitions: current?.partitions.length ?? 0,
       epoch: current ? highestEpoch(current) : 0,
       freeze: current?.freeze ?? null,
+      expired: current && expiredIn(current, scope.wallClock()),
       maxRow,
       maxChunk: this.maxChunk,
       methods: isCallable(feature) ? [...feature.methods] : null,
@@ -207,12 +208,15 @@ export class AdminService {
     const feature = this.#features.get(request.feature);
     if (!feature) return null;
     const [from, to] = [request.from ?? undefined, request.to ?? undefined];
+    const { expired } = request;
+    const restored = typeof expired === "number" &&
+      { served: servedAt(expired) };
     let isConflict = false;
     const isMade = await feature.table.change((table) => {
       isConflict = !!table && !isSameFreeze(table.freeze, from) &&
         !isSameFreeze(table.freeze, to);
       return table && !isConflict
-        ? { ...withMinEpoch(table, request.minEpoch), freeze: to }
+        ? { ...withMinEpoch(table, request.minEpoch), ...restored, freeze: to }
         : null;
     });
     if (!isMade) return isConflict ? false : null;
@@ -288,9 +292,9 @@ export class AdminService {
     partition: number,
     task: ReceivedTask,
   ): Promise<TaskResult | null> {
-    const { codec, wallClock } = this.scope;
+    const { codec } = this.scope;
     const traits = storedTraitsOf(Class) ?? {};
-    const context = { name, codec, wallClock, traits, exports: this.#exports };
+    const context = { name, codec, traits, exports: this.#exports };
     return backupServiceOf(this.scope).snapshots.read(
       id,
       name,

@@ -33,7 +33,6 @@ export interface SnapshotContext {
   /** Empty for a class of the application. */
   readonly traits: Traits;
   readonly exports: Exports;
-  readonly wallClock: () => number;
 }
 
 /** One partition in a snapshot. */
@@ -86,7 +85,7 @@ export async function exportSnapshot(
         (!cold || cold.partialFrom !== undefined);
       if (!isWhole && last === null) return await begin(key);
       if (!isWhole) break;
-      entries.push({ key, alarm: head.alarm, rows: saved(source, head, rows) });
+      entries.push({ key, alarm: head.alarm, rows: saved(head, rows) });
     }
     last = key;
     epoch = Math.max(epoch, head.version[0]);
@@ -121,11 +120,10 @@ function hasData({ rows, alarm }: KeyEntry): boolean {
 
 /** Returns the rows of a backup for some stored rows of a key. */
 function saved(
-  { wallClock }: Source,
   head: Head,
   stored: readonly Row[],
 ): Map<string, Uint8Array> {
-  const rows = new Map(savedResults(stored, wallClock()));
+  const rows = new Map(savedResults(stored));
   for (const [name, value] of head.size > 0 ? stored : []) {
     if (name[0] === DATA && value) rows.set(name.slice(1), value);
   }
@@ -156,7 +154,7 @@ async function* piecesOf(
   const last = new Map<string, Uint8Array>();
   let waiting: (readonly [string, Uint8Array])[] = [];
   for await (const stored of pagesOf(source, key)) {
-    const page = saved(source, head, stored);
+    const page = saved(head, stored);
     if (hasItems && !isPartial) pending?.prepare?.(last, page);
     for (const row of page) {
       if (isPartial && !isCold(cold, row[0])) last.set(...row);

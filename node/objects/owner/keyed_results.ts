@@ -47,6 +47,8 @@ interface KeyedResult extends StoredResult {
 export interface KeyedOwner {
   /** Returns true if a hold keeps the result of a caller. */
   isHeld(caller: string): boolean;
+  /** Returns true if a result has expired whose time ended `overdue` ms ago. An outage delays that. */
+  hasExpired(overdue: number): boolean;
   /** Deletes the row of a result, and its hold. */
   deleted(caller: string, position: number): void;
 }
@@ -137,11 +139,12 @@ export class KeyedResults {
       this.#isSorted = true;
     }
     const isFull = !this.#fits(undefined);
-    const keep = isFull || this.#crowded.size > 0 ? MIN_KEEP : KEEP;
+    const needsRoom = isFull || this.#crowded.size > 0;
     for (const [caller, { at, share }] of this.#results) {
-      if (at > now - keep) break;
+      const hasExpired = this.#owner.hasExpired(now - KEEP - at);
+      if (needsRoom ? at > now - MIN_KEEP : !hasExpired) break;
       // A result without a user may be anybody's, from before a failover.
-      const isDue = isFull || at <= now - KEEP || share === undefined ||
+      const isDue = isFull || hasExpired || share === undefined ||
         this.#crowded.has(share);
       if (isDue && !this.#owner.isHeld(caller)) this.delete(caller);
     }
@@ -171,7 +174,10 @@ export class KeyedResults {
   /** Deletes the results whose stored expiry has passed by a time in ms since 1970. */
   deleteExpired(timeOfDay: number): void {
     for (const [caller, { expiry }] of this.#results) {
-      if (expiry <= timeOfDay && !this.#owner.isHeld(caller)) {
+      if (
+        this.#owner.hasExpired(timeOfDay - expiry) &&
+        !this.#owner.isHeld(caller)
+      ) {
         this.delete(caller);
       }
     }

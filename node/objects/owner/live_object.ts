@@ -120,6 +120,7 @@ export interface LiveObjectContext
   readonly ticks: { readonly now: number };
   /** Returns the time of day in ms since 1970. */
   readonly wallClock: () => number;
+  readonly grace?: ObjectContext["grace"];
   readonly random: () => number;
   readonly quorum: Quorum;
   /** Maximum length of rows and results, in bytes. */
@@ -266,7 +267,7 @@ export class LiveObject
     this.#results = new Results(context.wallClock, () =>
       context.misused(
         `${this.title} has too many results of calls with an idempotencyKey, and deletes those of steps that may still run again; call it with step.call(), or with the publish of the step`,
-      ));
+      ), context.grace);
     this.#outgoing = new OutgoingCalls(this, context.scope);
     for (const [name, value] of rows) {
       if (value === null) continue;
@@ -300,6 +301,10 @@ export class LiveObject
   /** The time of day, in ms since 1970. */
   get timeOfDay(): number {
     return this.#context.wallClock();
+  }
+
+  get grace(): ObjectContext["grace"] {
+    return this.#context.grace;
   }
 
   get token(): number {

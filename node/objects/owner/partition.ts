@@ -88,6 +88,8 @@ export interface PartitionContext extends
   readonly hosts: QuorumContext;
   readonly counters: { loaded: number; alarmErrors: number; repaired: number };
   readonly readOwn: AntiEntropyContext["readOwn"];
+  /** Is called once a partition is open. */
+  onOpen?(): void;
   /** Is called after a partition has loaded an object. */
   onLoaded?(own: OwnedPartition): void;
 }
@@ -665,7 +667,9 @@ export class OwnedPartition {
 
   async #opened(): Promise<void> {
     await this.quorum.opened();
-    this.#openedAt = Math.min(this.#openedAt, this.#context.clock.now());
+    if (this.#openedAt < Infinity) return;
+    this.#openedAt = this.#context.clock.now();
+    this.#context.onOpen?.();
   }
 
   /** Returns the object of a key. If it was not in memory, the next eviction removes it again. */

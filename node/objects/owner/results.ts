@@ -15,6 +15,7 @@ import {
   encodedIn,
   lengthOf,
 } from "../wire/encoded_values.ts";
+import type { Grace } from "../keyed_object.ts";
 import type { Holder } from "../result_holders.ts";
 import { RESULT, type Row } from "../wire/replica.ts";
 import { encodeHolder, HOLD, type Hold, holdOf } from "./holds.ts";
@@ -132,11 +133,17 @@ export class Results {
   #keyed: KeyedResults | null = null;
   /** The holds, by the callers of their results. */
   #holds: Map<string, Hold> | null = null;
+  readonly #grace: Grace | undefined;
   readonly #wallClock: () => number;
   readonly #onCrowdedOut: () => void;
 
   /** `onCrowdedOut` is called if a held result is deleted for lack of room. */
-  constructor(wallClock: () => number, onCrowdedOut: () => void = () => {}) {
+  constructor(
+    wallClock: () => number,
+    onCrowdedOut: () => void = () => {},
+    grace?: Grace,
+  ) {
+    this.#grace = grace;
     this.#wallClock = wallClock;
     this.#onCrowdedOut = onCrowdedOut;
   }
@@ -149,6 +156,8 @@ export class Results {
   /** Time from which no caller asks for a result, in ms. */
   neededUntil(now: number): number {
     let until = this.#keyed?.neededUntil ?? -Infinity;
+    const grace = this.#keyed && until <= now ? this.#graceOf(now - until) : 0;
+    if (grace > 0) until = now + grace;
     if (this.#holds?.size) until = Math.max(until, now + KEEP);
     for (const caller of this.#callers.values()) {
       if (caller.results.size > 0) until = Math.max(until, caller.until);
@@ -198,7 +207,8 @@ export class Results {
 
   /** Adds a row of a backup with the next changes, unless it has expired. */
   addSaved(row: Uint8Array, now: number): void {
-    if ((expiryOfKeyed(row) ?? 0) <= this.#wallClock()) return;
+    const overdue = this.#wallClock() - (expiryOfKeyed(row) ?? -Infinity);
+    if (overdue >= 0 && this.#graceOf(overdue) === 0) return;
     const { caller } = headerOf(row);
     const known = caller.startsWith(HOLD)
       ? this.#holds?.get(caller.slice(HOLD.length))
@@ -261,6 +271,12 @@ export class Results {
     const hold = this.#holds?.get(caller);
     if (hold) this.#deleteRow(hold.position);
     return this.#holds?.delete(caller) ?? false;
+  }
+
+  /** Returns the time for which an outage keeps a result that is overdue by a time, both in ms. */
+  #graceOf(overdue: number): number {
+    const now = this.#wallClock();
+    return this.#grace?.left(now - overdue, now) ?? 0;
   }
 
   get #timeOfDay(): number {
@@ -389,6 +405,7 @@ export class Results {
   #keyedResults(): KeyedResults {
     return this.#keyed ??= new KeyedResults({
       isHeld: (caller) => this.#holds?.has(caller) === true,
+      hasExpired: (overdue) => overdue >= 0 && this.#graceOf(overdue) === 0,
       deleted: (caller, position) => {
         this.#deleteRow(position);
         if (this.release(caller)) this.#onCrowdedOut();

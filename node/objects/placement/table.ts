@@ -40,6 +40,31 @@ export interface ObjectTable {
   readonly removed?: readonly string[];
   /** Set while the objects take no calls: see `freeze.ts`. */
   readonly freeze?: Freeze | undefined;
+  /** Is missing after a change by 0.5.0. */
+  readonly served?: Served | undefined;
+}
+
+/** The clock by which ids expire: see `uptime.ts`. All times are in ms since 1970. */
+export interface Served {
+  /** The last time at which all partitions are known to have served. */
+  readonly at: number;
+  /** What the clock showed then. */
+  readonly expired: number;
+  /** End of the last grace period. */
+  readonly until: number;
+}
+
+/** Returns the record of a feature that has served until a time, without an outage. */
+export function servedAt(at: number): Served {
+  return { at, expired: at, until: 0 };
+}
+
+/** Returns the time up to which ids have expired, in ms since 1970; `null` if that is the time of day. */
+export function expiredIn(
+  { served, freeze }: ObjectTable,
+  now: number,
+): number | null {
+  return served && (freeze || now < served.until) ? served.expired : null;
 }
 
 /** Returns the hosts that should have replicas. Those that are leaving count if too few others are left. */

@@ -3,11 +3,12 @@
  *
  * ```text
  * table      version u8 = 1 · id · number u48 · copies u8 · names u16 and strings · hosts u16 ·
- *            partitions u16 · partition … · [1 u8 · minEpoch u48 · leaving · removed · [freeze]]
+ *            partitions u16 · partition … · [1 u8 · minEpoch u48 · leaving · removed · [freeze · [served]]]
  * partition  owner · epoch · last · copies · next
  * copies     length u8 · host …
  * leaving    length u16 · name …, and so is removed
  * freeze     position of the stage, from 1 on, u8 · id; or 0 u8
+ * served     1 u8 · at u48 · expired u48 · until u48
  * ```
  *
  * A host is the position of its name, from 1 on, or 0 for nobody. The first names are those of the
@@ -77,16 +78,23 @@ export function writeTable(writer: Writer, table: ObjectTable): void {
     writeHosts(copies);
     writeHosts(next ?? []);
   }
-  const { minEpoch = 0, removed = [], freeze } = table;
+  const { minEpoch = 0, removed = [], freeze, served } = table;
   const leaving = table.leaving?.filter((host) => hosts.includes(host)) ?? [];
-  if (minEpoch + leaving.length + removed.length === 0 && !freeze) return;
+  if (minEpoch + leaving.length + removed.length === 0 && !freeze && !served) {
+    return;
+  }
   writer.u8(1);
   writer.u48(minEpoch);
   for (const list of [leaving, removed]) {
     writer.u16(list.length);
     for (const name of list) writer.text(name);
   }
-  if (freeze) writeFreeze(writer, freeze);
+  if (freeze || served) writeFreeze(writer, freeze);
+  if (!served) return;
+  writer.u8(1);
+  for (const time of [served.at, served.expired, served.until]) {
+    writer.u48(Math.max(0, Math.floor(time)));
+  }
 }
 
 /** Writes a freeze, or that there is none. */
@@ -147,5 +155,10 @@ export function readTable(reader: Reader): ObjectTable {
     removed: readNames(),
   };
   const freeze = reader.done ? undefined : readFreeze(reader);
-  return freeze ? { ...whole, freeze } : whole;
+  const served = !reader.done && reader.u8() === 1 && {
+    at: reader.u48(),
+    expired: reader.u48(),
+    until: reader.u48(),
+  };
+  return { ...whole, ...freeze && { freeze }, ...served && { served } };
 }
