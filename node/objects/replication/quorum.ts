@@ -34,6 +34,11 @@ const RETRY = 50;
 const POLL = 100;
 /** Time after which the owner gives up if no majority has answered, in ms. */
 const OUTAGE_TIMEOUT = 5_000;
+/**
+ * Number of unanswered questions that the owner has given up on, at which it stops asking their host. A database keeps
+ * each question until it can answer, so a long outage would fill the memory.
+ */
+const MAX_ABANDONED = 4;
 /** Time for which the owner usually waits for the last hosts, in ms. */
 const GRACE = 20;
 
@@ -104,6 +109,8 @@ export class Quorum {
   readonly #sealed = new Set<string>();
   readonly #sealing = new Set<string>();
   readonly #leases = new Map<string, number>();
+  /** The number of abandoned questions of each host that has any. */
+  #abandoned: Map<string, number> | null = null;
   #leaseEnd = 0;
   /** When it may ask for leases again. */
   #renewsAt = 0;
@@ -344,7 +351,9 @@ export class Quorum {
     // The other leases are renewed in the same message. This one needs answers to questions after the call.
     const now = this.#context.clock.now();
     this.#renewsAt = now + RETRY;
-    this.#context.renewAll(now);
+    if (this.members.some((host) => this.#mayAsk(host))) {
+      this.#context.renewAll(now);
+    }
     const agreed = new Set<string>();
     await this.#askAll(
       (replica, term) => replica.confirm(term),
@@ -368,20 +377,44 @@ export class Quorum {
     /** When hosts are asked again that have not answered. */
     const again = new Map<string, number>();
     const { clock } = this.#context;
-    const isUnasked = (host: string): boolean => again.get(host) !== Infinity;
-    await this.#until(() => {
-      const now = clock.now();
-      for (const host of this.members) {
-        if ((again.get(host) ?? 0) > now || !this.isAlive(host)) continue;
-        again.set(host, Infinity);
-        this.ask(host, question, grants).then((answer) => {
-          if (isOk(answer)) onAnswer(host, answer.ok);
-          else again.set(host, clock.now() + RETRY);
-          this.#changed();
-        });
-      }
-      return isDone();
-    }, () => this.members.some(isUnasked));
+    const unanswered = new Set<string>();
+    const isUnasked = (host: string): boolean =>
+      again.get(host) !== Infinity && this.#mayAsk(host);
+    let isAbandoned = false;
+    try {
+      await this.#until(() => {
+        const now = clock.now();
+        for (const host of this.members) {
+          if ((again.get(host) ?? 0) > now || !this.isAlive(host)) continue;
+          if (!this.#mayAsk(host)) continue;
+          again.set(host, Infinity);
+          unanswered.add(host);
+          this.ask(host, question, grants).then((answer) => {
+            unanswered.delete(host);
+            if (isAbandoned) this.#countAbandoned(host, -1);
+            if (isOk(answer)) onAnswer(host, answer.ok);
+            else again.set(host, clock.now() + RETRY);
+            this.#changed();
+          });
+        }
+        return isDone();
+      }, () => this.members.some(isUnasked));
+    } catch (error) {
+      isAbandoned = true;
+      for (const host of unanswered) this.#countAbandoned(host, 1);
+      throw error;
+    }
+  }
+
+  #mayAsk(host: string): boolean {
+    return (this.#abandoned?.get(host) ?? 0) < MAX_ABANDONED;
+  }
+
+  #countAbandoned(host: string, change: number): void {
+    const counts = this.#abandoned ??= new Map<string, number>();
+    const count = (counts.get(host) ?? 0) + change;
+    if (count > 0) counts.set(host, count);
+    else counts.delete(host);
   }
 
   async #seal(host: string): Promise<void> {

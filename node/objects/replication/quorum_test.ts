@@ -159,3 +159,21 @@ Deno.test("an owner asks hosts again that have given no answer", async () => {
     back,
   ]);
 });
+
+Deno.test("questions do not pile up at hosts that answer only after an outage", async () => {
+  const clock = new VirtualClock();
+  const { quorums: [quorum] } = await start(clock);
+  assert(quorum);
+  const outage = Promise.withResolvers<Answer<true>>();
+  let questions = 0;
+  const ask = (): Promise<ReadonlyMap<string, true>> =>
+    quorum.gather(() => (questions++, outage.promise));
+  for (let i = 0; i < 100; i++) {
+    await clock.settle(assertRejects(ask, OutageError));
+  }
+  assertEquals(questions, 4 * HOSTS.copies.length);
+
+  const answers = ask();
+  outage.resolve({ ok: true });
+  assertEquals((await clock.settle(answers, 100)).size, HOSTS.copies.length);
+});
