@@ -9,6 +9,7 @@ import {
   type Outage,
   propertiesOf,
   SharedLease,
+  Sleep,
   unlessAborted,
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
@@ -46,6 +47,8 @@ const MAX_PATIENCE = 16;
 const MIN_PAUSE = 20;
 const MAX_PAUSE = 500;
 const PERMANENT_PAUSE = 2_000;
+/** Average time between the retries of all calls together in an outage, in ms. Each one opens a connection. */
+const SPACING = 100;
 /** Time for which statements must fail before the log says so, in ms. */
 const REPORT_AFTER = 500;
 
@@ -101,6 +104,8 @@ export class Database {
   readonly #running = new Set<Running>();
   /** The last failure of each call that is being retried. Reads may succeed while writes fail. */
   readonly #failing = new Map<object, Failure>();
+  /** The calls that pause longer as many fail. They resume once any failing call succeeds. */
+  readonly #spaced = new Set<Sleep>();
   #since = 0;
   #isReported = false;
   #holds = 0;
@@ -359,7 +364,7 @@ export class Database {
     }
   }
 
-  #pause(
+  async #pause(
     attempt: number,
     { kind }: Failure,
     signal: AbortSignal,
@@ -368,7 +373,15 @@ export class Database {
     const time = kind === "permanent"
       ? PERMANENT_PAUSE
       : backoff(attempt, MIN_PAUSE, MAX_PAUSE);
-    return pause(clock, time * (0.5 + random()), signal);
+    const least = pause(clock, time * (0.5 + random()), signal);
+    const spaced = this.#failing.size * SPACING;
+    if (time >= MAX_PAUSE && spaced > time) {
+      const sleep = new Sleep();
+      this.#spaced.add(sleep);
+      await sleep.take(clock, 2 * spaced * random(), signal);
+      this.#spaced.delete(sleep);
+    }
+    await least;
   }
 
   #failed(key: object, failure: Failure): void {
@@ -386,7 +399,9 @@ export class Database {
   }
 
   #ended(key: object, isAnswered: boolean): void {
-    if (!this.#failing.delete(key) || this.#failing.size > 0) return;
+    if (!this.#failing.delete(key)) return;
+    if (isAnswered) { for (const sleep of this.#spaced) sleep.wake(); }
+    if (this.#failing.size > 0) return;
     if (this.#isReported && isAnswered) {
       const seconds = ((this.#context.clock.now() - this.#since) / 1_000)
         .toFixed(1);
