@@ -12,6 +12,8 @@ import type { Head } from "../owner/head.ts";
 /** Time limit of an attempt, and the pause after one that has failed, in ms. */
 const TIMEOUT = 2_000;
 const PAUSE = 1_000;
+/** Time until the first warning, in ms. A node that has just joined counts as old until it has announced its events. */
+const WARN_AFTER = 5_000;
 /** Interval of the warnings that `compact` waits, in ms. */
 const WARN_INTERVAL = 600_000;
 
@@ -24,9 +26,10 @@ export function configure(
   if (Object.keys(rules).length === 0) return objects.ready;
   const { clock, draining: signal, id } = scope;
   const head = objects.get(HEAD, { timeout: TIMEOUT, signal });
-  let warnAt = -Infinity;
+  let warnAt: number | undefined;
   const isInForce = (old: readonly string[] | undefined): boolean => {
     if (!rules.compact || old?.length === 0) return true;
+    warnAt ??= clock.now() + WARN_AFTER;
     if (clock.now() < warnAt) return false;
     warnAt = clock.now() + WARN_INTERVAL;
     const who = old?.map((one) => quoted(one)).join(", ") ?? "the owner";
