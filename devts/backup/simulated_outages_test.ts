@@ -59,7 +59,7 @@ class Cluster {
   readonly #effects: string[] = [];
   readonly #positions = new Set<unknown>();
 
-  constructor(readonly hasDisks: boolean) {}
+  constructor(readonly hasDisks: boolean, readonly ids: string[]) {}
 
   get server(): ReturnType<typeof application> {
     return this.#servers.values().next().value ?? fail("no server runs");
@@ -69,12 +69,12 @@ class Cluster {
     return this.network.machines.find((one) => one.id === id);
   }
 
-  async start(ids = IDS): Promise<void> {
+  async start(ids = this.ids): Promise<void> {
     for (const id of ids) {
       if (this.machine(id)) this.machine(id)?.restart();
       else this.network.machine(id, { start: (one) => this.#run(one) });
     }
-    await this.clock.passUntil(() => this.#servers.size === IDS.length);
+    await this.clock.passUntil(() => this.#servers.size === this.ids.length);
     await this.clock.pass(15_000);
   }
 
@@ -138,7 +138,7 @@ class Cluster {
     const disk = this.#disks.get(id) ?? new Disk();
     this.#disks.set(id, disk);
     const stored = this.hasDisks
-      ? { storage: disk.attach(machine), voters: IDS }
+      ? { storage: disk.attach(machine), voters: this.ids }
       : {
         storage: databaseStorage(
           "test",
@@ -155,7 +155,7 @@ class Cluster {
     const server = application(node, this.#effects);
     await node.start({
       listen: `virtual://${id}`,
-      join: IDS.map((one) => `virtual://${one}`),
+      join: this.ids.map((one) => `virtual://${one}`),
     });
     this.#servers.set(id, server);
   }
@@ -175,11 +175,6 @@ const OUTAGES: Record<string, (cluster: Cluster) => Promise<void>> = {
     await crashFor(cluster, DAY);
     await crashFor(cluster, DAY);
     await cluster.deploy();
-  },
-  async "a shutdown of all servers"(cluster) {
-    await cluster.drain();
-    await cluster.clock.pass(2 * DAY);
-    await cluster.start();
   },
   async "a pause of all servers"(cluster) {
     for (const id of IDS) cluster.machine(id)?.pause();
@@ -208,9 +203,13 @@ const OUTAGES: Record<string, (cluster: Cluster) => Promise<void>> = {
 };
 
 for (const storage of ["disks", "a database"]) {
-  const test = (name: string, run: (cluster: Cluster) => Promise<void>): void =>
+  const test = (
+    name: string,
+    run: (cluster: Cluster) => Promise<void>,
+    ids = IDS,
+  ): void =>
     Deno.test(`${name}, with ${storage}`, async () => {
-      const cluster = new Cluster(storage === "disks");
+      const cluster = new Cluster(storage === "disks", ids);
       await cluster.start();
       assertEquals(await cluster.request("first"), ALL);
       await run(cluster);
@@ -236,6 +235,14 @@ for (const storage of ["disks", "a database"]) {
       assertEquals(await cluster.request("first"), ALL);
     });
   }
+
+  test("a clean stop of the only server is no outage", async (cluster) => {
+    for (let day = 0; day < 3; day++) {
+      await cluster.clock.settle(cluster.server.node.close());
+      await crashFor(cluster, DAY);
+      assertEquals(await cluster.request("first"), ALL);
+    }
+  }, ["a"]);
 
   test("ids expire although the servers keep crashing", async (cluster) => {
     await crashFor(cluster, DAY);

@@ -48,7 +48,7 @@ export interface TableFollower {
   /** Returns false if this node must not use a table. */
   accepts?(table: ObjectTable): boolean;
   /** Adds to each change that this node makes. */
-  amend?(table: ObjectTable): ObjectTable;
+  amend?(table: ObjectTable, before: ObjectTable | null): ObjectTable;
   /** Handles a change of the table. */
   follow(): void;
 }
@@ -230,7 +230,9 @@ export class SharedTable {
         const last = Math.max((lost ?? old)?.number ?? 0, table?.minEpoch ?? 0);
         made = table && { ...table, number: last + 1 };
         if (made === null) return undefined;
-        for (const one of this.#followers) made = one.amend?.(made) ?? made;
+        for (const one of this.#followers) {
+          made = one.amend?.(made, old) ?? made;
+        }
         return exchange.packer.pack(encodeTable(made, roomOf(made)));
       });
     } catch (error) {

@@ -3,6 +3,7 @@
  * messages. They expire by a clock that stops during an outage. Afterwards it lags behind the time of day for a
  * **grace period**, which is as long as the outage, and at most 10 minutes. Then it catches up.
  *
+ * A clean stop is no outage: it has answered its calls, and a daily script may use the same id in each run.
  * The ids of jobs and runs expire by the time of day, as applications reuse them on purpose after `keep`.
  *
  * Each owner keeps that clock. The table of partitions carries it through handoffs and restarts: owners add it to each
@@ -44,6 +45,17 @@ type Liveness = Pick<
   Placement,
   "isAlive" | "runsApart" | "isCutOff" | "hostsOf"
 >;
+
+/** Returns a record after a time without an outage. */
+function advanced(last: Served, now: number): Served {
+  const passed = Math.max(0, now - last.at);
+  const at = last.at + passed;
+  return {
+    ...last,
+    at,
+    expired: now < last.until ? last.expired + passed : at,
+  };
+}
 
 /** The outages of a feature, as one of its hosts knows them. */
 export class Uptime implements Grace {
@@ -96,24 +108,23 @@ export class Uptime implements Grace {
     this.#checkedAt = scope.clock.now();
     const last = this.#served = this.#merged(current, now);
     if (!this.#isServing(current)) return void (this.#downAt ??= now);
-    const passed = Math.max(0, now - last.at);
-    const at = last.at + passed;
     if (this.#downAt !== null || this.#checkedAt - before > STALL) {
+      const passed = Math.max(0, now - last.at);
       const rest = Math.max(0, last.until - last.at);
       const until = now + Math.min(rest + passed, MAX_GRACE);
-      this.#served = { ...last, at, until };
-    } else {
-      const expired = now < last.until ? last.expired + passed : at;
-      this.#served = { ...last, at, expired };
-    }
+      this.#served = { ...last, at: last.at + passed, until };
+    } else this.#served = advanced(last, now);
     this.#downAt = null;
   }
 
-  /** Returns a table with what this host knows. */
-  amend(table: ObjectTable): ObjectTable {
+  /** Adds what this host knows to a change of the table. */
+  amend(table: ObjectTable, before: ObjectTable | null): ObjectTable {
     this.check();
-    const served = this.#merged(table, this.#context.scope.wallClock());
-    return { ...table, served };
+    const now = this.#context.scope.wallClock();
+    const served = this.#merged(table, now);
+    const wasStopped = before && !before.freeze && !table.freeze &&
+      before.partitions.every(({ owner, last }) => owner === "" && last !== "");
+    return { ...table, served: wasStopped ? advanced(served, now) : served };
   }
 
   /** Checks the feature and renews its record at intervals, until it closes. */

@@ -43,7 +43,9 @@ class Feature {
   }
 
   restart(outage: number): void {
-    this.current = decodeTable(encodeTable(this.#uptime.amend(this.current)));
+    this.current = decodeTable(
+      encodeTable(this.#uptime.amend(this.current, this.current)),
+    );
     this.now += outage;
     this.#uptime = this.#open();
   }
