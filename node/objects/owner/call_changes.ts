@@ -43,7 +43,7 @@ export function warnOfHandler(
 ): void {
   if (!isFirst(scope, `handler ${method}`)) return;
   warn(
-    `a handler changes an object with a plain call of ${method}() of ${Class.name}, so a retry or a crash repeats that change; use the \`publish\` that the handler gets, or step.call(). If the method is idempotent or async, pass an \`idempotencyKey\` to get()${
+    `a handler changes an object with a plain call of ${method}() of ${Class.name}, so a retry or a crash runs that method again; unless it is idempotent, use the \`publish\` that the handler gets, or step.call()${
       see(line || null)
     }`,
   );
