@@ -28,7 +28,7 @@ import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
 import { Room } from "./room.ts";
 import { checkTables } from "./tables.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
-import { warningsOf, withWarnings } from "./warnings.ts";
+import { notUndone, warningsOf, withWarnings } from "./warnings.ts";
 
 /** A feature in a file. */
 interface Stored {
@@ -134,6 +134,8 @@ export async function restoreWith<E extends object>(
       bytes: source.size,
       features: Array.from(stored, ([name, { keys }]) => ({ name, keys })),
     };
+    const warning = notUndone(summary);
+    if (warning) client.scope.logger.warn(warning);
     return withWarnings(summary, [
       ...coordinations.warnings,
       ...warningsOf(contents.noSnapshot),

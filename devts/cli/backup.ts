@@ -13,7 +13,7 @@ import {
   unfreeze,
 } from "../backup/mod.ts";
 import { isStandardOutput } from "../backup/pipes.ts";
-import { hasHandlers } from "../backup/tables.ts";
+import { notUndone } from "../backup/warnings.ts";
 import { exitOnSignal } from "../compose/shutdown.ts";
 import { namesIn } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
@@ -108,11 +108,8 @@ async function runRestore(
       }),
   );
   const created = new Date(summary.created).toISOString();
-  if (summary.features.some(({ name }) => hasHandlers(name))) {
-    console.error(
-      `Warning: what handlers have done after ${created} is not undone in other databases and systems, and they can get it again under new idempotency keys. Unless the old cluster has been frozen since then, restore or rebuild those tables, and compare the records of those systems with yours`,
-    );
-  }
+  const warning = notUndone(summary);
+  if (warning) console.error(`Warning: ${warning}`);
   if (isJson) return printJson({ file, ...summary });
   printFeatures(summary);
   console.log(
