@@ -185,7 +185,7 @@ export class Retention {
     };
     const time = stats.lag > 0 ? await this.#timeAt(consumer, position) : now;
     // The message is lost, or has the time of a clock that was ahead.
-    const since = time > now ? row.movedAt : time;
+    const since = time > now + MAX_AHEAD ? row.movedAt : time;
     return { ...stats, oldestWait: Math.max(0, now - since) };
   }
 

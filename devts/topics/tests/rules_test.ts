@@ -166,7 +166,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     {
       file: "retention.ts",
-      code: "time > now ? row.movedAt : time",
+      code: "time > now + MAX_AHEAD ? row.movedAt : time",
       fault: "time",
     },
   ],
