@@ -539,6 +539,31 @@ Deno.test("a cancel rejects the steps beside shielded ones, which go on", async 
   assertEquals((await orders.result(id)).join(""), "rrfff");
 });
 
+Deno.test("the log warns if a cancel rejects a step after a failure, and not otherwise", async () => {
+  using clock = testClock();
+  const log = new Log();
+  await using node = nodeOf(log);
+  const stock = node.use("stock", objects(Stock));
+  const parcels = node.use("parcels", workflow(parcelOf([])));
+  const orders = node.use(
+    "orders",
+    workflow(async (step, count: number) => {
+      await step.call("take", stock.get("tea"), "take", count)
+        .catch(() => step.call("return", parcels, "a"));
+      await step.call("ship", parcels, "b");
+    }),
+  );
+  for (const count of [1, 99]) {
+    const id = await orders.start(count);
+    await clock.advance(0);
+    await orders.cancel(id);
+    await clock.advance(MINUTE);
+  }
+  assertEquals(log.of("warn").join().match(/\w+(?=" is cancelled after)/g), [
+    "return",
+  ]);
+});
+
 Deno.test("the log warns once if Promise.all abandons a child, and not of Promise.allSettled", async () => {
   using clock = testClock();
   const log = new Log();

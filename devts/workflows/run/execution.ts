@@ -82,6 +82,8 @@ const RENEWAL = OVERDUE / 6;
 const LEAVING_CHECK = 1_000;
 /** Difference up to which two times of a step count as the same, in ms. Its start is read from the clock separately. */
 const SAME_TIME = 1_000;
+/** Delay of a timeout from which the log warns, in ms. */
+const LATE = 60_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
 
@@ -203,6 +205,8 @@ export class Execution {
   #hasLostResult = false;
   /** `true` from the turn of a failed step until `advance` goes on. */
   #hasSeenFailure = false;
+  /** `true` from the turn of the first failed step on. */
+  #mayCompensate = false;
   #hasProgressed = false;
   #hasStarted = false;
   #prepared: Promise<void> | null = null;
@@ -520,7 +524,7 @@ export class Execution {
     if (row.isLost) return this.#lose(row.error);
     const error = errorOf(row.error);
     if (row.isCancelled) this.#cancellations.add(error);
-    else this.#hasSeenFailure = true;
+    else this.#hasSeenFailure = this.#mayCompensate = true;
     call.interest.state = "rejected";
     call.reject(error);
   }
@@ -815,7 +819,7 @@ export class Execution {
         const again = this.#children.wake(call, now);
         if (again !== null) this.#waits.add(call, again);
       } else if (message) this.#deliver(call, message);
-      else this.#end(call, {});
+      else this.#timeOut(call, now);
     }
     // A request is in the outbox already, so its row must not wait for the next turn.
     if (this.#children.size > 0) this.#save();
@@ -947,6 +951,26 @@ export class Execution {
     );
   }
 
+  /** Ends a sleep, or a wait without a message. */
+  #timeOut(call: Call, now: number): void {
+    const { due = now, started = now } = call.row ?? {};
+    const isWait = call.request.kind === "waitFor" && !call.interest.hasLost;
+    if (isWait && now - Math.max(due, started) > LATE) {
+      this.#warnOfStep(
+        call,
+        "times out over a minute late, as after an outage. Its message may have been sent meanwhile, and not have arrived: ask the sender",
+      );
+    }
+    this.#end(call, {});
+  }
+
+  #warnOfStep({ name }: Call, what: string): void {
+    const message = `the step ${
+      quoted(name)
+    } ${what}. Further runs are not logged`;
+    this.#warnOnce(message, message);
+  }
+
   /** Warns of a habit of the function, unless another run has. */
   #warnOnce(habit: string, message: string): void {
     warnOnce(
@@ -959,6 +983,12 @@ export class Execution {
   #rejectOpen(): void {
     for (const call of [...this.#open]) {
       if (call.isShielded) continue;
+      if (this.#mayCompensate && (isDo(call) || isChild(call))) {
+        this.#warnOfStep(
+          call,
+          "is cancelled after an earlier step has failed. If it was to undo work, do that by hand, and write it with step.shielded",
+        );
+      }
       this.#end(call, { error: CANCELLED, isCancelled: true });
     }
     // No step runs, so the shielded ones begin or wait anew.

@@ -462,6 +462,24 @@ Deno.test("result rejects while no server executes runs, but outlasts an outage 
   await passFor(site.clock, early);
 });
 
+Deno.test("the log warns of a wait whose time has ended during an outage", async () => {
+  await using site = new Site();
+  const run = async (step: Step): Promise<void> => {
+    await step.waitFor("seen", { timeout: 1_000 });
+    await step.waitFor("paid", { timeout: 60_000 });
+  };
+  const old = await site.serve("a", run);
+  await site.start(old.flow, 1);
+  await pass(site.clock, 5_000);
+  await passFor(site.clock, old.node.close());
+  site.skew = HOUR;
+  const next = await site.serve("b", run);
+  await passFor(site.clock, next.flow.result("0"));
+  assertEquals(site.log.of("warn").join().match(/\w+(?=" times out)/g), [
+    "paid",
+  ]);
+});
+
 Deno.test("a run that executes is due again after the clock was set back", async () => {
   await using site = new Site();
   site.skew = HOUR;
