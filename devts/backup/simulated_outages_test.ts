@@ -1,5 +1,5 @@
 /** Idempotency keys and the ids of messages outlast every kind of outage, on both storages, in virtual time. */
-import { assertEquals, fail } from "@std/assert";
+import { assertEquals, assertMatch, fail } from "@std/assert";
 import { Node } from "@devts/node";
 import { databaseStorage } from "@devts/node/internal";
 import { KeyedObject } from "@devts/node/objects";
@@ -54,6 +54,7 @@ class Cluster {
   readonly network = new VirtualNetwork({ seed: 1, latency: 1 });
   readonly clock = this.network.clock;
   database = new MemoryDatabase(this.clock, 1);
+  readonly log = new Log();
   readonly #disks = new Map<string, Disk>();
   readonly #servers = new Map<string, ReturnType<typeof application>>();
   readonly #effects: string[] = [];
@@ -150,7 +151,7 @@ class Cluster {
       ...simulatedParts(machine),
       ...stored,
       insecure: true,
-      logger: new Log(),
+      logger: this.log,
     });
     const server = application(node, this.#effects);
     await node.start({
@@ -223,6 +224,9 @@ for (const storage of ["disks", "a database"]) {
       assertEquals(await cluster.request("other"), ALL);
       // Jobs and runs expire by the time of day.
       assertEquals(await cluster.request("first"), ["job", "run"]);
+      const warnings = cluster.log.of("warn").join();
+      assertMatch(warnings, /drops the message "first"/);
+      assertMatch(warnings, /the job "first" is added again/);
     });
   }
 
@@ -240,8 +244,11 @@ for (const storage of ["disks", "a database"]) {
     for (let day = 0; day < 3; day++) {
       await cluster.clock.settle(cluster.server.node.close());
       await crashFor(cluster, DAY);
+      // The first sweep deletes the results of calls.
+      await cluster.clock.pass(1.5 * MINUTE);
       assertEquals(await cluster.request("first"), ALL);
     }
+    assertEquals(cluster.log.of("warn").join().match(/outage/), null);
   }, ["a"]);
 
   test("ids expire although the servers keep crashing", async (cluster) => {

@@ -274,14 +274,21 @@ export class JobTable {
 
   /**
    * Deletes the jobs that finished before a time, and the oldest ones above the limits. Returns the time at
-   * which the next one finished, or `Infinity` if none is known.
+   * which the next one finished, or `Infinity` if none is known. A job counts as finished `graceOf` ms after
+   * `before`, unless that is 0.
    */
-  expire(status: Finished, before: number): number {
+  expire(
+    status: Finished,
+    before: number,
+    graceOf?: (job: Entry) => number,
+  ): number {
     const list = this.#lists[status];
     for (let job = this.oldest(status); job; job = this.oldest(status)) {
-      const isKept = job.ended > before &&
+      const grace = graceOf?.(job);
+      const ended = grace ? before + grace : job.ended;
+      const isKept = ended > before &&
         this.limits.allowFinished(status, this.#counts[status], list.size);
-      if (isKept) return job.ended;
+      if (isKept) return ended;
       this.delete(job.id);
     }
     return Infinity;

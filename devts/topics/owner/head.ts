@@ -158,7 +158,7 @@ export class Head extends KeyedObject<Announcement> {
         calls.seal(end);
       },
     }, tail);
-    const ids = new RecentIds(store, log.tail, own.grace);
+    const ids = new RecentIds(store, log.tail, own.grace, common.warn);
     const calls = this.#calls = new LastCalls(store, tail);
     const consumers = this.#consumers = new Consumers(store, {
       ...common,

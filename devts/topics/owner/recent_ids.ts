@@ -1,8 +1,8 @@
 /** The ids of the last messages, by which a topic drops duplicates. */
-import { Writer } from "@devts/node/internal";
+import { quoted, Writer } from "@devts/node/internal";
 import type { Grace } from "@devts/node/objects/internal";
 import { type Batch, type Encoded, readerOf, recordsOf } from "../batch.ts";
-import { type HeadStore, IDS, numberOf, padded } from "./rows.ts";
+import { type HeadStore, IDS, lowerBound, numberOf, padded } from "./rows.ts";
 
 /** An id is known for this time in ms, or until this number of others have followed its batch. */
 const WINDOW = { time: 600_000, count: 100_000 };
@@ -24,8 +24,18 @@ export class RecentIds {
   #oldest = 0;
   /** Index of the first group that is in no row. */
   #unsealed = 0;
+  /** Time of the last `expire`, in ms since 1970. */
+  #now = 0;
+  /** `null` once it has been called. */
+  #warn: ((message: string) => void) | null;
 
-  constructor(store: HeadStore, tail: readonly Batch[], grace?: Grace) {
+  constructor(
+    store: HeadStore,
+    tail: readonly Batch[],
+    grace: Grace | undefined,
+    warn: (message: string) => void,
+  ) {
+    this.#warn = warn;
     this.#grace = grace;
     this.#store = store;
     for (const row of store.list<Uint8Array>(IDS)) {
@@ -45,7 +55,22 @@ export class RecentIds {
   }
 
   positionOf(id: string): number | undefined {
-    return this.#positions.get(id);
+    const position = this.#positions.get(id);
+    if (position !== undefined && this.#warn && this.#isOverdue(position)) {
+      this.#warn(
+        `drops the message ${
+          quoted(id)
+        } as a retry, although its id is over 10 minutes old, as an outage does not count. If it is a new message, give it a new id`,
+      );
+      this.#warn = null;
+    }
+    return position;
+  }
+
+  #isOverdue(position: number): boolean {
+    const next = lowerBound(this.#groups, ({ first }) => first > position);
+    return (this.#groups[next - 1]?.time ?? Infinity) + WINDOW.time <=
+      this.#now;
   }
 
   /** Remembers the ids of a batch. */
@@ -61,6 +86,7 @@ export class RecentIds {
 
   /** Forgets the ids that have left the window. */
   expire(now: number): void {
+    this.#now = now;
     const positions = this.#positions;
     for (let group; (group = this.#groups[this.#oldest]); this.#oldest++) {
       const due = group.time + WINDOW.time;
