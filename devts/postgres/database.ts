@@ -49,6 +49,8 @@ const MAX_PAUSE = 500;
 const PERMANENT_PAUSE = 2_000;
 /** Average time between the retries of all calls together in an outage, in ms. Each one opens a connection. */
 const SPACING = 100;
+/** Longest average pause of one call for that, in ms. The others may end, and then none wakes it. */
+const MAX_SPACED = 5_000;
 /** Time for which statements must fail before the log says so, in ms. */
 const REPORT_AFTER = 500;
 
@@ -374,7 +376,7 @@ export class Database {
       ? PERMANENT_PAUSE
       : backoff(attempt, MIN_PAUSE, MAX_PAUSE);
     const least = pause(clock, time * (0.5 + random()), signal);
-    const spaced = this.#failing.size * SPACING;
+    const spaced = Math.min(this.#failing.size * SPACING, MAX_SPACED);
     if (time >= MAX_PAUSE && spaced > time) {
       const sleep = new Sleep();
       this.#spaced.add(sleep);
@@ -400,7 +402,7 @@ export class Database {
 
   #ended(key: object, isAnswered: boolean): void {
     if (!this.#failing.delete(key)) return;
-    if (isAnswered) { for (const sleep of this.#spaced) sleep.wake(); }
+    if (isAnswered) this.#spaced.forEach((sleep) => sleep.wake());
     if (this.#failing.size > 0) return;
     if (this.#isReported && isAnswered) {
       const seconds = ((this.#context.clock.now() - this.#since) / 1_000)

@@ -4,7 +4,7 @@ import { Log } from "../../node/tests/_support.ts";
 import { call, Database } from "./database.ts";
 import { anything, array } from "./results.ts";
 
-Deno.test("many failing calls retry about ten times a second together, and all resume at once", async () => {
+Deno.test("50 failing calls retry about ten times a second together, and all resume at once", async () => {
   const clock = new VirtualClock();
   let isDown = true;
   let attempts = 0;
@@ -22,7 +22,7 @@ Deno.test("many failing calls retry about ten times a second together, and all r
     "devts",
     { clock, logger: new Log(), random: seededRandom(1), wallClock: Date.now },
   );
-  const calls = Array.from({ length: 200 }, () =>
+  const calls = Array.from({ length: 50 }, () =>
     database.retry(
       { ...call("list", {}, array(anything)), isUnstamped: true },
       new AbortController().signal,
