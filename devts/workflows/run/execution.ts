@@ -205,7 +205,7 @@ export class Execution {
   #hasLostResult = false;
   /** `true` from the turn of a failed step until `advance` goes on. */
   #hasSeenFailure = false;
-  /** `true` from the turn of the first failed step on. */
+  /** `true` from the turn of a failed step until the log has warned of a cancel. */
   #mayCompensate = false;
   #hasProgressed = false;
   #hasStarted = false;
@@ -956,19 +956,14 @@ export class Execution {
     const { due = now, started = now } = call.row ?? {};
     const isWait = call.request.kind === "waitFor" && !call.interest.hasLost;
     if (isWait && now - Math.max(due, started) > LATE) {
-      this.#warnOfStep(
-        call,
-        "times out over a minute late, as after an outage. Its message may have been sent meanwhile, and not have arrived: ask the sender",
+      this.#warnOnce(
+        `times out late in ${call.name}`,
+        `the step ${
+          quoted(call.name)
+        } times out over a minute late, as after an outage. Its message may have been sent meanwhile, and not have arrived: ask the sender. The same may hold for other runs`,
       );
     }
     this.#end(call, {});
-  }
-
-  #warnOfStep({ name }: Call, what: string): void {
-    const message = `the step ${
-      quoted(name)
-    } ${what}. Further runs are not logged`;
-    this.#warnOnce(message, message);
   }
 
   /** Warns of a habit of the function, unless another run has. */
@@ -984,9 +979,11 @@ export class Execution {
     for (const call of [...this.#open]) {
       if (call.isShielded) continue;
       if (this.#mayCompensate && (isDo(call) || isChild(call))) {
-        this.#warnOfStep(
-          call,
-          "is cancelled after an earlier step has failed. If it was to undo work, do that by hand, and write it with step.shielded",
+        this.#mayCompensate = false;
+        this.#context.scope.logger.warn(
+          `in the run ${quoted(this.#run.id)}, the step ${
+            quoted(call.name)
+          } is cancelled after an earlier step has failed. If it was to undo work, do that by hand, and write it with step.shielded`,
         );
       }
       this.#end(call, { error: CANCELLED, isCancelled: true });
