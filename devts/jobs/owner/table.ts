@@ -274,8 +274,8 @@ export class JobTable {
 
   /**
    * Deletes the jobs that finished before a time, and the oldest ones above the limits. Returns the time at
-   * which the next one finished, or `Infinity` if none is known. A job counts as finished `graceOf` ms after
-   * `before`, unless that is 0.
+   * which the next one finished, or `Infinity` if none is known. `graceOf` returns how much longer an expired
+   * job stays, in ms.
    */
   expire(
     status: Finished,

@@ -60,7 +60,7 @@ export class RecentIds {
       this.#warn(
         `drops the message ${
           quoted(id)
-        } as a retry, although its id is over 10 minutes old, as an outage does not count. If it is a new message, give it a new id`,
+        } as a retry, although its id is over 10 minutes old, as ids do not age in an outage. If it is a new message, give it a new id`,
       );
       this.#warn = null;
     }
