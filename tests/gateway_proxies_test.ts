@@ -49,6 +49,8 @@ async function start(recheck: number, settings = PASS_HOST) {
             modes.set(searchParams.get("client"), searchParams.get("mode"));
           }
           if (pathname.startsWith("/api/")) return handler(request);
+          // A browser may ask for it late, so it must not reset the cookie of a test.
+          if (pathname === "/favicon.ico") return new Response();
           return new Response(pathname === "/empty" ? "" : PAGE, {
             headers: { "content-type": "text/html", "set-cookie": "user=ada" },
           });
