@@ -1,4 +1,4 @@
-/** What a freeze costs a running cluster. */
+/** Tests the duration and the log lines of a frozen backup. */
 import { assertEquals, assertLess } from "@std/assert";
 import { Cluster } from "./_clusters.ts";
 import { MemoryFile } from "./_memory_file.ts";

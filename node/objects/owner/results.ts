@@ -208,7 +208,7 @@ export class Results {
   /** Adds a row of a backup with the next changes, unless it has expired. */
   addSaved(row: Uint8Array, now: number): void {
     const overdue = this.#wallClock() - (expiryOfKeyed(row) ?? -Infinity);
-    if (overdue >= 0 && this.#graceOf(overdue) === 0) return;
+    if (this.#hasExpired(overdue)) return;
     const { caller } = headerOf(row);
     const known = caller.startsWith(HOLD)
       ? this.#holds?.get(caller.slice(HOLD.length))
@@ -271,6 +271,10 @@ export class Results {
     const hold = this.#holds?.get(caller);
     if (hold) this.#deleteRow(hold.position);
     return this.#holds?.delete(caller) ?? false;
+  }
+
+  #hasExpired(overdue: number): boolean {
+    return overdue >= 0 && this.#graceOf(overdue) === 0;
   }
 
   /** Returns the time for which an outage keeps a result that is overdue by a time, both in ms. */
@@ -405,7 +409,7 @@ export class Results {
   #keyedResults(): KeyedResults {
     return this.#keyed ??= new KeyedResults({
       isHeld: (caller) => this.#holds?.has(caller) === true,
-      hasExpired: (overdue) => overdue >= 0 && this.#graceOf(overdue) === 0,
+      hasExpired: (overdue) => this.#hasExpired(overdue),
       deleted: (caller, position) => {
         this.#deleteRow(position);
         if (this.release(caller)) this.#onCrowdedOut();

@@ -63,8 +63,8 @@ export class Uptime implements Grace {
   readonly #placement: Liveness;
   /** `null` while this host owns nothing. */
   #served: Served | null = null;
-  /** When this host noticed the present outage, in ms since 1970; `null` if there is none. */
-  #downAt: number | null = null;
+  /** `true` if this host has noticed an outage that has not ended. */
+  #isDown = false;
   /** Time of the last check on the monotonic clock, in ms. */
   #checkedAt = 0;
   #renewal: Promise<unknown> | null = null;
@@ -76,11 +76,11 @@ export class Uptime implements Grace {
 
   left(due: number, now: number): number {
     const isStale = this.#served && now - this.#served.at > STALL;
-    if (isStale && this.#downAt === null) this.check();
+    if (isStale && !this.#isDown) this.check();
     // The jumps of a test clock are no outage.
     if (!this.#served || isUnderTestClock()) return 0;
     const { at, expired, until } = this.#served;
-    if (this.#downAt === null) {
+    if (!this.#isDown) {
       return Math.max(0, Math.min(due + at - expired, until) - now);
     }
     return due <= expired ? 0 : Math.min(MAX_GRACE, Math.max(now - at, CHECK));
@@ -90,12 +90,12 @@ export class Uptime implements Grace {
   acquired(): void {
     const now = this.#context.scope.wallClock();
     this.#served = this.#merged(this.#context.table.current, now);
-    this.#downAt ??= now;
+    this.#isDown = true;
   }
 
   /** Notes that a partition is open. The last one ends the outage. */
   opened(): void {
-    const isLast = this.#downAt !== null &&
+    const isLast = this.#isDown &&
       this.#context.owned.values().every(({ quorum }) => quorum.isOpen);
     if (isLast) this.check();
   }
@@ -107,14 +107,14 @@ export class Uptime implements Grace {
     const [now, before] = [scope.wallClock(), this.#checkedAt];
     this.#checkedAt = scope.clock.now();
     const last = this.#served = this.#merged(current, now);
-    if (!this.#isServing(current)) return void (this.#downAt ??= now);
-    if (this.#downAt !== null || this.#checkedAt - before > STALL) {
+    if (!this.#isServing(current)) return void (this.#isDown = true);
+    if (this.#isDown || this.#checkedAt - before > STALL) {
       const passed = Math.max(0, now - last.at);
       const rest = Math.max(0, last.until - last.at);
       const until = now + Math.min(rest + passed, MAX_GRACE);
       this.#served = { ...last, at: last.at + passed, until };
     } else this.#served = advanced(last, now);
-    this.#downAt = null;
+    this.#isDown = false;
   }
 
   /** Adds what this host knows to a change of the table. */
@@ -133,7 +133,10 @@ export class Uptime implements Grace {
     const timers = sharedTimers(clock);
     const tick = (): void => {
       cancel = timers.after(CHECK, tick);
-      if (this.#context.owned.size === 0) this.#served = this.#downAt = null;
+      if (this.#context.owned.size === 0) {
+        this.#served = null;
+        this.#isDown = false;
+      }
       this.check();
       this.#renew(storesExpiredIds ? RENEW : Infinity);
     };
@@ -145,7 +148,7 @@ export class Uptime implements Grace {
   #renew(usualAge: number): void {
     const { table } = this.#context;
     const own = this.#served;
-    if (!own || this.#downAt !== null) return;
+    if (!own || this.#isDown) return;
     const age = own.at < own.until ? RENEW_IN_GRACE : usualAge;
     const isOld = (one: ObjectTable | null): boolean =>
       Math.abs(own.at - (one?.served?.at ?? -Infinity)) >= age;
