@@ -584,6 +584,7 @@ function nodeInternals(
     addressesAt: (ips) => network.addressesAt(ips),
     linkClosedAt: (id) => network.linkClosedAt(id),
     isUnannounced: (id) => services.recipients.isUnannounced(id),
+    releaseOf: (id) => services.interest.releaseOf(id),
     followHandlers: (follower, signal) =>
       services.interest.follow(follower, signal),
     dial: (id, address) => network.dial(id, address),

@@ -11,6 +11,7 @@
  * Each service gets those that it uses in its options. Only the few that tests run without
  * their neighbours get functions.
  */
+import { RELEASE } from "./behaviours/releases.ts";
 import type { Behaviours } from "./behaviours/behaviour.ts";
 import type { NodeContext } from "./context.ts";
 import { acceptingPreEncoded } from "./contracts/pre_encoded.ts";
@@ -207,6 +208,7 @@ export class Services {
     const { id, clock, random, limits, limitHits } = context;
     const { localPeer, router } = network;
     return new Interest({
+      release: RELEASE,
       id,
       clock,
       random,

@@ -133,9 +133,6 @@ export class ClusterSnapshot implements AsyncDisposable {
     const { name } = missing().find(({ name }) => reasons.has(name)) ?? first;
     if (reasons.has(name)) return `${quoted(name)} ${reasons.get(name)}`;
     if (failure !== null) throw new Error(failure);
-    const without = internalsOf(scope).nodesWithout("snapshot");
-    const old = first.servers.find((id) => without.has(id));
-    if (old) return `the server "${old}" runs a version before 0.6.0`;
     throw new Error(`no server with the storage of ${quoted(name)} runs`);
   }
 

@@ -60,6 +60,8 @@ export interface NodeInternals {
   linkClosedAt(id: string): number | null;
   /** Returns true if this node reaches another one, and does not know yet which events it handles. */
   isUnannounced(id: string): boolean;
+  /** Returns the release that a node has announced, or `null`. Only `releases.ts` compares it. */
+  releaseOf(id: string): string | null;
   /** Reports each other node that announces which events it handles, until the signal aborts. */
   followHandlers(follower: (id: string) => void, signal: AbortSignal): void;
   /** Dials a node once. Resolves to `null` if there is a link, and otherwise to the reason. */

@@ -34,7 +34,7 @@ import {
 } from "../wire/object_messages.ts";
 import type { Outcome } from "../../types.ts";
 import type { Exchange, ExchangeEvents } from "../exchange.ts";
-import { tooOld } from "../old_nodes.ts";
+import { tooOld } from "../../behaviours/releases.ts";
 import type { CallRunner } from "../owner/call_runner.ts";
 import { encodeError } from "../owner/replies.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";

@@ -29,7 +29,7 @@ import {
 } from "../wire/encoded_values.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { type Lack, Outages } from "./outages.ts";
-import { tooOld } from "../old_nodes.ts";
+import { tooOld } from "../../behaviours/releases.ts";
 import { keyArgument } from "./shares.ts";
 import { CallChannel, type CallTarget } from "./call_channel.ts";
 import {
