@@ -10,7 +10,6 @@ import { optionsError } from "@devts/node/internal";
 import { tcp } from "@devts/transport/tcp";
 import { compose, type NodeOptions, OPTIONS } from "./compose.ts";
 import { textLine, textLogger } from "./logging.ts";
-import { noticeReload } from "./reloads.ts";
 import { tooOld } from "./runtime.ts";
 
 /**
@@ -43,12 +42,7 @@ export function createNode<E extends object = AnyEvents>(
 ): Node<E>;
 export function createNode<E extends object>(options: NodeOptions): Node<E> {
   try {
-    const parts = nodeParts(options);
-    const node = new Node<E>(parts);
-    if (options.id === undefined && options.identity === undefined) {
-      noticeReload(node, (line) => parts.logger.warn(line));
-    }
-    return node;
+    return new Node<E>(nodeParts(options));
   } catch (error) {
     const isOwn = typeof options !== "object" || error instanceof Error &&
         /^Cannot (create a node|use the secret)/.test(error.message);

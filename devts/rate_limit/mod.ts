@@ -32,7 +32,6 @@ import type {
   RateLimitResult,
   RateLimitRule,
 } from "./types.ts";
-import { warnUnlessRead } from "./unread_refusals.ts";
 
 export type {
   RateLimitCounters,
@@ -151,17 +150,12 @@ export function rateLimit(options: RateLimitOptions): Behaviour<RateLimit> {
     const counts: Counts = memory
       ? new StoredCounts(scope, options, evictions, memory)
       : new MemoryCounts(scope, options, evictions);
-    let hasRefused = false;
     const take = async (
       key: string | number,
       count: number | undefined,
     ): Promise<RateLimitResult> => {
       checkCount("take", count ?? 1, limit);
-      const result = await counts.take(keyOf(key), count ?? 1);
-      if (result.isAllowed || hasRefused || count !== undefined) return result;
-      // The first refusal shows the mistake, so the others cost nothing.
-      hasRefused = true;
-      return warnUnlessRead(scope, result);
+      return await counts.take(keyOf(key), count ?? 1);
     };
     const giveBack = async (
       key: string | number,

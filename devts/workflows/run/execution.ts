@@ -80,8 +80,6 @@ const MAX_TURNS = 100;
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
-/** Difference up to which two times of a step count as the same, in ms. Its start is read from the clock separately. */
-const SAME_TIME = 1_000;
 /** Delay of a timeout from which the log warns, in ms. */
 const LATE = 60_000;
 /** Number of steps that the error of a blocked run names. */
@@ -792,7 +790,6 @@ export class Execution {
     const now = scope.wallClock();
     const asked = this.#asked;
     for (const call of asked) {
-      this.#warnOfTime(call, now);
       const retryAt = call.row?.child?.retryAt;
       if (retryAt !== undefined) this.#waits.add(call, retryAt);
       if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
@@ -928,26 +925,6 @@ export class Execution {
       `a step has failed while the child of ${
         quoted(call.name)
       } still runs, and the function no longer awaits that. The child goes on, so a compensation would miss its effect: use Promise.allSettled instead of Promise.all`,
-    );
-  }
-
-  /** Warns if a step that waits has begun with another duration than the code now passes. */
-  #warnOfTime({ name, request, row }: Call, now: number): void {
-    if (request.kind === "do" || row?.due === undefined) return;
-    const time = request.kind === "call" ? request.timeout : request.time;
-    // A time from the clock differs in each replay: a date, an odd duration, or what is left.
-    if (time instanceof Date || (time ?? 0) % 1_000 !== 0) return;
-    const isSame = [row.due - row.started, Math.max(0, row.due - now)]
-      .some((one) =>
-        one === (time ?? Infinity) ||
-        Math.abs(one - (time ?? Infinity)) < SAME_TIME
-      );
-    if (isSame) return;
-    this.#warnOnce(
-      `changes the time of ${name}`,
-      `the step ${
-        quoted(name)
-      } keeps the time with which it began, although the code now passes another. To extend it for waiting runs, add a further step after it`,
     );
   }
 

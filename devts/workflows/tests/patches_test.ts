@@ -1,5 +1,5 @@
 /** Changing the code with `step.patched` while runs are in flight. */
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import {
   PermanentError,
   type Step,
@@ -134,7 +134,7 @@ Deno.test("a step cannot be the first to ask for a patch", async () => {
   await assertRejects(() => flow.result(id), WorkflowError, "inside another");
 });
 
-Deno.test("the log warns if a deploy changes the time of a step that waits", async () => {
+Deno.test("a step that waits keeps its time if a deploy changes that", async () => {
   await using lab = new Lab();
   const deploy = (timeout: number): Promise<Workflow<void, unknown>> =>
     lab.deploy((step) => step.waitFor("paid", { timeout }));
@@ -147,7 +147,6 @@ Deno.test("the log warns if a deploy changes the time of a step that waits", asy
   const flow = await deploy(7 * DAY);
   await lab.clock.advance(2 * DAY);
   assertEquals(await flow.result(id), null);
-  assertMatch(lab.log.of("warn").join(), /"paid" keeps the time/);
 });
 
 Deno.test("a time that the function computes from the clock is no change", async () => {
