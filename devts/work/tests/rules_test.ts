@@ -239,14 +239,14 @@ const ALARM_FAULTS: readonly Fault[] = [
   ],
   [
     "a handler whose signal a shutdown has aborted runs again, whatever it returns",
-    "live_object.ts",
+    "object_alarm.ts",
     "this.#drain?.signal.throwIfAborted();",
     "",
   ],
   [
     OF_REPEATS,
-    "live_object.ts",
-    "if (this.#isFiring) this.#alarmRepeats();",
+    "object_alarm.ts",
+    "if (this.#isFiring) this.#countRepeat();",
     "",
   ],
 ];

@@ -51,6 +51,7 @@ import {
   storeError,
   storeValue,
 } from "../values.ts";
+import { Advice } from "./advice.ts";
 import { Attempt } from "./attempt.ts";
 import {
   type Call,
@@ -62,12 +63,11 @@ import {
   stepOf,
 } from "./calls.ts";
 import { Children, OUTBOX_CHECK } from "./children.ts";
-import { warnOnce, type WorkflowContext } from "./context.ts";
+import type { WorkflowContext } from "./context.ts";
 import type { Inbox } from "./inbox.ts";
 import type { OwnSteps } from "./own_steps.ts";
 import { Patches } from "./patches.ts";
 import { Progress } from "./progress.ts";
-import { RaceWarnings } from "./race_warnings.ts";
 import { Races, unwatchRaces } from "./races.ts";
 import { type Offer, Readers } from "./readers.ts";
 import { endTurns, guardTurn } from "./rejections.ts";
@@ -80,8 +80,6 @@ const MAX_TURNS = 100;
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
-/** Delay of a timeout from which the log warns, in ms. */
-const LATE = 60_000;
 /** Number of steps that the error of a blocked run names. */
 const NAMED = 3;
 
@@ -168,8 +166,8 @@ export class Execution {
   #asked: Call[] = [];
   readonly #waits: Waits;
   readonly #readers: Readers;
-  readonly #warnings: RaceWarnings;
-  readonly #races = new Races((loser) => this.#warnings.reached(loser));
+  readonly #advice: Advice;
+  readonly #races = new Races((loser) => this.#advice.reached(loser));
   readonly #children: Children;
   readonly #patches = new Patches();
   readonly #progress: Progress;
@@ -201,10 +199,6 @@ export class Execution {
   #lastFollowed = -1;
   /** `true` once it has reached a step whose result is lost. */
   #hasLostResult = false;
-  /** `true` from the turn of a failed step until `advance` goes on. */
-  #hasSeenFailure = false;
-  /** `true` from the turn of a failed step until the log has warned of a cancel. */
-  #mayCompensate = false;
   #hasProgressed = false;
   #hasStarted = false;
   #prepared: Promise<void> | null = null;
@@ -221,7 +215,7 @@ export class Execution {
     this.#context = context;
     this.#run = run;
     this.#readers = new Readers(run.inbox);
-    this.#warnings = new RaceWarnings(context, run.id);
+    this.#advice = new Advice(context, run.id);
     this.#waits = new Waits(this.#readers);
     const { nonce, line } = run.origin;
     const parent = { id: run.id, nonce, line };
@@ -289,7 +283,10 @@ export class Execution {
       if (this.#randomness) {
         this.#fail({ name: "TypeError", message: this.#randomness });
       }
-      if (this.#hasSeenFailure) this.#warnOfAbandoned();
+      // A run that ends compensates for nothing.
+      if (!this.#outcome) {
+        this.#advice.checkAbandoned(() => this.#children.abandoned);
+      }
       const isOver = this.#isOver();
       const isCancelling = this.#run.isCancelling() && !this.#isShielded;
       const isHeld = isCancelling || isOver;
@@ -340,15 +337,7 @@ export class Execution {
   /** Returns the outcome. A call that the function has not awaited is still made, as a `do` is. */
   #conclude(): Outcome | null {
     if (this.#outcome?.state !== "done") return this.#outcome;
-    for (const { name, row } of this.#startChildren(true)) {
-      if (row?.child?.kind === "method") continue;
-      this.#warnOnce(
-        `returns beside ${name}`,
-        `the function returns without awaiting the step ${
-          quoted(name)
-        }, so its child is cancelled: await it, or start the child with the publish of a step`,
-      );
-    }
+    for (const call of this.#startChildren(true)) this.#advice.notAwaited(call);
     this.#save();
     return this.#outcome;
   }
@@ -497,7 +486,7 @@ export class Execution {
     const message =
       `the function calls ${source} outside a step, so each replay gets another value: move it into step.do(), or use step.runId`;
     if (this.#lastSettled <= this.#lastReplayed) this.#randomness ??= message;
-    else this.#warnOnce(source, message);
+    else this.#advice.warnOnce(source, message);
   };
 
   #turn(): void {
@@ -509,7 +498,7 @@ export class Execution {
     if (!next) return;
     const [call, row] = next;
     this.#lastSettled = row.order ?? 0;
-    this.#warnings.settled(call);
+    this.#advice.settled(call);
     const kept = call.interest.hasLost && keptBy(row);
     if (kept) {
       return this.#readers.keep(
@@ -522,7 +511,7 @@ export class Execution {
     if (row.isLost) return this.#lose(row.error);
     const error = errorOf(row.error);
     if (row.isCancelled) this.#cancellations.add(error);
-    else this.#hasSeenFailure = this.#mayCompensate = true;
+    else this.#advice.failed();
     call.interest.state = "rejected";
     call.reject(error);
   }
@@ -614,7 +603,7 @@ export class Execution {
       resolve,
       reject,
     } as Call;
-    this.#warnings.asked(call);
+    this.#advice.asked(call);
     if (row?.kind !== request.kind) this.#firstNew ??= call;
     if (row && row.kind !== request.kind) return promise;
     this.#unasked.delete(key);
@@ -915,54 +904,16 @@ export class Execution {
     this.#hasProgressed ||= this.#repeats.size + this.#run.remote.size === 0;
   }
 
-  #warnOfAbandoned(): void {
-    this.#hasSeenFailure = false;
-    const call = this.#children.abandoned;
-    // A run that ends compensates for nothing.
-    if (!call || this.#outcome) return;
-    this.#warnOnce(
-      "abandons a child",
-      `a step has failed while the child of ${
-        quoted(call.name)
-      } still runs, and the function no longer awaits that. The child goes on, so a compensation would miss its effect: use Promise.allSettled instead of Promise.all`,
-    );
-  }
-
   /** Ends a sleep, or a wait without a message. */
   #timeOut(call: Call, now: number): void {
-    const { due = now, started = now } = call.row ?? {};
-    const isWait = call.request.kind === "waitFor" && !call.interest.hasLost;
-    if (isWait && now - Math.max(due, started) > LATE) {
-      this.#warnOnce(
-        `times out late in ${call.name}`,
-        `the step ${
-          quoted(call.name)
-        } times out over a minute late, as after an outage. Its message may have been sent meanwhile, and not have arrived: ask the sender. The same may hold for other runs`,
-      );
-    }
+    this.#advice.timedOut(call, now);
     this.#end(call, {});
-  }
-
-  /** Warns of a habit of the function, unless another run has. */
-  #warnOnce(habit: string, message: string): void {
-    warnOnce(
-      this.#context,
-      habit,
-      `in the run ${quoted(this.#run.id)}, ${message}`,
-    );
   }
 
   #rejectOpen(): void {
     for (const call of [...this.#open]) {
       if (call.isShielded) continue;
-      if (this.#mayCompensate && (isDo(call) || isChild(call))) {
-        this.#mayCompensate = false;
-        this.#context.scope.logger.warn(
-          `in the run ${quoted(this.#run.id)}, the step ${
-            quoted(call.name)
-          } is cancelled after an earlier step has failed. If it was to undo work, do that by hand, and write it with step.shielded`,
-        );
-      }
+      this.#advice.cancelled(call);
       this.#end(call, { error: CANCELLED, isCancelled: true });
     }
     // No step runs, so the shielded ones begin or wait anew.

@@ -216,7 +216,7 @@ const RULES: Readonly<
       assertEquals(await cluster.call("get", "to"), "ring");
     },
     fault: {
-      file: "live_object.ts",
+      file: "object_alarm.ts",
       code: 'cold ? cold.prepare("onAlarm", [], run) : run()',
       fault: "run()",
     },

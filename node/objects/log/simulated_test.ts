@@ -86,7 +86,7 @@ const FAULTS: Readonly<
   },
   "an owner that takes the alarm of the sweep for that of the object": {
     file: "live_object.ts",
-    code: "this.#alarm = this.log.ownAlarm(this.#alarm);",
+    code: "this.#alarm.time = this.log.ownAlarm(this.#alarm.time);",
     fault: "",
     shows: /the alarm of/,
     seed: 2,

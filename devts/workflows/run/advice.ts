@@ -1,0 +1,152 @@
+/**
+ * Warns of likely mistakes in the function of a run. It only observes: no state here decides what a run does.
+ *
+ * Only the application knows whether a message that reaches another wait is a mistake: the wrapper of a wait may drop
+ * a late message, or count it as a vote.
+ */
+import { quoted } from "@devts/node/internal";
+import { titleOfStep } from "../rows.ts";
+import { type Call, isChild, isDo, messageNamesOf } from "./calls.ts";
+import { warnOnce, type WorkflowContext } from "./context.ts";
+import { areRacesWatched, type Interest } from "./races.ts";
+
+/** Delay of a timeout from which the log warns, in ms. */
+const LATE = 60_000;
+
+const WRAPPED = "lost a race behind then() or an async function";
+const ADVICE =
+  "pass the wait itself to Promise.race, or use step.waitFor(names, { timeout })";
+
+export class Advice {
+  readonly #context: WorkflowContext;
+  readonly #run: string;
+  /** The latest wait for each name. */
+  readonly #latest = new Map<string, Call>();
+  /** For each name, a wait that has given its message to a wrapper which nothing awaits. */
+  readonly #missed = new Map<string, Call>();
+  /** The step with whose end the present turn has begun. */
+  #settled: Call | null = null;
+  /** `true` from the turn of a failed step until its children were checked, and until a cancel was reported. */
+  #hasNewFailure = false;
+  #mayCompensate = false;
+
+  constructor(context: WorkflowContext, run: string) {
+    this.#context = context;
+    this.#run = run;
+  }
+
+  /** Notes that the function asks for a step. */
+  asked(call: Call): void {
+    for (const name of messageNamesOf(call)) {
+      const older = this.#latest.get(name)?.interest;
+      const missed = this.#missed.get(name);
+      this.#latest.set(name, call);
+      this.#missed.delete(name);
+      if (missed && !call.row) this.#warnOfMissed(name, missed);
+      if (older?.hasLost) {
+        older.onRevival = () =>
+          this.#warnOfHabit(
+            `uses a wait for ${
+              quoted(name)
+            } that has lost a race, although a newer one may have taken its message: reuse the older wait in the next race, or await it before you ask for another`,
+          );
+      } else if (older?.mayHaveLost) {
+        this.#warnOfHabit(
+          `waits for ${
+            quoted(name)
+          } again, although an older wait for it has ${WRAPPED}. That one can take a message while no newer wait is open: ${ADVICE}`,
+        );
+      } else if (older?.state === "pending" && !areRacesWatched()) {
+        this.#warnOfHabit(
+          `waits for ${
+            quoted(name)
+          } again while an older wait for it is open. Other code has replaced or frozen Promise.race, so the loser of a race can swallow a message: use step.waitFor(names, { timeout })`,
+        );
+      }
+    }
+  }
+
+  /** Notes the step with whose end a turn begins. */
+  settled(call: Call): void {
+    const { wrapper, hasLost } = call.interest;
+    this.#settled = call;
+    if (wrapper?.hasLost && !hasLost) this.reached(wrapper);
+  }
+
+  /** Notes that this end has reached a wrapper which has lost. */
+  reached(wrapper: Interest): void {
+    const call = this.#settled;
+    if (call?.row?.kind !== "waitFor" || !call.row.value) return;
+    const name = call.row.message ?? call.name;
+    this.#missed.set(name, call);
+    wrapper.onRevival = () => this.#missed.delete(name);
+  }
+
+  /** Notes that the function gets the failure of a step. */
+  failed(): void {
+    this.#hasNewFailure = this.#mayCompensate = true;
+  }
+
+  /** Checks the oldest child that the function no longer awaits, after its turns. */
+  checkAbandoned(abandoned: () => Call | undefined): void {
+    const call = this.#hasNewFailure && abandoned();
+    this.#hasNewFailure = false;
+    if (!call) return;
+    const step = quoted(call.name);
+    this.warnOnce(
+      "abandons a child",
+      `a step has failed while the child of ${step} still runs, and the function no longer awaits that. The child goes on, so a compensation would miss its effect: use Promise.allSettled instead of Promise.all`,
+    );
+  }
+
+  /** Notes a child that starts although the function has returned. */
+  notAwaited({ name, row }: Call): void {
+    if (row?.child?.kind === "method") return;
+    const step = quoted(name);
+    this.warnOnce(
+      `returns beside ${name}`,
+      `the function returns without awaiting the step ${step}, so its child is cancelled: await it, or start the child with the publish of a step`,
+    );
+  }
+
+  /** Notes a sleep that has ended, or a wait that has got no message. */
+  timedOut({ name, request, row, interest }: Call, now: number): void {
+    const { due = now, started = now } = row ?? {};
+    const isWait = request.kind === "waitFor" && !interest.hasLost;
+    if (!isWait || now - Math.max(due, started) <= LATE) return;
+    const step = quoted(name);
+    this.warnOnce(
+      `times out late in ${name}`,
+      `the step ${step} times out over a minute late, as after an outage. Its message may have been sent meanwhile, and not have arrived: ask the sender. The same may hold for other runs`,
+    );
+  }
+
+  /** Notes a step that a cancel rejects. */
+  cancelled(call: Call): void {
+    if (!this.#mayCompensate || !isDo(call) && !isChild(call)) return;
+    this.#mayCompensate = false;
+    const [run, step] = [quoted(this.#run), quoted(call.name)];
+    this.#context.scope.logger.warn(
+      `in the run ${run}, the step ${step} is cancelled after an earlier step has failed. If it was to undo work, do that by hand, and write it with step.shielded`,
+    );
+  }
+
+  /** Warns of a habit of the function, unless another run has. */
+  warnOnce(habit: string, message: string): void {
+    const line = `in the run ${quoted(this.#run)}, ${message}`;
+    warnOnce(this.#context, habit, line);
+  }
+
+  #warnOfMissed(name: string, { key }: Call): void {
+    this.#context.failureLog.warn(
+      "failed",
+      `${titleOfStep(this.#run, key)} has taken a message ${
+        quoted(name)
+      } after it had ${WRAPPED}, and the run now waits for another. Unless that code has handled the message, send it again: the history has its data. To prevent this, ${ADVICE}`,
+    );
+  }
+
+  #warnOfHabit(habit: string): void {
+    this.warnOnce(habit, `the function ${habit}`);
+  }
+}

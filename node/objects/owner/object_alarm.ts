@@ -1,0 +1,298 @@
+/**
+ * The alarm of an object in memory. `onAlarm` may have effects outside the object, so it starts only on committed data.
+ *
+ * ```text
+ *          is due           changes are committed         onAlarm has ended,
+ *   idle ─────────► held ─────────────────────────► firing ──────────────────► idle
+ *                    new calls wait                         and is committed
+ * ```
+ *
+ * The time stays stored while it fires, so that the next owner fires it again after a crash.
+ */
+import type { RepeatReason } from "../../behaviours/repeats.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { outsideRequest } from "../../common/async_context.ts";
+import { KeyedObject } from "../keyed_object.ts";
+import { traitsOf } from "../traits.ts";
+import type { Head } from "../wire/replica.ts";
+import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
+import type { KeyStore } from "./key_store.ts";
+import type { LiveObjectContext } from "./live_object.ts";
+import { refusal } from "./undo_log.ts";
+
+/** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
+const FIRST_ALARM = Date.UTC(2000, 0, 1);
+
+/** The scopes of classes that the log has reported for lacking `onAlarm`. */
+const withoutOnAlarm = new WeakSet<object>();
+
+/** `true` if an alarm has fired, `false` if it has failed, or the time at which to try again, in ms since 1970. */
+export type Fired = boolean | number;
+
+/** The object, as its alarm uses it. */
+export interface AlarmedObject {
+  readonly key: string;
+  readonly title: string;
+  readonly store: KeyStore;
+  readonly replicas: {
+    readonly isCommitted: boolean;
+    committed(): Promise<unknown>;
+  };
+  readonly isGone: boolean;
+  /** The instance of the class, once its constructor has returned. */
+  readonly created: KeyedObject<never> | null;
+  instance(): KeyedObject<never>;
+  /** Calls a hook of the instance. Returns a promise if that does. */
+  callHook(hook: "onAlarm"): Promise<void> | null;
+  hookFailed(hook: "onAlarm", error: unknown): void;
+  change(): boolean;
+  flush(): void;
+}
+
+export class ObjectAlarm {
+  /** The time of the application, in ms since 1970; 0 without an alarm. Until the outbox is open, the stored one. */
+  time: number;
+  /** `true` if the next write must report the time. */
+  isChanged = false;
+  /** The calls that wait in the state "held"; otherwise `null`. */
+  held: (() => void)[] | null = null;
+  readonly #object: AlarmedObject;
+  readonly #context: LiveObjectContext;
+  #isFiring = false;
+  /** `true` while `time` is that of the running `onAlarm`. */
+  #isSpent = false;
+  /** `true` until the first alarm, if an earlier owner has left one. It may have crashed that owner. */
+  #isInherited: boolean;
+  /** Is created when the object asks for its signal. */
+  #drain: AbortController | null = null;
+  /** Who has read that signal: the constructor, which may keep it for every alarm, or code during this alarm. */
+  #drainReader: "constructor" | "alarm" | null = null;
+
+  constructor(object: AlarmedObject, context: LiveObjectContext, head: Head) {
+    this.#object = object;
+    this.#context = context;
+    this.time = head.alarm;
+    this.#isInherited = head.alarm > 0 &&
+      head.version[0] !== context.quorum.epoch;
+  }
+
+  get isIdle(): boolean {
+    return !this.#isFiring && !this.held;
+  }
+
+  /** The alarm as the application sees it. */
+  get next(): number | null {
+    return this.#isSpent ? null : this.time || null;
+  }
+
+  get drainSignal(): AbortSignal {
+    const { signal } = this.#drain ??= new AbortController();
+    this.#drainReader ??= this.#object.created ? "alarm" : "constructor";
+    if (this.#object.isGone || this.#context.isDraining()) this.drain();
+    return signal;
+  }
+
+  get isDrained(): boolean {
+    return this.#drain?.signal.aborted === true;
+  }
+
+  /** Asks long work to stop. */
+  drain(): void {
+    // A shutdown that ends the alarm is no crash.
+    if (this.#isFiring) this.#clearLosses();
+    this.#drain?.abort(new Error(`${this.#object.title} leaves this server`));
+  }
+
+  /** Notes that the object has left memory. */
+  interrupt(): void {
+    if (this.#isFiring) this.#countRepeat();
+  }
+
+  /** @throws {RangeError} If `at` is no time in ms since 1970. */
+  set(at: number | null): void {
+    const { store } = this.#object;
+    const time = at === null ? 0 : this.#checked(at);
+    if (store.undo.isOpen) this.#remember();
+    this.#isSpent = false;
+    if (time === this.time || !this.restore(time)) return;
+    if (time === 0) clearLosses(store);
+  }
+
+  /** Sets any time, also one of the past. Returns false if the object has left this server. */
+  restore(time: number): boolean {
+    if (!this.#object.change()) return false;
+    this.time = time;
+    this.isChanged = true;
+    return true;
+  }
+
+  /** Calls `onAlarm`, unless a call sets another time first. */
+  async fire(attempt: number): Promise<Fired> {
+    const at = this.time;
+    const pausedUntil = this.#countLoss(at);
+    if (pausedUntil !== null) return pausedUntil;
+    const hasSucceeded = await this.#onCommittedData(() => {
+      if (this.time === at) return outsideRequest(() => this.#run(attempt));
+      this.#clearLosses();
+      return true;
+    });
+    return hasSucceeded || this.time !== at;
+  }
+
+  /** Returns the time to store, which is not 0. */
+  #checked(at: number): number {
+    const time = Math.ceil(at === 0 ? 1 : at);
+    if (!(time >= 0 && time < 2 ** 48)) {
+      throw this.#refusal(` to ${at}: it is a time in ms since 1970`);
+    }
+    if (at < FIRST_ALARM && this.#context.wallClock() >= FIRST_ALARM) {
+      const year = new Date(at).getUTCFullYear();
+      const example = `\`Date.now() + ${Math.min(at, 60_000)}\``;
+      throw this.#refusal(
+        `: ${at} is in ${year}; write a time in ms, such as ${example}`,
+      );
+    }
+    this.#warnWithoutHook();
+    return time;
+  }
+
+  #refusal(why: string): RangeError {
+    const { title } = this.#object;
+    return refusal(new RangeError(`Cannot set the alarm of ${title}${why}`));
+  }
+
+  #remember(): void {
+    const { time, isChanged } = this;
+    const isSpent = this.#isSpent;
+    this.#object.store.undo.add(() => {
+      this.time = time;
+      this.isChanged = isChanged;
+      this.#isSpent = isSpent;
+    });
+  }
+
+  /** Prepares for an alarm that may crash this server. If it has crashed others, returns the time of the next try. */
+  #countLoss(at: number): number | null {
+    const { Class, counters, random, wallClock, warn } = this.#context;
+    const { store, title } = this.#object;
+    // Built-in classes run no code of the application here, or count their losses themselves.
+    if (traitsOf(Class) || !this.#isInherited && !hasLosses(store)) return null;
+    this.#isInherited = false;
+    const paused = (losses: number, time: number): void => {
+      this.#countRepeat("failover");
+      if (losses === 1) return;
+      counters.alarmErrors++;
+      const seconds = Math.ceil(time / 1_000);
+      const message =
+        `onAlarm of ${title} may crash its servers: ${losses} in a row were lost while it ran, so it pauses for ${seconds} s`;
+      warn(message);
+      this.#reportFailure(new Error(message), 1);
+    };
+    return countAlarm(store, at, { wallClock, random, paused });
+  }
+
+  #clearLosses(): void {
+    const { isGone, store } = this.#object;
+    if (!isGone && !this.#context.quorum.isLost) clearLosses(store);
+  }
+
+  /**
+   * Starts work once all changes are committed. New calls wait until then, or a busy object would never get there.
+   *
+   * @returns Rejects after a failover.
+   */
+  async #onCommittedData<T>(work: () => T | Promise<T>): Promise<T> {
+    const { replicas } = this.#object;
+    this.#object.flush();
+    // The alarms of built-in classes only change their data, and a busy queue has many.
+    if (replicas.isCommitted || traitsOf(this.#context.Class)) return work();
+    const held: (() => void)[] = this.held = [];
+    try {
+      await replicas.committed();
+      return work();
+    } finally {
+      this.held = null;
+      for (const call of held) call();
+    }
+  }
+
+  async #run(attempt: number): Promise<boolean> {
+    const { counters, quorum } = this.#context;
+    const object = this.#object;
+    this.#isFiring = true;
+    try {
+      // Its constructor may read the alarm.
+      object.instance();
+      this.#warnWithoutHook();
+      const { cold } = object.store;
+      const at = this.time;
+      // A call that ran meanwhile may have set another alarm.
+      const run = (): Promise<void> | undefined =>
+        this.time === at ? this.#callHook() : undefined;
+      await (cold ? cold.prepare("onAlarm", [], run) : run());
+      await object.replicas.committed();
+      return true;
+    } catch (error) {
+      this.#clearLosses();
+      const isCut = this.isDrained || quorum.isLost;
+      if (isCut && !object.isGone) this.#countRepeat();
+      if (this.isDrained) return false;
+      if (!quorum.isLost) counters.alarmErrors++;
+      object.hookFailed("onAlarm", error);
+      this.#reportFailure(error, attempt);
+      return false;
+    } finally {
+      this.#isFiring = this.#isSpent = false;
+    }
+  }
+
+  async #callHook(): Promise<void> {
+    this.#isSpent = true;
+    if (this.#drainReader === "alarm") this.#drainReader = null;
+    const returned = this.#object.callHook("onAlarm");
+    if (returned) await returned;
+    else this.#object.store.undo.keep();
+    // It may have stopped early without an error, as the streams of many libraries do.
+    if (this.#isSpent && this.#drainReader) {
+      this.#drain?.signal.throwIfAborted();
+    }
+    // In one version with the changes of the method, if it has no `await`.
+    this.#clearLosses();
+    if (this.#isSpent) this.set(null);
+    this.#object.flush();
+  }
+
+  #countRepeat(
+    reason: RepeatReason = this.#context.isDraining() ? "shutdown" : "failover",
+  ): void {
+    const { isGone, title } = this.#object;
+    // It has stopped at `drainSignal`, while it could still store its progress.
+    const isPlanned = reason === "shutdown" && !isGone;
+    this.#context.repeats?.add(`onAlarm of ${title}`, reason, isPlanned);
+  }
+
+  #reportFailure(error: unknown, attempt: number): void {
+    const { Class, quorum, scope } = this.#context;
+    // Built-in classes report the failures of the application themselves.
+    if (traitsOf(Class) || quorum.isLost) return;
+    internalsOf(scope).reportFailure({
+      error,
+      kind: "alarm",
+      id: this.#object.key,
+      attempt,
+      isLast: false,
+    });
+  }
+
+  /** Warns once for each class that has alarms, but no handler. */
+  #warnWithoutHook(): void {
+    const { Class, scope, warn } = this.#context;
+    const { created } = this.#object;
+    const isMissing = created?.onAlarm === KeyedObject.prototype.onAlarm;
+    if (!isMissing || withoutOnAlarm.has(scope)) return;
+    withoutOnAlarm.add(scope);
+    warn(
+      `the alarm of ${this.#object.title} does nothing: ${Class.name} has no method onAlarm(); add one`,
+    );
+  }
+}
