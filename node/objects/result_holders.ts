@@ -12,8 +12,8 @@ export type Holder = readonly [feature: string, ...work: string[]];
 /** Resolves to true if some work may run again. */
 type Ask = (work: readonly string[]) => Promise<boolean>;
 
-/** Matches the id of a step. An application may add to it, as in `${id}/fee`. */
-const STEP_ID = /[\da-f]{8}-[\da-f]{4}-8[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}/;
+/** Matches the ids of steps, and also those of jobs and runs. A key may have several, as in `${runId}/${id}`. */
+const STEP_ID = /[\da-f]{8}-[\da-f]{4}-8[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}/g;
 
 /** The steps that run in this process, and have read their ids. */
 const running = new Map<string, Holder>();
@@ -29,7 +29,10 @@ export function holdResults(id: string, holder: Holder): () => void {
 /** Returns the holder of the result of a call, if it has one. */
 export function holderOf(idempotencyKey: string): Holder | undefined {
   if (running.size === 0) return undefined;
-  return running.get(STEP_ID.exec(idempotencyKey)?.[0] ?? "");
+  for (const [id] of idempotencyKey.matchAll(STEP_ID)) {
+    const holder = running.get(id);
+    if (holder) return holder;
+  }
 }
 
 /** Returns true if a value from another node is a holder. */
