@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import * as one from "../objects/errors.ts";
+import * as one from "../objects/api/errors.ts";
 
 Deno.test("instanceof accepts the errors of another copy of a module, and only those of the class", async () => {
   const other: typeof one = await import(
-    `${import.meta.resolve("../objects/errors.ts")}?copy`
+    `${import.meta.resolve("../objects/api/errors.ts")}?copy`
   );
   assert(other.TimeoutError !== one.TimeoutError);
   class Own extends other.ObjectError {}

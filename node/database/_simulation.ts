@@ -15,7 +15,7 @@ import type { Coordination } from "../coordination/types.ts";
 import { Node } from "../node.ts";
 import { type Book, bookOf } from "../objects/tests/_servers.ts";
 import type { ObjectParts } from "../objects/tests/_simulation.ts";
-import type { Objects } from "../objects/types.ts";
+import type { Objects } from "../objects/api/types.ts";
 import { simulatedParts } from "../testing.ts";
 import { Log } from "../tests/_support.ts";
 import type { Contents, SchemaFault } from "./_contents.ts";

@@ -2,7 +2,7 @@
 import { assertRejects } from "@std/assert";
 import { coordination } from "../coordination/coordination.ts";
 import { importMutant, type Mutation } from "../coordination/tests/_mutant.ts";
-import { KeyedObject } from "../objects/keyed_object.ts";
+import { KeyedObject } from "../objects/api/keyed_object.ts";
 import { internalObjects } from "../objects/objects.ts";
 import type { SchemaFault } from "./_contents.ts";
 import { type FailoverParts, runFailovers } from "./_simulation.ts";

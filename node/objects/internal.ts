@@ -10,13 +10,13 @@ export {
   nextContext,
   type ObjectContext,
   SCANNED,
-} from "./keyed_object.ts";
+} from "./api/keyed_object.ts";
 export type { Segments } from "./owner/segments.ts";
 export { MovedError } from "./replication/quorum.ts";
 export { AlarmLanes, type Expiry } from "./owner/alarm_lanes.ts";
 export { isKey, KeyStore, MAX_DATA } from "./owner/key_store.ts";
-export { newCounts } from "./counters.ts";
-export { checkObjectsOptions, OBJECTS_OPTIONS } from "./options.ts";
+export { newCounts } from "./api/counters.ts";
+export { checkObjectsOptions, OBJECTS_OPTIONS } from "./api/options.ts";
 export { compareVersions, type Version } from "./wire/object_versions.ts";
 export {
   type Answer,
@@ -69,13 +69,13 @@ export {
   type ColdRules,
   type PendingData,
   type RestoreRules,
-} from "./traits.ts";
+} from "./built_in/traits.ts";
 export {
   describeFreeze,
   type Freeze,
   isRestoring,
 } from "./placement/freeze.ts";
-export { FrozenAtExitError } from "./errors.ts";
+export { FrozenAtExitError } from "./api/errors.ts";
 export { epochAt } from "./placement/restore.ts";
 export { partitionOf } from "./placement/table.ts";
 export {
@@ -85,7 +85,7 @@ export {
   watchSourceOf,
 } from "./client/watch_source.ts";
 export type { LogReader } from "./log/reader.ts";
-export type { InternalObjects } from "./internal_objects.ts";
+export type { InternalObjects } from "./built_in/internal_objects.ts";
 export { SHARE, type SharedCallOptions } from "./client/shares.ts";
 export type { ColdRows } from "./cold/cold_rows.ts";
 export type { ColdRange } from "./cold/current_rows.ts";
@@ -101,7 +101,7 @@ export {
   partsOf,
   type ReplyTo,
 } from "./outbox/addresses.ts";
-export { answerForHolders, holdResults } from "./result_holders.ts";
+export { answerForHolders, holdResults } from "./built_in/result_holders.ts";
 export { decodeReply } from "./owner/replies.ts";
 export { commitOfCaller } from "./owner/outgoing_calls.ts";
 export {

@@ -5,20 +5,20 @@
  * @module
  */
 export type { CallOptions } from "./client/calls.ts";
-export type { KeySize, ObjectCounters } from "./counters.ts";
-export * from "./errors.ts";
+export type { KeySize, ObjectCounters } from "./api/counters.ts";
+export * from "./api/errors.ts";
 export { type RowRange, type Store } from "./owner/key_store.ts";
-export { KeyedObject, type ObjectClass } from "./keyed_object.ts";
+export { KeyedObject, type ObjectClass } from "./api/keyed_object.ts";
 export {
   type RemovalProgress,
   removeServer,
   type RemoveServerOptions,
-} from "./remove_server.ts";
+} from "./host/remove_server.ts";
 export { LogObject } from "./log/log_object.ts";
 export type * from "./log/types.ts";
 export { objects } from "./objects.ts";
-export type * from "./sendable.ts";
-export type * from "./types.ts";
+export type * from "./api/sendable.ts";
+export type * from "./api/types.ts";
 export type { WatchHandler } from "./client/watches.ts";
 
 export {
@@ -28,7 +28,7 @@ export {
 export {
   /** @deprecated Internal to devts; applications do not need it. */
   type NameOf,
-} from "./counters.ts";
+} from "./api/counters.ts";
 export {
   /** @deprecated Internal to devts; applications do not need it. */
   isKey,
@@ -38,7 +38,7 @@ export {
   checkObjectsOptions,
   /** @deprecated Internal to devts; applications do not need it. */
   OBJECTS_OPTIONS,
-} from "./options.ts";
+} from "./api/options.ts";
 export {
   /** @deprecated Internal to devts; applications do not need it. */
   secretObjects,

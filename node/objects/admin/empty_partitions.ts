@@ -8,7 +8,7 @@ import { inParallel } from "../../common/in_parallel.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { type Freeze, isSameFreeze } from "../placement/freeze.ts";
 import { nodeOf } from "../placement/table.ts";
-import { storedTraitsOf } from "../traits.ts";
+import { storedTraitsOf } from "../built_in/traits.ts";
 import type { EmptyPartition } from "./messages.ts";
 import { checkFreeze, type TaskContext } from "./task_context.ts";
 import { mainKeyOf } from "./tasks.ts";

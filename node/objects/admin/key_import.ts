@@ -13,7 +13,7 @@ import type { OwnedPartition } from "../owner/partition.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { MovedError } from "../replication/quorum.ts";
 import { MAX_SELECTED } from "../replica/selection.ts";
-import { RECEIVED } from "../reserved_rows.ts";
+import { RECEIVED } from "../built_in/reserved_rows.ts";
 import type { KeyEntry, Rows } from "./entries.ts";
 import { rowsInMemory } from "./key_export.ts";
 import { numberOfItem, readItem } from "./pending.ts";

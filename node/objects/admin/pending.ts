@@ -15,8 +15,8 @@ import type { OutboxReader } from "../../database/outbox.ts";
 import { Writer } from "../../wire/bytes.ts";
 import type { KeyStore } from "../owner/key_store.ts";
 import { MovedError } from "../replication/quorum.ts";
-import { RESERVED } from "../reserved_rows.ts";
-import type { PendingData } from "../traits.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
+import type { PendingData } from "../built_in/traits.ts";
 import { readerOf, readKey, type Rows } from "./entries.ts";
 
 /** Begins the names of the items. It is also the key under which a class with many keys saves them. */

@@ -6,14 +6,19 @@ import {
   type Mutation,
 } from "../../coordination/tests/_mutant.ts";
 import { shelfOf, stateOf } from "../cold/_shelf.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { withHost } from "../placement/table.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
-import { RESERVED } from "../reserved_rows.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
 import { Cluster } from "../tests/_cluster.ts";
-import { builtIn, type PendingData, type Traits, traitsOf } from "../traits.ts";
+import {
+  builtIn,
+  type PendingData,
+  type Traits,
+  traitsOf,
+} from "../built_in/traits.ts";
 import { Exports } from "./exports.ts";
 import {
   decodeResult,

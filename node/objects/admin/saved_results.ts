@@ -4,7 +4,7 @@
  * call can ask for its result, and only from the cluster that it has called.
  */
 import { expiryOfKeyed } from "../owner/results.ts";
-import { RESERVED } from "../reserved_rows.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
 import { RESULT, type Row } from "../wire/replica.ts";
 import type { Rows } from "./entries.ts";
 

@@ -13,8 +13,8 @@ import type { DatabaseConnection } from "../../database/connection.ts";
 import { reasonOf } from "../../errors.ts";
 import { Packer, unpack } from "../../wire/carried_bytes.ts";
 import { limitOf } from "../cold/rules.ts";
-import type { NameOf } from "../counters.ts";
-import type { ExchangeEvents } from "../exchange.ts";
+import type { NameOf } from "../api/counters.ts";
+import type { ExchangeEvents } from "../peers/exchange.ts";
 import { isKey } from "../owner/key_store.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { type Freeze, isSameFreeze } from "../placement/freeze.ts";
@@ -47,7 +47,7 @@ import { isReceiptsRequest, NO_RECEIPTS } from "./receipts.ts";
 import { exportSnapshot } from "./snapshot_export.ts";
 import { listStuck, unstick } from "./stuck.ts";
 import { runTask } from "./tasks.ts";
-import { storedTraitsOf, traitsOf } from "../traits.ts";
+import { storedTraitsOf, traitsOf } from "../built_in/traits.ts";
 import { Transfers } from "./transfers.ts";
 
 /** Name of the behaviour that all features of a node share. No guest has a right to it. */

@@ -9,7 +9,7 @@ import type { OutboxReader } from "../../database/outbox.ts";
 import { compareText } from "../../storage/sorted_rows.ts";
 import { type ColdLayout, isCold, isDerived, MARKER } from "../cold/rules.ts";
 import { keysOnDisk } from "../replica/disk_snapshot.ts";
-import type { Traits } from "../traits.ts";
+import type { Traits } from "../built_in/traits.ts";
 import {
   DATA,
   type Head,

@@ -4,7 +4,7 @@ import type { OwnedPartition } from "../owner/partition.ts";
 import { type Freeze, isSameFreeze } from "../placement/freeze.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import { MovedError } from "../replication/quorum.ts";
-import type { Traits } from "../traits.ts";
+import type { Traits } from "../built_in/traits.ts";
 import type { Exports } from "./exports.ts";
 
 /** What a task needs from its feature. */

@@ -6,7 +6,7 @@ import { isCold, isDerived, savedPrefixes } from "../cold/rules.ts";
 import type { LiveObject } from "../owner/live_object.ts";
 import type { Freeze } from "../placement/freeze.ts";
 import { partitionOf } from "../placement/table.ts";
-import type { RestoreRules } from "../traits.ts";
+import type { RestoreRules } from "../built_in/traits.ts";
 import { MAX_SELECTED, NO_BYTES } from "../replica/selection.ts";
 import type { KeyEntry } from "./entries.ts";
 import type { ExportedPiece } from "./exports.ts";

@@ -33,7 +33,7 @@ import {
   writeTableNumber,
 } from "../wire/object_messages.ts";
 import type { Outcome } from "../../types.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { tooOld } from "../../behaviours/releases.ts";
 import type { CallRunner } from "../owner/call_runner.ts";
 import { encodeError } from "../owner/replies.ts";

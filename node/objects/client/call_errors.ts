@@ -7,7 +7,7 @@ import {
   InterruptedError,
   ObjectError,
   TimeoutError,
-} from "../errors.ts";
+} from "../api/errors.ts";
 import { describeFreeze, type Freeze } from "../placement/freeze.ts";
 import { nodeOf, type PartitionEntry } from "../placement/table.ts";
 

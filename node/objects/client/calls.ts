@@ -42,9 +42,9 @@ import {
 } from "./call_errors.ts";
 import { CallNumbers, type CallsOfKey } from "./call_numbers.ts";
 import { type HeldCall, HeldCalls } from "./held_calls.ts";
-import type { NameOf, ObjectCounts } from "../counters.ts";
-import { ObjectError, type TimeoutError } from "../errors.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { NameOf, ObjectCounts } from "../api/counters.ts";
+import { ObjectError, type TimeoutError } from "../api/errors.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
 import { type OwnerMonitor, SUSPECT_AFTER } from "./owner_monitor.ts";
 import type { MissingMethods } from "./missing_methods.ts";

@@ -1,5 +1,5 @@
 /** Lets a feature that writes to the database itself, and not through its owners, respect a freeze. */
-import { TimeoutError } from "../errors.ts";
+import { TimeoutError } from "../api/errors.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 
 /**

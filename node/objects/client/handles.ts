@@ -20,7 +20,7 @@ import {
 } from "../outbox/durable_calls.ts";
 import { Origins } from "../outbox/origins.ts";
 import { commitOfCaller } from "../owner/outgoing_calls.ts";
-import { traitsOf } from "../traits.ts";
+import { traitsOf } from "../built_in/traits.ts";
 import type { CallOptions, Calls } from "./calls.ts";
 
 const KEY = Symbol("key");

@@ -12,8 +12,8 @@ import {
 import { KEYS } from "../wire/object_messages.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { NO_SERVER } from "./call_errors.ts";
-import { TimeoutError } from "../errors.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import { TimeoutError } from "../api/errors.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import { NO_OWNER, type ServerMonitor } from "./server_monitor.ts";
 import type { OwnedPartition } from "../owner/partition.ts";

@@ -9,7 +9,7 @@ import { isAway } from "../../behaviours/members.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { isFeatureReport } from "../admin/messages.ts";
 import { serviceOf } from "../admin/service.ts";
-import type { ExchangeEvents } from "../exchange.ts";
+import type { ExchangeEvents } from "../peers/exchange.ts";
 import { DELIVER, DELIVERED } from "../outbox/durable_calls.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import { nodeOf } from "../placement/table.ts";

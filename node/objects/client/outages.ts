@@ -3,7 +3,7 @@ import { setBounded } from "../../common/bounded.ts";
 import { isMajority, majorityOf } from "../../common/majority.ts";
 import { isAway } from "../../behaviours/members.ts";
 import type { Scope } from "../../behaviours/scope.ts";
-import type { ExchangeEvents } from "../exchange.ts";
+import type { ExchangeEvents } from "../peers/exchange.ts";
 
 /** Number of nodes that have left whose times are remembered. */
 const MAX_LEFT = 1_024;

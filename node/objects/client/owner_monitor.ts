@@ -5,7 +5,7 @@
 import type { Scope } from "../../behaviours/scope.ts";
 import type { Reader } from "../../wire/bytes.ts";
 import { SUSPECT, writeName } from "../wire/object_messages.ts";
-import type { Body, Exchange, ExchangeEvents } from "../exchange.ts";
+import type { Body, Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { SharedTable, TableFollower } from "../placement/shared_table.ts";
 import { nodeOf } from "../placement/table.ts";
 

@@ -8,7 +8,7 @@ import { sharedTimers } from "../../common/shared_timers.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { unlessAborted } from "../../common/unless_aborted.ts";
 import type { DatabaseConnection } from "../../database/connection.ts";
-import type { ExchangeEvents } from "../exchange.ts";
+import type { ExchangeEvents } from "../peers/exchange.ts";
 import type { SharedTable, TableFollower } from "../placement/shared_table.ts";
 import { nodeOf } from "../placement/table.ts";
 import type { Lack } from "./outages.ts";

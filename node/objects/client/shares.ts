@@ -1,5 +1,5 @@
 /** Passes the user of a call to the owner, so that it can limit each user's share of the results that it keeps. */
-import { holderOf } from "../result_holders.ts";
+import { holderOf } from "../built_in/result_holders.ts";
 
 /** The option of a call that names its user. */
 export const SHARE: unique symbol = Symbol.for("devts.share");

@@ -2,7 +2,7 @@
 import type { Clock } from "@devts/routing";
 import type { Scope } from "../../behaviours/scope.ts";
 import { propertiesOf } from "../../common/properties.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { RESUME } from "../wire/object_messages.ts";
 
 /** The property of objects that holds their source. It is global, as bundlers may load two copies of devts. */

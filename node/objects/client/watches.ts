@@ -49,8 +49,8 @@ import {
   writeWatched,
 } from "../wire/watch_messages.ts";
 import { VALUE } from "../wire/call_messages.ts";
-import type { NameOf } from "../counters.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { NameOf } from "../api/counters.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { ObjectEvent } from "../owner/live_object.ts";
 import { type EventStamp, eventStampOf } from "./event_stamp.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";

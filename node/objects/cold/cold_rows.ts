@@ -3,7 +3,7 @@ import type { ColdStore } from "./store.ts";
 import { MovedError } from "../replication/quorum.ts";
 import type { Version } from "../wire/object_versions.ts";
 import type { Row, RowChanges } from "../wire/replica.ts";
-import { RESERVED } from "../reserved_rows.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
 import { MAX_SELECTED } from "../replica/selection.ts";
 import {
   type ColdObject,

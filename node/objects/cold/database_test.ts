@@ -6,10 +6,10 @@ import { databaseStorage } from "../../database/connection.ts";
 import { Node } from "../../node.ts";
 import { simulatedParts } from "../../testing.ts";
 import { Log } from "../../tests/_support.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { singleObject } from "../objects.ts";
-import { builtIn } from "../traits.ts";
-import type { Objects, Remote } from "../types.ts";
+import { builtIn } from "../built_in/traits.ts";
+import type { Objects, Remote } from "../api/types.ts";
 import { type Shelf, shelfOf } from "./_shelf.ts";
 
 interface Server {

@@ -1,11 +1,11 @@
 /** A single server with a partly loaded key gets two more. */
 import { assertEquals, assertMatch, fail } from "@std/assert";
 import { Disk } from "../../sim/disk.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { singleObject } from "../objects.ts";
 import { Servers, VOTERS } from "../tests/_servers.ts";
-import { builtIn } from "../traits.ts";
-import type { Objects, Remote } from "../types.ts";
+import { builtIn } from "../built_in/traits.ts";
+import type { Objects, Remote } from "../api/types.ts";
 import { type Shelf, shelfOf } from "./_shelf.ts";
 
 /** Servers with a shelf that holds up to 1,000 bytes on several replicas. */

@@ -5,12 +5,12 @@ import {
   type Mutation,
 } from "../../coordination/tests/_mutant.ts";
 import { pass } from "../../tests/_support.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
 import { Cluster, TIMEOUT } from "../tests/_cluster.ts";
 import { changeOf } from "../tests/_replica_suite.ts";
-import { builtIn } from "../traits.ts";
+import { builtIn } from "../built_in/traits.ts";
 import { isOk } from "../wire/replica.ts";
 import { shelfOf, stateOf } from "./_shelf.ts";
 

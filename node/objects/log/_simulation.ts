@@ -2,7 +2,7 @@
  * Diaries that are written, trimmed, erased and followed while servers crash, drain and pause, and while the database
  * loses commits. Each seed chooses a storage. Contains no tests.
  */
-import { LogError } from "../errors.ts";
+import { LogError } from "../api/errors.ts";
 import { LONG } from "./layout.ts";
 import { type Diaries, type Parts, World } from "./_world.ts";
 

@@ -13,7 +13,7 @@ import { simulatedParts } from "../../testing.ts";
 import { Log } from "../../tests/_support.ts";
 import { KeyStore } from "../owner/key_store.ts";
 import { internalObjects } from "../objects.ts";
-import type { LogObjects, Objects } from "../types.ts";
+import type { LogObjects, Objects } from "../api/types.ts";
 import { ENTRY } from "./layout.ts";
 import { LogObject } from "./log_object.ts";
 

@@ -2,7 +2,7 @@
 import type { Codec } from "@devts/protocol";
 import type { Wire } from "../../wire/carried_bytes.ts";
 import { decodeExact } from "../../wire/exact_data.ts";
-import { RESERVED } from "../reserved_rows.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
 
 /** Name of the row with the {@linkcode LogHead}. A log that was never trimmed has none. */
 export const HEAD = `${RESERVED}log`;

@@ -1,7 +1,7 @@
 /** The base of the classes whose objects have a log. */
-import { contextOf, KeyedObject } from "../keyed_object.ts";
-import { MAX_DATA } from "../reserved_rows.ts";
-import { INHERITED, type Traits } from "../traits.ts";
+import { contextOf, KeyedObject } from "../api/keyed_object.ts";
+import { MAX_DATA } from "../built_in/reserved_rows.ts";
+import { INHERITED, type Traits } from "../built_in/traits.ts";
 import { ENTRY, LONG, READ } from "./layout.ts";
 import type { ObjectLog } from "./object_log.ts";
 import type { Log } from "./types.ts";

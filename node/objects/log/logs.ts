@@ -8,7 +8,7 @@ import { quoted } from "../../common/options.ts";
 import { reasonOf } from "../../errors.ts";
 import type { Calls } from "../client/calls.ts";
 import type { Watches } from "../client/watches.ts";
-import type { NameOf } from "../counters.ts";
+import type { NameOf } from "../api/counters.ts";
 import { isPage, type Page, type Place, READ } from "./layout.ts";
 import { LogReader, parseCursor, type ReaderRules } from "./reader.ts";
 import type { LogReadOptions } from "./types.ts";

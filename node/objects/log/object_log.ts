@@ -5,7 +5,7 @@ import type { Logger } from "../../types.ts";
 import { Packer } from "../../wire/carried_bytes.ts";
 import { encodeExact } from "../../wire/exact_data.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
-import { MAX_DATA, RECEIVED } from "../reserved_rows.ts";
+import { MAX_DATA, RECEIVED } from "../built_in/reserved_rows.ts";
 import { EntryRows, type LogOwner } from "./entry_rows.ts";
 import { decodeEntry, HEAD, type LogHead, type Page, rowOf } from "./layout.ts";
 import type { Log } from "./types.ts";

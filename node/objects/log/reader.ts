@@ -2,7 +2,7 @@
 import type { Codec } from "@devts/protocol";
 import type { Clock } from "@devts/routing";
 import { unpack, type Wire } from "../../wire/carried_bytes.ts";
-import { LogError, ObjectError } from "../errors.ts";
+import { LogError, ObjectError } from "../api/errors.ts";
 import { decodeEntry, isPage, type Page, type Place } from "./layout.ts";
 import type { LogEntry } from "./types.ts";
 

@@ -1,5 +1,5 @@
 /** Public types of the log of an object. */
-import type { Sendable } from "../sendable.ts";
+import type { Sendable } from "../api/sendable.ts";
 
 /**
  * The history of an object: entries at the positions 0, 1, 2 and so on. Its changes are committed and undone together

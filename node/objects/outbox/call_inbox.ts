@@ -4,7 +4,7 @@
  * random: an object that is loaded again refuses all earlier deliveries.
  */
 import type { KeyStore } from "../owner/key_store.ts";
-import { RESERVED } from "../reserved_rows.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
 import {
   type Delivery,
   type DeliveryResult,

@@ -7,9 +7,9 @@ import {
   type Mutation,
 } from "../../coordination/tests/_mutant.ts";
 import { simulateStore } from "../../testing.ts";
-import * as keyedObject from "../keyed_object.ts";
+import * as keyedObject from "../api/keyed_object.ts";
 import * as objects from "../objects.ts";
-import type { ObjectsOptions } from "../types.ts";
+import type { ObjectsOptions } from "../api/types.ts";
 
 const FROM = Number(Deno.env.get("FROM") ?? 1);
 const SEEDS = Number(Deno.env.get("SEEDS") ?? 2);

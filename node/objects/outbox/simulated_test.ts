@@ -7,9 +7,9 @@ import {
 } from "../../coordination/tests/_mutant.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { simulateStore } from "../../testing.ts";
-import * as keyedObject from "../keyed_object.ts";
+import * as keyedObject from "../api/keyed_object.ts";
 import * as objects from "../objects.ts";
-import type { ObjectsOptions } from "../types.ts";
+import type { ObjectsOptions } from "../api/types.ts";
 import * as inbox from "./inbox.ts";
 import * as targets from "./targets.ts";
 

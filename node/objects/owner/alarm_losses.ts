@@ -6,7 +6,7 @@
  * A crash is counted in advance: a row is committed before `onAlarm` starts, and deleted when it ends. That takes a
  * commit, so only the first alarm after a change of owner pays it.
  */
-import { RESERVED } from "../reserved_rows.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
 import type { KeyStore } from "./key_store.ts";
 
 const LOSSES = `${RESERVED}losses`;

@@ -4,7 +4,7 @@ import { pass, passFor, passUntil } from "../../tests/_support.ts";
 import { virtualWorld } from "../../tests/_world.ts";
 import { memoryRegisters } from "../../coordination/mod.ts";
 import { memoryStorage, type Storage } from "../../storage/mod.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects, objects } from "../objects.ts";
 import { alarmPrefix } from "../replica/rows.ts";
 

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { VirtualClock } from "@devts/routing/testing";
 import { isSettled, pass } from "../../tests/_support.ts";
-import { TimeoutError } from "../errors.ts";
+import { TimeoutError } from "../api/errors.ts";
 import { ExclusiveQueue } from "./exclusive.ts";
 
 function start() {

@@ -12,8 +12,8 @@
 import type { RepeatReason } from "../../behaviours/repeats.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { outsideRequest } from "../../common/async_context.ts";
-import { KeyedObject } from "../keyed_object.ts";
-import { traitsOf } from "../traits.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
+import { traitsOf } from "../built_in/traits.ts";
 import type { Head } from "../wire/replica.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
 import type { KeyStore } from "./key_store.ts";

@@ -15,7 +15,7 @@ import {
 } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { outsideSections } from "../../common/sections.ts";
-import { InterruptedError } from "../errors.ts";
+import { InterruptedError } from "../api/errors.ts";
 import { isAsync } from "../outbox/durable_calls.ts";
 import type { CallChanges } from "./call_changes.ts";
 import { RowReads } from "./row_reads.ts";

@@ -5,7 +5,7 @@ import { Log, passFor } from "../../tests/_support.ts";
 import { ChangeQueue } from "../replication/change_queue.ts";
 import type { ComparableReplica } from "../wire/replica.ts";
 import { Encoder } from "../wire/encoded_values.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "./partition.ts";
 
 Deno.test("new replicas get all keys, and do not count before their host has said which it has", async () => {

@@ -22,7 +22,7 @@ import {
   Encoder,
   lengthOf,
 } from "../wire/encoded_values.ts";
-import { InterruptedError } from "../errors.ts";
+import { InterruptedError } from "../api/errors.ts";
 
 const NO_RESULT = encodedIn(Uint8Array.of(NOTHING));
 /** The classes by which a method controls the retries of the job or the step that has called it. */

@@ -15,8 +15,8 @@ import {
   encodedIn,
   lengthOf,
 } from "../wire/encoded_values.ts";
-import type { Grace } from "../keyed_object.ts";
-import type { Holder } from "../result_holders.ts";
+import type { Grace } from "../api/keyed_object.ts";
+import type { Holder } from "../built_in/result_holders.ts";
 import { RESULT, type Row } from "../wire/replica.ts";
 import { encodeHolder, HOLD, type Hold, holdOf } from "./holds.ts";
 import {

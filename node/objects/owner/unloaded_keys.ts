@@ -5,7 +5,7 @@ import { PAGE_BYTES } from "../cold/load.ts";
 import { endOf } from "../cold/rules.ts";
 import type { Quorum } from "../replication/quorum.ts";
 import { isAt, newestOf } from "../replication/replica_reads.ts";
-import { RESERVED } from "../reserved_rows.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
 import {
   type Answer,
   DATA,

@@ -1,7 +1,7 @@
 /** What this host knows of the others: which of them answer, and which are draining. */
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { LEAVING, Use } from "../wire/object_messages.ts";
 import { Liveness, type LivenessFollower } from "./liveness.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";

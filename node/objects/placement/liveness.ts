@@ -10,7 +10,7 @@ import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { wasPaused } from "../../common/pause_detector.ts";
 import type { Writer } from "../../wire/bytes.ts";
 import { PING } from "../wire/object_messages.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 
 /** Time in which a node must answer, in ms: at first, and after nodes have answered too late. */
 const TIMEOUT = 1_000;

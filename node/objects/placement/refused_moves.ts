@@ -3,7 +3,7 @@
  * it, too, and do not wait for a replica before they are ready: their workers may be what makes the key smaller.
  */
 import type { Scope } from "../../behaviours/scope.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { readName, STAYS, writeName } from "../wire/object_messages.ts";
 
 /** Interval at which the owner repeats a refusal, and the time for which that counts, in ms. */

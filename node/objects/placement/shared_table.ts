@@ -25,7 +25,7 @@ import {
   readTable,
   writeTable,
 } from "../wire/object_table.ts";
-import type { Exchange, ExchangeEvents } from "../exchange.ts";
+import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { highestEpoch, withMinEpoch } from "./restore.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";

@@ -10,7 +10,7 @@ import {
   memoryRegisters,
 } from "../../coordination/mod.ts";
 import { memoryStorage } from "../../storage/mod.ts";
-import { Exchange, type ExchangeEvents } from "../exchange.ts";
+import { Exchange, type ExchangeEvents } from "../peers/exchange.ts";
 import { KeyedObject, objects } from "../mod.ts";
 import { encodeTable } from "../wire/object_table.ts";
 import { SharedTable } from "./shared_table.ts";

@@ -15,7 +15,7 @@ import type { Scope } from "../../behaviours/scope.ts";
 import { majorityHas } from "../../common/majority.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
 import { isUnderTestClock } from "../../common/timed_work.ts";
-import type { Grace } from "../keyed_object.ts";
+import type { Grace } from "../api/keyed_object.ts";
 import { isRestoring } from "./freeze.ts";
 import type { Placement } from "./placement.ts";
 import type { SharedTable } from "./shared_table.ts";

@@ -9,7 +9,7 @@ import { Encoder } from "../wire/encoded_values.ts";
 import { ChangeQueue } from "./change_queue.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
 import { type ComparableReplica, isOk } from "../wire/replica.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
 
 /** Time after which a host gets a message, in ms. */

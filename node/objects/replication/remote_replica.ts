@@ -36,7 +36,7 @@ import {
   type Term,
 } from "../wire/replica.ts";
 import { piecesOf } from "./key_replication.ts";
-import type { Exchange } from "../exchange.ts";
+import type { Exchange } from "../peers/exchange.ts";
 
 /** Time after which an owner asks again, in ms. */
 const TIMEOUT = 2_000;

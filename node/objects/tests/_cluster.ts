@@ -7,7 +7,7 @@ import {
   backwardListOf,
   withBackwardList,
 } from "../../storage/backward_lists.ts";
-import type { KeyedObject, ObjectClass } from "../keyed_object.ts";
+import type { KeyedObject, ObjectClass } from "../api/keyed_object.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import type { Reply } from "../wire/call_messages.ts";

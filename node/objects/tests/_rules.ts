@@ -20,7 +20,7 @@ import {
   type Term,
 } from "../wire/replica.ts";
 import { Encoder } from "../wire/encoded_values.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import type { internalObjects } from "../objects.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type * as table from "../placement/table.ts";

@@ -6,9 +6,9 @@ import { Node } from "../../node.ts";
 import { Disk } from "../../sim/disk.ts";
 import { simulatedParts } from "../../testing.ts";
 import { Log } from "../../tests/_support.ts";
-import { KeyedObject, type ObjectClass } from "../keyed_object.ts";
+import { KeyedObject, type ObjectClass } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
-import type { Objects, ObjectsOptions } from "../types.ts";
+import type { Objects, ObjectsOptions } from "../api/types.ts";
 
 export const VOTERS: readonly string[] = ["a", "b", "c"];
 export const KEYS: readonly string[] = Array.from(

@@ -32,9 +32,9 @@ import {
 } from "./_simulation_script.ts";
 import { SleepingClock } from "./_sleeping_clock.ts";
 import { type Replaced, Watchers } from "./_simulation_watchers.ts";
-import type { KeyedObject } from "../keyed_object.ts";
+import type { KeyedObject } from "../api/keyed_object.ts";
 import type { internalObjects } from "../objects.ts";
-import type { Objects } from "../types.ts";
+import type { Objects } from "../api/types.ts";
 
 /** The code under test. */
 export interface ObjectParts {

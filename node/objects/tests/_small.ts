@@ -1,8 +1,8 @@
 /** Objects with few partitions, on simulated disks, for the tests of other packages. */
 import type { Behaviour } from "../../behaviours/scope.ts";
-import type { KeyedObject, ObjectClass } from "../keyed_object.ts";
+import type { KeyedObject, ObjectClass } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
-import type { Objects, ObjectsOptions } from "../types.ts";
+import type { Objects, ObjectsOptions } from "../api/types.ts";
 
 export { Disk } from "../../sim/disk.ts";
 

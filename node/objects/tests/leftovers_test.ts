@@ -5,7 +5,7 @@ import { memoryStorage, type Storage } from "../../storage/mod.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import { pass, passFor } from "../../tests/_support.ts";
 import { virtualWorld } from "../../tests/_world.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import { listAll } from "../replica/rows.ts";
 

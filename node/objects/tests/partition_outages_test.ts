@@ -4,7 +4,7 @@ import { pass, passFor } from "../../tests/_support.ts";
 import type { Reply } from "../wire/call_messages.ts";
 import { Cluster, TIMEOUT } from "./_cluster.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
 import { OutageError } from "../replication/quorum.ts";
 

@@ -4,7 +4,7 @@ import { NODE_RULES } from "./_node_rules.ts";
 import { OWNER_RULES } from "./_owner_rules.ts";
 import { type RuleParts, RULES } from "./_rules.ts";
 import { DiskReplica } from "../replica/disk_replica.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import { OwnedPartition } from "../owner/partition.ts";
 import {

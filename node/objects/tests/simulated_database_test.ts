@@ -1,7 +1,7 @@
 /** The simulation of objects on a storage that all nodes share. `SEEDS=1000` runs many seeds. */
 import { assert } from "@std/assert";
 import { importMutant } from "../../coordination/tests/_mutant.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import { type ObjectParts, runObjects } from "./_simulation.ts";
 

@@ -1,7 +1,7 @@
 /** Backups, restores and new disks in random order. The test runs a few seeds; `SEEDS=200` runs many. */
 import { assert, assertRejects } from "@std/assert";
 import { importMutant } from "../../coordination/tests/_mutant.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { hasParts } from "./_simulation.ts";
 import { internalObjects } from "../objects.ts";
 import { runRestores } from "./_simulation_restores.ts";

@@ -5,7 +5,7 @@ import {
   type Mutation,
 } from "../../coordination/tests/_mutant.ts";
 import { hasParts, runObjects } from "./_simulation.ts";
-import { KeyedObject } from "../keyed_object.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 
 /** The first seed, and the number of seeds. */

@@ -1,15 +1,15 @@
 /** Retires a storage server from all features of a cluster. */
 import { pause } from "@devts/routing/clock";
-import type { Scope } from "../behaviours/scope.ts";
-import { internalsOf } from "../behaviours/scope_internals.ts";
-import { listed } from "../common/options.ts";
-import type { Node } from "../node.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { listed } from "../../common/options.ts";
+import type { Node } from "../../node.ts";
 import {
   advanceRemoval,
   type RemovalStatus,
   removalStatus,
-} from "./placement/removal.ts";
-import type { SharedTable } from "./placement/shared_table.ts";
+} from "../placement/removal.ts";
+import type { SharedTable } from "../placement/shared_table.ts";
 
 /** Name of the behaviour that answers for all features of a node. No guest has a right to it. */
 const SERVERS = "devts.servers";

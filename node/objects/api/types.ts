@@ -1,14 +1,17 @@
 /** Public types of `objects()`. */
-import type { Coordination } from "../coordination/types.ts";
-import type { Registers, RegistersFactory } from "../coordination/registers.ts";
-import type { Storage } from "../storage/types.ts";
-import type { CallOptions } from "./client/calls.ts";
+import type { Coordination } from "../../coordination/types.ts";
+import type {
+  Registers,
+  RegistersFactory,
+} from "../../coordination/registers.ts";
+import type { Storage } from "../../storage/types.ts";
+import type { CallOptions } from "../client/calls.ts";
 import type { KeySize, ObjectCounters } from "./counters.ts";
 import type { KeyedObject } from "./keyed_object.ts";
-import type { LogObject } from "./log/log_object.ts";
-import type { LogEntry, LogReadOptions } from "./log/types.ts";
+import type { LogObject } from "../log/log_object.ts";
+import type { LogEntry, LogReadOptions } from "../log/types.ts";
 import type { Sendable, SendableArguments } from "./sendable.ts";
-import type { WatchHandler } from "./client/watches.ts";
+import type { WatchHandler } from "../client/watches.ts";
 
 /** Options of {@linkcode objects}. Without `storage` and `voters`, those of the node apply. */
 export interface ObjectsOptions {

@@ -1,15 +1,15 @@
 /** Which members count as old. `tests/refused_upgrade_test.ts` has the real releases. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { VirtualNetwork } from "@devts/routing/testing";
-import type { Scope } from "../behaviours/scope.ts";
-import { internalsOf } from "../behaviours/scope_internals.ts";
-import { Node } from "../node.ts";
-import { memoryStorage } from "../storage/memory.ts";
-import { simulatedParts } from "../testing.ts";
-import { Log } from "../tests/_support.ts";
-import { ObjectError } from "./errors.ts";
-import { KeyedObject } from "./keyed_object.ts";
-import { objects } from "./objects.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { Node } from "../../node.ts";
+import { memoryStorage } from "../../storage/memory.ts";
+import { simulatedParts } from "../../testing.ts";
+import { Log } from "../../tests/_support.ts";
+import { ObjectError } from "../api/errors.ts";
+import { KeyedObject } from "../api/keyed_object.ts";
+import { objects } from "../objects.ts";
 
 class Room extends KeyedObject {
   greet(): string {

@@ -1,7 +1,7 @@
 /** What the built-in features know of their objects, and applications do not. */
-import type { ServerMonitor } from "./client/server_monitor.ts";
-import type { KeyedObject } from "./keyed_object.ts";
-import type { Objects } from "./types.ts";
+import type { ServerMonitor } from "../client/server_monitor.ts";
+import type { KeyedObject } from "../api/keyed_object.ts";
+import type { Objects } from "../api/types.ts";
 
 /** The result of the internal factories. */
 export interface InternalObjects<T extends KeyedObject<never>>

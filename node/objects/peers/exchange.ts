@@ -8,12 +8,12 @@ import type { Clock } from "@devts/routing";
 import {
   internalsOf,
   type ScopeInternals,
-} from "../behaviours/scope_internals.ts";
-import type { Scope } from "../behaviours/scope.ts";
-import { wasPaused } from "../common/pause_detector.ts";
-import { copyCheckOf } from "../coordination/copy_check.ts";
-import { Reader, Writer } from "../wire/bytes.ts";
-import { Packer, unpack, type Wire } from "../wire/carried_bytes.ts";
+} from "../../behaviours/scope_internals.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { wasPaused } from "../../common/pause_detector.ts";
+import { copyCheckOf } from "../../coordination/copy_check.ts";
+import { Reader, Writer } from "../../wire/bytes.ts";
+import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
 import {
   ANSWER,
   FROM_GUESTS,
@@ -21,7 +21,7 @@ import {
   TO_GUESTS,
   WITH_OLD_NODES,
   writeMessage,
-} from "./wire/object_messages.ts";
+} from "../wire/object_messages.ts";
 
 /** The events of a behaviour that uses an {@linkcode Exchange}. */
 export interface ExchangeEvents {

@@ -7,10 +7,10 @@
  * Guests are not judged, as they own nothing.
  */
 import { pause } from "@devts/routing/clock";
-import { internalsOf } from "../behaviours/scope_internals.ts";
-import type { Scope } from "../behaviours/scope.ts";
-import { sharesObjects, tooOld } from "../behaviours/releases.ts";
-import { serviceOf } from "./admin/service.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { sharesObjects, tooOld } from "../../behaviours/releases.ts";
+import { serviceOf } from "../admin/service.ts";
 import type { ExchangeEvents } from "./exchange.ts";
 
 /** Interval at which a starting node checks whether all members have announced their events, in ms. */

@@ -1,11 +1,11 @@
 /** Checks the options of `objects()`, which jobs, sessions and other features pass on. */
-import type { OptionNames } from "../behaviours/option_names.ts";
+import type { OptionNames } from "../../behaviours/option_names.ts";
 import {
   checkStorage,
   checkTime,
   quoted,
   UNDEFINED_VOTERS,
-} from "../common/options.ts";
+} from "../../common/options.ts";
 import type { ObjectsOptions } from "./types.ts";
 
 /** The names of all options of `objects()`, for behaviours that pass them on. */

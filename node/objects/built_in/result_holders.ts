@@ -3,8 +3,8 @@
  * result whose key has the id of a running step names that step as its **holder**. The owner asks the holder before it
  * deletes the result.
  */
-import type { Scope } from "../behaviours/scope.ts";
-import { perNode } from "../behaviours/scope_internals.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { perNode } from "../../behaviours/scope_internals.ts";
 
 /** The name of a feature, and what that needs to find the work. */
 export type Holder = readonly [feature: string, ...work: string[]];

@@ -1,10 +1,10 @@
 /** What backups and the command line must know about the classes of the built-in features. */
 import type { Codec } from "@devts/protocol";
-import type { OutboxReader } from "../database/outbox.ts";
-import type { Rows } from "./admin/entries.ts";
-import type { AlarmLanes } from "./owner/alarm_lanes.ts";
-import type { ColdLayout } from "./cold/rules.ts";
-import type { KeyStore } from "./owner/key_store.ts";
+import type { OutboxReader } from "../../database/outbox.ts";
+import type { Rows } from "../admin/entries.ts";
+import type { AlarmLanes } from "../owner/alarm_lanes.ts";
+import type { ColdLayout } from "../cold/rules.ts";
+import type { KeyStore } from "../owner/key_store.ts";
 
 /** Rules for a class whose application writes rows at each start, so that its cluster is never quite empty. */
 export interface RestoreRules {

@@ -1,27 +1,27 @@
 /**
- * A host for objects whose class this server lacks: see `../coordination/stand_ins.ts`. It votes on their table and
+ * A host for objects whose class this server lacks: see `../../coordination/stand_ins.ts`. It votes on their table and
  * stores replicas as any host does, and owns nothing.
  */
 import { pause } from "@devts/routing/clock";
-import type { Scope } from "../behaviours/scope.ts";
-import { internalsOf } from "../behaviours/scope_internals.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
 import {
   hasLostDisk,
   tableCoordination,
   usable,
-} from "../coordination/coordination.ts";
-import { acceptsLoss } from "../coordination/inheritance.ts";
-import type { StandIn, StandInFactory } from "../coordination/stand_ins.ts";
-import type { Coordination } from "../coordination/types.ts";
-import type { Storage } from "../storage/types.ts";
-import { Exchange, type ExchangeEvents } from "./exchange.ts";
+} from "../../coordination/coordination.ts";
+import { acceptsLoss } from "../../coordination/inheritance.ts";
+import type { StandIn, StandInFactory } from "../../coordination/stand_ins.ts";
+import type { Coordination } from "../../coordination/types.ts";
+import type { Storage } from "../../storage/types.ts";
+import { Exchange, type ExchangeEvents } from "../peers/exchange.ts";
 import { TIMES } from "./host.ts";
-import { OldNodes } from "./old_nodes.ts";
-import { DiskPlacement } from "./placement/disk_placement.ts";
-import { HostMonitor } from "./placement/host_monitor.ts";
-import { SharedTable, type TableFollower } from "./placement/shared_table.ts";
-import { nodeOf, type ObjectTable, withoutOwner } from "./placement/table.ts";
-import { LEAVING, PING, Use } from "./wire/object_messages.ts";
+import { OldNodes } from "../peers/old_nodes.ts";
+import { DiskPlacement } from "../placement/disk_placement.ts";
+import { HostMonitor } from "../placement/host_monitor.ts";
+import { SharedTable, type TableFollower } from "../placement/shared_table.ts";
+import { nodeOf, type ObjectTable, withoutOwner } from "../placement/table.ts";
+import { LEAVING, PING, Use } from "../wire/object_messages.ts";
 
 /** Interval at which a stand-in checks its place in the table, in ms. */
 const TICK = 250;

@@ -1,4 +1,4 @@
-import { brand } from "../common/brand.ts";
+import { brand } from "../../common/brand.ts";
 
 /** Why a call of an object failed, if its method did not throw. */
 export type ObjectFailure =
