@@ -9,7 +9,7 @@
  *
  * The time stays stored while it fires, so that the next owner fires it again after a crash.
  */
-import type { RepeatReason } from "../../behaviours/repeats.ts";
+import type { RepeatReason, Repeats } from "../../behaviours/repeats.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
@@ -17,7 +17,6 @@ import { traitsOf } from "../built_in/traits.ts";
 import type { Head } from "../wire/replica.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
 import type { KeyStore } from "./key_store.ts";
-import type { LiveObjectContext } from "./live_object.ts";
 import { refusal } from "./undo_log.ts";
 
 /** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
@@ -49,6 +48,21 @@ export interface AlarmedObject {
   flush(): void;
 }
 
+/** What an {@linkcode ObjectAlarm} needs from its node. */
+export interface AlarmContext {
+  readonly scope: object;
+  readonly Class: { readonly name: string };
+  readonly quorum: { readonly epoch: number; readonly isLost: boolean };
+  readonly counters: { alarmErrors: number };
+  readonly repeats?: Pick<Repeats, "add"> | undefined;
+  readonly wallClock: () => number;
+  readonly random: () => number;
+  /** Returns true once the node has begun to shut down. */
+  isDraining(): boolean;
+  warn(message: string): void;
+}
+
+/** The alarm that the application has set. */
 export class ObjectAlarm {
   /** The time of the application, in ms since 1970; 0 without an alarm. Until the outbox is open, the stored one. */
   time: number;
@@ -57,7 +71,7 @@ export class ObjectAlarm {
   /** The calls that wait in the state "held"; otherwise `null`. */
   held: (() => void)[] | null = null;
   readonly #object: AlarmedObject;
-  readonly #context: LiveObjectContext;
+  readonly #context: AlarmContext;
   #isFiring = false;
   /** `true` while `time` is that of the running `onAlarm`. */
   #isSpent = false;
@@ -68,7 +82,7 @@ export class ObjectAlarm {
   /** Who has read that signal: the constructor, which may keep it for every alarm, or code during this alarm. */
   #drainReader: "constructor" | "alarm" | null = null;
 
-  constructor(object: AlarmedObject, context: LiveObjectContext, head: Head) {
+  constructor(object: AlarmedObject, context: AlarmContext, head: Head) {
     this.#object = object;
     this.#context = context;
     this.time = head.alarm;
