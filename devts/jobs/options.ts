@@ -109,7 +109,10 @@ export const SCHEDULE_OPTIONS: OptionNames<ScheduleOptions<unknown>> = {
 
 export const RESULT_OPTIONS = { signal: true };
 
-export const WORK_OPTIONS: OptionNames<WorkOptions> = { concurrency: true };
+export const WORK_OPTIONS: OptionNames<WorkOptions> = {
+  concurrency: true,
+  doneOnReturn: true,
+};
 
 /** The filters of `list` and `removeAll`. */
 export const FILTERS: readonly JobFilter[] = [

@@ -197,7 +197,7 @@ export interface JobContext {
   /**
    * Aborts after `runTimeout`, if the job was cancelled or given to another worker, or if the node closes. A
    * handler that has read this property may then have stopped early, so its result is discarded. Unless the job was
-   * cancelled, it runs again.
+   * cancelled, it runs again. See {@linkcode WorkOptions.doneOnReturn} for another rule.
    */
   readonly signal: AbortSignal;
   /**
@@ -231,6 +231,13 @@ export interface WorkOptions {
    * @default {10}
    */
   readonly concurrency?: number;
+  /**
+   * If `true`, a handler that returns a value is done, even if it has read its `signal` and a shutdown has aborted
+   * that. To run again, it must throw or return `undefined`.
+   *
+   * @default {false}
+   */
+  readonly doneOnReturn?: boolean;
 }
 
 /** A worker. Disposing it waits for the jobs that run. */

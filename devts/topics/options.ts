@@ -74,6 +74,7 @@ export const CONSUME_OPTIONS: OptionNames<ConsumeOptions> = {
   attempts: true,
   backoff: true,
   runTimeout: true,
+  doneOnReturn: true,
 };
 
 export const BATCH_OPTIONS: OptionNames<BatchOptions> = {
@@ -94,6 +95,7 @@ export interface WorkerRules extends RetryRules {
   /** Maximum number of handlers, with those that seem to hang. */
   readonly maxRunning: number;
   readonly batchSize: number;
+  readonly doneOnReturn: boolean;
 }
 
 /** @throws {TypeError | RangeError} If an option is malformed. */
@@ -139,12 +141,13 @@ export function workerRulesOf(
   options: BatchOptions,
   isBatched: boolean,
 ): WorkerRules {
-  const { attempts = 10, backoff = 1_000 } = options;
+  const { attempts = 10, backoff = 1_000, doneOnReturn = false } = options;
   // A batch that hangs holds the keys of all its messages.
   const { runTimeout = isBatched ? 60_000 : 600_000 } = options;
   const { from = "start", concurrency = isBatched ? 1 : 10 } = options;
   const { batchSize = 100 } = isBatched ? options : { batchSize: 1 };
   checkRetryOptions(what, options);
+  checkChoice(`${what}doneOnReturn`, doneOnReturn, [true, false]);
   checkCount(`${what}concurrency`, concurrency, 1, MAX_AT_ONCE);
   checkCount(`${what}batchSize`, batchSize, 1, MAX_AT_ONCE);
   return {
@@ -155,6 +158,7 @@ export function workerRulesOf(
     attempts,
     backoff,
     runTimeout,
+    doneOnReturn,
   };
 }
 

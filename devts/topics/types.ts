@@ -180,6 +180,13 @@ export interface ConsumeOptions {
    * @default {600_000, or 60_000 for batches}
    */
   readonly runTimeout?: number;
+  /**
+   * If `true`, a handler that returns a value is done, even if it has read its `signal` and a shutdown has aborted
+   * that. To run again, it must throw or return `undefined`.
+   *
+   * @default {false}
+   */
+  readonly doneOnReturn?: boolean;
 }
 
 /** Options of {@linkcode Topic.consumeBatches}. */
@@ -201,7 +208,8 @@ export interface BatchContext {
   readonly isRepeated?: boolean;
   /**
    * Aborts after `runTimeout`, if another worker has got the messages, or if the node closes. A handler that has read
-   * this property may then have stopped early, so it runs again, whatever it returns.
+   * this property may then have stopped early, so it runs again. See {@linkcode ConsumeOptions.doneOnReturn} for
+   * another rule.
    */
   readonly signal: AbortSignal;
 }

@@ -220,7 +220,7 @@ export class Lanes {
           : await call.run(() => handled, rules.runTimeout);
         checkResult(result);
         now = clock.now();
-        this.#returned(lane, now - start);
+        this.#returned(lane, result, now - start);
         size = Math.min(2 * size, rules.batchSize);
       } catch (error) {
         call.thrown();
@@ -258,9 +258,14 @@ export class Lanes {
     return tasks.length > 0;
   }
 
-  #returned({ running, state, call }: Lane, duration: number): void {
+  #returned(
+    { running, state, call }: Lane,
+    result: unknown,
+    duration: number,
+  ): void {
     const commit = call?.returned();
-    const isDone = state !== "lost" && !call?.isCutShort;
+    const isDone = state !== "lost" &&
+      !call?.isCutShort(result, this.#context.rules.doneOnReturn);
     if (isDone && commit) this.commits.push(commit);
     const items = isDone && call?.effects?.published;
     if (items) this.published.push([running.map((one) => one.position), items]);

@@ -40,10 +40,11 @@ export class TimedCall {
   }
 
   /**
-   * `true` if the handler has read its signal, and that has aborted. What it returns may then be incomplete: the
-   * streams of many libraries end without an error.
+   * Returns true if the handler has read its signal, and that has aborted. What it returns may then be incomplete: the
+   * streams of many libraries end without an error. With `doneOnReturn`, it vouches for its work by returning a value.
    */
-  get isCutShort(): boolean {
+  isCutShort(result: unknown, doneOnReturn: boolean): boolean {
+    if (doneOnReturn && result !== undefined) return false;
     return this.#controller !== null && this.#abortReason !== null;
   }
 
