@@ -77,10 +77,15 @@ export function encodeError(error: unknown): Encoded {
   return encoded;
 }
 
+/** Callers retry by these names, so a class of the application must not lend them to its errors by chance. */
+const CALL_FAILURES = ["TimeoutError", "ObjectError"];
+
 function detailsOf(error: Error): { details?: ErrorDetails } {
   const name = errorNameOf(error);
   const details = {
-    name: name === error.name ? undefined : name.slice(0, MAX_CLASS),
+    name: name === error.name || CALL_FAILURES.includes(name)
+      ? undefined
+      : name.slice(0, MAX_CLASS),
     fields: errorFieldsOf(error),
     brand: BRANDS.find((brand) => hasBrand(error, brand)),
   };
