@@ -7,6 +7,7 @@ import {
   Instance,
   type Marked,
   type Outage,
+  outsideRequest,
   propertiesOf,
   SharedLease,
   Sleep,
@@ -341,7 +342,11 @@ export class Database {
     this.#running.add(running);
     try {
       const rows = despiteConflicts(
-        () => this.#driver.query(text, values, signal, isUrgent),
+        // A tracer would add the statements of all background work to the request that has started the node.
+        () =>
+          outsideRequest(() =>
+            this.#driver.query(text, values, signal, isUrgent)
+          ),
         this.#context,
         signal,
       );

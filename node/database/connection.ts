@@ -4,6 +4,7 @@ import { propertiesOf } from "../common/properties.ts";
 import { CONNECT, type Discoverer } from "../behaviours/node_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { internalsOf } from "../behaviours/scope_internals.ts";
+import { outsideRequest } from "../common/async_context.ts";
 import { Condition } from "../common/condition.ts";
 import { listed } from "../common/options.ts";
 import { ClosedError, reasonOf } from "../errors.ts";
@@ -137,7 +138,7 @@ export class DatabaseConnection implements Discoverer {
   /** Resolves after the first heartbeat. Rejects if the storage cannot be used as it is configured. */
   open(): Promise<void> {
     if (this.#opened) return this.#opened;
-    this.#opened = this.#open();
+    this.#opened = outsideRequest(() => this.#open());
     this.#opened.catch((error) => {
       const since = this.#scope.clock.now();
       this.#failure = { reason: reasonOf(error), since, isPermanent: true };
