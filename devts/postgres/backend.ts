@@ -68,6 +68,7 @@ export class PostgresBackend implements DatabaseBackend {
   readonly outbox: PostgresOutbox;
   readonly effects: PostgresEffects;
   readonly relay: PostgresRelay;
+  readonly #driver: Driver;
   readonly #database: Database;
   readonly #context: BackendContext;
   readonly #admission: Admission | undefined;
@@ -83,6 +84,7 @@ export class PostgresBackend implements DatabaseBackend {
     { admission, relay, keepReceipts }: BackendOptions = {},
   ) {
     this.#admission = admission;
+    this.#driver = driver;
     this.title = driver.title;
     this.#database = new Database(driver, schema, context);
     this.instance = this.#database.instance;
@@ -133,6 +135,10 @@ export class PostgresBackend implements DatabaseBackend {
       this.outbox.identify().catch(() => {});
     this.instance.follow(identify, signal);
     await identify();
+  }
+
+  async isProxied(): Promise<boolean> {
+    return await this.#driver.isProxied?.(this.#context.signal) ?? false;
   }
 
   reconnect(): void {

@@ -6,6 +6,7 @@
 import type { Client } from "pg";
 import { Dialer } from "./dial.ts";
 import type { Driver, Subscribe } from "./driver.ts";
+import { ENDS, isProxiedClient } from "./proxies.ts";
 import { integer } from "./results.ts";
 import type { Session } from "./session.ts";
 import type { Target } from "./url.ts";
@@ -38,17 +39,29 @@ export class OwnPool implements Driver {
     this.#size = size;
   }
 
-  async query(
+  query(
     text: string,
     values: string[],
     signal: AbortSignal,
     isUrgent = false,
   ): Promise<readonly unknown[]> {
+    return this.#withClient(
+      signal,
+      isUrgent,
+      (client) => this.#run(client, text, values, signal),
+    );
+  }
+
+  async #withClient<T>(
+    signal: AbortSignal,
+    isUrgent: boolean,
+    use: (client: Client) => Promise<T>,
+  ): Promise<T> {
     await this.#reserve(isUrgent ? this.#urgent : this.#waiting, signal);
     try {
       const client = this.#takeIdle(isUrgent) ?? await this.#open(signal);
       if (isUrgent) this.#kept = client;
-      return await this.#run(client, text, values, signal);
+      return await use(client);
     } finally {
       const [next] = this.#urgent.size > 0 ? this.#urgent : this.#waiting;
       if (next) next();
@@ -87,6 +100,13 @@ export class OwnPool implements Driver {
       query: async (text, values) => (await client.query(text, values)).rows,
       end: () => this.#end(client),
     };
+  }
+
+  async isProxied(signal: AbortSignal): Promise<boolean> {
+    return await this.#withClient(signal, false, async (client) => {
+      const [row] = await this.#run(client, ENDS, [], signal);
+      return isProxiedClient(client, row);
+    });
   }
 
   reconnect(): void {

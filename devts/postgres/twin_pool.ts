@@ -3,6 +3,7 @@
  * closing entirely. So after a statement without an answer, the node opens a twin with the same options.
  */
 import { outsideSections, propertiesOf } from "@devts/node/internal";
+import { ENDS, isProxiedResult } from "./proxies.ts";
 import type { Session } from "./session.ts";
 import { failureOf } from "./failures.ts";
 
@@ -73,6 +74,10 @@ export class TwinPool {
       signal.removeEventListener("abort", abandon);
       if (twin && --twin.running === 0 && twin !== this.#twin) end(twin);
     }
+  }
+
+  async isProxied(signal: AbortSignal): Promise<boolean> {
+    return isProxiedResult(await this.query(ENDS, [], signal));
   }
 
   async reserve(): Promise<Session | null> {

@@ -1,5 +1,6 @@
 /** A pool of `pg` that the application has passed. Its `query` would keep a silent connection indefinitely. */
 import { outsideSections, propertiesOf } from "@devts/node/internal";
+import { ENDS, isProxiedClient } from "./proxies.ts";
 import type { Session } from "./session.ts";
 
 /** The parts of a `PoolClient` that are used here. */
@@ -38,7 +39,22 @@ export class UserPool {
     values: string[],
     signal: AbortSignal,
   ): Promise<readonly unknown[]> {
+    return await this.#run(await this.#connect(), text, values, signal);
+  }
+
+  async isProxied(signal: AbortSignal): Promise<boolean> {
     const client = await this.#connect();
+    const [row] = await this.#run(client, ENDS, [], signal);
+    return isProxiedClient(client, row);
+  }
+
+  /** Runs a statement, and returns its connection to the pool. */
+  async #run(
+    client: PooledClient,
+    text: string,
+    values: string[],
+    signal: AbortSignal,
+  ): Promise<readonly unknown[]> {
     const generation = this.#generation;
     let isReleased = false;
     const release = (isSound: boolean): void => {

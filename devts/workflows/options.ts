@@ -18,6 +18,8 @@ export interface WorkflowRules extends RetryRules {
   readonly keep: number;
   readonly keepFailed: number;
   readonly lease: number;
+  /** `true` if the application has set no `lease`. It then ends early for a server that is presumed dead. */
+  readonly isDefaultLease: boolean;
   /** Maximum number of steps of a run. Each replay reads them all. */
   readonly maxSteps: number;
   /** Maximum number of unread messages of a run. */
@@ -110,6 +112,7 @@ export function rulesOf(
     keep,
     keepFailed,
     lease,
+    isDefaultLease: options.lease === undefined,
     ...limits,
     maxExecuting,
   };

@@ -96,6 +96,8 @@ export interface DatabaseBackend {
   readonly relay?: DatabaseRelay;
   /** Resolves once the storage can be used. Waits while it is down, and rejects if waiting cannot help. */
   open(): Promise<void>;
+  /** Resolves to true if its connections are known to pass a pooler or a proxy, which may outlive its clients. */
+  isProxied?(): Promise<boolean>;
   /** Replaces its connections, which may lead to an old primary. */
   reconnect(): void;
   /** Commits a heartbeat of this node. Resolves to `null` if that fails. */

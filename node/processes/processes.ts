@@ -32,6 +32,8 @@ export interface Processes {
   newName(): string;
   /** Returns true if a process is known to have exited. Otherwise, `onExit` reports it once that is known. */
   hasExited(name: string): boolean;
+  /** Returns true if a process has been silent for some seconds, and no fact could ever show its exit. */
+  isPresumedDead(name: string): boolean;
   /** Calls back with each process that exits, until the signal aborts. */
   onExit(listener: (process: string) => void, signal: AbortSignal): void;
   /** Notes that a node has just shown itself to be a process. */
@@ -134,6 +136,8 @@ class Registry {
         if (isListed && process !== this.#self) roster?.ask(process);
         return false;
       },
+      isPresumedDead: (name) =>
+        roster?.isPresumedDead(processOf(name)) ?? false,
       onExit: (listener, signal) => {
         if (signal.aborted) return;
         this.#listeners.add(listener);

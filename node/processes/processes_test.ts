@@ -32,6 +32,8 @@ interface ServerOptions {
   readonly advertise?: string[];
   /** `true` if it judges others as a node on the relay does. */
   readonly isRelayed?: boolean;
+  /** `true` if it reaches the database through a pooler. */
+  readonly isProxied?: boolean;
 }
 
 /** Some servers with the code under test. */
@@ -49,7 +51,10 @@ class World {
   shared(name: string, options: ServerOptions = {}): Promise<Server> {
     const storage = databaseStorage(
       "test",
-      (context) => this.database.connect(context),
+      (context) =>
+        Object.assign(this.database.connect(context), {
+          isProxied: () => Promise.resolve(options.isProxied === true),
+        }),
     );
     return this.start(name, { ...options, storage });
   }
@@ -117,6 +122,25 @@ class World {
 
 type Check = (world: World) => Promise<void>;
 type Fault = readonly [file: string, code: string, fault: string];
+
+/** Returns a check of whether a server that stalls is presumed dead after some seconds. */
+function presumption(
+  options: ServerOptions,
+  seconds: number,
+  expected: boolean,
+): Check {
+  return async (world) => {
+    const [a, b] = [await world.shared("a"), await world.shared("b", options)];
+    a.machine.stall(40_000);
+    const name = a.processes.newName();
+    for (let left = seconds; left > 0; left--) {
+      b.processes.isPresumedDead(name);
+      await world.clock.pass(1_000);
+    }
+    assertEquals(b.processes.isPresumedDead(name), expected);
+    assertEquals(b.processes.hasExited(name), false);
+  };
+}
 
 const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
   "a process that closes its link has exited": [
@@ -251,6 +275,38 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
     "processes.ts",
     "roster?.ask(process)",
     "void 0",
+  ],
+  "on the relay behind a pooler, a silent process is presumed dead": [
+    presumption({ isRelayed: true, isProxied: true }, 12, true),
+    "roster_exits.ts",
+    "void this.#findWay()",
+    "void 0",
+  ],
+  "with direct connections, it is not": [
+    presumption({ isRelayed: true }, 25, false),
+    "roster_exits.ts",
+    'this.#way === "proxied"',
+    "true",
+  ],
+  "nor is one with a port": [
+    presumption({ isProxied: true }, 25, false),
+    "roster_exits.ts",
+    "!isRelayed ||",
+    "",
+  ],
+  "nor is one that still sends heartbeats": [
+    async (world) => {
+      const a = await world.shared("a");
+      const b = await world.shared("b", { isRelayed: true, isProxied: true });
+      world.network.partition(["a"], ["b"]);
+      for (let second = 0; second < 25; second++) {
+        await world.clock.pass(1_000);
+        assertEquals(b.processes.isPresumedDead(a.processes.self), false);
+      }
+    },
+    "roster_exits.ts",
+    "age >= PRESUMED_AFTER",
+    "true",
   ],
   "behind a pooler, a closed port shows it": [
     async (world) => {

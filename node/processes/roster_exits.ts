@@ -9,11 +9,13 @@ import { setBounded } from "../common/bounded.ts";
 import type { StoredRun } from "../database/backend.ts";
 import type { DatabaseConnection } from "../database/connection.ts";
 import { MAX_ADDRESSES } from "../database/discovery.ts";
-import { MAX_GAP, type Runs } from "../database/roster.ts";
+import { MAX_GAP, type Runs, TTL } from "../database/roster.ts";
 import { isRecorded, processOf } from "../behaviours/process_names.ts";
 
 /** Maximum number of processes that are followed. */
 const MAX_FOLLOWED = 10_000;
+/** Age of the last heartbeat from which a process is presumed dead, if no fact could show its exit, in ms. */
+const PRESUMED_AFTER = 2 * TTL;
 
 /** Is told what the roster shows. */
 export interface Verdicts {
@@ -41,6 +43,8 @@ export class RosterExits {
   readonly #connection: DatabaseConnection;
   readonly #verdicts: Verdicts;
   readonly #followed = new Map<string, Followed>();
+  /** How the connections of this node reach the database. The others are taken to use the same way. */
+  #way: "unknown" | "asked" | "direct" | "proxied" = "unknown";
 
   constructor(
     scope: Pick<Scope, "clock" | "signal">,
@@ -58,6 +62,31 @@ export class RosterExits {
   ask(process: string): void {
     if (isRecorded(process)) {
       this.#follow(process, this.#scope.clock.now()).isAsked = true;
+    }
+  }
+
+  /** Returns true if a process has long been silent, and has neither a port nor a connection of its own that could close. */
+  isPresumedDead(process: string): boolean {
+    const { roster, isRelayed } = this.#connection;
+    const { runs } = roster;
+    if (!isRelayed || !runs?.isSteady || this.#verdicts.isMember(process)) {
+      return false;
+    }
+    if (this.#way === "unknown") void this.#findWay();
+    const rows = runs.rows.filter(({ run }) => processOf(run) === process);
+    return this.#way === "proxied" && rows.length > 0 &&
+      rows.every(({ age }) => age >= PRESUMED_AFTER);
+  }
+
+  async #findWay(): Promise<void> {
+    this.#way = "asked";
+    try {
+      this.#way = await this.#connection.backend.isProxied?.()
+        ? "proxied"
+        : "direct";
+    } catch {
+      // The heartbeats report an outage.
+      this.#way = "unknown";
     }
   }
 

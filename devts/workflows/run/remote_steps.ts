@@ -138,10 +138,13 @@ export class RemoteSteps {
   }
 
   #whyLost({ executor, lease }: Remote): RepeatReason | null {
-    const { processes, scope: { clock } } = this.#context;
+    const { processes, rules, scope: { clock } } = this.#context;
     if (executor === UNNAMED) return "failover";
     if (executor.hasClosed) return "shutdown";
     if (processes.hasExited(executor.process)) return "exit";
+    const isGivenUp = rules.isDefaultLease &&
+      processes.isPresumedDead(executor.process);
+    if (isGivenUp) return "lease";
     return lease.check(clock.now()) ? null : "lease";
   }
 
