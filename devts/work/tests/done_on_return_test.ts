@@ -23,7 +23,7 @@ function consumer(method: "consume" | "consumeBatches"): Serve {
 
 const FEATURES: Readonly<Record<string, Serve>> = {
   async job(node, handler) {
-    const mails = node.use("mails", jobs());
+    const mails = node.use("mails", jobs<string, unknown>());
     mails.work(handler, OPTIONS);
     await mails.result(await mails.add("ada", { id: "one" }));
   },
