@@ -1,4 +1,4 @@
-/** Alarms in lanes, which `../objects/owner/alarm_lanes.ts` explains. Monitoring uses this without loading objects. */
+/** Alarms in lanes, which `../objects/owner/alarms/alarm_lanes.ts` explains. Monitoring uses this without loading objects. */
 
 /** Width of a lane, in ms: up to the year 2527. Sixteen fit into an alarm. */
 export const LANE: number = 2 ** 44;

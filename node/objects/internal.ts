@@ -11,10 +11,10 @@ export {
   type ObjectContext,
   SCANNED,
 } from "./api/keyed_object.ts";
-export type { Segments } from "./owner/segments.ts";
+export type { Segments } from "./owner/store/segments.ts";
 export { MovedError } from "./replication/quorum.ts";
-export { AlarmLanes, type Expiry } from "./owner/alarm_lanes.ts";
-export { isKey, KeyStore, MAX_DATA } from "./owner/key_store.ts";
+export { AlarmLanes, type Expiry } from "./owner/alarms/alarm_lanes.ts";
+export { isKey, KeyStore, MAX_DATA } from "./owner/store/key_store.ts";
 export { newCounts } from "./api/counters.ts";
 export { checkObjectsOptions, OBJECTS_OPTIONS } from "./api/options.ts";
 export { compareVersions, type Version } from "./wire/object_versions.ts";
@@ -103,7 +103,7 @@ export {
 } from "./outbox/addresses.ts";
 export { answerForHolders, holdResults } from "./built_in/result_holders.ts";
 export { decodeReply } from "./owner/replies.ts";
-export { commitOfCaller } from "./owner/outgoing_calls.ts";
+export { commitOfCaller } from "./owner/calls/outgoing_calls.ts";
 export {
   ANSWER,
   answerItem,

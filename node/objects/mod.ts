@@ -7,7 +7,7 @@
 export type { CallOptions } from "./client/calls.ts";
 export type { KeySize, ObjectCounters } from "./api/counters.ts";
 export * from "./api/errors.ts";
-export { type RowRange, type Store } from "./owner/key_store.ts";
+export { type RowRange, type Store } from "./owner/store/key_store.ts";
 export { KeyedObject, type ObjectClass } from "./api/keyed_object.ts";
 export {
   type RemovalProgress,
@@ -32,7 +32,7 @@ export {
 export {
   /** @deprecated Internal to devts; applications do not need it. */
   isKey,
-} from "./owner/key_store.ts";
+} from "./owner/store/key_store.ts";
 export {
   /** @deprecated Internal to devts; applications do not need it. */
   checkObjectsOptions,

@@ -1,7 +1,7 @@
 /** Shows the keys and rows of objects, for the command line and the dashboard. Secrets stay on their owners. */
 import { quoted } from "../../common/options.ts";
 import { startedAhead } from "../../common/started_ahead.ts";
-import { isKey, MAX_NAME } from "../owner/key_store.ts";
+import { isKey, MAX_NAME } from "../owner/store/key_store.ts";
 import { partitionOf } from "../placement/table.ts";
 import type { AdminClient, Feature } from "./client.ts";
 

@@ -7,7 +7,7 @@
  * ```
  */
 import { Reader, Writer } from "../../wire/bytes.ts";
-import { isKey, MAX_DATA, MAX_NAME } from "../owner/key_store.ts";
+import { isKey, MAX_DATA, MAX_NAME } from "../owner/store/key_store.ts";
 
 /** Rows by their names. The values are encoded by the codec of the cluster. */
 export type Rows = ReadonlyMap<string, Uint8Array>;

@@ -7,7 +7,7 @@
  */
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { isCold, isDerived, RESTORED, savedPrefixes } from "../cold/rules.ts";
-import { MAX_DATA } from "../owner/key_store.ts";
+import { MAX_DATA } from "../owner/store/key_store.ts";
 import type { LiveObject } from "../owner/live_object.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { Freeze } from "../placement/freeze.ts";

@@ -13,7 +13,7 @@
 import type { Codec } from "@devts/protocol";
 import type { OutboxReader } from "../../database/outbox.ts";
 import { Writer } from "../../wire/bytes.ts";
-import type { KeyStore } from "../owner/key_store.ts";
+import type { KeyStore } from "../owner/store/key_store.ts";
 import { MovedError } from "../replication/quorum.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
 import type { PendingData } from "../built_in/traits.ts";

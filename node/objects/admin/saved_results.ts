@@ -3,7 +3,7 @@
  * reserved names, with the bytes that a replica stores. Other results are left out. Only the process that made such a
  * call can ask for its result, and only from the cluster that it has called.
  */
-import { expiryOfKeyed } from "../owner/results.ts";
+import { expiryOfKeyed } from "../owner/results/results.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
 import { RESULT, type Row } from "../wire/replica.ts";
 import type { Rows } from "./entries.ts";

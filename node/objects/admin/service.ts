@@ -15,7 +15,7 @@ import { Packer, unpack } from "../../wire/carried_bytes.ts";
 import { limitOf } from "../cold/rules.ts";
 import type { NameOf } from "../api/counters.ts";
 import type { ExchangeEvents } from "../peers/exchange.ts";
-import { isKey } from "../owner/key_store.ts";
+import { isKey } from "../owner/store/key_store.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { type Freeze, isSameFreeze } from "../placement/freeze.ts";
 import { highestEpoch, withMinEpoch } from "../placement/restore.ts";

@@ -3,8 +3,8 @@ import { atCall } from "../../errors.ts";
 import type { ObjectLog } from "../log/object_log.ts";
 import type { Item } from "../outbox/addresses.ts";
 import type { AbstractPublisher, Publisher } from "../outbox/types.ts";
-import type { Store } from "../owner/key_store.ts";
-import type { Segments } from "../owner/segments.ts";
+import type { Store } from "../owner/store/key_store.ts";
+import type { Segments } from "../owner/store/segments.ts";
 
 /** Keeps the ids of requests through an outage: see `placement/uptime.ts`. */
 export interface Grace {

@@ -2,9 +2,9 @@
 import type { Codec } from "@devts/protocol";
 import type { OutboxReader } from "../../database/outbox.ts";
 import type { Rows } from "../admin/entries.ts";
-import type { AlarmLanes } from "../owner/alarm_lanes.ts";
+import type { AlarmLanes } from "../owner/alarms/alarm_lanes.ts";
 import type { ColdLayout } from "../cold/rules.ts";
-import type { KeyStore } from "../owner/key_store.ts";
+import type { KeyStore } from "../owner/store/key_store.ts";
 
 /** Rules for a class whose application writes rows at each start, so that its cluster is never quite empty. */
 export interface RestoreRules {

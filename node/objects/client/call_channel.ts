@@ -35,7 +35,7 @@ import {
 import type { Outcome } from "../../types.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { tooOld } from "../../behaviours/releases.ts";
-import type { CallRunner } from "../owner/call_runner.ts";
+import type { CallRunner } from "../owner/calls/call_runner.ts";
 import { encodeError } from "../owner/replies.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
 import type { SharedTable } from "../placement/shared_table.ts";

@@ -49,10 +49,10 @@ import type { LeaseClock } from "../../common/lease_clock.ts";
 import { type OwnerMonitor, SUSPECT_AFTER } from "./owner_monitor.ts";
 import type { MissingMethods } from "./missing_methods.ts";
 import type { ServerMonitor } from "./server_monitor.ts";
-import type { CallRunner } from "../owner/call_runner.ts";
+import type { CallRunner } from "../owner/calls/call_runner.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
-import type { CallId } from "../owner/results.ts";
+import type { CallId } from "../owner/results/results.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import {
   nodeOf,

@@ -19,7 +19,7 @@ import {
   whyNotAsync,
 } from "../outbox/durable_calls.ts";
 import { Origins } from "../outbox/origins.ts";
-import { commitOfCaller } from "../owner/outgoing_calls.ts";
+import { commitOfCaller } from "../owner/calls/outgoing_calls.ts";
 import { traitsOf } from "../built_in/traits.ts";
 import type { CallOptions, Calls } from "./calls.ts";
 

@@ -1,7 +1,7 @@
 /** A small class whose keys can be partly loaded. Contains no tests. */
 import { assert } from "@std/assert";
 import type { KeyedObject, ObjectClass } from "../api/keyed_object.ts";
-import type { KeyStore } from "../owner/key_store.ts";
+import type { KeyStore } from "../owner/store/key_store.ts";
 import type { Cluster } from "../tests/_cluster.ts";
 import type { builtIn } from "../built_in/traits.ts";
 import type { ColdRows } from "./cold_rows.ts";

@@ -11,7 +11,7 @@ import { Node } from "../../node.ts";
 import { Disk } from "../../sim/disk.ts";
 import { simulatedParts } from "../../testing.ts";
 import { Log } from "../../tests/_support.ts";
-import { KeyStore } from "../owner/key_store.ts";
+import { KeyStore } from "../owner/store/key_store.ts";
 import { internalObjects } from "../objects.ts";
 import type { LogObjects, Objects } from "../api/types.ts";
 import { ENTRY } from "./layout.ts";

@@ -2,7 +2,7 @@
 import { reasonOf } from "../../errors.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import type { ColdPage } from "../cold/current_rows.ts";
-import type { KeyStore } from "../owner/key_store.ts";
+import type { KeyStore } from "../owner/store/key_store.ts";
 import { MovedError } from "../replication/quorum.ts";
 import { ENTRY, LONG, numberOf, rowOf } from "./layout.ts";
 

@@ -3,7 +3,7 @@
  * object must be able to become empty. So a confirmed id stays only in memory. That suffices, as generations begin at
  * random: an object that is loaded again refuses all earlier deliveries.
  */
-import type { KeyStore } from "../owner/key_store.ts";
+import type { KeyStore } from "../owner/store/key_store.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
 import {
   type Delivery,

@@ -3,7 +3,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { seededRandom } from "@devts/routing/testing";
 import { importMutant } from "../../coordination/tests/_mutant.ts";
-import { KeyStore } from "../owner/key_store.ts";
+import { KeyStore } from "../owner/store/key_store.ts";
 import { WriteNumbers } from "../replication/write_numbers.ts";
 import { CallInbox, hasReceipts, sweepReceipts } from "./call_inbox.ts";
 import type { Delivery, DeliveryResult } from "./inbox.ts";

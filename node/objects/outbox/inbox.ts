@@ -2,7 +2,7 @@
  * The receiving end of `this.publish()`, in the object of a queue or a topic: it takes each item once.
  * `README.md` has the protocol.
  */
-import type { Store } from "../owner/key_store.ts";
+import type { Store } from "../owner/store/key_store.ts";
 
 /** Name of the row with the {@linkcode Generation}. It also begins the names of the receipts. */
 const INBOX = "inbox";

@@ -2,7 +2,7 @@
 import { backoff } from "@devts/routing/internal";
 import { propertiesOf } from "../../common/properties.ts";
 import { reasonOf } from "../../errors.ts";
-import type { KeyStore } from "../owner/key_store.ts";
+import type { KeyStore } from "../owner/store/key_store.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
 import { type Item, laneOf, NO_TARGET, partsOf, titleOf } from "./addresses.ts";
 import { MAX_ENTRIES, type Offer, type Sender } from "./sender.ts";

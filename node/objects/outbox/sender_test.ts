@@ -6,7 +6,7 @@ import {
   importMutant,
   type Mutation,
 } from "../../coordination/tests/_mutant.ts";
-import { KeyStore } from "../owner/key_store.ts";
+import { KeyStore } from "../owner/store/key_store.ts";
 import { WriteNumbers } from "../replication/write_numbers.ts";
 import { type Delivery, Inbox } from "./inbox.ts";
 import { type Offer, Sender } from "./sender.ts";

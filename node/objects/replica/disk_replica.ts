@@ -62,7 +62,7 @@ import {
   writtenKey,
   writtenPrefix,
 } from "./rows.ts";
-import { MAX_DATA } from "../owner/key_store.ts";
+import { MAX_DATA } from "../owner/store/key_store.ts";
 import { selectFrom } from "./select.ts";
 import { StagedChanges } from "./staged_changes.ts";
 

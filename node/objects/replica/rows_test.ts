@@ -7,7 +7,7 @@ import { encodedIn } from "../wire/encoded_values.ts";
 import { DiskReplica } from "./disk_replica.ts";
 import type { Row } from "../wire/replica.ts";
 import { listAll } from "./rows.ts";
-import { Results } from "../owner/results.ts";
+import { Results } from "../owner/results/results.ts";
 
 const ROWS = {
   "a0102/018bcfe5687b/ü": "",

@@ -17,7 +17,7 @@ import { ChangeQueue } from "../replication/change_queue.ts";
 import type { DiskReplica } from "../replica/disk_replica.ts";
 import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
-import type { CallId } from "../owner/results.ts";
+import type { CallId } from "../owner/results/results.ts";
 
 /** The code under test. */
 type Parts = Pick<RuleParts, "DiskReplica" | "OwnedPartition" | "KeyedObject">;

@@ -12,7 +12,7 @@
  *         `ErrorDetails` as JSON, if it has some; 0.5.0 neither writes nor reads them
  * ```
  */
-import type { CallId } from "../owner/results.ts";
+import type { CallId } from "../owner/results/results.ts";
 import { MAX_NUMBER, Reader, Writer } from "../../wire/bytes.ts";
 import {
   type Encoded,

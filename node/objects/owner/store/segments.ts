@@ -1,7 +1,7 @@
 /** Values that an object of a built-in class keeps out of memory. */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
-import { MovedError, OutageError } from "../replication/quorum.ts";
+import { MovedError, OutageError } from "../../replication/quorum.ts";
 import type { Store } from "./key_store.ts";
 
 /** Name of the only row of a segment. */

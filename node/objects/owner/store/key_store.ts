@@ -1,15 +1,15 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
-import { isThenable } from "../../common/callbacks.ts";
-import { freeze } from "../../common/freeze.ts";
-import { decodeExact, encodeExact } from "../../wire/exact_data.ts";
-import { SortedKeys } from "../../common/sorted_keys.ts";
-import type { Logger } from "../../types.ts";
-import type { ColdRows } from "../cold/cold_rows.ts";
-import { DATA, type Row, type RowChanges } from "../wire/replica.ts";
-import { MAX_DATA, RESERVED } from "../built_in/reserved_rows.ts";
-import type { Sendable } from "../api/sendable.ts";
-import type { WriteNumbers } from "../replication/write_numbers.ts";
+import { isThenable } from "../../../common/callbacks.ts";
+import { freeze } from "../../../common/freeze.ts";
+import { decodeExact, encodeExact } from "../../../wire/exact_data.ts";
+import { SortedKeys } from "../../../common/sorted_keys.ts";
+import type { Logger } from "../../../types.ts";
+import type { ColdRows } from "../../cold/cold_rows.ts";
+import { DATA, type Row, type RowChanges } from "../../wire/replica.ts";
+import { MAX_DATA, RESERVED } from "../../built_in/reserved_rows.ts";
+import type { Sendable } from "../../api/sendable.ts";
+import type { WriteNumbers } from "../../replication/write_numbers.ts";
 import type { RowReads } from "./row_reads.ts";
 import { refusal, UndoLog } from "./undo_log.ts";
 

@@ -1,8 +1,8 @@
 /** What methods of objects throw, as the log of their owner and their callers get it. */
-import { isOfProgram } from "../../common/call_sites.ts";
-import { LogLimiter } from "../../common/log_limiter.ts";
-import type { Scope } from "../../behaviours/scope.ts";
-import { describeThrown, reasonOf } from "../../errors.ts";
+import { isOfProgram } from "../../../common/call_sites.ts";
+import { LogLimiter } from "../../../common/log_limiter.ts";
+import type { Scope } from "../../../behaviours/scope.ts";
+import { describeThrown, reasonOf } from "../../../errors.ts";
 
 /** Errors that are faults of the application, as a rule: nobody expects them. */
 const FAULTS = [TypeError, ReferenceError, SyntaxError];

@@ -2,7 +2,7 @@
  * The **holds** of a key. Each keeps a result beyond its time, until its holder is over. It is stored like a further
  * result, so that releases without holds still find the first one, and the sweep of results finds the key.
  */
-import { type Holder, isHolder } from "../built_in/result_holders.ts";
+import { type Holder, isHolder } from "../../built_in/result_holders.ts";
 import { KEEP, KEYED } from "./keyed_results.ts";
 
 /** Begins the caller of the row of a hold. The caller of its result follows. No method has such a name. */

@@ -1,12 +1,12 @@
 import { assertEquals, assertLess, assertMatch } from "@std/assert";
 import type { Clock } from "@devts/routing";
-import { pass, passFor, passUntil } from "../../tests/_support.ts";
-import { virtualWorld } from "../../tests/_world.ts";
-import { memoryRegisters } from "../../coordination/mod.ts";
-import { memoryStorage, type Storage } from "../../storage/mod.ts";
-import { KeyedObject } from "../api/keyed_object.ts";
-import { internalObjects, objects } from "../objects.ts";
-import { alarmPrefix } from "../replica/rows.ts";
+import { pass, passFor, passUntil } from "../../../tests/_support.ts";
+import { virtualWorld } from "../../../tests/_world.ts";
+import { memoryRegisters } from "../../../coordination/mod.ts";
+import { memoryStorage, type Storage } from "../../../storage/mod.ts";
+import { KeyedObject } from "../../api/keyed_object.ts";
+import { internalObjects, objects } from "../../objects.ts";
+import { alarmPrefix } from "../../replica/rows.ts";
 
 const MINUTE = 60_000;
 

@@ -6,11 +6,11 @@
  * deletion like any other change. Sweeps are rare, so that many keys share each commit.
  */
 import { pause } from "@devts/routing/clock";
-import type { Scope } from "../../behaviours/scope.ts";
-import { inParallel } from "../../common/in_parallel.ts";
-import { sharedTimers } from "../../common/shared_timers.ts";
-import { MovedError, OutageError } from "../replication/quorum.ts";
-import type { KeysWithResults } from "../wire/replica.ts";
+import type { Scope } from "../../../behaviours/scope.ts";
+import { inParallel } from "../../../common/in_parallel.ts";
+import { sharedTimers } from "../../../common/shared_timers.ts";
+import { MovedError, OutageError } from "../../replication/quorum.ts";
+import type { KeysWithResults } from "../../wire/replica.ts";
 
 /** Time from the start of an ownership to its first sweep, in ms. Calls to the owner before have timed out by then. */
 const FIRST = 60_000;

@@ -2,8 +2,8 @@
  * Warns of two likely mistakes that only the owner can see: a handler changes an object with a call that its retry
  * repeats, and a method throws after a change, which stays.
  */
-import { see, thrownAt } from "../../common/call_sites.ts";
-import type { UndoLog } from "./undo_log.ts";
+import { see, thrownAt } from "../../../common/call_sites.ts";
+import type { UndoLog } from "../store/undo_log.ts";
 
 /** Whether one call has changed rows, changed the log or published. Undone changes do not count. */
 export class CallChanges {

@@ -1,8 +1,8 @@
 /** The order of exclusive work, in virtual time. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { VirtualClock } from "@devts/routing/testing";
-import { isSettled, pass } from "../../tests/_support.ts";
-import { TimeoutError } from "../api/errors.ts";
+import { isSettled, pass } from "../../../tests/_support.ts";
+import { TimeoutError } from "../../api/errors.ts";
 import { ExclusiveQueue } from "./exclusive.ts";
 
 function start() {

@@ -3,7 +3,7 @@
  * Keys whose alarms run share one budget, and further ones wait in the storage, in order. Those that only rest in
  * memory share another of the same size, and the oldest are evicted early.
  */
-import { Fifo } from "../../common/fifo.ts";
+import { Fifo } from "../../../common/fifo.ts";
 
 /** Length up to which a key does not count, in bytes. So large ones that await small ones cannot keep these waiting. */
 export const SMALL_KEY = 16_384;

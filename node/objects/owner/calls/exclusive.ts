@@ -1,10 +1,10 @@
 /** The work that `exclusive` of an object runs one after the other. */
 import type { Clock } from "@devts/routing";
-import { type AsyncStore, asyncStore } from "../../common/async_context.ts";
-import { type CallSite, see } from "../../common/call_sites.ts";
-import type { WatchedPromise } from "../../common/watched_promise.ts";
-import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { TimeoutError } from "../api/errors.ts";
+import { type AsyncStore, asyncStore } from "../../../common/async_context.ts";
+import { type CallSite, see } from "../../../common/call_sites.ts";
+import type { WatchedPromise } from "../../../common/watched_promise.ts";
+import { internalsOf } from "../../../behaviours/scope_internals.ts";
+import { TimeoutError } from "../../api/errors.ts";
 
 /** Time after which work that waits for the same other one is a warning, in ms. */
 const LONG = 1_000;

@@ -1,10 +1,10 @@
 /** Runs the durable calls that reach an object. Each is a transaction, and commits with its receipt and its answer. */
-import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { hasBrand } from "../../common/brand.ts";
-import { isThenable } from "../../common/callbacks.ts";
-import { describeThrown, reasonOf } from "../../errors.ts";
-import type { Item } from "../outbox/addresses.ts";
-import { CallInbox, type CallInboxContext } from "../outbox/call_inbox.ts";
+import { internalsOf } from "../../../behaviours/scope_internals.ts";
+import { hasBrand } from "../../../common/brand.ts";
+import { isThenable } from "../../../common/callbacks.ts";
+import { describeThrown, reasonOf } from "../../../errors.ts";
+import type { Item } from "../../outbox/addresses.ts";
+import { CallInbox, type CallInboxContext } from "../../outbox/call_inbox.ts";
 import {
   answerItem,
   argumentsOf,
@@ -13,13 +13,18 @@ import {
   isAsync,
   maxArguments,
   whyNotAsync,
-} from "../outbox/durable_calls.ts";
-import type { Delivery, DeliveryResult } from "../outbox/inbox.ts";
-import { Origins } from "../outbox/origins.ts";
-import { bytesOf, type Encoder } from "../wire/encoded_values.ts";
-import { explainFrozen, type KeyStore } from "./key_store.ts";
+} from "../../outbox/durable_calls.ts";
+import type { Delivery, DeliveryResult } from "../../outbox/inbox.ts";
+import { Origins } from "../../outbox/origins.ts";
+import { bytesOf, type Encoder } from "../../wire/encoded_values.ts";
+import { explainFrozen, type KeyStore } from "../store/key_store.ts";
 import { errorOf } from "./method_errors.ts";
-import { decodeResult, encodeError, encodeResult, isError } from "./replies.ts";
+import {
+  decodeResult,
+  encodeError,
+  encodeResult,
+  isError,
+} from "../replies.ts";
 
 /** Maximum length of an error that a source shows, in characters. */
 const MAX_WHY = 1_000;

@@ -1,7 +1,7 @@
 /** Which commit a call waits for. It also runs in Node.js 22, whose async context is slow. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { isSettled } from "../../tests/_support.ts";
-import { InterruptedError } from "../api/errors.ts";
+import { isSettled } from "../../../tests/_support.ts";
+import { InterruptedError } from "../../api/errors.ts";
 import { commitOfCaller, OutgoingCalls } from "./outgoing_calls.ts";
 
 /** Returns an object with a running method, and changes whose commit the test decides. */

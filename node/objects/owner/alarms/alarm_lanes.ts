@@ -3,9 +3,9 @@
  * lanes, and the stored alarm of a key is its lane together with its time. So the keys of one lane can be listed
  * without loading any, in every storage, and the index changes in the same commit as the key.
  */
-import type { Alarm } from "../wire/replica.ts";
-import { MovedError, OutageError } from "../replication/quorum.ts";
-import { compareAlarms } from "../replication/replica_reads.ts";
+import type { Alarm } from "../../wire/replica.ts";
+import { MovedError, OutageError } from "../../replication/quorum.ts";
+import { compareAlarms } from "../../replication/replica_reads.ts";
 import { AlarmMemory } from "./alarm_memory.ts";
 
 /** A row of a key that is not in memory, and the alarm of that key. */

@@ -7,18 +7,21 @@
  * one, the object is a **suspect**: a call right after one of its changes counts as its own, and all others of its node
  * wait for its changes, too.
  */
-import { hasInternals, internalsOf } from "../../behaviours/scope_internals.ts";
+import {
+  hasInternals,
+  internalsOf,
+} from "../../../behaviours/scope_internals.ts";
 import {
   type AsyncStore,
   asyncStore,
   IS_CONTEXT_SLOW,
-} from "../../common/async_context.ts";
-import { isThenable } from "../../common/callbacks.ts";
-import { outsideSections } from "../../common/sections.ts";
-import { InterruptedError } from "../api/errors.ts";
-import { isAsync } from "../outbox/durable_calls.ts";
+} from "../../../common/async_context.ts";
+import { isThenable } from "../../../common/callbacks.ts";
+import { outsideSections } from "../../../common/sections.ts";
+import { InterruptedError } from "../../api/errors.ts";
+import { isAsync } from "../../outbox/durable_calls.ts";
 import type { CallChanges } from "./call_changes.ts";
-import { RowReads } from "./row_reads.ts";
+import { RowReads } from "../store/row_reads.ts";
 
 /** An object whose methods make calls. */
 export interface CallingObject {

@@ -1,5 +1,5 @@
 /** Finds lost updates: a method reads a row, awaits, and sets the row after another call has changed it. */
-import { RESERVED } from "../built_in/reserved_rows.ts";
+import { RESERVED } from "../../built_in/reserved_rows.ts";
 
 /** Maximum number of rows that are noted for a call. Further ones are not checked. */
 const MAX_READS = 100;

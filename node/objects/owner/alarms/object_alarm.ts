@@ -9,15 +9,15 @@
  *
  * The time stays stored while it fires, so that the next owner fires it again after a crash.
  */
-import type { RepeatReason, Repeats } from "../../behaviours/repeats.ts";
-import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { outsideRequest } from "../../common/async_context.ts";
-import { KeyedObject } from "../api/keyed_object.ts";
-import { traitsOf } from "../built_in/traits.ts";
-import type { Head } from "../wire/replica.ts";
+import type { RepeatReason, Repeats } from "../../../behaviours/repeats.ts";
+import { internalsOf } from "../../../behaviours/scope_internals.ts";
+import { outsideRequest } from "../../../common/async_context.ts";
+import { KeyedObject } from "../../api/keyed_object.ts";
+import { traitsOf } from "../../built_in/traits.ts";
+import type { Head } from "../../wire/replica.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
-import type { KeyStore } from "./key_store.ts";
-import { refusal } from "./undo_log.ts";
+import type { KeyStore } from "../store/key_store.ts";
+import { refusal } from "../store/undo_log.ts";
 
 /** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
 const FIRST_ALARM = Date.UTC(2000, 0, 1);

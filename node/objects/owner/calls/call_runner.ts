@@ -1,12 +1,12 @@
 /** Hands the calls that reach this node to the partitions that it owns, within the traces of their callers. */
-import { MAX_TRACE, type Tracer } from "../../common/tracer.ts";
+import { MAX_TRACE, type Tracer } from "../../../common/tracer.ts";
 import {
   KEYED_METHOD,
   type ReceivedCall,
   type Reply,
-} from "../wire/call_messages.ts";
-import type { OwnedPartition } from "./partition.ts";
-import { encodeError, thrownIn } from "./replies.ts";
+} from "../../wire/call_messages.ts";
+import type { OwnedPartition } from "../partition.ts";
+import { encodeError, thrownIn } from "../replies.ts";
 
 /** Options of a {@linkcode CallRunner}. */
 export interface CallRunnerContext {

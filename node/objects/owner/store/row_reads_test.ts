@@ -1,8 +1,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { createNode } from "@devts/devts";
-import { memoryStorage } from "../../storage/mod.ts";
-import { Log } from "../../tests/_support.ts";
-import { KeyedObject, objects } from "../mod.ts";
+import { memoryStorage } from "../../../storage/mod.ts";
+import { Log } from "../../../tests/_support.ts";
+import { KeyedObject, objects } from "../../mod.ts";
 
 /** Calls a method three times, all of which start before one goes on. Returns the warnings. */
 async function warningsOf(

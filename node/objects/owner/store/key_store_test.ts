@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import type { Codec } from "@devts/protocol";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { KeyStore, type RowRange } from "./key_store.ts";
-import { WriteNumbers } from "../replication/write_numbers.ts";
+import { WriteNumbers } from "../../replication/write_numbers.ts";
 
 const ROOM = {
   title: 'Room "lobby"',

@@ -12,7 +12,7 @@
  * An `async` method shows only in the next microtask that it has ended without an `await`. So it stays parked for that
  * long, and further calls and the work of devts wait. If other code uses the object meanwhile, the changes are kept.
  */
-import { isThenable } from "../../common/callbacks.ts";
+import { isThenable } from "../../../common/callbacks.ts";
 
 const refusals = new WeakSet<object>();
 

@@ -1,9 +1,9 @@
 /** Asks the holders of a key whether they are over. */
-import { inParallel } from "../../common/in_parallel.ts";
-import { hasReceipts, sweepReceipts } from "../outbox/call_inbox.ts";
-import { askHolder, type Holder } from "../built_in/result_holders.ts";
+import { inParallel } from "../../../common/in_parallel.ts";
+import { hasReceipts, sweepReceipts } from "../../outbox/call_inbox.ts";
+import { askHolder, type Holder } from "../../built_in/result_holders.ts";
 import { askLater, type Hold } from "./holds.ts";
-import type { KeyStore } from "./key_store.ts";
+import type { KeyStore } from "../store/key_store.ts";
 import type { Results } from "./results.ts";
 
 /** The hold of a key while it has receipts of durable calls. */

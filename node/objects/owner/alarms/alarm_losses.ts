@@ -6,8 +6,8 @@
  * A crash is counted in advance: a row is committed before `onAlarm` starts, and deleted when it ends. That takes a
  * commit, so only the first alarm after a change of owner pays it.
  */
-import { RESERVED } from "../built_in/reserved_rows.ts";
-import type { KeyStore } from "./key_store.ts";
+import { RESERVED } from "../../built_in/reserved_rows.ts";
+import type { KeyStore } from "../store/key_store.ts";
 
 const LOSSES = `${RESERVED}losses`;
 /** Longest pause after the first loss that was counted, its factor for each further one, and its limit, in ms. */

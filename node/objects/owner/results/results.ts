@@ -8,16 +8,16 @@
  * row  timeout u48 · number u48 · caller · result, unless the call still runs
  * ```
  */
-import { Reader, SharedBuffer } from "../../wire/bytes.ts";
+import { Reader, SharedBuffer } from "../../../wire/bytes.ts";
 import {
   appendEncoded,
   type Encoded,
   encodedIn,
   lengthOf,
-} from "../wire/encoded_values.ts";
-import type { Grace } from "../api/keyed_object.ts";
-import type { Holder } from "../built_in/result_holders.ts";
-import { RESULT, type Row } from "../wire/replica.ts";
+} from "../../wire/encoded_values.ts";
+import type { Grace } from "../../api/keyed_object.ts";
+import type { Holder } from "../../built_in/result_holders.ts";
+import { RESULT, type Row } from "../../wire/replica.ts";
 import { encodeHolder, HOLD, type Hold, holdOf } from "./holds.ts";
 import {
   isKeyed,

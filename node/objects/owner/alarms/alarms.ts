@@ -9,15 +9,15 @@
 import { pause } from "@devts/routing/clock";
 import TinyQueue from "tinyqueue";
 import { backoff } from "@devts/routing/internal";
-import type { Scope } from "../../behaviours/scope.ts";
-import { sharedTimers } from "../../common/shared_timers.ts";
-import { followInTests, isUnderTestClock } from "../../common/timed_work.ts";
-import { OutageError } from "../replication/quorum.ts";
-import type { ExchangeEvents } from "../peers/exchange.ts";
-import type { Alarm } from "../wire/replica.ts";
-import { LANE, NEVER, startAfter } from "../../common/lanes.ts";
+import type { Scope } from "../../../behaviours/scope.ts";
+import { sharedTimers } from "../../../common/shared_timers.ts";
+import { followInTests, isUnderTestClock } from "../../../common/timed_work.ts";
+import { OutageError } from "../../replication/quorum.ts";
+import type { ExchangeEvents } from "../../peers/exchange.ts";
+import type { Alarm } from "../../wire/replica.ts";
+import { LANE, NEVER, startAfter } from "../../../common/lanes.ts";
 import type { AlarmLanes } from "./alarm_lanes.ts";
-import type { OwnedPartition } from "./partition.ts";
+import type { OwnedPartition } from "../partition.ts";
 
 /** Time within which alarms are in memory, in ms. The next ones are read after half of it. */
 const AHEAD = 600_000;
