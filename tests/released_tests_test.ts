@@ -5,7 +5,7 @@
  * The variable `RELEASED` narrows the run to paths that contain it, such as `devts/gateway/`.
  */
 import { assert, assertEquals } from "@std/assert";
-import { checkoutOf, RELEASES, VERSIONS } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS, RELEASES } from "./harness/released.ts";
 import { EXCEPTIONS } from "./released/exceptions.ts";
 import { forwardToThisCheckout, readTree } from "./released/forwarding.ts";
 import { problemsOf, runTests } from "./released/outcomes.ts";
@@ -31,13 +31,12 @@ const REQUIRED: readonly string[] = [
   "node/tests/",
 ];
 
-const version = VERSIONS.reduce((_, later) => later);
-const root = await checkoutOf(version);
+const root = await checkoutOf(PREVIOUS);
 
 const only = Deno.env.get("RELEASED") ?? "";
 
 Deno.test({
-  name: `the tests of version ${version} pass with this one`,
+  name: `the tests of version ${PREVIOUS} pass with this one`,
   ignore: root === null,
   timeout: 30 * 60_000,
   async fn(t) {
@@ -63,7 +62,7 @@ Deno.test({
       problems.length === 0,
       [
         `Read a test with \`git show ${
-          RELEASES[version]
+          RELEASES[PREVIOUS]
         }:FILE\`, and see tests/released/exceptions.ts.`,
         ...problems,
       ].join("\n\n"),
