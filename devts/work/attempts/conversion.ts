@@ -22,7 +22,12 @@ export interface Note {
   readonly hidden?: Readonly<Record<string, unknown>>;
   /** Names of the properties that are not stored. */
   readonly omitted?: readonly string[];
+  /** It was a plain object. Programs read its omitted properties with a default, so that must not throw. */
+  readonly isPlain?: boolean;
 }
+
+/** The parts of decoded results that were instances. They look plain if a run returns them, and so stores them again. */
+export const FORMER_INSTANCES: WeakSet<object> = new WeakSet();
 
 /** 0.5.0 stored a query result of `pg` without these fields, which its type does not declare. */
 const UNDECLARED_BY_PG = ["RowCtor", "rowAsArray"];
@@ -178,14 +183,22 @@ export class Conversion {
       else omitted.push(name);
     }
     if (hidden.length + omitted.length === 0) return data;
-    return this.#note(data, { hidden: Object.fromEntries(hidden), omitted });
+    const isPlain = !Array.isArray(value) && !FORMER_INSTANCES.has(value);
+    return this.#note(data, {
+      hidden: Object.fromEntries(hidden),
+      omitted,
+      ...isPlain && { isPlain },
+    });
   }
 
   /** Notes the properties of an instance that its data lacks. */
   #withOmitted(value: object, data: unknown): unknown {
     if (!isRecord(data) || data === CYCLE) return data;
     const omitted = lackedNames(value, data);
-    return omitted.length > 0 ? this.#note(data, { omitted }) : data;
+    if (omitted.length === 0) return data;
+    // Its `toJSON` may have returned a plain object.
+    const wasPlain = this.notes.get(data)?.isPlain;
+    return this.#note(data, { omitted, ...wasPlain && { isPlain: false } });
   }
 
   #note<T>(data: T, note: Note): T {

@@ -10,7 +10,7 @@ export class Payloads {
   /** Maximum length of a payload, and of all in a message, in bytes. */
   readonly max: number;
   readonly #codec: Scope["codec"];
-  readonly #logger: Scope["logger"];
+  readonly logger: Scope["logger"];
 
   constructor(
     { codec, logger, maxMessage }: Pick<
@@ -19,7 +19,7 @@ export class Payloads {
     >,
   ) {
     this.#codec = codec;
-    this.#logger = logger;
+    this.logger = logger;
     // A codec may make bytes longer, and a message has the arguments of a call as bytes.
     const share = ROOM / codec.encode(new Uint8Array(ROOM)).length;
     this.max = Math.floor(share ** 2 * maxMessage) - ROOM;
@@ -35,7 +35,7 @@ export class Payloads {
     if (value === undefined) return new Uint8Array();
     let bytes: Uint8Array;
     try {
-      bytes = encodeExact(this.#codec, value, this.#logger);
+      bytes = encodeExact(this.#codec, value, this.logger);
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
       throw new TypeError(`${what} cannot be stored: ${why}`, { cause: error });

@@ -1,6 +1,6 @@
 /**
- * The results of steps and jobs, as they are stored. The data is apart from the notes on it, so 0.5.0, which knows
- * no notes, reads the data as it always has.
+ * The results of steps and jobs, as they are stored. Notes say what the data lacks. They are stored apart from it,
+ * and most results have none.
  */
 import {
   asBuffer,
@@ -9,8 +9,9 @@ import {
   propertiesOf,
   quoted,
   reasonOf,
+  warnOnce,
 } from "@devts/node/internal";
-import { Conversion, type Note } from "./conversion.ts";
+import { Conversion, FORMER_INSTANCES, type Note } from "./conversion.ts";
 import { decode, type Payloads } from "./payloads.ts";
 import { errorOf, type RunError } from "./stored_errors.ts";
 
@@ -82,7 +83,7 @@ export function readResult(
     // A conversion has written it.
     if (mark && !note?.isNoMark) return errorOf(mark as RunError);
     const copy = mapParts(part, (one, key) => restored(one, below(path, key)));
-    return note ? withNote(copy, note) : copy;
+    return note ? withNote(payloads, copy, note) : copy;
   };
   return restored(data, "");
 }
@@ -110,18 +111,27 @@ function notesOf(data: unknown, notes: ReadonlyMap<unknown, Note>): Notes {
   return groups;
 }
 
-function withNote(part: unknown, { isBuffer, hidden, omitted }: Note): unknown {
+function withNote(
+  payloads: Payloads,
+  part: unknown,
+  { isBuffer, hidden, omitted, isPlain }: Note,
+): unknown {
   if (isBuffer && part instanceof Uint8Array) return asBuffer(part);
   for (const [name, value] of Object.entries(hidden ?? {})) {
     define(part, name, { value, writable: true });
   }
+  if (omitted?.length && !isPlain) FORMER_INSTANCES.add(propertiesOf(part));
   for (const name of omitted ?? []) {
     define(part, name, {
-      get(): never {
-        throw new TypeError(
-          `Cannot read ${
-            quoted(name)
-          } of a stored result: it was not stored, as it is no plain data, or not in toJSON(); read it inside the step or the job, and return its value`,
+      get(): undefined {
+        const why = `${
+          quoted(name)
+        } of a stored result: it was not stored, as it is no plain data, or not in toJSON(); read it inside the step or the job, and return its value`;
+        if (!isPlain) throw new TypeError(`Cannot read ${why}`);
+        warnOnce(
+          payloads,
+          `reads ${name}`,
+          `the application gets undefined for ${why}`,
         );
       },
       set: (value: unknown) =>

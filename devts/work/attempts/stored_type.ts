@@ -9,7 +9,7 @@ type Kept =
   | null
   | undefined
   | void
-  | Date
+  | Omit<Date, `set${string}`>
   | ArrayBufferView
   | ArrayBuffer
   | Error

@@ -3,12 +3,14 @@ import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { memory } from "@devts/devts/transport/memory";
 import type { Codec } from "@devts/protocol";
+import { Log } from "../../../node/tests/_support.ts";
 import { JobError, jobs } from "../../jobs/mod.ts";
 import { workflow } from "../../workflows/mod.ts";
 
 /** The options of {@linkcode passed}. */
 interface PassageOptions {
   readonly codec?: Codec;
+  readonly logger?: Log;
 }
 
 /** Returns the three copies of a result or an error. Rejects if the run or the job fails for another reason. */
@@ -21,12 +23,12 @@ export async function passed(
   const { promise: hasSeen, resolve } = Promise.withResolvers<void>();
   const start = async () => {
     const node = createNode({
+      logger: new Log(),
       ...options,
       cluster: "test",
       id: "a",
       storage,
       transport: memory(),
-      logLevel: "none",
     });
     const runs = node.use(
       "runs",

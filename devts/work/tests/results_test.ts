@@ -11,6 +11,7 @@ import { Readable, Writable } from "node:stream";
 import { propertiesOf } from "@devts/node/internal";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import type { Node } from "@devts/devts";
+import { Log } from "../../../node/tests/_support.ts";
 import { type Jobs, jobs } from "../../jobs/mod.ts";
 import { type Step, type Workflow, workflow } from "../../workflows/mod.ts";
 import { passed } from "./_passage.ts";
@@ -159,10 +160,17 @@ Deno.test("what a plain object hides is neither read nor stored, except the id o
     token: { get: () => ++reads },
     _request_id: { value: "req_1" },
   });
-  for (const copy of await passed(() => options)) {
+  const logger = new Log();
+  for (const copy of await passed(() => options, { logger })) {
     assertEquals(propertiesOf(copy)._request_id, "req_1");
-    assertOmitted(copy, "password");
+    assertEquals(propertiesOf(copy).password, undefined);
   }
+  assertEquals(
+    logger.of("warn").filter((line) =>
+      line.includes('undefined for "password"')
+    ).length,
+    3,
+  );
   assertEquals(reads, 0);
 });
 
@@ -260,6 +268,11 @@ export async function typesOfSteps<T>(step: Step, work: () => T): Promise<T> {
   user?.name satisfies string | undefined;
   // @ts-expect-error: methods are not stored
   user?.save();
+  const order = await step.do(
+    "order",
+    (): { at: Omit<Date, `set${string}`> } => ({ at: new Date() }),
+  );
+  order.at.getTime();
   const pdf: Buffer = await step.do("c", () => Promise.resolve(Buffer.of()));
   const pair: [1 | 2, string] = await step.do("d", ({ id }) => [1, id]);
   await step.do("e", () => [pdf, pair]);
