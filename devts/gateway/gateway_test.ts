@@ -260,6 +260,7 @@ Deno.test("users of each form have an id of their own", () => {
     users.map((user) => callerOf(definition, user).id),
     ["ada", "0", "7", "eve", '{"name":"bob"}'],
   );
+  assertEquals(callerOf(definition, {}).id, "{}");
   class Plain {
     constructor(readonly name: string) {}
     greet(): void {}
@@ -304,7 +305,7 @@ Deno.test("users that cannot be told apart are refused, with the remedy", async 
   const cyclic: Record<string, unknown> = { role: "customer" };
   cyclic.self = cyclic;
   const users = [
-    ...[{}, [], { email: undefined }, { id() {} }, { id: "" }, { id: NaN }, {
+    ...[[], { email: undefined }, { id() {} }, { id: "" }, { id: NaN }, {
       id: {},
     }, cyclic],
     ...[new Private(), new Getter(), new Map([["id", 1]]), {

@@ -18,7 +18,9 @@ export function callerOf({ userId }: Definition, user: unknown): Caller {
   if (!user && user !== 0) throw new Refusal(401, "Log in first");
   const { id, sub } = propertiesOf(user);
   const own: unknown = userId ? userId(user) : id ?? sub ?? user;
-  if ((identifyingParts(own, MAX_DEPTH) ?? 0) > 0) {
+  if (
+    (identifyingParts(own, MAX_DEPTH) ?? 0) > 0 || !userId && isAnonymous(user)
+  ) {
     return {
       user,
       id: typeof own === "object" ? jsonOf(own) : `${own}`,
@@ -29,6 +31,12 @@ export function callerOf({ userId }: Definition, user: unknown): Caller {
       ? "The gateway cannot tell its users apart: `userId` must return a string that differs for each"
       : "The gateway cannot tell its users apart: return one with an `id` from `authorize`, or pass `userId`",
   );
+}
+
+/** Returns true for `{}`, with which a public gateway serves everybody as one user. */
+function isAnonymous(user: unknown): boolean {
+  return Object.getPrototypeOf(user) === Object.prototype &&
+    Reflect.ownKeys(propertiesOf(user)).length === 0;
 }
 
 /** Returns a text that only equal users have. It is random if JSON would hide a part of the user. */
