@@ -100,7 +100,8 @@ function timeIn(text: string, { isUtc, warn }: Surroundings): number | null {
   }
   const zones = `${clock}Z for UTC, or an offset as in ${clock}-05:00`;
   if (zone === "") {
-    if (!isUtc(time)) {
+    // A date without a time is in UTC, as for `new Date`.
+    if (text !== day && !isUtc(time)) {
       throw refusal(
         text,
         `it has no time zone, so it may be UTC or local time. Write ${zones}`,

@@ -31,7 +31,7 @@ Deno.test("a place is read as people type and paste it", () => {
 Deno.test("an ambiguous or impossible place is refused with the reason", () => {
   for (
     const [why, ...texts] of [
-      ["no time zone", "2027-01-31T12:00", "2027-01-31"],
+      ["no time zone", "2027-01-31T12:00"],
       ["is no offset", "2027-01-31 12:00 CST", "2027-01-31 3:00 PM"],
       ["no such day", "2026-02-30T12:00Z", "2027-01-31T25:00Z"],
       ["in the future", "2027-02-01T00:02Z"],
@@ -70,15 +70,18 @@ Deno.test("any time is the same in each zone and spelling", () => {
   );
 });
 
-Deno.test("a time without a zone is read only where local time is UTC, and with a warning", () => {
+Deno.test("without a zone, a date is read as UTC with a warning, and so is a time where local time is UTC", () => {
   fc.assert(
     fc.property(TIMES, fc.constantFrom(10, 16, 19, 23), (time, length) => {
       const text = new Date(time).toISOString().slice(0, length);
-      assertThrows(() => placeOf(text, NEW_YORK), UsageError, "no time zone");
+      const isDate = length === 10;
+      if (!isDate) {
+        assertThrows(() => placeOf(text, NEW_YORK), UsageError, "no time zone");
+      }
       const warnings: string[] = [];
       const warn = (line: string): void => void warnings.push(line);
-      assertEquals(placeOf(text, { now, isUtc: () => true, warn }), {
-        time: Date.parse(length === 10 ? text : `${text}Z`),
+      assertEquals(placeOf(text, { now, isUtc: () => !isDate, warn }), {
+        time: Date.parse(isDate ? text : `${text}Z`),
       });
       assertEquals(warnings.length, 1);
     }),
