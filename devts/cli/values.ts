@@ -10,6 +10,8 @@ const BEGINS_AS_JSON = /^\s*['‘’‚`´]?[{["]|^\s*[“”„«»][{[]/;
 /** Matches a text that can only be meant as JSON, unlike a line of a log that begins with a bracket. */
 const MEANT_AS_JSON =
   /^\s*(?:\[\s*)?\{\s*["']|^\s*\[\s*"|^\s*(?:\[\s*)?\{\s*[\w$]+\s*:.*[}\]]\s*$/s;
+/** Matches each of the comments with which a text begins. */
+const LEADING_COMMENTS = /\s*(?:(?:\/\/|#)[^\r\n]*|\/\*.*?\*\/)/gsy;
 
 /**
  * Reads the argument DATA, or with `-` the standard input.
@@ -72,6 +74,7 @@ function jsonOrString(
   } catch (error) {
     if (error instanceof UsageError) throw error;
     checkQuotes(text);
+    checkComments(text);
     if (!json.test(text)) return text;
     const [first = "", ...others] = text.trim().split(/[\r\n]+/);
     throw new UsageError(
@@ -91,6 +94,21 @@ function isJson(text: string): boolean {
   } catch {
     return false;
   }
+}
+
+/** @throws {UsageError} If a text is an object or array in JSON after some comments. */
+function checkComments(text: string): void {
+  let end = 0;
+  for (const [comment] of text.matchAll(LEADING_COMMENTS)) {
+    end += comment.length;
+  }
+  const rest = text.slice(end).trim();
+  const isMeant = /^(?:\[\s*)?\{\s*"/.test(rest) && /[}\]]$/.test(rest) ||
+    /^[{[]/.test(rest) && isJson(rest);
+  if (end === 0 || !isMeant) return;
+  throw new UsageError(
+    "DATA is no valid JSON: it begins with a comment; remove that, or pass the text as a JSON string",
+  );
 }
 
 /** @throws {UsageError} If a text is an object or array in JSON but for its quotes, as a chat or `cmd.exe` leaves them. */

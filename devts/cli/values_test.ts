@@ -57,6 +57,27 @@ Deno.test("no truncated object, and no sequence of objects, becomes a string", (
   );
 });
 
+Deno.test("JSON after comments is refused, and other text after them stays a string", () => {
+  const comments = fc.array(
+    fc.constantFrom("// a\n", "# b\r\n", " /* c\n d */ "),
+    { minLength: 1 },
+  );
+  fc.assert(
+    fc.property(comments, RECORDS, PARSERS, (lines, value, parse) => {
+      const start = lines.join("");
+      assertThrows(
+        () => parse(start + JSON.stringify(value, null, 1)),
+        UsageError,
+        "a comment",
+      );
+      for (const rest of ["", "7", "[a link](a.md)"]) {
+        assertEquals(parse(start + rest), start + rest);
+      }
+    }),
+    RUNS,
+  );
+});
+
 Deno.test("data that would arrive as something else is refused with the reason", () => {
   for (const parse of [dataOf, eventDataOf]) {
     for (
