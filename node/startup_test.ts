@@ -26,6 +26,12 @@ class Count extends KeyedObject {
   }
 }
 
+/** Returns a storage that the node takes for a file. */
+function lastingStorage(): Storage {
+  const storage = memoryStorage();
+  return { open: (...args) => storage.open(...args) };
+}
+
 /** Servers with objects and locks, in virtual time. */
 class Servers {
   readonly network = new VirtualNetwork({ seed: 1, latency: 2 });
@@ -206,7 +212,8 @@ Deno.test("a script without a storage learns three voters, and outlasts one", as
 Deno.test("start() refuses a node that would found a second cluster, and the first one goes on", async () => {
   for (const isOlder of [false, true]) {
     const servers = new Servers();
-    const create = () => servers.create("script", { storage: memoryStorage() });
+    const create = () =>
+      servers.create("script", { storage: lastingStorage() });
     const early = isOlder ? await create() : null;
     await servers.clock.pass(1_000);
     const server = await servers.create("server", { storage: memoryStorage() });
@@ -224,8 +231,28 @@ Deno.test("start() refuses a node that would found a second cluster, and the fir
   }
 });
 
+Deno.test("a second node with memoryStorage() starts, and is refused at its first call", async () => {
+  const servers = new Servers();
+  const server = await servers.create("server", { storage: memoryStorage() });
+  await servers.clock.settle(server.start());
+  const buyer = await servers.create("buyer", { storage: memoryStorage() });
+  await servers.clock.settle(buyer.start([server.listen]));
+  assertMatch(
+    servers.log.of("warn").join(),
+    /all calls of this node will fail/,
+  );
+  await assertRejects(() => buyer.add(), Error, "would found a second one");
+  await assertRejects(
+    () => servers.clock.settle(buyer.one.add("n", 1)),
+    Error,
+    "would found a second one",
+  );
+  await servers.clock.pass(20_000);
+  assertEquals(await server.add(), 1);
+});
+
 Deno.test("start() refuses a node without the registers of its cluster", async () => {
-  for (const parts of [{}, { storage: memoryStorage() }]) {
+  for (const parts of [{}, { storage: lastingStorage() }]) {
     const servers = new Servers();
     const server = await servers.create("server", {}, {
       storage: memoryStorage(),

@@ -2,10 +2,12 @@
 import { internalsOf } from "../behaviours/scope_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { listed } from "../common/options.ts";
+import type { Storage } from "../storage/types.ts";
+import { VOLATILE } from "../storage/volatile.ts";
 import { CoordinationError } from "./errors.ts";
 import type { VoterRegisters } from "./paxos/voters.ts";
 
-type AnyScope = Pick<Scope, "defer" | "members" | "name">;
+type AnyScope = Pick<Scope, "defer" | "logger" | "members" | "name">;
 
 /** Returns the error for a feature of a node that has neither a storage nor a cluster. */
 export function noStorageError(scope: Pick<Scope, "name">): TypeError {
@@ -20,13 +22,13 @@ export function noStorageError(scope: Pick<Scope, "name">): TypeError {
 export function checkAtStart(
   scope: AnyScope,
   registers: VoterRegisters,
-  hasStorage: boolean,
+  storage: Storage | undefined,
 ): void {
   const internals = internalsOf(scope);
   const { start } = internals.node;
   const check = async (): Promise<void> => {
     if (scope.members.size === 0) {
-      if (start.isAlone && !hasStorage) throw noStorageError(scope);
+      if (start.isAlone && !storage) throw noStorageError(scope);
       return;
     }
     const voters = await registers.findOtherVoters();
@@ -46,6 +48,10 @@ export function checkAtStart(
       : null;
     if (why === null) return;
     registers.refuse(why);
+    // Tests give each node a `memoryStorage()`, also one that never uses this feature.
+    if (storage && VOLATILE.has(storage)) {
+      return void scope.logger.warn(`all calls of this node will fail: ${why}`);
+    }
     throw new CoordinationError(
       "unreachable",
       `Cannot use "${featureOf(scope)}": ${why}`,

@@ -99,7 +99,9 @@ export function voterRegisters(
       );
     });
   }
-  if (isSole || voters.length === 0) checkAtStart(scope, registers, isSole);
+  if (isSole || voters.length === 0) {
+    checkAtStart(scope, registers, isSole ? storage : undefined);
+  }
   scope.onSystem("join", ({ id }) => registers.joined(id));
   // Objects report their missing servers themselves.
   const report = isPrivate ? null : new LastingProblem(scope);

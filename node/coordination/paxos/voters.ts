@@ -162,10 +162,11 @@ export class VoterRegisters implements Registers {
     return this.#vote.findOtherVoters();
   }
 
-  /** Lets all further calls fail. */
+  /** Lets all further calls fail. Nobody needs to wait for a vote any more. */
   refuse(why: string): void {
     this.#vote.conflict = why;
     this.#conflict.resolve(why);
+    this.#ready.resolve();
   }
 
   /** The voters that are not in the cluster. */
