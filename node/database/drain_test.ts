@@ -50,6 +50,38 @@ Deno.test("a handoff waits for slow commits, so no method runs again", async () 
   assertEquals(shop.charged.toSorted(), KEYS.toSorted());
 });
 
+Deno.test("a draining server with late heartbeats keeps its objects, so no method runs again", async () => {
+  await using shop = new Shop();
+  const old = await shop.serve("old");
+  const { node, cards } = await shop.serve("new");
+  await passFor(shop.clock, node.join("memory://old"));
+  shop.database.slowWrites.set("old", 9_000);
+  shop.database.commitDelays.set("old", 9_000);
+  const calls = Promise.all(KEYS.map((key) => cards.get(key).charge()));
+  await pass(shop.clock, 100);
+  const drained = old.node.drain({ timeout: 55_000 });
+  await passFor(shop.clock, calls);
+  await passFor(shop.clock, drained);
+  assertEquals(shop.charged.toSorted(), KEYS.toSorted());
+});
+
+Deno.test("a draining server that cannot reach the database loses its objects within seconds", async () => {
+  await using shop = new Shop();
+  const old = await shop.serve("old");
+  const { node, cards } = await shop.serve("new");
+  await passFor(shop.clock, node.join("memory://old"));
+  await pass(shop.clock, 2_000);
+  shop.database.cutOff.add("old");
+  const start = shop.clock.now();
+  const drained = old.node.drain({ timeout: 25_000 });
+  await passFor(
+    shop.clock,
+    Promise.all(KEYS.map((key) => cards.get(key).charge())),
+  );
+  assertLess(shop.clock.now() - start, 8_000);
+  await passFor(shop.clock, drained);
+});
+
 Deno.test("the last server waits for slow commits, too", async () => {
   await using shop = new Shop();
   const old = await shop.serve("old");

@@ -69,6 +69,8 @@ export class Roster {
   readonly #followers = new Set<RosterFollower>();
   #running: ReadonlyMap<string, RunningNode> = new Map();
   #cutOff: ReadonlySet<string> = new Set();
+  /** Those of them that have said that their statements fail. The others may only be slow. */
+  readonly #failing = new Set<string>();
   /** The members that have sent heartbeats. Others may use no database. */
   #senders: ReadonlySet<string> = new Set();
   #progress: ReadonlyMap<string, Progress> = new Map();
@@ -127,6 +129,11 @@ export class Roster {
   /** Returns true if a member has sent no heartbeat for long, although this node could. It cannot commit. */
   isCutOff(node: string): boolean {
     return this.#cutOff.has(node);
+  }
+
+  /** Returns true if such a member has also said that its statements fail. */
+  isFailing(node: string): boolean {
+    return this.#failing.has(node);
   }
 
   /** Tells a follower of each heartbeat, until the signal aborts. */
@@ -241,19 +248,30 @@ export class Roster {
     );
     this.#progress = progress;
     this.#cutOff = cutOff;
-    if (lost.length === 0) return;
+    for (const id of this.#failing) {
+      if (!cutOff.has(id)) this.#failing.delete(id);
+    }
     // It may be this node that still uses an old primary.
-    this.#backend.reconnect();
-    for (const id of lost) void this.#report(id);
+    if (lost.length > 0) this.#backend.reconnect();
+    for (const id of cutOff) {
+      if (hasSent(id) && !this.#failing.has(id)) {
+        void this.#ask(id, lost.includes(id));
+      }
+    }
   }
 
-  /** Logs a member without heartbeats, unless it hangs or was only slow. */
-  async #report(id: string): Promise<void> {
+  /** Asks a member without heartbeats for the cause. The first time, it logs that, unless the member hangs or was only slow. */
+  async #ask(id: string, isFirst: boolean): Promise<void> {
     const answer = await this.#scope.request(id, "outage", null, {
       timeout: INTERVAL,
     })
       .catch(() => undefined);
     if (answer === undefined || !this.#cutOff.has(id)) return;
+    if (typeof answer === "string") {
+      this.#failing.add(id);
+      for (const follower of [...this.#followers]) follower.changed?.();
+    }
+    if (!isFirst) return;
     this.#scope.logger.warn(
       `node "${id}" is in the cluster, but its heartbeats do not reach ${this.#backend.title}: ${
         typeof answer === "string"

@@ -175,12 +175,18 @@ export class DatabasePlacement implements Placement {
 
   follow(): void {}
 
-  /** A member without heartbeats counts as down, since it cannot commit. One that drains leaves by itself. */
+  /**
+   * A member without heartbeats counts as down, since it cannot commit. One that drains is often only slow, and leaves
+   * by itself. So it counts as down only once it says that its statements fail.
+   */
   isAlive(host: string): boolean {
     if (host === this.self || host === STORAGE) return true;
     const [{ hosts }, node] = [this.#context, nodeOf(host)];
-    return hosts.alive.has(host) &&
-      (!this.#connection.roster.isCutOff(node) || hosts.drains(node));
+    const { roster } = this.#connection;
+    const isDown = hosts.drains(node)
+      ? roster.isFailing(node)
+      : roster.isCutOff(node);
+    return hosts.alive.has(host) && !isDown;
   }
 
   /**
