@@ -277,7 +277,7 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
     "void 0",
   ],
   "on the relay behind a pooler, a silent process is presumed dead": [
-    presumption({ isRelayed: true, isProxied: true }, 12, true),
+    presumption({ isRelayed: true, isProxied: true }, 25, true),
     "roster_exits.ts",
     "void this.#findWay()",
     "void 0",
