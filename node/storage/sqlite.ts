@@ -7,6 +7,7 @@ import { CallSite, see } from "../common/call_sites.ts";
 import { WatchedPromise } from "../common/watched_promise.ts";
 import { reasonOf } from "../errors.ts";
 import { withBackwardList } from "./backward_lists.ts";
+import { AFTER_CLEAN_EXIT } from "./clean_exits.ts";
 import { CommitQueue } from "./commit_queue.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import {
@@ -14,6 +15,7 @@ import {
   type StorageSnapshot,
   withSnapshots,
 } from "./snapshots.ts";
+import { onCleanExit } from "./sqlite_exit.ts";
 import {
   type Answer,
   type Batch,
@@ -34,6 +36,9 @@ import {
   type StoredTable,
 } from "./types.ts";
 import { withoutPreloads } from "./worker_flags.ts";
+
+/** Longest time by which the last commit delays the exit of the process, in ms. */
+const EXIT_TIMEOUT = 2_000;
 
 const encoder = new TextEncoder();
 
@@ -126,6 +131,7 @@ class SqliteFile implements SnapshotSource {
   readonly #key: string;
   readonly #open = new Set<string>();
   readonly #thread = startThread();
+  readonly #ignoreExit = onCleanExit(() => this.#recordExit());
   /** Resolves once the file is closed and may be opened again. */
   closing: Promise<void> | null = null;
   readonly #commits = new CommitQueue<Batch>((batches) =>
@@ -144,6 +150,17 @@ class SqliteFile implements SnapshotSource {
     files.set(key, this);
   }
 
+  /** Blocks until the file says that this process has not crashed. If that fails, the exit counts as a crash. */
+  #recordExit(): void {
+    if (this.#open.size === 0) return;
+    const done = new Int32Array(new SharedArrayBuffer(4));
+    void this.#thread.ask({ op: "exit", names: [...this.#open], done });
+    // Without a worker, it has committed by now.
+    if (this.#thread instanceof WorkerThread) {
+      Atomics.wait(done, 0, 0, EXIT_TIMEOUT);
+    }
+  }
+
   /** @param usedAt The end of error messages. */
   async open(
     { cluster, name }: StoredIdentity,
@@ -158,9 +175,12 @@ class SqliteFile implements SnapshotSource {
       );
     }
     this.#open.add(name);
+    let followsExit: boolean;
     try {
       const path = this.#path;
-      await this.#ask({ op: "open", path, cluster, name }, "open", usedAt);
+      followsExit =
+        await this.#ask({ op: "open", path, cluster, name }, "open", usedAt) !==
+          null;
     } catch (error) {
       await this.#closeTable(name);
       throw error;
@@ -173,6 +193,7 @@ class SqliteFile implements SnapshotSource {
         this.#list({ name }, prefix, after, limit),
       close: () => this.#closeTable(name),
     };
+    if (followsExit) AFTER_CLEAN_EXIT.add(table);
     withBackwardList(table, (...range) => this.#list({ name }, ...range, true));
     // A second connection to this path would get another database.
     return this.#path === ":memory:" ? table : withSnapshots(table, this);
@@ -265,6 +286,7 @@ class SqliteFile implements SnapshotSource {
     await this.#thread.ask({ op: "close" });
     this.#thread.end();
     files.delete(this.#key);
+    this.#ignoreExit();
   }
 
   /** @throws {StorageError} If the worker fails or has ended. */

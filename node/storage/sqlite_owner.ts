@@ -36,6 +36,8 @@ const RETAKE = 100;
 const CHECKPOINT = 1_000;
 /** Length of a claim without the name of its cluster. */
 const CLAIM_ID = 36;
+/** Begins the key of the row that has the claim of the last process that exited with a table open. */
+const EXIT = "exit of ";
 
 /** What changes if a file is replaced or written. */
 interface Stamp {
@@ -81,6 +83,8 @@ export class FileOwner {
   #isMarked = true;
   /** What the file has in place of the claim, until that is committed. */
   #former: string | null = null;
+  /** The keys of the rows that have the claim of the previous process. */
+  #exitedWith: readonly unknown[] = [];
   /** Why there is no connection. */
   #failure: unknown;
 
@@ -147,6 +151,17 @@ export class FileOwner {
     if (found !== this.#former) throw new DisplacedError();
     database.exec("DELETE FROM devts WHERE key IN ('cluster', 'owner')");
     database.prepare("INSERT INTO devts VALUES ('owner', ?)").run(this.#claim);
+  }
+
+  /** Records in a transaction that this process exits with code 0. The record ends with the next claim. */
+  recordExit(tables: readonly string[]): void {
+    const insert = this.database.prepare("REPLACE INTO devts VALUES (?, ?)");
+    for (const name of tables) insert.run(EXIT + name, this.#claim);
+  }
+
+  /** Returns true if the previous process has exited with code 0 while it had a table open. */
+  followsExit(table: string): boolean {
+    return this.#exitedWith.includes(EXIT + table);
   }
 
   /** Returns true if the next process would find the last commit. Otherwise call `reopen`, and repeat it. */
@@ -288,6 +303,9 @@ export class FileOwner {
       if (!isExclusive) database.exec("BEGIN IMMEDIATE");
       checkCluster(clusterOf(database) ?? this.cluster, this.cluster);
       this.#former = String(claim.get()?.claim);
+      this.#exitedWith = database.prepare(
+        "SELECT key FROM devts WHERE value = ?",
+      ).all(this.#former).map(({ key }) => key);
       if (isExclusive) return;
       this.checkClaim();
       database.exec("COMMIT");

@@ -55,6 +55,12 @@ export type Question =
   | { readonly op: "commit"; readonly batches: readonly Batch[] }
   | { readonly op: "backup"; readonly path: string }
   | { readonly op: "snapshot" | "release"; readonly snapshot: number }
+  | {
+    readonly op: "exit";
+    readonly names: readonly string[];
+    /** Becomes 1 afterwards. A process that exits receives no more messages. */
+    readonly done: Int32Array;
+  }
   | { readonly op: "close" };
 
 /** A table as it is, or as it is in the snapshot with a number. */
@@ -163,7 +169,7 @@ export class SqliteDatabase {
 
   #work(
     question: Question,
-  ): Uint8Array<ArrayBuffer> | null | Promise<null> {
+  ): Uint8Array<ArrayBuffer> | null | Promise<Uint8Array<ArrayBuffer> | null> {
     switch (question.op) {
       case "open":
         return this.#open(question.path, question.cluster, question.name);
@@ -197,6 +203,12 @@ export class SqliteDatabase {
         if (reader) this.#owner?.closeReader(reader);
         return null;
       }
+      case "exit":
+        return this.#commit(() => this.#owned().recordExit(question.names))
+          .finally(() => {
+            Atomics.store(question.done, 0, 1);
+            Atomics.notify(question.done, 0);
+          });
       case "close":
         clearInterval(this.#timer);
         this.#owner?.close();
@@ -205,14 +217,21 @@ export class SqliteDatabase {
     }
   }
 
-  async #open(path: string, cluster: string, name: string): Promise<null> {
+  /** Resolves to one byte if the table follows a clean exit: see `clean_exits.ts`. */
+  async #open(
+    path: string,
+    cluster: string,
+    name: string,
+  ): Promise<Uint8Array<ArrayBuffer> | null> {
     const owner = this.#owner ??= new FileOwner(path, cluster);
     this.#timer ??= setInterval(() => this.#check(), CHECK_INTERVAL).unref();
     checkCluster(owner.cluster, cluster);
     await this.#restore();
     const table = tableOf(owner.database, name);
     const columns = owner.database.prepare(`PRAGMA table_info(${table})`).all();
-    if (columns.length > 0) return null;
+    if (columns.length > 0) {
+      return owner.followsExit(name) ? Uint8Array.of(1) : null;
+    }
     return await this.#commit(({ database }) =>
       database.exec(
         `CREATE TABLE IF NOT EXISTS ${

@@ -4,6 +4,7 @@ import { LastingProblem } from "../../behaviours/lasting_problem.ts";
 import { majorityHas } from "../../common/majority.ts";
 import { copyCheckOf } from "../../coordination/copy_check.ts";
 import type { Whereabouts } from "../../coordination/snapshot_service.ts";
+import { AFTER_CLEAN_EXIT } from "../../storage/clean_exits.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import {
   NO_SNAPSHOTS,
@@ -73,6 +74,7 @@ export interface DiskPlacementContext extends PlacementContext {
 /** The disk of this host, and its place among the others. */
 export class DiskPlacement implements Placement {
   readonly self: string;
+  readonly followsCleanExit: boolean;
   readonly claimDelay = 2_000;
   readonly piece = PIECE;
   readonly readOwn: Placement["readOwn"];
@@ -103,6 +105,7 @@ export class DiskPlacement implements Placement {
     const { scope, exchange, times } = context;
     this.#context = context;
     this.#disk = disk;
+    this.followsCleanExit = AFTER_CLEAN_EXIT.has(table);
     this.#snapshots = snapshotSourceOf(table);
     this.self = hostOf(scope.id, disk.uid);
     this.readOwn = (partition, after) => disk.read(partition, after);

@@ -76,6 +76,8 @@ export interface Placement {
   isAlive(host: string): boolean;
   /** Returns true if a host that does not answer may still run, and should keep its partitions. */
   runsApart(host: string): boolean;
+  /** `true` if the previous process of this host has exited with code 0, without closing its node. */
+  readonly followsCleanExit?: boolean;
   /** Returns true if this host cannot commit, so that others are right to take its partitions. */
   isCutOff?(): boolean;
   /** Returns the hosts that can own a partition, the preferred one first. Some may be down. */

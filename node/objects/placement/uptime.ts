@@ -3,7 +3,9 @@
  * messages. They expire by a clock that stops during an outage. Afterwards it lags behind the time of day for a
  * **grace period**, which is as long as the outage, and at most 10 minutes. Then it catches up.
  *
- * A clean stop is no outage: it has answered its calls, and a daily script may use the same id in each run.
+ * A clean stop is no outage: it has answered its calls, and a daily script may use the same id in each run. An exit
+ * with code 0 counts as such a stop, if it was that of the only host, and its storage has recorded it.
+ *
  * The ids of jobs and runs expire by the time of day, as applications reuse them on purpose after `keep`.
  *
  * Each owner keeps that clock. The table of partitions carries it through handoffs and restarts: owners add it to each
@@ -43,7 +45,7 @@ export interface UptimeContext {
 
 type Liveness = Pick<
   Placement,
-  "isAlive" | "runsApart" | "isCutOff" | "hostsOf"
+  "isAlive" | "runsApart" | "isCutOff" | "hostsOf" | "followsCleanExit"
 >;
 
 /** Returns a record after a time without an outage. */
@@ -65,6 +67,8 @@ export class Uptime implements Grace {
   #served: Served | null = null;
   /** `true` if this host has noticed an outage that has not ended. */
   #isDown = false;
+  /** `true` from a start after a clean exit until this host owns a partition. */
+  #followsCleanExit: boolean;
   /** Time of the last check on the monotonic clock, in ms. */
   #checkedAt = 0;
   #renewal: Promise<unknown> | null = null;
@@ -72,6 +76,7 @@ export class Uptime implements Grace {
   constructor(context: UptimeContext, placement: Liveness) {
     this.#context = context;
     this.#placement = placement;
+    this.#followsCleanExit = placement.followsCleanExit === true;
   }
 
   left(due: number, now: number): number {
@@ -91,6 +96,7 @@ export class Uptime implements Grace {
     const now = this.#context.scope.wallClock();
     this.#served = this.#merged(this.#context.table.current, now);
     this.#isDown = true;
+    this.#followsCleanExit = false;
   }
 
   /** Notes that a partition is open. The last one ends the outage. */
@@ -123,7 +129,10 @@ export class Uptime implements Grace {
     const now = this.#context.scope.wallClock();
     const served = this.#merged(table, now);
     const wasStopped = before && !before.freeze && !table.freeze &&
-      before.partitions.every(({ owner, last }) => owner === "" && last !== "");
+      (this.#followsCleanExit && before.hosts.length === 1 ||
+        before.partitions.every(({ owner, last }) =>
+          owner === "" && last !== ""
+        ));
     return { ...table, served: wasStopped ? advanced(served, now) : served };
   }
 
