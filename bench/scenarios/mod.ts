@@ -1,40 +1,17 @@
 // deno-lint-ignore-file no-console -- prints its results
 
 /**
- * `deno task bench:scenarios [TEXT]` measures the costs of nodes, links, streams and replicated
- * state, and prints a table. With a text, it measures only the figures whose name contains it.
+ * `deno task bench:scenarios [TEXT]` measures coordination and the growth of
+ * costs, and prints a table. With a text, it measures only the figures whose name contains it.
  *
  * @module
  */
 
-import { clusters } from "./clusters.ts";
-import { history } from "./history.ts";
 import { growth } from "./growth.ts";
-import { gateway } from "./gateway.ts";
-import { idle } from "./idle.ts";
-import { idleKeys } from "./idle_keys.ts";
-import { objects } from "./objects.ts";
 import { registers } from "./registers.ts";
 import type { Scenario } from "./scenario.ts";
-import { slowSubscriber } from "./slow_subscriber.ts";
-import { state } from "./state.ts";
-import { stores } from "./stores.ts";
-import { streams } from "./streams.ts";
 
-const SCENARIOS: readonly Scenario[] = [
-  ...idle,
-  ...clusters,
-  ...slowSubscriber,
-  ...streams,
-  ...state,
-  ...history,
-  ...stores,
-  ...registers,
-  ...objects,
-  ...idleKeys,
-  ...gateway,
-  ...growth,
-];
+const SCENARIOS: readonly Scenario[] = [...registers, ...growth];
 
 /** Runs the command line, and returns the exit code. */
 async function main(text: string): Promise<number> {

@@ -13,12 +13,3 @@ export interface ScenarioOptions {
   /** Reports the progress of the measurement. */
   progress(text: string): void;
 }
-
-/** Returns a scaled number, such as a count or a duration: an integer of at least `min`. */
-export function scaled(
-  value: number,
-  { scale }: Pick<ScenarioOptions, "scale">,
-  min = 1,
-): number {
-  return Math.max(min, Math.round(scale * value));
-}
