@@ -1,5 +1,5 @@
 /** Finds a server for each queue, topic or workflow of a cluster. */
-import { listIn, textIn } from "./fields.ts";
+import { listIn, textIn } from "@devts/node/internal";
 
 /** Maximum number of features of one kind. */
 export const MAX_FEATURES = 500;

@@ -1,5 +1,13 @@
 /** Encodes and parses backup files, without I/O. `README.md` specifies the bytes. */
-import { propertiesOf, type ReceiptTally } from "@devts/node/internal";
+import {
+  arrayOf,
+  isString,
+  isStrings,
+  orMissing,
+  propertiesOf,
+  type ReceiptTally,
+  shape,
+} from "@devts/node/internal";
 import { crc32 } from "node:zlib";
 import {
   encodeEntries,
@@ -241,28 +249,17 @@ function jsonOf(bytes: Uint8Array): Record<string, unknown> | null {
   }
 }
 
-function isHeader(
-  value: Partial<Record<keyof Header, unknown>> | null,
-): value is Header {
-  const {
-    id,
-    cluster,
-    created,
-    expired = [],
-    codec,
-    features,
-    coordinations = [],
-    skipped = [],
-    noSnapshot = "",
-  } = value ?? {};
-  return typeof id === "string" && /^[\w-]{1,64}$/.test(id) &&
-    typeof cluster === "string" && typeof codec === "string" &&
-    isTime(created) &&
-    Array.isArray(expired) && expired.every(isTime) &&
-    areNames(features) && new Set(features).size === features.length &&
-    areNames(coordinations) && areNames(skipped) &&
-    typeof noSnapshot === "string";
-}
+const isHeader = shape<Header>({
+  id: (id) => isString(id) && /^[\w-]{1,64}$/.test(id),
+  cluster: isString,
+  created: isTime,
+  expired: orMissing(arrayOf(isTime)),
+  codec: isString,
+  features: (names) => isStrings(names) && new Set(names).size === names.length,
+  coordinations: orMissing(isStrings),
+  skipped: orMissing(isStrings),
+  noSnapshot: orMissing(isString),
+});
 
 function isTime(value: unknown): boolean {
   return typeof value === "number" && Math.abs(value) < 2 ** 48;
@@ -271,9 +268,4 @@ function isTime(value: unknown): boolean {
 function areTallies(value: unknown): value is Tallies {
   return typeof value === "object" && value !== null &&
     Object.values(value).every((one) => one === null || isTally(one));
-}
-
-function areNames(value: unknown): value is string[] {
-  return Array.isArray(value) &&
-    value.every((name) => typeof name === "string");
 }

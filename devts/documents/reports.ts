@@ -1,5 +1,6 @@
 /** Counts and logs what clients do wrong. They can do it at any rate, so each cause logs once a minute. */
 import type { Scope } from "@devts/node";
+import { warnEvery } from "@devts/node/internal";
 import { type Client, CloseCode } from "./client.ts";
 import { MAX_PER_SOCKET, MAX_SOCKET_LENGTH } from "./presence.ts";
 
@@ -44,7 +45,6 @@ export class Reports {
     droppedPresences: 0,
   };
   readonly #scope: Pick<Scope, "clock" | "logger">;
-  readonly #loggedAt = new Map<string, number>();
 
   constructor(scope: Pick<Scope, "clock" | "logger">) {
     this.#scope = scope;
@@ -71,11 +71,12 @@ export class Reports {
 
   /** Logs a warning about a document. `what` is one of a fixed set of strings. */
   warn(name: string, what: string, details: string): void {
-    const { clock, logger } = this.#scope;
-    const now = clock.now();
-    if (now - (this.#loggedAt.get(what) ?? -Infinity) < LOG_INTERVAL) return;
-    this.#loggedAt.set(what, now);
     const shown = JSON.stringify(String(name).slice(0, MAX_LOGGED));
-    logger.warn(`document ${shown}: ${what}; ${details}`);
+    warnEvery(
+      this.#scope,
+      LOG_INTERVAL,
+      what,
+      `document ${shown}: ${what}; ${details}`,
+    );
   }
 }

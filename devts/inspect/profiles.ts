@@ -1,8 +1,13 @@
 /** Remembers the host and role of each node, so that the dashboard can name it, also after it has gone. */
 import type { Member, Scope } from "@devts/node";
-import { setBounded } from "@devts/node/internal";
+import {
+  listIn,
+  numberIn,
+  propertiesOf,
+  setBounded,
+  textIn,
+} from "@devts/node/internal";
 import { isCommand } from "./commands.ts";
-import { fieldsOf, listIn, numberIn, textIn } from "../admin/fields.ts";
 
 /** Maximum number of nodes. The one without news for longest is evicted, and then shows as its id. */
 const MAX_NODES = 1_024;
@@ -35,7 +40,7 @@ type Entry = Omit<KnownNode, "goneFor"> & { readonly goneAt: number | null };
 
 /** Reads the profile of another node. */
 export function readProfile(value: unknown): Profile {
-  const { host, pid, role } = fieldsOf(value);
+  const { host, pid, role } = propertiesOf(value);
   return {
     host: hostIn(host),
     pid: Math.trunc(numberIn(pid)),
@@ -71,7 +76,7 @@ export class Profiles {
   /** Adds the result of `all` on another node. Entries of this node take precedence. */
   adopt(nodes: unknown): void {
     const { id: self, clock, members } = this.#scope;
-    for (const one of listIn(nodes, MAX_NODES).map(fieldsOf)) {
+    for (const one of listIn(nodes, MAX_NODES).map(propertiesOf)) {
       const id = textIn(one.id);
       const known = this.#entries.get(id);
       if (known) {

@@ -4,10 +4,9 @@
  * dashboards, all show the same past, and that outlasts a rolling deploy. If samples cease, the next node takes over.
  */
 import type { Scope } from "@devts/node";
-import { internalsOf } from "@devts/node/internal";
+import { internalsOf, propertiesOf } from "@devts/node/internal";
 import type { Backlog } from "./backlogs.ts";
 import { isCommand } from "./commands.ts";
-import { fieldsOf } from "../admin/fields.ts";
 import { type KnownNode, Profiles } from "./profiles.ts";
 import { type Sample, sampleOf, Trends } from "./trends.ts";
 
@@ -71,7 +70,7 @@ export function recorderOf(
   }
 
   function adopt(recording: unknown): void {
-    const { samples, nodes } = fieldsOf(recording);
+    const { samples, nodes } = propertiesOf(recording);
     trends.add(samples);
     profiles.adopt(nodes);
   }

@@ -1,7 +1,7 @@
 /** Keeps the sizes of backlogs over the last minutes, so that a dashboard shows their trend as soon as it opens. */
 import type { Clock } from "@devts/routing";
+import { listIn, numberIn, propertiesOf, textIn } from "@devts/node/internal";
 import type { Backlog } from "./backlogs.ts";
-import { fieldsOf, listIn, numberIn, textIn } from "../admin/fields.ts";
 
 /** Time for which samples are kept, and the shortest time between two, in ms. So there are at most 61. */
 const SPAN = 600_000;
@@ -60,7 +60,7 @@ export class Trends {
   /** Adds samples of any node, unless this one has others of about the same time. */
   add(samples: unknown): void {
     const now = this.#clock.now();
-    for (const one of listIn(samples, SPAN / MIN_GAP + 1).map(fieldsOf)) {
+    for (const one of listIn(samples, SPAN / MIN_GAP + 1).map(propertiesOf)) {
       const at = now - Math.max(0, numberIn(one.age));
       if (this.#samples.some((old) => Math.abs(old.at - at) < MIN_GAP)) {
         continue;

@@ -10,16 +10,14 @@ import {
   type DatabaseConnection,
   databasesOf,
   internalsOf,
-} from "@devts/node/internal";
-import process from "node:process";
-import {
-  type Fields,
-  fieldsOf,
   listIn,
   MAX_LISTED,
   numberIn,
+  type Properties,
+  propertiesOf,
   textIn,
-} from "../admin/fields.ts";
+} from "@devts/node/internal";
+import process from "node:process";
 import { hostOfProcess } from "./host.ts";
 import { type Profile, readProfile } from "./profiles.ts";
 
@@ -185,9 +183,9 @@ function connectionsOf(scope: object): readonly DatabaseConnection[] {
 /** Reads the view of another node. Returns `null` if it is malformed. */
 export function readView(text: unknown): NodeView | null {
   if (typeof text !== "string") return null;
-  let view: Fields;
+  let view: Properties;
   try {
-    view = fieldsOf(JSON.parse(text));
+    view = propertiesOf(JSON.parse(text));
   } catch {
     return null;
   }
@@ -196,16 +194,16 @@ export function readView(text: unknown): NodeView | null {
     state: textIn(view["state"]),
     uptime: numberIn(view["uptime"]),
     running: numberIn(view["running"]),
-    counters: countersIn(fieldsOf(view["counters"])),
+    counters: countersIn(propertiesOf(view["counters"])),
     links: listIn(view["links"], MAX_LINKS).map((link) => {
       const [to, state, queued, roundTrip] = Array.isArray(link) ? link : [];
       return [textIn(to), textIn(state), numberIn(queued), numberIn(roundTrip)];
     }),
-    lost: listIn(view["lost"]).map(fieldsOf).map(({ id, why }) => ({
+    lost: listIn(view["lost"]).map(propertiesOf).map(({ id, why }) => ({
       id: textIn(id),
       why: textIn(why),
     })),
-    events: listIn(view["events"]).map(fieldsOf).map((
+    events: listIn(view["events"]).map(propertiesOf).map((
       { name, sent, handlers, similar },
     ) => ({
       name: textIn(name),
@@ -213,7 +211,7 @@ export function readView(text: unknown): NodeView | null {
       handlers: numberIn(handlers),
       similar: textIn(similar),
     })),
-    states: listIn(view["states"]).map(fieldsOf).map((
+    states: listIn(view["states"]).map(propertiesOf).map((
       { name, hash, isStale },
     ) => ({
       name: textIn(name),
@@ -224,7 +222,7 @@ export function readView(text: unknown): NodeView | null {
     isDatabaseDown: view["isDatabaseDown"] === true,
     databaseError: textIn(view["databaseError"]),
     outageTime: numberIn(view["outageTime"]),
-    objects: listIn(view["objects"]).map(fieldsOf).map((
+    objects: listIn(view["objects"]).map(propertiesOf).map((
       {
         name,
         partitions,
@@ -258,7 +256,7 @@ export function readView(text: unknown): NodeView | null {
         return [textIn(key), numberIn(size)] as const;
       }),
     })),
-    warnings: listIn(view["warnings"]).map(fieldsOf).map((
+    warnings: listIn(view["warnings"]).map(propertiesOf).map((
       { level, message, age },
     ) => ({
       level: textIn(level),
@@ -297,7 +295,7 @@ export function hasFailedRecently<E extends object>(
   return lastError !== null && lastError.age < MAX_AGE;
 }
 
-function countersIn(counters: Fields): NodeView["counters"] {
+function countersIn(counters: Properties): NodeView["counters"] {
   return Object.fromEntries(
     SHOWN.map((name) => [name, numberIn(counters[name])]),
   );

@@ -7,6 +7,7 @@
  * all servers, any set of copies is admitted.
  */
 import { pause } from "@devts/routing/clock";
+import { stringUpTo } from "../common/shapes.ts";
 import { processName } from "../behaviours/process_names.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { hasInternals, internalsOf } from "../behaviours/scope_internals.ts";
@@ -236,6 +237,4 @@ export class CopyCheck {
   }
 }
 
-function isName(value: unknown): value is string {
-  return typeof value === "string" && value.length <= MAX_NAME;
-}
+const isName = stringUpTo(MAX_NAME);

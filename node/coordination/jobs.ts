@@ -3,6 +3,7 @@
  * there is room for its end. See `job_record.ts` for what a record holds.
  */
 import type { Clock } from "@devts/routing";
+import { warnEvery } from "../common/warnings.ts";
 import type { ClusterTime } from "./cluster_time.ts";
 import type { BackgroundWork } from "../behaviours/background_work.ts";
 import type { Scope } from "../behaviours/scope.ts";
@@ -68,7 +69,6 @@ interface PastJob {
 export class Jobs {
   readonly #context: JobsContext;
   readonly #failures: JobFailures;
-  #warnAt = -Infinity;
 
   constructor(context: JobsContext) {
     this.#context = context;
@@ -210,11 +210,12 @@ export class Jobs {
       await this.#context.registers.change(PREFIX.job + name, version, null)
         .catch(nullIfChanged);
     });
-    const { counters, clock, logger } = this.#context;
-    counters.forgottenJobs += oldest.length;
-    if (oldest.length > 0 && clock.now() >= this.#warnAt) {
-      this.#warnAt = clock.now() + WARN_INTERVAL;
-      logger.warn(
+    this.#context.counters.forgottenJobs += oldest.length;
+    if (oldest.length > 0) {
+      warnEvery(
+        this.#context,
+        WARN_INTERVAL,
+        "no room",
         `has no room, and forgets the names of ${oldest.length} past jobs: if a node asks for one, it runs again`,
       );
     }

@@ -5,6 +5,15 @@
  * A tool asks one server after the other for the features that it still lacks. The first one takes the snapshot, and
  * the others import it, which only a database allows. The tool then renews it, and without that, it ends.
  */
+import {
+  arrayOf,
+  type Guard,
+  isString,
+  isStrings,
+  orNull,
+  shape,
+  tupleOf,
+} from "../common/shapes.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { quoted } from "../common/options.ts";
 import { propertiesOf } from "../common/properties.ts";
@@ -47,16 +56,11 @@ export type Whereabouts = SnapshotSource | DatabaseBackend | string | null;
 export type Snapshot = StorageSnapshot | DatabaseSnapshot;
 
 /** Returns true for a reply of a server. */
-export function isSnapshotReply(value: unknown): value is SnapshotReply {
-  const { token, held, refused } = propertiesOf(value);
-  return (token === null || typeof token === "string") && areStrings(held) &&
-    Array.isArray(refused) &&
-    refused.every((one) => areStrings(one) && one.length === 2);
-}
-
-function areStrings(value: unknown): value is string[] {
-  return Array.isArray(value) && value.every((one) => typeof one === "string");
-}
+export const isSnapshotReply: Guard<SnapshotReply> = shape<SnapshotReply>({
+  token: orNull(isString),
+  held: isStrings,
+  refused: arrayOf(tupleOf(isString, isString)),
+});
 
 /** What a node holds for one backup. */
 interface Held {
@@ -117,7 +121,7 @@ export class SnapshotService {
 
   async #take(request: unknown): Promise<SnapshotReply> {
     const { id, names, token } = propertiesOf(request);
-    const isValid = typeof id === "string" && areStrings(names) &&
+    const isValid = typeof id === "string" && isStrings(names) &&
       (token === null || typeof token === "string") && !this.#held.has(id);
     if (!isValid) throw new TypeError("the request is malformed");
     if (this.#held.size >= MAX_OPEN) {

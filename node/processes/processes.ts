@@ -2,6 +2,7 @@
  * Tells a process that has exited from one that is silent. Work of the first resumes at once. The second may continue,
  * so it keeps its work until its lease ends. `README.md` lists the sources of these facts.
  */
+import { listIn, stringUpTo } from "../common/shapes.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { internalsOf } from "../behaviours/scope_internals.ts";
 import { setBounded } from "../common/bounded.ts";
@@ -232,10 +233,8 @@ class Registry {
   }
 }
 
-function isName(value: unknown): value is string {
-  return typeof value === "string" && value.length <= MAX_NAME;
-}
+const isName = stringUpTo(MAX_NAME);
 
 function namesIn(value: unknown): string[] {
-  return Array.isArray(value) ? value.slice(0, MAX_NAMES).filter(isName) : [];
+  return listIn(value, MAX_NAMES).filter(isName);
 }

@@ -1,4 +1,17 @@
 /** The requests between the servers of a limit. Their names have the version of the format. */
+import {
+  arrayOf,
+  type Guard,
+  isBoolean,
+  isCount,
+  isStrings,
+  oneOf,
+  orMissing,
+  propertiesOf,
+  shape,
+  stringUpTo,
+  tupleOf,
+} from "@devts/node/internal";
 import { type Hit, MAX_WINDOW, type Operation, type Taken } from "../counts.ts";
 import { MAX_SLICES, type Slice } from "../tally.ts";
 
@@ -73,68 +86,45 @@ export function lengthOf([key, slices]: Entry): number {
   return 16 + 6 * key.length + 72 * slices.length;
 }
 
+const isKey = stringUpTo(MAX_KEY);
+const isSlice = tupleOf(isCount, isCount, isCount, isCount);
+const isEntry = tupleOf(isKey, arrayOf(isSlice, MAX_SLICES));
+const isHit = shape<Hit>({
+  limit: isCount,
+  window: (time) => typeof time === "number" && time >= 0 && time <= MAX_WINDOW,
+  penalty: oneOf("none", "restart", "double"),
+});
+
+function isOperation(data: unknown): boolean {
+  const { kind, count, hit } = propertiesOf(data);
+  return kind === "reset" || kind === "giveBack" && isCount(count) ||
+    kind === "take" && isCount(count) && (hit === undefined || isHit(hit));
+}
+
 /** Checks the data of {@linkcode MERGE}. */
 export function isEntries(data: unknown): data is readonly Entry[] {
-  const isSlice = (slice: unknown): boolean =>
-    isList(slice, isCount) && slice.length === 4;
-  return isList(
-    data,
-    (entry) =>
-      Array.isArray(entry) && isShortKey(entry[0]) &&
-      isList(entry[1], isSlice) && entry[1].length <= MAX_SLICES,
-  );
+  return Array.isArray(data) && data.every(isEntry);
 }
 
 /** Checks the data of {@linkcode CALL}. */
-export function isCall(data: unknown): data is Call {
-  const { key, operation, skip } = fieldsOf(data);
-  const { kind, count, hit } = fieldsOf(operation);
-  const isOperation = kind === "reset" ||
-    kind === "giveBack" && isCount(count) ||
-    kind === "take" && isCount(count) && (hit === undefined || isHit(hit));
-  return isOperation && isShortKey(key) && isList(skip, isString);
-}
+export const isCall: Guard<Call> = shape<Call>({
+  key: isKey,
+  operation: isOperation,
+  skip: isStrings,
+});
 
 /** Checks the reply to {@linkcode SYNC}. */
-export function isSynced(data: unknown): data is Synced {
-  const { peers, isGuest } = fieldsOf(data);
-  return isList(peers, isString) && typeof isGuest === "boolean";
-}
+export const isSynced: Guard<Synced> = shape<Synced>({
+  peers: isStrings,
+  isGuest: isBoolean,
+});
 
 /** Checks the reply to a call of `take`. */
-export function isTaken(data: unknown): data is Taken {
-  const { isAllowed, limit, remaining, resetAfter, retryAfter, hits = 0 } =
-    fieldsOf(data);
-  return typeof isAllowed === "boolean" &&
-    [limit, remaining, resetAfter, retryAfter, hits].every(Number.isFinite);
-}
-
-function isHit(data: unknown): data is Hit {
-  const { limit, window, penalty } = fieldsOf(data);
-  return isCount(limit) && typeof window === "number" && window >= 0 &&
-    window <= MAX_WINDOW &&
-    (penalty === "none" || penalty === "restart" || penalty === "double");
-}
-
-function fieldsOf(data: unknown): Readonly<Record<string, unknown>> {
-  return typeof data === "object" ? { ...data } : {};
-}
-
-function isList(
-  data: unknown,
-  isElement: (element: unknown) => boolean,
-): data is readonly unknown[] {
-  return Array.isArray(data) && data.every(isElement);
-}
-
-function isCount(data: unknown): boolean {
-  return Number.isSafeInteger(data) && Number(data) >= 0;
-}
-
-function isString(data: unknown): data is string {
-  return typeof data === "string";
-}
-
-function isShortKey(data: unknown): boolean {
-  return isString(data) && data.length <= MAX_KEY;
-}
+export const isTaken: Guard<Taken> = shape<Taken>({
+  isAllowed: isBoolean,
+  limit: Number.isFinite,
+  remaining: Number.isFinite,
+  resetAfter: Number.isFinite,
+  retryAfter: Number.isFinite,
+  hits: orMissing(Number.isFinite),
+});

@@ -3,7 +3,7 @@
  * accepts it. So it does not matter which node handles it.
  */
 import type { Scope } from "@devts/node";
-import { internalsOf, propertiesOf, reasonOf } from "@devts/node/internal";
+import { internalsOf, reasonOf, shape, stringUpTo } from "@devts/node/internal";
 import { type Content, MAX_SQL_TRACE, type Original } from "../sql_messages.ts";
 import type { MessageEncoder } from "./encoder.ts";
 
@@ -73,8 +73,7 @@ function answerTo(
   }
 }
 
-function isAccepted(answer: unknown): answer is Content {
-  const { data, trace } = propertiesOf(answer);
-  return data instanceof Uint8Array && typeof trace === "string" &&
-    trace.length <= MAX_SQL_TRACE;
-}
+const isAccepted = shape<Content>({
+  data: (value) => value instanceof Uint8Array,
+  trace: stringUpTo(MAX_SQL_TRACE),
+});

@@ -1,5 +1,11 @@
 /** The messages with which a backup or a restore counts the receipts of `once`. */
-import { propertiesOf } from "../../common/properties.ts";
+import {
+  type Guard,
+  isString,
+  orNull,
+  shape,
+  tupleOf,
+} from "../../common/shapes.ts";
 import type { ReceiptPage, ReceiptTally } from "../../database/effects.ts";
 
 /** The reply for a feature that cannot have receipts. */
@@ -17,21 +23,23 @@ export interface ReceiptsRequest {
 }
 
 /** Returns true for a well-formed request. */
-export function isReceiptsRequest(value: unknown): value is ReceiptsRequest {
-  const { feature, number, after } = propertiesOf(value);
-  return typeof feature === "string" && Number.isInteger(number) &&
-    (after === null || typeof after === "string");
-}
-
-/** Returns true for a well-formed reply. */
-export function isReceiptPage(value: unknown): value is ReceiptPage {
-  const { kept, swept, after } = propertiesOf(value);
-  return isTally(kept) && isTally(swept) &&
-    (after === null || typeof after === "string");
-}
+export const isReceiptsRequest: Guard<ReceiptsRequest> = shape<ReceiptsRequest>(
+  {
+    feature: isString,
+    number: Number.isInteger,
+    after: orNull(isString),
+  },
+);
 
 /** Returns true for a well-formed tally. */
-export function isTally(value: unknown): value is ReceiptTally {
-  return Array.isArray(value) && value.length === 2 &&
-    value.every(Number.isSafeInteger);
-}
+export const isTally: Guard<ReceiptTally> = tupleOf(
+  Number.isSafeInteger,
+  Number.isSafeInteger,
+);
+
+/** Returns true for a well-formed reply. */
+export const isReceiptPage: Guard<ReceiptPage> = shape<ReceiptPage>({
+  kept: isTally,
+  swept: isTally,
+  after: orNull(isString),
+});

@@ -1,5 +1,6 @@
 /** Retires a storage server from all features of a cluster. */
 import { pause } from "@devts/routing/clock";
+import { isBoolean, isString, isStrings, shape } from "../../common/shapes.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { listed } from "../../common/options.ts";
@@ -170,14 +171,10 @@ class RemovalService {
   }
 }
 
-function isStatus(value: unknown): value is FeatureStatus {
-  if (typeof value !== "object" || value === null) return false;
-  const field = (name: keyof FeatureStatus): unknown =>
-    Reflect.get(value, name);
-  const down = field("down");
-  return typeof field("feature") === "string" &&
-    typeof field("refusal") === "string" &&
-    typeof field("isKnown") === "boolean" &&
-    Number.isSafeInteger(field("left")) && Array.isArray(down) &&
-    down.every((id) => typeof id === "string");
-}
+const isStatus = shape<FeatureStatus>({
+  feature: isString,
+  refusal: isString,
+  isKnown: isBoolean,
+  left: Number.isSafeInteger,
+  down: isStrings,
+});

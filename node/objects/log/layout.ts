@@ -1,5 +1,6 @@
 /** The rows of the log of an object, and the pages in which readers get it. `README.md` has the protocol. */
 import type { Codec } from "@devts/protocol";
+import { type Guard, shape } from "../../common/shapes.ts";
 import type { Wire } from "../../wire/carried_bytes.ts";
 import { decodeExact } from "../../wire/exact_data.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
@@ -72,10 +73,10 @@ export function decodeEntry(codec: Codec, bytes: Uint8Array): StoredEntry {
 }
 
 /** Returns true if a value has the form of a page. */
-export function isPage(value: unknown): value is Page {
-  if (typeof value !== "object" || value === null) return false;
-  return Array.isArray(Reflect.get(value, "entries")) &&
-    ["start", "end", "last", "from"].every((name) =>
-      Number.isSafeInteger(Reflect.get(value, name))
-    );
-}
+export const isPage: Guard<Page> = shape<Page>({
+  entries: Array.isArray,
+  start: Number.isSafeInteger,
+  end: Number.isSafeInteger,
+  last: Number.isSafeInteger,
+  from: Number.isSafeInteger,
+});
