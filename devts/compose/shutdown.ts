@@ -31,6 +31,7 @@ interface Leaving {
   readonly node: object;
   readonly timeout: number;
   before(): unknown;
+  stopServers(): unknown;
   drain(timeout: number): Promise<unknown>;
 }
 
@@ -43,9 +44,20 @@ export interface ExitOptions extends DrainOptions {
    * @default {none}
    */
   readonly before?: () => unknown;
+  /**
+   * Stops the web servers of the application, and resolves once they have answered their requests. It is called after
+   * `before`. Without it, devts finds the servers by wrapping `Deno.serve` and the responses of `node:http`.
+   *
+   * @default {none}
+   */
+  readonly stopServers?: () => unknown;
 }
 
-const OPTIONS: OptionNames<ExitOptions> = { timeout: true, before: true };
+const OPTIONS: OptionNames<ExitOptions> = {
+  timeout: true,
+  before: true,
+  stopServers: true,
+};
 
 const nodes = new Set<Leaving>();
 let isStopping = false;
@@ -85,7 +97,7 @@ export function exitOnSignal<E extends object>(
   node: Node<E>,
   options: ExitOptions = {},
 ): Disposable {
-  const { timeout = TIMEOUT, before = () => {} } = options;
+  const { timeout = TIMEOUT, before = () => {}, stopServers } = options;
   if (typeof node !== "object") {
     const error = new TypeError("Cannot exit on a signal: pass the node first");
     throw optionsError(error, exitOnSignal, options, OPTIONS);
@@ -97,11 +109,17 @@ export function exitOnSignal<E extends object>(
     );
   }
   warnOfUnknown(loggerOf(node), options, OPTIONS);
-  watchWebServers();
+  if (stopServers === undefined) watchWebServers();
+  else if (typeof stopServers !== "function") {
+    throw new TypeError(
+      "Cannot exit on a signal: stopServers must be a function, such as () => server.shutdown()",
+    );
+  }
   const leaving: Leaving = {
     node,
     timeout,
     before,
+    stopServers: stopServers ?? (() => {}),
     drain: (timeout) => node.drain({ timeout }),
   };
   if (nodes.size === 0) listen();
@@ -141,7 +159,8 @@ async function leave(all: readonly Leaving[]): Promise<void> {
   const work = Promise.all(all.map(async ({ before }) => await before()))
     .catch(report).then(() => {
       for (const { node } of all) announceExit(node);
-      return stopWebServers();
+      const own = all.map(async ({ stopServers }) => await stopServers());
+      return Promise.all([stopWebServers(), ...own]);
     }).catch(report);
   await Promise.race([work, pause(limit / 2)]);
   const taken = performance.now() - start;

@@ -131,6 +131,32 @@ async function answerOf(
   return { answer: await answer, rest, code: (await child.status).code };
 }
 
+Deno.test({
+  name:
+    "with stopServers, Deno.serve is not wrapped, and answers before the node drains",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    const program = `
+      import { createNode, exitOnSignal } from "@devts/devts";
+      const { serve } = Deno;
+      const node = createNode({ cluster: "demo", logLevel: "none" });
+      const told = Promise.withResolvers();
+      exitOnSignal(node, { timeout: 60_000, stopServers: () => (told.resolve(), server.shutdown()) });
+      node.closed.then(() => console.log("closed"));
+      const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: ({ port }) => console.log(port) }, async () => {
+        console.log("/order");
+        await told.promise;
+        console.log("answered");
+        return new Response(serve === Deno.serve ? "original" : "wrapped");
+      });`;
+    assertEquals(await answerOf("", "/order", 0, program), {
+      answer: "original",
+      rest: "answered\nclosed\n",
+      code: 0,
+    });
+  },
+});
+
 for (const kind of ["Deno.serve", "node:http"]) {
   Deno.test({
     name: `a signal lets a web server of ${kind} answer before the node drains`,
