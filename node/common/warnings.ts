@@ -11,13 +11,14 @@ interface WarningLog {
 /** For each logger and key, the time until which its warning is left out, in ms. Each scope has its own logger. */
 const quietUntil = new WeakMap<WarningLog, Map<string, number>>();
 
-/** Logs a warning, unless the scope has logged one with the same key. */
+/** Logs a warning, unless the scope has logged one with the same key. A function saves the cost of a line that is left out. */
 export function warnOnce(
   { logger }: { readonly logger: WarningLog },
   key: string,
-  line: string,
+  line: string | (() => string),
 ): void {
-  if (isDue(logger, key, 0, Infinity)) logger.warn(line);
+  if (!isDue(logger, key, 0, Infinity)) return;
+  logger.warn(typeof line === "string" ? line : line());
 }
 
 /** Logs a warning, unless the scope has logged one with the same key within the last `interval` ms. */

@@ -146,7 +146,7 @@ Deno.test("an error in the class of an object leads to its line, and to that of 
     line,
     /size\(\) of Room "lobby" failed: TypeError.*\n +at .*own_errors_test/,
   );
-  assert(!line.includes("live_object"), line);
+  assert(!line.includes("objects/owner/"), line);
 });
 
 Deno.test("the line of an error that a program may expect is among the details of the log", async () => {

@@ -1,7 +1,7 @@
 /**
  * Warns of a handler that passes work on without `publish` and without an id, as each repeat doubles that work. To
  * follow a handler costs more than a short one takes, so only first calls and repeats are followed. The owner of an
- * object warns of the calls that change it: see `node/objects/owner/calls/call_changes.ts`.
+ * object warns of the calls that change it: see `node/objects/owner/warnings.ts`.
  */
 import type { Scope } from "@devts/node";
 import {

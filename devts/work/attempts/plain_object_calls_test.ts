@@ -1,4 +1,4 @@
-/** The warnings of `node/objects/owner/calls/call_changes.ts`, for a caller on the owner's node and on another one. */
+/** The warnings of `node/objects/owner/warnings.ts`, for a caller on the owner's node and on another one. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { jobs } from "@devts/devts/jobs";

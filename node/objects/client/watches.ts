@@ -51,7 +51,7 @@ import {
 import { VALUE } from "../wire/call_messages.ts";
 import type { NameOf } from "../api/counters.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
-import type { ObjectEvent } from "../owner/live_object.ts";
+import type { ObjectEvent } from "../owner/commits.ts";
 import { type EventStamp, eventStampOf } from "./event_stamp.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { Position, PositionHandler } from "./watch_source.ts";

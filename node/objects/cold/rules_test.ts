@@ -236,7 +236,7 @@ const RULES: Readonly<
         ]);
       },
       fault: {
-        file: "live_object.ts",
+        file: "object_calls.ts",
         code: 'clock.now() > end ? "late" : ',
         fault: "",
       },

@@ -85,8 +85,8 @@ const FAULTS: Readonly<
     seed: 2,
   },
   "an owner that takes the alarm of the sweep for that of the object": {
-    file: "live_object.ts",
-    code: "this.#alarm.time = this.log.ownAlarm(this.#alarm.time);",
+    file: "stored_alarm.ts",
+    code: "this.#application.time = sharer.ownAlarm(this.#application.time);",
     fault: "",
     shows: /the alarm of/,
     seed: 2,

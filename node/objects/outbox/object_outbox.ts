@@ -154,7 +154,7 @@ export class ObjectOutbox {
   }
 
   /** Stores both alarms. Is called before each write of the key. */
-  save(own: number): void {
+  beforeWrite(own: number): void {
     const { store } = this.#source;
     if (this.#count === 0) {
       store.delete(SAVED);
@@ -204,7 +204,7 @@ export class ObjectOutbox {
     const { store } = this.#source;
     if (this.#count === 0 || this.#retry > this.#context.wallClock()) return;
     this.#planRetry(this.#failures + 1);
-    this.save(own);
+    this.beforeWrite(own);
     for (const lane of new Set(store.names(ITEMS, {}).map(laneOfRow))) {
       this.#start(lane);
     }

@@ -125,7 +125,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "live_object.ts",
-      code: "if (isOld && !this.replicas.isComplete) this.#write();",
+      code: "if (isOld && !this.replicas.isComplete) this.write();",
       fault: "",
     },
   },

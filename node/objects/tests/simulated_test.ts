@@ -53,9 +53,9 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   },
   "a repeated call that runs again": {
     seed: 1,
-    file: "live_object.ts",
-    code: "this.#results.find(id) : undefined",
-    fault: "undefined : undefined",
+    file: "object_calls.ts",
+    code: "this.#results.find(id)",
+    fault: "undefined",
   },
   "a watcher that does not find out that it lacks the last event": {
     seed: 2,

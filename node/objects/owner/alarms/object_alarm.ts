@@ -18,12 +18,11 @@ import type { Head } from "../../wire/replica.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
 import type { KeyStore } from "../store/key_store.ts";
 import { refusal } from "../store/undo_log.ts";
+import type { ObjectCode } from "../object_code.ts";
+import { type WarningContext, warnOfMissingOnAlarm } from "../warnings.ts";
 
 /** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
 const FIRST_ALARM = Date.UTC(2000, 0, 1);
-
-/** The scopes of classes that the log has reported for lacking `onAlarm`. */
-const withoutOnAlarm = new WeakSet<object>();
 
 /** `true` if an alarm has fired, `false` if it has failed, or the time at which to try again, in ms since 1970. */
 export type Fired = boolean | number;
@@ -38,20 +37,17 @@ export interface AlarmedObject {
     committed(): Promise<unknown>;
   };
   readonly isGone: boolean;
-  /** The instance of the class, once its constructor has returned. */
-  readonly created: KeyedObject<never> | null;
-  instance(): KeyedObject<never>;
-  /** Calls a hook of the instance. Returns a promise if that does. */
-  callHook(hook: "onAlarm"): Promise<void> | null;
-  hookFailed(hook: "onAlarm", error: unknown): void;
   change(): boolean;
   flush(): void;
 }
 
+type Hooks = Pick<
+  ObjectCode,
+  "created" | "instance" | "callHook" | "hookFailed"
+>;
+
 /** What an {@linkcode ObjectAlarm} needs from its node. */
-export interface AlarmContext {
-  readonly scope: object;
-  readonly Class: { readonly name: string };
+export interface AlarmContext extends WarningContext {
   readonly quorum: { readonly epoch: number; readonly isLost: boolean };
   readonly counters: { alarmErrors: number };
   readonly repeats?: Pick<Repeats, "add"> | undefined;
@@ -59,7 +55,6 @@ export interface AlarmContext {
   readonly random: () => number;
   /** Returns true once the node has begun to shut down. */
   isDraining(): boolean;
-  warn(message: string): void;
 }
 
 /** The alarm that the application has set. */
@@ -71,6 +66,7 @@ export class ObjectAlarm {
   /** The calls that wait in the state "held"; otherwise `null`. */
   held: (() => void)[] | null = null;
   readonly #object: AlarmedObject;
+  readonly #code: Hooks;
   readonly #context: AlarmContext;
   #isFiring = false;
   /** `true` while `time` is that of the running `onAlarm`. */
@@ -82,7 +78,13 @@ export class ObjectAlarm {
   /** Who has read that signal: the constructor, which may keep it for every alarm, or code during this alarm. */
   #drainReader: "constructor" | "alarm" | null = null;
 
-  constructor(object: AlarmedObject, context: AlarmContext, head: Head) {
+  constructor(
+    object: AlarmedObject,
+    code: Hooks,
+    context: AlarmContext,
+    head: Head,
+  ) {
+    this.#code = code;
     this.#object = object;
     this.#context = context;
     this.time = head.alarm;
@@ -101,7 +103,7 @@ export class ObjectAlarm {
 
   get drainSignal(): AbortSignal {
     const { signal } = this.#drain ??= new AbortController();
-    this.#drainReader ??= this.#object.created ? "alarm" : "constructor";
+    this.#drainReader ??= this.#code.created ? "alarm" : "constructor";
     if (this.#object.isGone || this.#context.isDraining()) this.drain();
     return signal;
   }
@@ -236,7 +238,7 @@ export class ObjectAlarm {
     this.#isFiring = true;
     try {
       // Its constructor may read the alarm.
-      object.instance();
+      this.#code.instance();
       this.#warnWithoutHook();
       const { cold } = object.store;
       const at = this.time;
@@ -252,7 +254,7 @@ export class ObjectAlarm {
       if (isCut && !object.isGone) this.#countRepeat();
       if (this.isDrained) return false;
       if (!quorum.isLost) counters.alarmErrors++;
-      object.hookFailed("onAlarm", error);
+      this.#code.hookFailed("onAlarm", error);
       this.#reportFailure(error, attempt);
       return false;
     } finally {
@@ -263,7 +265,7 @@ export class ObjectAlarm {
   async #callHook(): Promise<void> {
     this.#isSpent = true;
     if (this.#drainReader === "alarm") this.#drainReader = null;
-    const returned = this.#object.callHook("onAlarm");
+    const returned = this.#code.callHook("onAlarm");
     if (returned) await returned;
     else this.#object.store.undo.keep();
     // It may have stopped early without an error, as the streams of many libraries do.
@@ -298,15 +300,8 @@ export class ObjectAlarm {
     });
   }
 
-  /** Warns once for each class that has alarms, but no handler. */
   #warnWithoutHook(): void {
-    const { Class, scope, warn } = this.#context;
-    const { created } = this.#object;
-    const isMissing = created?.onAlarm === KeyedObject.prototype.onAlarm;
-    if (!isMissing || withoutOnAlarm.has(scope)) return;
-    withoutOnAlarm.add(scope);
-    warn(
-      `the alarm of ${this.#object.title} does nothing: ${Class.name} has no method onAlarm(); add one`,
-    );
+    if (this.#code.created?.onAlarm !== KeyedObject.prototype.onAlarm) return;
+    warnOfMissingOnAlarm(this.#context, this.#object.title);
   }
 }

@@ -18,6 +18,7 @@ import type { Delivery, DeliveryResult } from "../../outbox/inbox.ts";
 import { Origins } from "../../outbox/origins.ts";
 import { bytesOf, type Encoder } from "../../wire/encoded_values.ts";
 import { explainFrozen, type KeyStore } from "../store/key_store.ts";
+import type { ObjectCode } from "../object_code.ts";
 import { errorOf } from "./method_errors.ts";
 import {
   decodeResult,
@@ -35,12 +36,10 @@ const ANSWER_ROOM = 49_152;
 export interface Callee {
   readonly title: string;
   readonly store: KeyStore;
-  /** Creates the object, and returns a method that others may call. */
-  methodOf(name: string): unknown;
-  /** Calls that method. */
-  apply(method: unknown, args: readonly unknown[]): unknown;
   post(items: readonly Item[]): void;
 }
+
+type Methods = Pick<ObjectCode, "methodOf" | "apply">;
 
 /** What durable calls need from the node of their object. */
 export interface CalleeContext extends CallInboxContext {
@@ -59,11 +58,13 @@ export class CallReceiver {
   /** Identifies what the running call publishes. */
   origins: Origins | undefined;
   readonly #callee: Callee;
+  readonly #code: Methods;
   readonly #context: CalleeContext;
   readonly #scope: CallScope;
   readonly #inbox: CallInbox;
 
-  constructor(callee: Callee, context: CalleeContext) {
+  constructor(callee: Callee, code: Methods, context: CalleeContext) {
+    this.#code = code;
     this.#callee = callee;
     this.#context = context;
     this.#scope = context.scope;
@@ -88,7 +89,7 @@ export class CallReceiver {
       callee.post([answerItem(this.#scope, replyTo, { kind: "lost" })]);
       return null;
     }
-    const method = callee.methodOf(name);
+    const method = this.#code.methodOf(name);
     if (typeof method !== "function") {
       return `${callee.title} has no method ${name}() on its server; deploy it there`;
     }
@@ -110,7 +111,7 @@ export class CallReceiver {
     const { Class, encoder } = this.#context;
     const scope = this.#scope;
     const args = argumentsOf(scope.codec, call);
-    const apply = (): unknown => this.#callee.apply(method, args);
+    const apply = (): unknown => this.#code.apply(method, args);
     const { tracer } = internalsOf(scope).node;
     const value = tracer && trace
       ? tracer.resume(trace, `${Class.name}.${name}`, apply)

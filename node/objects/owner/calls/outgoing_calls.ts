@@ -20,7 +20,7 @@ import { isThenable } from "../../../common/callbacks.ts";
 import { outsideSections } from "../../../common/sections.ts";
 import { InterruptedError } from "../../api/errors.ts";
 import { isAsync } from "../../outbox/durable_calls.ts";
-import type { CallChanges } from "./call_changes.ts";
+import type { IncomingCall } from "./incoming_call.ts";
 import { RowReads } from "../store/row_reads.ts";
 
 /** An object whose methods make calls. */
@@ -45,7 +45,7 @@ interface Suspects {
 interface AsyncCall {
   readonly calls: OutgoingCalls;
   readonly reads: RowReads;
-  readonly changes: CallChanges | undefined;
+  readonly call: IncomingCall | undefined;
 }
 
 const suspectsOf = new WeakMap<object, Suspects>();
@@ -58,8 +58,8 @@ let current: OutgoingCalls | null = null;
 let contexts: AsyncStore<AsyncCall> | null = null;
 /** The reads of the method of `current`, if that may await. */
 let currentReads: RowReads | null = null;
-/** Its changes, if it runs for a plain call. */
-let currentChanges: CallChanges | undefined;
+/** The plain call for which that method runs. */
+let currentCall: IncomingCall | undefined;
 
 /**
  * Returns what a call must wait for, if a method may be making it; otherwise `null`. That rejects if the changes of the
@@ -121,10 +121,10 @@ export class OutgoingCalls {
     return this.#resumed?.reads ?? null;
   }
 
-  /** The changes of the running code, if that is a plain call of this object. */
-  get changes(): CallChanges | undefined {
-    if (current) return current === this ? currentChanges : undefined;
-    return this.#resumed?.changes;
+  /** The plain call of this object to which the running code belongs. */
+  get call(): IncomingCall | undefined {
+    if (current) return current === this ? currentCall : undefined;
+    return this.#resumed?.call;
   }
 
   /** The call of this object that runs now, after an `await`. */
@@ -134,12 +134,12 @@ export class OutgoingCalls {
   }
 
   /** Runs code of the object. `method` is the function that `run` calls. */
-  run<T>(method: object, run: () => T, changes?: CallChanges): T {
+  run<T>(method: object, run: () => T, call?: IncomingCall): T {
     const outer = current;
     const outerReads = currentReads;
-    const outerChanges = currentChanges;
+    const outerCall = currentCall;
     current = this;
-    currentChanges = changes;
+    currentCall = call;
     try {
       const known = awaits.get(method);
       const mayAwait = known ?? (!IS_CONTEXT_SLOW || isAsync(method));
@@ -148,7 +148,7 @@ export class OutgoingCalls {
       // A method must behave the same whether or not its caller is on this server.
       const value = outsideSections(
         context && reads
-          ? () => context.run({ calls: this, reads, changes }, run)
+          ? () => context.run({ calls: this, reads, call }, run)
           : run,
       );
       const isPromise = isThenable(value);
@@ -160,7 +160,7 @@ export class OutgoingCalls {
     } finally {
       current = outer;
       currentReads = outerReads;
-      currentChanges = outerChanges;
+      currentCall = outerCall;
     }
   }
 

@@ -228,6 +228,7 @@ export class Results {
    * and `"late"` if its caller has the result already.
    */
   find({ caller, number }: CallId): Uint8Array | null | undefined | "late" {
+    if (this.#callers.size === 0 && !this.#keyed) return undefined;
     const known = this.#callers.get(caller);
     const result = known ? known.results.get(number) : this.#keyed?.get(caller);
     if (result) {
@@ -289,6 +290,7 @@ export class Results {
 
   /** Deletes the results that a caller has, with the next changes. */
   received(call: CallId, now: number): void {
+    if (this.#callers.size === 0) return;
     const { caller, lowest, timeout } = call;
     const known = this.#callers.get(caller);
     // Only calls that have changed something can be late.

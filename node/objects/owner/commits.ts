@@ -1,0 +1,259 @@
+/**
+ * Decides when a reply or an event may leave its object. Nobody may see a change that a failover could erase, or data
+ * that another owner has already replaced.
+ *
+ * Each change passes through these states:
+ *
+ * ```text
+ *             undo_log.ts            flush(): it gets a version,            a majority
+ *             keeps it               and goes to the replicas               has stored it
+ *   undoable ───────────► unwritten ─────────────────────────────► written ───────────────► committed
+ *      │ a refusal            │ failover                              │ failover
+ *      ▼                      └───────────────► lost ◄────────────────┘
+ *   undone
+ * ```
+ *
+ * **A reply may leave once all changes before it are committed, and this node is known to have owned the key after the
+ * call arrived.** There are three ways to know that:
+ *
+ * | the call                                  | its reply leaves                           | see             |
+ * | ----------------------------------------- | ------------------------------------------ | --------------- |
+ * | returns at once, and all is committed     | at once, as it has started under a lease   | `isCommitted`   |
+ * | has written its result                    | at the commit, which only an owner can get | `whenCommitted` |
+ * | has written nothing, but may have waited  | at the commit, and under a valid lease     | `whenCurrent`   |
+ *
+ * If a change is lost, the reply is `"moved"`, and the caller retries at the next owner. An event needs only the commit.
+ * So does a call or an item that the object sends, which waits for `committed()`.
+ */
+import type { Clock } from "@devts/routing";
+import type { KeyReplication } from "../replication/key_replication.ts";
+import { movedOr, OutageError, type Quorum } from "../replication/quorum.ts";
+import type { Reply } from "../wire/call_messages.ts";
+import type { UndoLog } from "./store/undo_log.ts";
+
+/** Interval at which calls that wait for a commit check whether it can still come, in ms. */
+const MAJORITY_CHECK = 500;
+
+/** An event with its number among those of the key. */
+export type ObjectEvent = readonly [n: number, data: Uint8Array];
+
+/** The object, as its commits use it. */
+export interface CommittedObject {
+  readonly key: string;
+  readonly isGone: boolean;
+  readonly store: { readonly undo: UndoLog };
+  readonly replicas: Pick<
+    KeyReplication,
+    "isCommitted" | "committed" | "whenCommitted"
+  >;
+  /** What the last call that the object has made still waits for. */
+  readonly outgoing: { readonly pending: Promise<void> | null };
+  /** Sends all changes to the replicas, and calls {@linkcode Commits.written}. */
+  write(): void;
+}
+
+/** What {@linkcode Commits} needs from its node. */
+export interface CommitsContext {
+  readonly clock: Clock;
+  readonly quorum: Quorum;
+  /** Returns the number of an event, or `null` if nobody watches the key. */
+  numberEvent(key: string): number | null;
+  /** Sends events to the watchers of a key. */
+  sendEvents(key: string, events: readonly ObjectEvent[]): void;
+}
+
+/** The changes of an object on their way to a commit, and all that waits for them. */
+export class Commits {
+  /** `true` while a call runs whose end will write the changes. */
+  isInCall = false;
+  readonly #object: CommittedObject;
+  readonly #context: CommitsContext;
+  #hasUnwritten = false;
+  #hasLost = false;
+  #isFlushPlanned = false;
+  #waitingReplies = 0;
+  /** The events that wait for a commit; `null` if there are none. */
+  #events: ObjectEvent[] | null = null;
+  #emitted = 0;
+  readonly #forgetChanges = (): void => this.written();
+
+  constructor(object: CommittedObject, context: CommitsContext) {
+    this.#object = object;
+    this.#context = context;
+  }
+
+  /** `true` if all changes are committed. */
+  get isCommitted(): boolean {
+    return !this.#hasUnwritten && this.#object.replicas.isCommitted;
+  }
+
+  /** Resolves to a reply once the last write is committed. */
+  whenCommitted(reply: Reply): Promise<Reply> {
+    this.#waitingReplies++;
+    const held = this.#object.outgoing.pending;
+    return new Promise((resolve) =>
+      this.#object.replicas.whenCommitted((isCommitted) => {
+        this.#waitingReplies--;
+        if (!isCommitted) resolve("moved");
+        // What the caller does next must not overtake the calls of the method.
+        else resolve(held?.then(() => reply, () => reply) ?? reply);
+      })
+    );
+  }
+
+  /** Returns a reply once the last write is committed, and no other node can be the owner. */
+  whenCurrent(reply: Reply): Reply | Promise<Reply> {
+    const { quorum } = this.#context;
+    if (this.#object.replicas.isCommitted && quorum.hasLease()) return reply;
+    return this.#whenConfirmed(reply);
+  }
+
+  async #whenConfirmed(reply: Reply): Promise<Reply> {
+    const { quorum } = this.#context;
+    const stored = await this.whenCommitted(reply);
+    for (;;) {
+      try {
+        if (!quorum.hasLease()) await quorum.confirm();
+        return stored;
+      } catch (error) {
+        if (!(error instanceof OutageError)) return movedOr(error);
+      }
+    }
+  }
+
+  /** Sends an event once the changes before it are committed. */
+  emit(data: Uint8Array): void {
+    // Watchers would take the number of an undone event for a gap.
+    this.#object.store.undo.whenKept(() => {
+      const n = this.#context.numberEvent(this.#object.key);
+      if (n === null || this.#object.isGone) return;
+      this.#emitted++;
+      if (this.#events) this.#events.push([n, data]);
+      else this.#sendEvents(this.#events = [[n, data]]);
+    });
+  }
+
+  async #sendEvents(events: ObjectEvent[]): Promise<void> {
+    const { key, replicas, store } = this.#object;
+    try {
+      while (events.length > 0) {
+        await afterMethod();
+        const count = events.length;
+        if (store.undo.isBusy) await this.#flushBetweenMethods();
+        else this.flush();
+        await replicas.committed();
+        this.#context.sendEvents(key, events.splice(0, count));
+      }
+    } catch {
+      // The next owner sends the state to all watchers.
+    }
+    this.#events = null;
+  }
+
+  /** Resolves once all changes so far are committed, or to false if they are lost. */
+  async committed(): Promise<boolean> {
+    const { replicas, store } = this.#object;
+    await afterMethod();
+    if (store.undo.isBusy) await this.#flushBetweenMethods();
+    else this.flush();
+    return await new Promise((resolve) => replicas.whenCommitted(resolve));
+  }
+
+  /** Waits for the commit and then for a valid lease. Resolves to false after a failover. */
+  async confirmed(): Promise<boolean> {
+    if (!await this.committed()) return false;
+    // The reply is only a token: it comes back unless the partition has moved.
+    return await this.whenCurrent("late") === "late";
+  }
+
+  /** Waits for the commit, but resolves early if only this partition lacks a majority. */
+  committedUnlessCutOff(): Promise<void> {
+    const { clock, quorum } = this.#context;
+    return new Promise((resolve) => {
+      let cancel = (): void => {};
+      const check = (): void => {
+        // A single replica is that of all partitions.
+        if (quorum.copies.length > 1 && !quorum.hasMajority) resolve();
+        else cancel = clock.after(MAJORITY_CHECK, check);
+      };
+      check();
+      this.committed().then(() => {
+        cancel();
+        resolve();
+      });
+    });
+  }
+
+  /** `true` if there are changes without a version. */
+  get hasUnwritten(): boolean {
+    return this.#hasUnwritten;
+  }
+
+  /** `true` if there are changes that are not committed, or never will be. */
+  get isWriting(): boolean {
+    return !this.isCommitted || this.#hasLost;
+  }
+
+  /** `true` if all changes are committed, and all events are sent. */
+  get isDone(): boolean {
+    return !this.#events && !this.#object.store.undo.isBusy && this.isCommitted;
+  }
+
+  /** Number of replies that wait for a commit. */
+  get waitingReplies(): number {
+    return this.#waitingReplies;
+  }
+
+  /** Number of events so far. */
+  get emitted(): number {
+    return this.#emitted;
+  }
+
+  /** Notes that the next version has a change. Returns false if that is lost, as the object has left this server. */
+  change(): boolean {
+    if (this.#object.isGone || this.#context.quorum.isLost) {
+      this.#hasLost = true;
+      return false;
+    }
+    const { undo } = this.#object.store;
+    undo.keep();
+    if (undo.isOpen && !this.#hasUnwritten) undo.add(this.#forgetChanges);
+    this.#hasUnwritten = true;
+    if (!this.isInCall) this.flushLater();
+    return true;
+  }
+
+  /** Notes that no change is left to write. */
+  written(): void {
+    this.#hasUnwritten = false;
+  }
+
+  /** Gives a version to all changes so far, and sends them to the replicas. */
+  flush(): void {
+    this.#object.store.undo.keep();
+    if (this.#hasUnwritten) this.#object.write();
+  }
+
+  /** Flushes once the running code has returned, or waits for something. */
+  async flushLater(): Promise<void> {
+    if (this.#isFlushPlanned) return;
+    const { undo } = this.#object.store;
+    this.#isFlushPlanned = true;
+    await afterMethod();
+    this.#isFlushPlanned = false;
+    if (undo.isBusy) await this.#flushBetweenMethods();
+    else this.flush();
+  }
+
+  #flushBetweenMethods(): Promise<void> {
+    return this.#object.store.undo.after(() => this.flush());
+  }
+}
+
+/**
+ * Resolves after a method that has made a change without an `await` has returned, also if the method
+ * is asynchronous.
+ */
+async function afterMethod(): Promise<void> {
+  for (let i = 0; i < 3; i++) await Promise.resolve();
+}

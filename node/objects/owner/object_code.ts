@@ -1,0 +1,224 @@
+/**
+ * Runs the code of a class for one object: its constructor, its methods and its hooks. Code of the application runs
+ * under the undo log, and the calls that it makes wait for its commits.
+ */
+import { outsideRequest } from "../../common/async_context.ts";
+import { isThenable } from "../../common/callbacks.ts";
+import { describeThrown } from "../../errors.ts";
+import {
+  createObject,
+  type KeyedObject,
+  type ObjectClass,
+  type ObjectContext,
+} from "../api/keyed_object.ts";
+import { traitsOf } from "../built_in/traits.ts";
+import { type ExclusiveContext, ExclusiveQueue } from "./calls/exclusive.ts";
+import type { IncomingCall } from "./calls/incoming_call.ts";
+import { errorOf, withoutLines } from "./calls/method_errors.ts";
+import type { OutgoingCalls } from "./calls/outgoing_calls.ts";
+import { explainFrozen, type KeyStore } from "./store/key_store.ts";
+
+/** The hooks that may await. */
+type Hook = "onAlarm" | "onIdle";
+
+/** A method or a hook that has returned a promise. */
+export interface RunningMethod {
+  /** `true` once that promise has settled. */
+  hasReturned: boolean;
+}
+
+/** The object, as its code uses it. */
+export interface CodeOwner extends ObjectContext {
+  readonly title: string;
+  readonly store: KeyStore;
+  readonly outgoing: OutgoingCalls;
+  /** Is called before the constructor runs. */
+  openOutbox(): void;
+  flush(): void;
+}
+
+/** What an {@linkcode ObjectCode} needs from its node. */
+export interface CodeContext extends ExclusiveContext {
+  readonly Class: ObjectClass<KeyedObject<never>>;
+  readonly methods: ReadonlySet<string>;
+  readonly quorum: { readonly isLost: boolean };
+}
+
+/** The instance of the class, and what runs on it. */
+export class ObjectCode {
+  /** `true` for a class of devts. Nothing undoes its changes, as its fields mirror its rows. */
+  readonly isBuiltIn: boolean;
+  readonly #object: CodeOwner;
+  readonly #context: CodeContext;
+  #instance: KeyedObject<never> | null = null;
+  /** Number of methods and hooks that have not returned yet. */
+  #running = 0;
+  #hooks: Set<RunningMethod> | null = null;
+  #exclusive: ExclusiveQueue | null = null;
+  /** `true` from a failure of `onWatch` to its next success. Watchers retry, and only the first failure is reported. */
+  #isWatchFailing = false;
+
+  constructor(object: CodeOwner, context: CodeContext) {
+    this.#object = object;
+    this.#context = context;
+    this.isBuiltIn = traitsOf(context.Class) !== undefined;
+  }
+
+  /** The instance, once its constructor has returned. */
+  get created(): KeyedObject<never> | null {
+    return this.#instance;
+  }
+
+  /** `true` if a method or a hook has not returned yet. */
+  get isRunning(): boolean {
+    return this.#running > 0;
+  }
+
+  get runningHooks(): Iterable<RunningMethod> {
+    return this.#hooks ?? [];
+  }
+
+  /** Returns the instance, which the first use creates. */
+  instance(): KeyedObject<never> {
+    if (this.#instance) return this.#instance;
+    const { store } = this.#object;
+    this.#object.openOutbox();
+    this.#instance = this.#undoable(
+      createObject,
+      () => createObject(this.#context.Class, this.#object),
+    );
+    store.undo.keep();
+    store.cold?.created();
+    return this.#instance;
+  }
+
+  /** Calls a method, and returns its result. */
+  run(method: string, args: readonly unknown[], call?: IncomingCall): unknown {
+    const instance = this.instance();
+    const run: unknown = Reflect.get(instance, method);
+    if (typeof run !== "function") return null;
+    return this.#undoable(run, () => callHandler(run, instance, args), call);
+  }
+
+  /** Returns a method that others may call. */
+  methodOf(name: string): unknown {
+    return this.#context.methods.has(name) &&
+      Reflect.get(this.instance(), name);
+  }
+
+  /** Calls the result of `methodOf` within the transaction of a durable call. */
+  apply(method: unknown, args: readonly unknown[]): unknown {
+    if (typeof method !== "function") return null;
+    const instance = this.instance();
+    return this.#object.outgoing.run(
+      method,
+      () => callHandler(method, instance, args),
+    );
+  }
+
+  /** Counts a method that has returned a promise as running, until `returned`. */
+  awaits(): void {
+    this.#running++;
+  }
+
+  returned(method: RunningMethod): void {
+    method.hasReturned = true;
+    if (--this.#running === 0) this.#object.outgoing.returned();
+  }
+
+  exclusive<T>(work: () => T | Promise<T>): Promise<T> {
+    this.#exclusive ??= new ExclusiveQueue(this.#context, this.#object.title);
+    return this.#exclusive.add(work);
+  }
+
+  /** Returns the result of `onWatch`, or throws the error for the watcher. */
+  runOnWatch(): unknown {
+    try {
+      const value = this.run("onWatch", []);
+      // Its events precede the state that it returns.
+      this.#object.store.undo.keep();
+      if (isThenable(value)) {
+        value.then(() => {}, () => {});
+        throw withoutLines(
+          new TypeError(
+            `onWatch of ${this.#context.Class.name} must return at once: events could be missing otherwise`,
+          ),
+        );
+      }
+      this.#isWatchFailing = false;
+      return value;
+    } catch (thrown) {
+      explainFrozen(thrown);
+      const error = errorOf(thrown, "onWatch");
+      if (!this.#isWatchFailing) this.#report("onWatch", error);
+      this.#isWatchFailing = true;
+      throw error;
+    }
+  }
+
+  /** Calls `onIdle`, and writes its changes. */
+  runOnIdle(): void {
+    const fail = (error: unknown): void => this.hookFailed("onIdle", error);
+    try {
+      const returned = outsideRequest(() => this.callHook("onIdle"));
+      if (returned) returned.then(() => this.#object.flush(), fail);
+      else this.#object.flush();
+    } catch (error) {
+      fail(error);
+    }
+  }
+
+  /** Calls a hook. Returns a promise if the hook does. */
+  callHook(hook: Hook): Promise<void> | null {
+    const instance = this.instance();
+    const result = this.#undoable(instance[hook], () => instance[hook]());
+    return isThenable(result) ? this.#awaitHook(result) : null;
+  }
+
+  /** Writes the changes of a hook that has thrown, and reports its error. */
+  hookFailed(hook: Hook, error: unknown): void {
+    this.#object.flush();
+    explainFrozen(error);
+    if (!this.#context.quorum.isLost) this.#report(hook, error);
+  }
+
+  /** Cancels all timers, as the object has left memory. Code that runs goes on. */
+  close(): void {
+    this.#exclusive?.close();
+  }
+
+  #report(hook: Hook | "onWatch", error: unknown): void {
+    this.#context.warn(
+      `${hook} of ${this.#object.title} failed: ${describeThrown(error)}`,
+    );
+  }
+
+  async #awaitHook(result: PromiseLike<unknown>): Promise<void> {
+    const running = { hasReturned: false };
+    (this.#hooks ??= new Set()).add(running);
+    this.awaits();
+    try {
+      await result;
+    } finally {
+      this.#hooks.delete(running);
+      this.returned(running);
+    }
+  }
+
+  /** Runs code that a refusal undoes. `method` is the function that `run` calls. */
+  #undoable<T>(method: object, run: () => T, call?: IncomingCall): T {
+    if (this.isBuiltIn) return run();
+    const { store, outgoing } = this.#object;
+    return store.undo.method(() => outgoing.run(method, run, call));
+  }
+}
+
+/** Calls a method. Logged stacks end at this function: see `HANDLER_CALL`. */
+function callHandler(
+  // deno-lint-ignore ban-types -- a method of the application
+  method: Function,
+  object: object,
+  args: readonly unknown[],
+): unknown {
+  return Reflect.apply(method, object, args);
+}
