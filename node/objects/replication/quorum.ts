@@ -492,3 +492,9 @@ function union(
 ): readonly string[] {
   return next === null ? copies : [...new Set([...copies, ...next])];
 }
+
+/** Returns `null` for a failover or an outage, and throws other errors. */
+export function nullIfUnavailable(error: unknown): null {
+  if (error instanceof MovedError || error instanceof OutageError) return null;
+  throw error;
+}

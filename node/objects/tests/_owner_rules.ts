@@ -76,8 +76,8 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
         assertEquals(await cluster.call("read"), "new");
       },
       fault: {
-        file: "partition.ts",
-        code: "if (!object.replicas.isComplete) this.#antiEntropy.diverged();",
+        file: "eviction.ts",
+        code: "if (!object.replicas.isComplete) antiEntropy.diverged();",
         fault: "",
       },
     },
@@ -97,7 +97,7 @@ export const OWNER_RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await cluster.call("read"), "second");
     },
     fault: {
-      file: "partition.ts",
+      file: "eviction.ts",
       code: "if (isNeeded) this.#evicted.set(key, { until, isEmpty });",
       fault: "",
     },
