@@ -35,9 +35,9 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   },
   "an owner whose leases last while its machine sleeps": {
     seed: 157,
-    file: "objects.ts",
-    code: "Clock(scope);",
-    fault: "Clock({ clock: scope.clock, wallClock: () => scope.clock.now() });",
+    file: "parts.ts",
+    code: "Clock(scope),",
+    fault: "Clock({ clock: scope.clock, wallClock: () => scope.clock.now() }),",
   },
   "a host that forgets its promise when it restarts": {
     seed: 8,

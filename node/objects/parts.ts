@@ -1,0 +1,266 @@
+/** Creates the parts that the objects of a class have on one node, and connects them. */
+import { internalsOf } from "../behaviours/scope_internals.ts";
+import type { Scope } from "../behaviours/scope.ts";
+import type { Needed } from "../behaviours/rollout.ts";
+import {
+  mayBeAlone,
+  tableCoordination,
+  votersOf,
+} from "../coordination/coordination.ts";
+import { acceptsLoss, storageOf } from "../coordination/inheritance.ts";
+import {
+  connectionOf,
+  type DatabaseConnection,
+  isDatabase,
+} from "../database/connection.ts";
+import type { Storage } from "../storage/types.ts";
+import type { Coordination } from "../coordination/types.ts";
+import { storedTraitsOf, traitsOf } from "./built_in/traits.ts";
+import { offerAdmin } from "./admin/service.ts";
+import { type CallOptions, Calls, TIMEOUT } from "./client/calls.ts";
+import { type NameOf, newCounts, type ObjectCounts } from "./api/counters.ts";
+import { Exchange, type ExchangeEvents } from "./peers/exchange.ts";
+import { ObjectHost } from "./host/host.ts";
+import type { HostTimes } from "./placement/placement.ts";
+import { remoteClass } from "./client/handles.ts";
+import { KeyLists } from "./client/key_lists.ts";
+import { MissingMethods } from "./client/missing_methods.ts";
+import { CallRunner } from "./owner/calls/call_runner.ts";
+import {
+  type KeyedObject,
+  type ObjectClass,
+  remoteMethods,
+} from "./api/keyed_object.ts";
+import { LeaseClock } from "../common/lease_clock.ts";
+import { OwnerMonitor } from "./client/owner_monitor.ts";
+import { ServerMonitor } from "./client/server_monitor.ts";
+import type { OwnedPartition } from "./owner/partition.ts";
+import {
+  DELIVER,
+  DELIVERED,
+  type DurableCall,
+} from "./outbox/durable_calls.ts";
+import type { DeliveryResult } from "./outbox/inbox.ts";
+import { offerKeys } from "./outbox/targets.ts";
+import { OldNodes } from "./peers/old_nodes.ts";
+import { offerRemoval } from "./host/remove_server.ts";
+import { SharedTable } from "./placement/shared_table.ts";
+import { Logs } from "./log/logs.ts";
+import type { ObjectsOptions } from "./api/types.ts";
+import { Watches } from "./client/watches.ts";
+
+/** Room in a message for all that surrounds a row, arguments or a result, in bytes. */
+const ROOM = 8_192;
+
+/** What the parts are made from. */
+export interface PartsSettings {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly Class: ObjectClass<KeyedObject<never>>;
+  readonly options: ObjectsOptions;
+  readonly times: Partial<HostTimes>;
+  readonly nameOf: NameOf;
+  /** `true` if `nameOf` hides the keys. */
+  readonly hidesKeys: boolean;
+  /** Resolves once a stand-in has closed the tables of these objects. */
+  readonly vacated: Promise<void> | undefined;
+  /** Is called if waiting would not make the objects ready. */
+  refuseStart(why: string): void;
+}
+
+/** What the caller's side and the owner's side of a node both use. */
+interface SharedParts extends PartsSettings {
+  readonly title: string;
+  readonly methods: ReadonlySet<string>;
+  /** Time limit of a call, in ms. */
+  readonly timeout: number;
+  /** Maximum length of a row, the arguments of a call, or a result, in bytes. */
+  readonly maxRow: number;
+  readonly counters: ObjectCounts;
+  readonly oldNodes: OldNodes;
+  readonly exchange: Exchange;
+  readonly coordination: Coordination;
+  readonly needed: Needed;
+  readonly table: SharedTable;
+  readonly owned: Map<number, OwnedPartition>;
+  readonly owners: OwnerMonitor;
+  readonly ownerClock: LeaseClock;
+  readonly watches: Watches;
+  /** The followers of logs; `null` if the class has none. */
+  readonly followers: Watches | null;
+  readonly database: DatabaseConnection | null;
+  /** Missing if this node only calls. */
+  readonly storage: Storage | undefined;
+  /** `null` unless this node has a database with `callOnly`. */
+  readonly servers: ServerMonitor | null;
+}
+
+interface CallerParts {
+  readonly calls: Calls;
+  readonly lists: KeyLists;
+  readonly logs: Logs | null;
+  /** The class of the handles that `get` returns. */
+  readonly Handle: new (key: string, options: CallOptions) => object;
+}
+
+/** The parts of the objects of a class, on one node. */
+export interface ObjectParts extends SharedParts, CallerParts {
+  /** The replicas and the objects of this node; `null` if it only calls. */
+  readonly host: ObjectHost | null;
+}
+
+/** Creates all parts, and lets them follow the table. */
+export function createParts(settings: PartsSettings): ObjectParts {
+  const { scope, Class } = settings;
+  const oldNodes: OldNodes = new OldNodes({
+    scope,
+    isTransient: traitsOf(Class)?.isTransient === true,
+    isConnected: () => table.current !== null || table.hasVoters,
+    isHost: () => host !== null,
+    onChange: () => host?.oldNodesChanged(),
+    onRefused: (why) => {
+      caller.calls.refuse(why);
+      settings.refuseStart(why);
+    },
+  });
+  const shared = sharedParts(settings, oldNodes);
+  const { table, owners, servers, watches, followers } = shared;
+  const host = owners.host = hostOf(shared, () => caller.calls.opened());
+  shared.database?.backend.instance.follow((hasLost) => {
+    if (hasLost) table.read();
+  }, scope.signal);
+  const caller = callerParts(shared);
+  const all = [host, servers, caller.calls, owners, watches, followers];
+  table.run(all.filter((one) => one !== null));
+  return { ...shared, ...caller, host };
+}
+
+/** Offers the objects to the outboxes of this node, and to the command line. */
+export function offerServices(parts: ObjectParts): void {
+  const { scope, calls, database, host, storage } = parts;
+  const call = (
+    key: string,
+    method: string,
+    args: readonly unknown[],
+  ): Promise<unknown> => calls.call(key, method, args, {}, null);
+  offerKeys<DurableCall>(scope, (key) => ({
+    maxBytes: parts.maxRow / 2,
+    // `CallInbox` answers.
+    deliver: (delivery) =>
+      call(key, DELIVER, [delivery]) as Promise<DeliveryResult>,
+  }));
+  if (storage && !isDatabase(storage)) offerRemoval(scope, parts.table);
+  offerAdmin({
+    ...parts,
+    nameOf: parts.hidesKeys ? parts.nameOf : null,
+    whyNotLong: () => host?.whyNotLong() ?? null,
+    whereabouts: () => database?.backend ?? host?.whereabouts() ?? null,
+    call,
+  });
+}
+
+function sharedParts(settings: PartsSettings, oldNodes: OldNodes): SharedParts {
+  const { scope, Class, options, vacated } = settings;
+  const { timeout = TIMEOUT } = options;
+  const exchange = new Exchange(scope, oldNodes.ids);
+  const coordination = coordinationOf(scope, options, vacated);
+  const table = new SharedTable({ scope, exchange, coordination });
+  const routing = {
+    ...settings,
+    exchange,
+    table,
+    owned: new Map<number, OwnedPartition>(),
+    ownerClock: new LeaseClock(scope),
+    owners: new OwnerMonitor({ scope, exchange, table }),
+  };
+  const watches = new Watches(routing);
+  const followers = storedTraitsOf(Class)?.hasLog
+    ? new Watches({ ...routing, isOfLogs: true })
+    : null;
+  const storage = storageOf(scope, options);
+  const database = connectionOf(scope, storage);
+  return {
+    ...routing,
+    title: Class.name,
+    methods: remoteMethods(Class),
+    timeout,
+    maxRow: exchange.maxBody - ROOM,
+    counters: newCounts(),
+    oldNodes,
+    coordination,
+    needed: neededFor(coordination),
+    watches,
+    followers,
+    database,
+    storage: database?.isCallOnly ? undefined : storage,
+    servers: database?.isCallOnly
+      ? new ServerMonitor(scope, table, database)
+      : null,
+  };
+}
+
+function hostOf(shared: SharedParts, onOpened: () => void): ObjectHost | null {
+  const { scope, options, coordination, storage, methods } = shared;
+  if (storage === undefined) return null;
+  return new ObjectHost({
+    ...shared,
+    storage,
+    methods: new Set([...methods, DELIVER, DELIVERED]),
+    replicaCount: options.copies ?? (coordination.isAlone ? 1 : 3),
+    firstCount: options.copies ?? (mayBeAlone(coordination) ? 1 : 3),
+    isAlone: coordination.isAlone === true,
+    idle: options.idle ?? 60_000,
+    acceptsLoss: acceptsLoss(scope, options),
+    onLostTable: shared.refuseStart,
+    onOpened,
+  });
+}
+
+function callerParts(shared: SharedParts): CallerParts {
+  const { scope, table, title, nameOf, owned, followers } = shared;
+  const isBuiltIn = traitsOf(shared.Class) !== undefined;
+  // Built-in features make calls in the background, each of which would be a trace.
+  const tracer = isBuiltIn ? null : internalsOf(scope).node.tracer;
+  const isOwnClass = isBuiltIn || shared.hidesKeys;
+  const calls = new Calls({
+    ...shared,
+    tracer,
+    runner: new CallRunner({ title, owned, tracer }),
+    missing: new MissingMethods({ scope, table, title, isOwnClass }),
+    maxArguments: shared.maxRow,
+  });
+  return {
+    calls,
+    lists: new KeyLists(shared),
+    logs: followers &&
+      new Logs({ scope, title, nameOf, calls, watches: followers }),
+    Handle: remoteClass({ ...shared, isOwnClass, calls, tracer }),
+  };
+}
+
+/** Names the nodes that decide. They can change. */
+function neededFor(one: Coordination): Needed {
+  return {
+    event: "m",
+    get ids() {
+      return votersOf(one);
+    },
+  };
+}
+
+function coordinationOf(
+  scope: Scope<ExchangeEvents>,
+  options: ObjectsOptions,
+  vacated: Promise<void> | undefined,
+): Coordination {
+  const { voters, registers, storage } = options;
+  if (options.coordination) return options.coordination;
+  return scope.use(
+    "table",
+    tableCoordination({
+      ...voters ? { voters } : {},
+      ...registers ? { registers } : {},
+      ...storage ? { storage } : {},
+      acceptLoss: acceptsLoss(scope, options),
+    }, vacated),
+  );
+}
