@@ -181,7 +181,7 @@ export interface StepRow {
   readonly value?: StoredValue | undefined;
   /** Name of the message that a wait for an array of names has taken. */
   readonly message?: string | undefined;
-  /** Where its message was in the inbox, if the wait has lost a race and only keeps that: see `run/readers.ts`. */
+  /** Where its message was in the inbox, if the wait has lost a race and only keeps that: see `execution/readers.ts`. */
   readonly kept?: Pick<Message, "row" | "at"> | undefined;
   readonly child?: ChildRow;
   /** `true` for a patch that later code need not ask for. */

@@ -5,6 +5,7 @@ import {
   propertiesOf,
   quoted,
   warnOfUnknown,
+  warnOnce,
 } from "@devts/node/internal";
 import {
   ObjectError,
@@ -30,7 +31,7 @@ import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
 import { WorkflowError } from "../errors.ts";
 import { RESULT_OPTIONS, SEND_OPTIONS, START_OPTIONS } from "../options.ts";
 import { FILTERS, RUN } from "../rows.ts";
-import { warnOnce, type WorkflowContext } from "../run/context.ts";
+import type { WorkflowContext } from "../run/context.ts";
 import type { Retried, RunEvent, Runner } from "../run/runner.ts";
 import type {
   Run,
@@ -262,7 +263,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
       const answer = await this.#found(id, () => runner.cancel());
       if (answer === null && this.#isPublished) {
         warnOnce(
-          this.#context,
+          this.#context.scope,
           "cancels a missing run",
           `cancel() has found no run ${
             quoted(id)

@@ -17,7 +17,7 @@ import {
   type StoredValue,
 } from "../rows.ts";
 import { answerOf, outcomeOf } from "./answers.ts";
-import { isAwaited, requestOf } from "./children.ts";
+import { isAwaited, requestOf } from "../execution/children.ts";
 import type { WorkflowContext } from "./context.ts";
 
 /** Longest pause, in ms: half the time for which a finished job, or a run, is kept by default. */

@@ -1,9 +1,9 @@
 /** Keeps the work that the next owner of a run would not find in its history: the attempts that run here, and uncommitted ends. */
 import type { RepeatReason } from "@devts/node/internal";
 import type { StepRow, StoredValue } from "../rows.ts";
-import type { Attempt } from "./attempt.ts";
-import type { Call } from "./calls.ts";
-import type { KeyedRow } from "./patches.ts";
+import type { Attempt } from "../execution/attempt.ts";
+import type { Call } from "../execution/calls.ts";
+import type { KeyedRow } from "../execution/patches.ts";
 
 /** The end of an attempt, or of a step without one. */
 export interface End {

@@ -12,7 +12,7 @@
 import type { EffectCommit, RepeatReason } from "@devts/node/internal";
 import type { Published } from "../../work/attempts/published.ts";
 import type { StepRow, StoredValue } from "../rows.ts";
-import type { KeyedRow } from "./patches.ts";
+import type { KeyedRow } from "../execution/patches.ts";
 
 /** Interval between the reports of an executor, and the time limit of each, in ms. A short `lease` shortens both. */
 export const REPORT_INTERVAL = 2_000;

@@ -63,15 +63,15 @@ import {
   stepOf,
 } from "./calls.ts";
 import { Children, OUTBOX_CHECK } from "./children.ts";
-import type { WorkflowContext } from "./context.ts";
-import type { Inbox } from "./inbox.ts";
-import type { OwnSteps } from "./own_steps.ts";
+import type { WorkflowContext } from "../run/context.ts";
+import type { Inbox } from "../run/inbox.ts";
+import type { OwnSteps } from "../run/own_steps.ts";
 import { Patches } from "./patches.ts";
 import { Progress } from "./progress.ts";
 import { Races, unwatchRaces } from "./races.ts";
 import { type Offer, Readers } from "./readers.ts";
 import { endTurns, guardTurn } from "./rejections.ts";
-import type { RemoteSteps } from "./remote_steps.ts";
+import type { RemoteSteps } from "../run/remote_steps.ts";
 import { Waits } from "./waits.ts";
 
 /** Maximum number of turns in a row. Then other work of the process gets its chance. */

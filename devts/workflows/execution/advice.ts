@@ -4,10 +4,10 @@
  * Only the application knows whether a message that reaches another wait is a mistake: the wrapper of a wait may drop
  * a late message, or count it as a vote.
  */
-import { quoted } from "@devts/node/internal";
+import { quoted, warnOnce } from "@devts/node/internal";
 import { titleOfStep } from "../rows.ts";
 import { type Call, isChild, isDo, messageNamesOf } from "./calls.ts";
-import { warnOnce, type WorkflowContext } from "./context.ts";
+import type { WorkflowContext } from "../run/context.ts";
 import { areRacesWatched, type Interest } from "./races.ts";
 
 /** Delay of a timeout from which the log warns, in ms. */
@@ -134,7 +134,7 @@ export class Advice {
   /** Warns of a habit of the function, unless another run has. */
   warnOnce(habit: string, message: string): void {
     const line = `in the run ${quoted(this.#run)}, ${message}`;
-    warnOnce(this.#context, habit, line);
+    warnOnce(this.#context.scope, habit, line);
   }
 
   #warnOfMissed(name: string, { key }: Call): void {

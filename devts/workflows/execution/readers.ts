@@ -16,7 +16,7 @@
 import TinyQueue from "tinyqueue";
 import { arrivalOf, keptBy, type Message } from "../rows.ts";
 import { type Call, messageNamesOf } from "./calls.ts";
-import type { Inbox } from "./inbox.ts";
+import type { Inbox } from "../run/inbox.ts";
 import type { Interest } from "./races.ts";
 
 export interface Wait {

@@ -2,7 +2,7 @@
 import type { KeyStore } from "@devts/node/objects/internal";
 import { PROGRESS, type ProgressRow } from "../rows.ts";
 import { storeValue } from "../values.ts";
-import type { WorkflowContext } from "./context.ts";
+import type { WorkflowContext } from "../run/context.ts";
 
 /** Maximum length of a report, in bytes. It shares a reply with the result. */
 const MAX_BYTES = 16_384;

@@ -22,7 +22,7 @@ import {
 import type { RunError, StepContext } from "../types.ts";
 import { storeError, storeValue } from "../values.ts";
 import type { DoCall } from "./calls.ts";
-import type { WorkflowContext } from "./context.ts";
+import type { WorkflowContext } from "../run/context.ts";
 
 /** Time for which a cancelled step runs again after a crash, before its signal aborts, in ms. */
 const REPEAT_TIME = 5_000;
