@@ -5,7 +5,6 @@ import {
   propertiesOf,
   quoted,
   warnOfUnknown,
-  warnOnce,
 } from "@devts/node/internal";
 import {
   ObjectError,
@@ -262,13 +261,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     return this.#call("cancel", id, others, async (runner) => {
       const answer = await this.#found(id, () => runner.cancel());
       if (answer === null && this.#isPublished) {
-        warnOnce(
-          this.#context.scope,
-          "cancels a missing run",
-          `cancel() has found no run ${
-            quoted(id)
-          }. If its start is still in an outbox, the run will begin nevertheless: await delivered(key) of the object that publishes it, and then cancel`,
-        );
+        this.#context.log.cancelFoundNoRun(id);
       }
       return answer ?? false;
     });

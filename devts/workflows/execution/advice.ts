@@ -5,7 +5,6 @@
  * a late message, or count it as a vote.
  */
 import { quoted, warnOnce } from "@devts/node/internal";
-import { titleOfStep } from "../rows.ts";
 import { type Call, isChild, isDo, messageNamesOf } from "./calls.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import { areRacesWatched, type Interest } from "./races.ts";
@@ -13,6 +12,8 @@ import { areRacesWatched, type Interest } from "./races.ts";
 /** Delay of a timeout from which the log warns, in ms. */
 const LATE = 60_000;
 
+/** The remedy for a history that is too long. */
+export const SUCCESSOR = "let a step start a successor, and return";
 const WRAPPED = "lost a race behind then() or an async function";
 const ADVICE =
   "pass the wait itself to Promise.race, or use step.waitFor(names, { timeout })";
@@ -64,6 +65,17 @@ export class Advice {
         );
       }
     }
+  }
+
+  /** Notes the number of steps of a history that has grown. */
+  grown(steps: number): void {
+    const { rules: { maxSteps }, scope } = this.#context;
+    if (steps !== Math.floor(maxSteps / 2)) return;
+    scope.logger.warn(
+      `the run ${
+        quoted(this.#run)
+      } has ${steps} steps, and fails at ${maxSteps}: ${SUCCESSOR}`,
+    );
   }
 
   /** Notes the step with whose end a turn begins. */
@@ -138,9 +150,10 @@ export class Advice {
   }
 
   #warnOfMissed(name: string, { key }: Call): void {
-    this.#context.failureLog.warn(
-      "failed",
-      `${titleOfStep(this.#run, key)} has taken a message ${
+    this.#context.log.messageMissed(
+      this.#run,
+      key,
+      `has taken a message ${
         quoted(name)
       } after it had ${WRAPPED}, and the run now waits for another. Unless that code has handled the message, send it again: the history has its data. To prevent this, ${ADVICE}`,
     );

@@ -1,10 +1,5 @@
 /** One attempt of a step: calls its function, and decides what follows. */
-import {
-  callHandler,
-  type EffectCommit,
-  internalsOf,
-  reasonOf,
-} from "@devts/node/internal";
+import { callHandler, type EffectCommit, reasonOf } from "@devts/node/internal";
 import { holdResults } from "@devts/node/objects/internal";
 import { AttemptEffects } from "../../work/attempts/effects.ts";
 import { type Published, sizeOfItems } from "../../work/attempts/published.ts";
@@ -19,6 +14,7 @@ import {
   type StoredValue,
   titleOfStep,
 } from "../rows.ts";
+import type { LoggedAttempt } from "../run_log.ts";
 import type { RunError, StepContext } from "../types.ts";
 import { storeError, storeValue } from "../values.ts";
 import type { DoCall } from "./calls.ts";
@@ -196,7 +192,7 @@ export class Attempt {
   }
 
   #returned(result: unknown): Attempted {
-    const { payloads, failureLog } = this.#context;
+    const { payloads, log } = this.#context;
     const attempts = this.#before + 1;
     try {
       const value = storeValue(payloads, result, "its result");
@@ -215,15 +211,14 @@ export class Attempt {
       const message = `${this.#title} has run, but ${
         reasonOf(cause)
       }${advice}. A retry of the run repeats the step, with the same id`;
-      failureLog.warn("failed", message);
-      this.#report(cause, true);
+      log.stepFailed(this.#logged, cause, message);
       const error = { name: storeError(cause).name, message };
       return { end: "failed", attempts, error, isLost: true };
     }
   }
 
   #thrown(thrown: unknown): Attempted {
-    const { scope: { logger }, rules, failureLog } = this.#context;
+    const { scope: { logger }, rules, log } = this.#context;
     const { options } = this.#call.request;
     const verdict = verdictOf(thrown);
     const { attempts, delay } = retryAfter(
@@ -239,22 +234,14 @@ export class Attempt {
       logger.debug(`${this.#title} was postponed by ${delay} ms`);
       return { end: "postponed", attempts, error, delay };
     }
-    this.#report(thrown, delay === null);
-    const text = `threw in attempt ${attempts}: ${
-      error.stack ?? error.message
-    }`;
-    if (delay === null) {
-      failureLog.warn("failed", `${this.#title} has failed: it ${text}`);
-      return { end: "failed", attempts, error };
-    }
-    failureLog.warn("retried", `${this.#title} ${text}`);
+    log.stepThrew(this.#logged, thrown, error, delay === null);
+    if (delay === null) return { end: "failed", attempts, error };
     return { end: "retried", attempts, error, delay };
   }
 
-  #report(error: unknown, isLast: boolean): void {
-    const [id, { name }, attempt] = [this.#run, this.#call, this.#before + 1];
-    internalsOf(this.#context.scope)
-      .reportFailure({ error, kind: "step", id, name, attempt, isLast });
+  get #logged(): LoggedAttempt {
+    const { name, key } = this.#call;
+    return { run: this.#run, name, key, attempt: this.#before + 1 };
   }
 
   get #title(): string {

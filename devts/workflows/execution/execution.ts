@@ -19,7 +19,6 @@
  */
 import {
   callHandler,
-  describeThrown,
   Fifo,
   outsideRequest,
   quoted,
@@ -51,7 +50,7 @@ import {
   storeError,
   storeValue,
 } from "../values.ts";
-import { Advice } from "./advice.ts";
+import { Advice, SUCCESSOR } from "./advice.ts";
 import { Attempt } from "./attempt.ts";
 import {
   type Call,
@@ -92,7 +91,6 @@ const ONLY_STEPS: RunError = {
   message:
     "the function awaits something that is not a step, which a replay cannot repeat: move it into step.do()",
 };
-const SUCCESSOR = "let a step start a successor, and return";
 
 /** The end of an execution. */
 export interface Outcome {
@@ -472,12 +470,7 @@ export class Execution {
   /** The run goes on, as its function may still await the promise. */
   readonly #unhandled = (reason: unknown): void => {
     if (this.#isCancellation(reason)) return;
-    this.#context.failureLog.warn(
-      "failed",
-      `a promise of the run ${
-        quoted(this.#run.id)
-      } was rejected while nothing awaited it: ${describeThrown(reason)}`,
-    );
+    this.#context.log.unhandledRejection(this.#run.id, reason);
   };
 
   /** Under the test clock: notes a random value. It is a mistake at the latest when a replay gets another. */
@@ -674,16 +667,9 @@ export class Execution {
 
   /** Counts a step, and fails the run if its history is too long. */
   #hasRoom(): boolean {
-    const { rules: { maxSteps }, scope } = this.#context;
-    // The steps of the history are within the limits.
-    const isNew = this.#unasked.size === 0;
-    if (++this.#total === Math.floor(maxSteps / 2) && isNew) {
-      scope.logger.warn(
-        `the run ${
-          quoted(this.#run.id)
-        } has ${this.#total} steps, and fails at ${maxSteps}: ${SUCCESSOR}`,
-      );
-    }
+    const { maxSteps } = this.#context.rules;
+    this.#total++;
+    if (this.#unasked.size === 0) this.#advice.grown(this.#total);
     if (this.#total > maxSteps) this.#exceed(`${maxSteps} steps: ${SUCCESSOR}`);
     return this.#total <= maxSteps;
   }

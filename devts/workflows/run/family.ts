@@ -124,16 +124,11 @@ export class Family {
     row: StepRow & { readonly child: ChildRow },
     why: string,
   ): StepRow {
-    const { scope, failureLog } = this.#context;
+    const { scope, log } = this.#context;
     const { child, started } = row;
     const now = scope.wallClock();
     const pause = Math.max(MIN_BUSY, Math.min(now - started, MAX_BUSY));
-    failureLog.warn(
-      "retried",
-      `the run ${
-        quoted(this.#run.id)
-      } waits to start a ${child.kind} of "${child.name}": ${why}`,
-    );
+    log.childIsBusy(this.#run.id, child, why);
     return { ...row, child: { ...child, retryAt: now + pause } };
   }
 

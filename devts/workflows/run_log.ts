@@ -1,0 +1,164 @@
+/**
+ * Tells the log and the `failure` event what has gone wrong in runs and their steps. It decides nothing.
+ * `execution/advice.ts` has the warnings about likely mistakes in the function of a workflow.
+ */
+import type { Scope } from "@devts/node";
+import {
+  describeThrown,
+  internalsOf,
+  quoted,
+  reasonOf,
+  warnOnce,
+} from "@devts/node/internal";
+import { FailureLog } from "../work/attempts/failure_log.ts";
+import { type ChildRow, titleOfStep } from "./rows.ts";
+import type { RunError } from "./types.ts";
+import { errorOf } from "./values.ts";
+
+/** Names an attempt of a step. */
+export interface LoggedAttempt {
+  readonly run: string;
+  /** The name of the step, and that of its row. */
+  readonly name: string;
+  readonly key: string;
+  /** Number of the attempt, from 1. */
+  readonly attempt: number;
+}
+
+/** The log of one workflow on one node. The argument `run` of its methods is the id of a run. */
+export class RunLog {
+  readonly #scope: Scope;
+  readonly #failures: FailureLog;
+
+  constructor(scope: Scope) {
+    this.#scope = scope;
+    this.#failures = new FailureLog(scope, {
+      items: "steps and runs",
+      outcome: "have failed or are blocked",
+      command: "devts workflows list",
+    });
+  }
+
+  // Steps
+
+  stepThrew(
+    step: LoggedAttempt,
+    thrown: unknown,
+    error: RunError,
+    isLast: boolean,
+  ): void {
+    const title = titleOfStep(step.run, step.key);
+    const text = `threw in attempt ${step.attempt}: ${
+      error.stack ?? error.message
+    }`;
+    this.#reportStep(step, thrown, isLast);
+    if (isLast) {
+      this.#failures.warn("failed", `${title} has failed: it ${text}`);
+    } else this.#failures.warn("retried", `${title} ${text}`);
+  }
+
+  /** Reports a step that has failed for another reason than an error of its function. */
+  stepFailed(step: LoggedAttempt, cause: unknown, message: string): void {
+    this.#failures.warn("failed", message);
+    this.#reportStep(step, cause, true);
+  }
+
+  childIsBusy(run: string, { kind, name }: ChildRow, why: string): void {
+    this.#failures.warn(
+      "retried",
+      `the run ${quoted(run)} waits to start a ${kind} of "${name}": ${why}`,
+    );
+  }
+
+  #reportStep(
+    { run: id, name, attempt }: LoggedAttempt,
+    error: unknown,
+    isLast: boolean,
+  ): void {
+    internalsOf(this.#scope)
+      .reportFailure({ error, kind: "step", id, name, attempt, isLast });
+  }
+
+  // Runs
+
+  /** Reports a run that has failed or is blocked. `thrown` is what its function has thrown, if anything. */
+  runFailed(
+    run: string,
+    isBlocked: boolean,
+    error: RunError,
+    thrown: unknown,
+  ): void {
+    const is = isBlocked ? "is blocked" : "has failed";
+    this.#failures.warn(
+      "failed",
+      `the run ${quoted(run)} ${is}: ${error.stack ?? error.message}`,
+    );
+    internalsOf(this.#scope).reportFailure({
+      error: thrown ?? errorOf(error),
+      kind: "run",
+      id: run,
+      attempt: 1,
+      isLast: !isBlocked,
+    });
+  }
+
+  /** Reports a run that should have failed with an error, but could not be reached. */
+  mayBeStuck(run: string, { message }: RunError, cause: unknown): void {
+    this.#scope.logger.warn(
+      `the run ${
+        quoted(run)
+      } may be stuck: ${message}. Failing it was not possible: ${
+        reasonOf(cause)
+      }`,
+    );
+  }
+
+  unhandledRejection(run: string, reason: unknown): void {
+    this.#failures.warn(
+      "failed",
+      `a promise of the run ${
+        quoted(run)
+      } was rejected while nothing awaited it: ${describeThrown(reason)}`,
+    );
+  }
+
+  /** Reports what a retry does not repair. */
+  retried(run: string, note: string): void {
+    this.#failures.warn("retried", `the run ${quoted(run)}: ${note}`);
+  }
+
+  cancelFoundNoRun(run: string): void {
+    warnOnce(
+      this.#scope,
+      "cancels a missing run",
+      `cancel() has found no run ${
+        quoted(run)
+      }. If its start is still in an outbox, the run will begin nevertheless: await delivered(key) of the object that publishes it, and then cancel`,
+    );
+  }
+
+  // Messages
+
+  /** Reports a message that a step has taken, and that the function may never see. `what` continues the sentence. */
+  messageMissed(run: string, key: string, what: string): void {
+    this.#failures.warn("failed", `${titleOfStep(run, key)} ${what}`);
+  }
+
+  messageCameLate(run: string, name: string): void {
+    this.#failures.warn(
+      "failed",
+      `the published message ${quoted(name)} is dropped, as the run ${
+        quoted(run)
+      } has ended`,
+    );
+  }
+
+  messagesExpired(run: string): void {
+    this.#failures.warn(
+      "failed",
+      `messages to the run ${
+        quoted(run)
+      } were deleted, as it did not start within \`keep\``,
+    );
+  }
+}
