@@ -94,6 +94,13 @@ export class Advice {
     wrapper.onRevival = () => this.#missed.delete(name);
   }
 
+  /** Notes that the function has drawn a random value. Only the test clock reports that. */
+  drew(source: string): void {
+    this.#warnOfHabit(
+      `calls ${source} outside a step, so each replay gets another value: move it into step.do(), or use step.runId`,
+    );
+  }
+
   /** Notes that the function gets the failure of a step. */
   failed(): void {
     this.#hasNewFailure = this.#mayCompensate = true;
@@ -105,7 +112,7 @@ export class Advice {
     this.#hasNewFailure = false;
     if (!call) return;
     const step = quoted(call.name);
-    this.warnOnce(
+    this.#warnOnce(
       "abandons a child",
       `a step has failed while the child of ${step} still runs, and the function no longer awaits that. The child goes on, so a compensation would miss its effect: use Promise.allSettled instead of Promise.all`,
     );
@@ -115,7 +122,7 @@ export class Advice {
   notAwaited({ name, row }: Call): void {
     if (row?.child?.kind === "method") return;
     const step = quoted(name);
-    this.warnOnce(
+    this.#warnOnce(
       `returns beside ${name}`,
       `the function returns without awaiting the step ${step}, so its child is cancelled: await it, or start the child with the publish of a step`,
     );
@@ -127,7 +134,7 @@ export class Advice {
     const isWait = request.kind === "waitFor" && !interest.hasLost;
     if (!isWait || now - Math.max(due, started) <= LATE) return;
     const step = quoted(name);
-    this.warnOnce(
+    this.#warnOnce(
       `times out late in ${name}`,
       `the step ${step} times out over a minute late, as after an outage. Its message may have been sent meanwhile, and not have arrived: ask the sender. The same may hold for other runs`,
     );
@@ -144,7 +151,7 @@ export class Advice {
   }
 
   /** Warns of a habit of the function, unless another run has. */
-  warnOnce(habit: string, message: string): void {
+  #warnOnce(habit: string, message: string): void {
     const line = `in the run ${quoted(this.#run)}, ${message}`;
     warnOnce(this.#context.scope, habit, line);
   }
@@ -160,6 +167,6 @@ export class Advice {
   }
 
   #warnOfHabit(habit: string): void {
-    this.warnOnce(habit, `the function ${habit}`);
+    this.#warnOnce(habit, `the function ${habit}`);
   }
 }

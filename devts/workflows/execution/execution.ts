@@ -189,10 +189,6 @@ export class Execution {
   /** The highest `order` of the history, and the last one that has settled. */
   #lastEnded = 0;
   #lastSettled = 0;
-  /** The highest `order` that an earlier execution has stored; -1 without a history. */
-  readonly #lastReplayed: number;
-  /** Says which random value a replayed turn has drawn under the test clock. */
-  #randomness: string | null = null;
   /** The `order` of the last end in whose turn the function has asked for a step. */
   #lastFollowed = -1;
   /** `true` once it has reached a step whose result is lost. */
@@ -230,7 +226,6 @@ export class Execution {
       ),
     );
     this.#lastEnded = lastOrderOf(this.#unasked);
-    this.#lastReplayed = this.#unasked.size > 0 ? this.#lastEnded : -1;
     this.#progress = new Progress(context, run.store, this.#lastEnded);
     if (this.#unasked.size > 0) context.counts.replays++;
   }
@@ -277,9 +272,6 @@ export class Execution {
       if (isBlocked) {
         await this.#pause(Infinity);
         continue;
-      }
-      if (this.#randomness) {
-        this.#fail({ name: "TypeError", message: this.#randomness });
       }
       // A run that ends compensates for nothing.
       if (!this.#outcome) {
@@ -473,13 +465,8 @@ export class Execution {
     this.#context.log.unhandledRejection(this.#run.id, reason);
   };
 
-  /** Under the test clock: notes a random value. It is a mistake at the latest when a replay gets another. */
   readonly #drew = (source: string): void => {
-    if (!this.#isInTurn) return;
-    const message =
-      `the function calls ${source} outside a step, so each replay gets another value: move it into step.do(), or use step.runId`;
-    if (this.#lastSettled <= this.#lastReplayed) this.#randomness ??= message;
-    else this.#advice.warnOnce(source, message);
+    if (this.#isInTurn) this.#advice.drew(source);
   };
 
   #turn(): void {

@@ -391,7 +391,7 @@ Deno.test("a refused step rejects, so that finally runs, and a loop that catches
   }
 });
 
-Deno.test("under the test clock, a random value outside a step is logged, and fails a replay", async () => {
+Deno.test("under the test clock, a random value outside a step is logged, and stops only a replay that differs", async () => {
   await using lab = new Lab();
   const sources: Record<string, () => unknown> = {
     "Math.random()": () => Math.random(),
@@ -401,7 +401,7 @@ Deno.test("under the test clock, a random value outside a step is logged, and fa
   const flow = await lab.deploy(async (step, source: string) => {
     await step.do("inside", () => Object.values(sources).map((one) => one()));
     sources[source]?.();
-    await step.sleep("rest", HOUR);
+    await step.sleep(source === "name" ? crypto.randomUUID() : "rest", HOUR);
   });
   for (const id of ["none", ...Object.keys(sources)]) {
     await flow.start(id, { id });
@@ -410,10 +410,13 @@ Deno.test("under the test clock, a random value outside a step is logged, and fa
   await flow.result("none");
   for (const id of Object.keys(sources)) {
     const text = `calls ${id} outside a step`;
-    await assertRejects(() => flow.result(id), WorkflowError, text);
+    await flow.result(id);
     assertStringIncludes(
       lab.log.of("warn").join(),
       `"${id}", the function ${text}`,
     );
   }
+  const id = await flow.start("name");
+  await lab.clock.advance(HOUR);
+  await assertRejects(() => flow.result(id), WorkflowError, "is blocked");
 });
