@@ -17,14 +17,7 @@
  * A step that an earlier owner still executes counts as running. After this node has lost the run in turn, the
  * execution is **detached**: its steps go on and its function sees their ends, but nothing is stored or begun.
  */
-import {
-  callHandler,
-  Fifo,
-  outsideRequest,
-  quoted,
-  TEST_TIME,
-} from "@devts/node/internal";
-import type { KeyStore, ObjectContext } from "@devts/node/objects/internal";
+import { callHandler, Fifo, quoted } from "@devts/node/internal";
 import TinyQueue from "tinyqueue";
 import { PermanentError } from "../../work/attempts/errors.ts";
 import type { Published } from "../../work/attempts/published.ts";
@@ -34,7 +27,6 @@ import {
   isUnderWay,
   keptBy,
   lastOrderOf,
-  type Origin,
   OVERDUE,
   RETRIED,
   STEP,
@@ -63,18 +55,14 @@ import {
 } from "./calls.ts";
 import { Children, OUTBOX_CHECK } from "./children.ts";
 import type { WorkflowContext } from "../run/context.ts";
-import type { Inbox } from "../run/inbox.ts";
-import type { OwnSteps } from "../run/own_steps.ts";
+import type { ExecutedRun } from "./executed_run.ts";
 import { Patches } from "./patches.ts";
 import { Progress } from "./progress.ts";
-import { Races, unwatchRaces } from "./races.ts";
+import { Races } from "./races.ts";
 import { type Offer, Readers } from "./readers.ts";
-import { endTurns, guardTurn } from "./rejections.ts";
-import type { RemoteSteps } from "../run/remote_steps.ts";
+import { Turns } from "./turns.ts";
 import { Waits } from "./waits.ts";
 
-/** Maximum number of turns in a row. Then other work of the process gets its chance. */
-const MAX_TURNS = 100;
 /** Longest time between two calls of {@linkcode ExecutedRun.working}, in ms. */
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
@@ -99,44 +87,6 @@ export interface Outcome {
   readonly error?: RunError;
   /** What the function has thrown. */
   readonly thrown?: unknown;
-}
-
-/** The run, as its execution uses it. */
-export interface ExecutedRun {
-  readonly id: string;
-  readonly origin: Origin;
-  readonly store: KeyStore;
-  readonly inbox: Inbox;
-  readonly epoch: number;
-  readonly own: OwnSteps;
-  readonly remote: Pick<RemoteSteps, "size" | "has">;
-  /** Adds what a step has published to the outbox. `checkOutbox` throws if that is full. */
-  post(items: Published): void;
-  checkOutbox(): void;
-  readonly outbox: Pick<ObjectContext, "post" | "isOutboxFull">;
-  /** Is called when children have started. */
-  hasChildren(): void;
-  /** Resolves once all rows are committed, and to false unless this node still owns the run. */
-  confirmed(): Promise<boolean>;
-  /** Is called if it does not. */
-  moved(): void;
-  /** Returns true while the run should move to another server, or this one drains. */
-  isLeaving(): boolean;
-  /** Returns true from `cancel` until `told`. */
-  isCancelling(): boolean;
-  /** Returns true if the run has lost several servers without progress. */
-  isSuspect(): boolean;
-  /** Stores that the open steps were rejected. */
-  told(): void;
-  /**
-   * Is called before steps begin, and at intervals while they run. `hasProgressed`: one has ended since, and none that
-   * a crash has interrupted still runs.
-   */
-  working(hasProgressed: boolean): void;
-  /** Asks for a call of `advance`. */
-  wake(): void;
-  /** Reports a mistake that the function has shown after `stop`. `order` is the highest that it has known. */
-  strayed(error: RunError, order: number): void;
 }
 
 /** What a replay has got from `step.patched`, without the retired patches. */
@@ -196,7 +146,7 @@ export class Execution {
   #hasProgressed = false;
   #hasStarted = false;
   #prepared: Promise<void> | null = null;
-  #isInTurn = false;
+  readonly #turns: Turns;
   #isStopped = false;
   #isDetached = false;
   #outcome: Outcome | null = null;
@@ -210,6 +160,14 @@ export class Execution {
     this.#run = run;
     this.#readers = new Readers(run.inbox);
     this.#advice = new Advice(context, run.id);
+    this.#turns = new Turns(context.scope.clock, {
+      // The run goes on, as its function may still await the promise.
+      unhandled: (reason) => {
+        if (this.#isCancellation(reason)) return;
+        context.log.unhandledRejection(run.id, reason);
+      },
+      drew: (source) => this.#advice.drew(source),
+    });
     this.#waits = new Waits(this.#readers);
     const { nonce, line } = run.origin;
     const parent = { id: run.id, nonce, line };
@@ -432,46 +390,15 @@ export class Execution {
     return !this.#hasStarted || !this.#outcome && this.#ended.length > 0;
   }
 
-  /** The tasks follow each other directly, so only the function and its microtasks run while `#isInTurn`. */
   #takeTurns(): Promise<void> {
     const expected = Number(!this.#hasStarted) + this.#ended.length +
       this.#unasked.size;
-    return this.#inTasks(Math.min(expected, MAX_TURNS), () => this.#turn());
+    return this.#turns.batch(expected, () => this.#turn());
   }
-
-  #inTasks(count: number, task: () => void): Promise<void> {
-    const { clock } = this.#context.scope;
-    const guarded = (): void => {
-      TEST_TIME.onRandom = this.#drew;
-      guardTurn(this.#unhandled, task);
-    };
-    return new Promise((resolve) =>
-      outsideRequest(() => {
-        for (let left = count; left > 0; left--) clock.soon(guarded);
-        clock.soon(() => {
-          endTurns();
-          unwatchRaces();
-          TEST_TIME.onRandom = null;
-          this.#isInTurn = false;
-          resolve();
-        });
-      })
-    );
-  }
-
-  /** The run goes on, as its function may still await the promise. */
-  readonly #unhandled = (reason: unknown): void => {
-    if (this.#isCancellation(reason)) return;
-    this.#context.log.unhandledRejection(this.#run.id, reason);
-  };
-
-  readonly #drew = (source: string): void => {
-    if (this.#isInTurn) this.#advice.drew(source);
-  };
 
   #turn(): void {
     if (!this.#hasTurn) return;
-    this.#isInTurn = true;
+    this.#turns.begin();
     this.#races.beginTurn(this.#ended.peek()?.[0].interest);
     if (!this.#hasStarted) return void this.#start();
     const next = this.#ended.pop();
@@ -523,7 +450,7 @@ export class Execution {
         ? { state: "cancelled" }
         : { state: "failed", error: storeError(error), thrown: error };
     }
-    if (!this.#isInTurn) return this.#fail(ONLY_STEPS);
+    if (!this.#turns.isActive) return this.#fail(ONLY_STEPS);
     const { value } = this.#outcome ??= outcome;
     // Only an owner can start the calls that are left.
     if (value && this.#isOver() && !this.#children.hasUnstarted) {
@@ -559,7 +486,7 @@ export class Execution {
     // A step that fails before it is awaited must not end the process.
     promise.catch(() => {});
     const interest = this.#races.watchStep(promise);
-    if (!this.#isInTurn || !this.#hasRoom()) {
+    if (!this.#turns.isActive || !this.#hasRoom()) {
       this.#rejectSoon(reject, this.#refuse(name));
       return promise;
     }
@@ -600,7 +527,7 @@ export class Execution {
     const { answers } = this.#patches;
     const known = answers.get(name);
     if (known !== undefined) return known;
-    if (!this.#isInTurn) throw this.#refuse(name);
+    if (!this.#turns.isActive) throw this.#refuse(name);
     const turn = this.#lastSettled;
     const now = this.#context.scope.wallClock();
     const place = { n: this.#total, turn, now, isRetired };
@@ -611,7 +538,7 @@ export class Execution {
 
   #report(value: unknown): void {
     const turn = this.#lastSettled;
-    if (this.#isInTurn) this.#progress.fromTurn(value, turn);
+    if (this.#turns.isActive) this.#progress.fromTurn(value, turn);
     else if (!this.#isStopped && !this.#isDetached) {
       this.#progress.fromStep(value, turn, () => this.#continue?.());
     }
@@ -638,7 +565,7 @@ export class Execution {
 
   /** Fails the run, as a replay would not ask for this step, or the history has no room for it. Returns the error of the step. */
   #refuse(name: string): Error {
-    const why = this.#isInTurn
+    const why = this.#turns.isActive
       ? "does not fit into the history of its run"
       : "was asked for inside another step, or after awaiting something that is not a step: use `step` only in the function of the workflow, and await only steps there";
     const message = `the step ${quoted(name)} ${why}`;
@@ -649,7 +576,7 @@ export class Execution {
   /** Rejects a refused step, so that `finally` frees what the function holds. A loop that catches this must still end. */
   #rejectSoon(reject: (error: Error) => void, error: Error): void {
     if (++this.#refused > this.#context.rules.maxSteps) return;
-    this.#inTasks(1, () => reject(error));
+    this.#turns.batch(1, () => reject(error));
   }
 
   /** Counts a step, and fails the run if its history is too long. */

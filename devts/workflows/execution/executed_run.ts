@@ -1,0 +1,46 @@
+/** What an execution needs from the object of its run. Each part of the execution picks the members that it uses. */
+import type { KeyStore, ObjectContext } from "@devts/node/objects/internal";
+import type { Published } from "../../work/attempts/published.ts";
+import type { Origin } from "../rows.ts";
+import type { Inbox } from "../run/inbox.ts";
+import type { OwnSteps } from "../run/own_steps.ts";
+import type { RemoteSteps } from "../run/remote_steps.ts";
+import type { RunError } from "../types.ts";
+
+/** The run, as its execution uses it. */
+export interface ExecutedRun {
+  readonly id: string;
+  readonly origin: Origin;
+  readonly store: KeyStore;
+  readonly inbox: Inbox;
+  readonly epoch: number;
+  readonly own: OwnSteps;
+  readonly remote: Pick<RemoteSteps, "size" | "has">;
+  /** Adds what a step has published to the outbox. `checkOutbox` throws if that is full. */
+  post(items: Published): void;
+  checkOutbox(): void;
+  readonly outbox: Pick<ObjectContext, "post" | "isOutboxFull">;
+  /** Is called when children have started. */
+  hasChildren(): void;
+  /** Resolves once all rows are committed, and to false unless this node still owns the run. */
+  confirmed(): Promise<boolean>;
+  /** Is called if it does not. */
+  moved(): void;
+  /** Returns true while the run should move to another server, or this one drains. */
+  isLeaving(): boolean;
+  /** Returns true from `cancel` until `told`. */
+  isCancelling(): boolean;
+  /** Returns true if the run has lost several servers without progress. */
+  isSuspect(): boolean;
+  /** Stores that the open steps were rejected. */
+  told(): void;
+  /**
+   * Is called before steps begin, and at intervals while they run. `hasProgressed`: one has ended since, and none that
+   * a crash has interrupted still runs.
+   */
+  working(hasProgressed: boolean): void;
+  /** Asks for a call of `advance`. */
+  wake(): void;
+  /** Reports a mistake that the function has shown after `stop`. `order` is the highest that it has known. */
+  strayed(error: RunError, order: number): void;
+}
