@@ -26,13 +26,11 @@ import {
   INPUT,
   isUnderWay,
   keptBy,
-  lastOrderOf,
   OVERDUE,
   RETRIED,
   STEP,
   type StepRow,
   type StoredValue,
-  titleOf,
 } from "../rows.ts";
 import type { RunError, RunState, Step } from "../types.ts";
 import {
@@ -56,10 +54,10 @@ import {
 import { Children, OUTBOX_CHECK } from "./children.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import type { ExecutedRun } from "./executed_run.ts";
-import { Patches } from "./patches.ts";
 import { Progress } from "./progress.ts";
 import { Races } from "./races.ts";
 import { type Offer, Readers } from "./readers.ts";
+import { Replay } from "./replay.ts";
 import { Turns } from "./turns.ts";
 import { Waits } from "./waits.ts";
 
@@ -67,8 +65,6 @@ import { Waits } from "./waits.ts";
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
-/** Number of steps that the error of a blocked run names. */
-const NAMED = 3;
 
 const CANCELLED: RunError = {
   name: "AbortError",
@@ -99,12 +95,8 @@ export interface Branches {
 export class Execution {
   readonly #context: WorkflowContext;
   readonly #run: ExecutedRun;
-  /** The rows of the history that the function has not asked for yet. */
-  readonly #unasked: Map<string, StepRow>;
-  /** The first step that it has asked for, and that the history lacks. */
-  #firstNew: Call | null = null;
-  /** How often it has used each name, and all names. */
-  readonly #counts = new Map<string, number>();
+  readonly #replay: Replay;
+  /** Number of steps that the function has asked for. */
   #total = 0;
   /** Number of steps that it was refused. */
   #refused = 0;
@@ -117,7 +109,6 @@ export class Execution {
   readonly #advice: Advice;
   readonly #races = new Races((loser) => this.#advice.reached(loser));
   readonly #children: Children;
-  readonly #patches = new Patches();
   readonly #progress: Progress;
   readonly #ready = new Fifo<DoCall>();
   readonly #running = new Set<Attempt>();
@@ -178,14 +169,10 @@ export class Execution {
       isOutboxFull: () => run.outbox.isOutboxFull,
       retried: (key) => run.store.get(RETRIED + key),
     });
-    this.#unasked = new Map(
-      run.store.entries<StepRow>(STEP).filter(([key, row]) =>
-        !this.#patches.takeRetired(key, row)
-      ),
-    );
-    this.#lastEnded = lastOrderOf(this.#unasked);
+    this.#replay = new Replay(run.store);
+    this.#lastEnded = this.#replay.storedOrder;
     this.#progress = new Progress(context, run.store, this.#lastEnded);
-    if (this.#unasked.size > 0) context.counts.replays++;
+    if (this.#replay.left > 0) context.counts.replays++;
   }
 
   get hasFailed(): boolean {
@@ -223,8 +210,11 @@ export class Execution {
       while (this.#hasTurn) await this.#takeTurns();
       if (this.#isStopped || this.#isDetached) return null;
       this.#save();
-      const isBlocked = this.#unasked.size > 0;
-      if (isBlocked && this.#underWay === 0) return this.#blocked();
+      const isBlocked = this.#replay.left > 0;
+      if (isBlocked && this.#underWay === 0) {
+        const error = this.#replay.mismatch(this.#outcome, this.#asked[0]);
+        return { state: "blocked", error };
+      }
       this.#run.working(this.#hasProgressed);
       this.#hasProgressed = false;
       if (isBlocked) {
@@ -313,7 +303,7 @@ export class Execution {
     return this.#run.store.entries<StepRow>(STEP).filter(([key, row]) =>
       hasFailed(row) && !row.isCancelled &&
         (row.isLost ? this.#hasLostResult : row.order > this.#lastFollowed) ||
-      this.#patches.isAfter(key, this.#lastFollowed)
+      this.#replay.patches.isAfter(key, this.#lastFollowed)
     );
   }
 
@@ -328,8 +318,7 @@ export class Execution {
     const call = this.#remote.get(key) ?? this.#children.take(key);
     this.#lastEnded = Math.max(this.#lastEnded, row.order ?? 0);
     this.#continue?.();
-    if (this.#patches.takeRetired(key, row)) return;
-    if (!call) return void this.#unasked.set(key, row);
+    if (!call) return this.#replay.add(key, row);
     this.#remote.delete(key);
     this.#close(call);
     call.row = row;
@@ -375,7 +364,10 @@ export class Execution {
   async branches(): Promise<Branches> {
     this.detach();
     await this.catchUp();
-    return { answers: this.#patches.needed, matches: this.#unasked.size === 0 };
+    return {
+      answers: this.#replay.patches.needed,
+      matches: this.#replay.left === 0,
+    };
   }
 
   /** Number of steps that run, here or elsewhere. */
@@ -392,7 +384,7 @@ export class Execution {
 
   #takeTurns(): Promise<void> {
     const expected = Number(!this.#hasStarted) + this.#ended.length +
-      this.#unasked.size;
+      this.#replay.left;
     return this.#turns.batch(expected, () => this.#turn());
   }
 
@@ -490,10 +482,7 @@ export class Execution {
       this.#rejectSoon(reject, this.#refuse(name));
       return promise;
     }
-    const count = (this.#counts.get(name) ?? 0) + 1;
-    this.#counts.set(name, count);
-    const key = `${STEP}${name}#${count}`;
-    const row = this.#unasked.get(key) ?? null;
+    const { key, row } = this.#replay.next(name);
     const [n, isFirst] = [this.#total, this.#lastFollowed < this.#lastSettled];
     if (!this.#outcome) this.#lastFollowed = this.#lastSettled;
     // It is a call of the kind of its request.
@@ -511,9 +500,7 @@ export class Execution {
       reject,
     } as Call;
     this.#advice.asked(call);
-    if (row?.kind !== request.kind) this.#firstNew ??= call;
-    if (row && row.kind !== request.kind) return promise;
-    this.#unasked.delete(key);
+    if (!this.#replay.match(call)) return promise;
     if (isFirst && !row) this.#run.own.follow(this.#lastSettled, call);
     // Another branch may ask for work after the return, in the same turn.
     if (this.#outcome && (isDo(call) || isChild(call))) {
@@ -524,14 +511,14 @@ export class Execution {
   }
 
   #patched(name: string, isRetired: boolean): boolean {
-    const { answers } = this.#patches;
+    const { answers } = this.#replay.patches;
     const known = answers.get(name);
     if (known !== undefined) return known;
     if (!this.#turns.isActive) throw this.#refuse(name);
     const turn = this.#lastSettled;
     const now = this.#context.scope.wallClock();
     const place = { n: this.#total, turn, now, isRetired };
-    const added = this.#patches.decide(name, this.#unasked, place);
+    const added = this.#replay.matchPatch(name, place);
     if (added) this.#run.own.patch(turn, added);
     return answers.get(name) === true && this.#hasRoom();
   }
@@ -583,7 +570,7 @@ export class Execution {
   #hasRoom(): boolean {
     const { maxSteps } = this.#context.rules;
     this.#total++;
-    if (this.#unasked.size === 0) this.#advice.grown(this.#total);
+    if (this.#replay.left === 0) this.#advice.grown(this.#total);
     if (this.#total > maxSteps) this.#exceed(`${maxSteps} steps: ${SUCCESSOR}`);
     return this.#total <= maxSteps;
   }
@@ -604,27 +591,6 @@ export class Execution {
     this.#run.wake();
   }
 
-  #blocked(): Outcome {
-    const all = [...this.#unasked].sort(([, a], [, b]) => a.n - b.n);
-    const names = all.slice(0, NAMED).map(([key, { kind }]) =>
-      `step.${kind}(${quoted(titleOf(key))})`
-    );
-    const more = all.length > NAMED ? ` and ${all.length - NAMED} more` : "";
-    const other = this.#firstNew ?? this.#asked[0];
-    const { state, error } = this.#outcome ?? {};
-    const instead = error
-      ? `throws "${error.message}"`
-      : other
-      ? `asks for step.${other.request.kind}(${quoted(titleOf(other.key))})`
-      : state
-      ? "returns"
-      : "awaits something that is not a step";
-    const message = `its history has ${
-      names.join(", ")
-    }${more}, but the code ${instead}. If a deploy has changed the steps, roll it back, or keep the old steps for old runs. Otherwise, read the time, random numbers and databases only inside steps`;
-    return { state: "blocked", error: { name: "Error", message } };
-  }
-
   // Between turns
 
   /** Returns true if no step may begin any more. After a return, those that have work still finish it. */
@@ -639,7 +605,7 @@ export class Execution {
     for (const { key, row } of this.#unsaved) store.set(key, row);
     for (const row of this.#taken) inbox.delete(row);
     for (const items of this.#published.splice(0)) this.#run.post(items);
-    this.#patches.save(store);
+    this.#replay.patches.save(store);
     this.#progress.save();
     this.#unsaved.clear();
     this.#taken = [];

@@ -10,7 +10,7 @@ import { patchKeyOf, type StepRow } from "../rows.ts";
 export type KeyedRow = readonly [key: string, row: StepRow];
 
 /** Where and when the function calls `step.patched`. */
-interface Place {
+export interface Place {
   readonly n: number;
   readonly turn: number;
   readonly now: number;

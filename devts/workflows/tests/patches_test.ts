@@ -75,7 +75,11 @@ testRule(
       'its history has step.patched("fraud")',
     );
   },
-  { file: "execution.ts", code: "this.#patches.save(store);", fault: "" },
+  {
+    file: "execution.ts",
+    code: "this.#replay.patches.save(store);",
+    fault: "",
+  },
 );
 
 testRule(

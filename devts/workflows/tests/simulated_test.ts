@@ -33,7 +33,7 @@ const RULES: Readonly<
     "runPauses",
   ],
   "2: a step is identified by its name and a count": [
-    "execution.ts",
+    "replay.ts",
     "${name}#${count}",
     "${name}#1",
     /has the key of another/,
@@ -59,7 +59,7 @@ const RULES: Readonly<
   ],
   "6: a run starts nothing while its history has an unasked step": [
     "execution.ts",
-    "isBlocked = this.#unasked.size > 0",
+    "isBlocked = this.#replay.left > 0",
     "isBlocked = false",
     /charge has two keys/,
   ],

@@ -1,0 +1,85 @@
+/**
+ * Matches the steps that the function asks for with the rows of the history. A step is identified by its name, and by how
+ * often the function has used that name. The code **matches** the history once it has asked for every row.
+ */
+import { quoted } from "@devts/node/internal";
+import type { KeyStore } from "@devts/node/objects/internal";
+import { lastOrderOf, STEP, type StepRow, titleOf } from "../rows.ts";
+import type { RunError } from "../types.ts";
+import type { Call } from "./calls.ts";
+import type { Outcome } from "./execution.ts";
+import { type KeyedRow, Patches, type Place } from "./patches.ts";
+
+/** Number of steps that the error of a blocked run names. */
+const NAMED = 3;
+
+export class Replay {
+  readonly patches: Patches = new Patches();
+  /** The highest `order` that earlier executions have stored. */
+  readonly storedOrder: number;
+  /** The rows that the function has not asked for yet. */
+  readonly #unasked = new Map<string, StepRow>();
+  /** How often the function has used each name. */
+  readonly #counts = new Map<string, number>();
+  /** The first step that the function has asked for, and that the history lacks. */
+  #firstNew: Call | null = null;
+
+  constructor(store: KeyStore) {
+    for (const [key, row] of store.entries<StepRow>(STEP)) this.add(key, row);
+    this.storedOrder = lastOrderOf(this.#unasked);
+  }
+
+  /** Number of rows that the function has not asked for yet. */
+  get left(): number {
+    return this.#unasked.size;
+  }
+
+  /** Adds a row that the function must ask for, unless it is that of a retired patch. */
+  add(key: string, row: StepRow): void {
+    if (!this.patches.takeRetired(key, row)) this.#unasked.set(key, row);
+  }
+
+  /** Counts a use of a name. Returns the name of the row of that step, and the row if the history has it. */
+  next(name: string): Pick<Call, "key" | "row"> {
+    const count = (this.#counts.get(name) ?? 0) + 1;
+    this.#counts.set(name, count);
+    const key = `${STEP}${name}#${count}`;
+    return { key, row: this.#unasked.get(key) ?? null };
+  }
+
+  /** Notes that the function has asked for a step. Returns false if its row is that of another kind of step. */
+  match(call: Call): boolean {
+    const { key, row, request: { kind } } = call;
+    if (row?.kind !== kind) this.#firstNew ??= call;
+    if (row && row.kind !== kind) return false;
+    this.#unasked.delete(key);
+    return true;
+  }
+
+  /** Notes the first call of `step.patched` with a name. Returns its row if that is new. */
+  matchPatch(name: string, place: Place): KeyedRow | null {
+    return this.patches.decide(name, this.#unasked, place);
+  }
+
+  /** Says how the code differs from the history. `waiting` is a step that the function has asked for. */
+  mismatch(outcome: Outcome | null, waiting: Call | undefined): RunError {
+    const all = [...this.#unasked].sort(([, a], [, b]) => a.n - b.n);
+    const names = all.slice(0, NAMED).map(([key, { kind }]) =>
+      `step.${kind}(${quoted(titleOf(key))})`
+    );
+    const more = all.length > NAMED ? ` and ${all.length - NAMED} more` : "";
+    const other = this.#firstNew ?? waiting;
+    const { state, error } = outcome ?? {};
+    const instead = error
+      ? `throws "${error.message}"`
+      : other
+      ? `asks for step.${other.request.kind}(${quoted(titleOf(other.key))})`
+      : state
+      ? "returns"
+      : "awaits something that is not a step";
+    const message = `its history has ${
+      names.join(", ")
+    }${more}, but the code ${instead}. If a deploy has changed the steps, roll it back, or keep the old steps for old runs. Otherwise, read the time, random numbers and databases only inside steps`;
+    return { name: "Error", message };
+  }
+}
