@@ -18,9 +18,7 @@
  * execution is **detached**: its steps go on and its function sees their ends, but nothing is stored or begun.
  */
 import { callHandler, Fifo, quoted } from "@devts/node/internal";
-import TinyQueue from "tinyqueue";
 import { PermanentError } from "../../work/attempts/errors.ts";
-import type { Published } from "../../work/attempts/published.ts";
 import {
   hasFailed,
   INPUT,
@@ -54,7 +52,7 @@ import {
 import { Children, OUTBOX_CHECK } from "./children.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import type { ExecutedRun } from "./executed_run.ts";
-import { Progress } from "./progress.ts";
+import { Journal } from "./journal.ts";
 import { Races } from "./races.ts";
 import { type Offer, Readers } from "./readers.ts";
 import { Replay } from "./replay.ts";
@@ -100,16 +98,13 @@ export class Execution {
   #total = 0;
   /** Number of steps that it was refused. */
   #refused = 0;
-  /** The steps that have not ended, and the number of those that have work. */
-  readonly #open = new Set<Call>();
-  #openWork = 0;
+  readonly #journal: Journal;
   #asked: Call[] = [];
   readonly #waits: Waits;
   readonly #readers: Readers;
   readonly #advice: Advice;
   readonly #races = new Races((loser) => this.#advice.reached(loser));
   readonly #children: Children;
-  readonly #progress: Progress;
   readonly #ready = new Fifo<DoCall>();
   readonly #running = new Set<Attempt>();
   /** The steps that earlier owners execute, by their rows. */
@@ -118,17 +113,7 @@ export class Execution {
   readonly #interrupted = new Set<DoCall>();
   /** The running attempts that repeat them. Each may have caused the crash. */
   readonly #repeats = new Set<Attempt>();
-  readonly #ended = new TinyQueue<readonly [Call, StepRow]>(
-    [],
-    ([, { order: a = 0 }], [, { order: b = 0 }]) => a - b,
-  );
-  /** The steps whose rows have changed, and the rows of the messages that they have taken. */
-  readonly #unsaved = new Set<Call>();
-  #taken: string[] = [];
-  /** What those steps have published. */
-  readonly #published: Published[] = [];
-  /** The highest `order` of the history, and the last one that has settled. */
-  #lastEnded = 0;
+  /** The `order` of the last end that the function has seen. */
   #lastSettled = 0;
   /** The `order` of the last end in whose turn the function has asked for a step. */
   #lastFollowed = -1;
@@ -163,15 +148,14 @@ export class Execution {
     const { nonce, line } = run.origin;
     const parent = { id: run.id, nonce, line };
     this.#children = new Children(context.scope, parent, {
-      change: (call, changes) => this.#change(call, changes),
-      end: (call, changes) => this.#end(call, changes),
+      change: (call, changes) => this.#journal.change(call, changes),
+      end: (call, changes) => this.#journal.end(call, changes),
       post: (item) => run.outbox.post([item]),
       isOutboxFull: () => run.outbox.isOutboxFull,
       retried: (key) => run.store.get(RETRIED + key),
     });
     this.#replay = new Replay(run.store);
-    this.#lastEnded = this.#replay.storedOrder;
-    this.#progress = new Progress(context, run.store, this.#lastEnded);
+    this.#journal = new Journal(context, run, this.#replay);
     if (this.#replay.left > 0) context.counts.replays++;
   }
 
@@ -181,7 +165,7 @@ export class Execution {
 
   /** The highest `order` so far. */
   get lastOrder(): number {
-    return this.#lastEnded;
+    return this.#journal.lastOrder;
   }
 
   /** Number of steps that await the answer of a child. */
@@ -209,7 +193,7 @@ export class Execution {
     for (;;) {
       while (this.#hasTurn) await this.#takeTurns();
       if (this.#isStopped || this.#isDetached) return null;
-      this.#save();
+      this.#journal.save();
       const isBlocked = this.#replay.left > 0;
       if (isBlocked && this.#underWay === 0) {
         const error = this.#replay.mismatch(this.#outcome, this.#asked[0]);
@@ -239,12 +223,12 @@ export class Execution {
       const isStill = this.#underWay + Number(this.#children.holdsCancel) === 0;
       if (isCancelling && isStill) this.#rejectOpen();
       else if (!isHeld) this.#begin();
-      if (this.#hasTurn || this.#unsaved.size > 0) continue;
+      if (this.#hasTurn || this.#journal.hasUnsaved) continue;
       if (this.#isOver() !== isOver) continue;
       const due = isHeld ? Infinity : this.#due;
       if (this.#underWay > 0) await this.#pause(due - scope.wallClock());
       else if (this.#ready.size > 0 && !isHeld) return scope.wallClock();
-      else if (this.#open.size > 0) return due;
+      else if (this.#journal.open.size > 0) return due;
       else this.#fail(ONLY_STEPS);
     }
   }
@@ -252,7 +236,7 @@ export class Execution {
   /** `true` if a cancel has to wait for a later step. On a sleep or a wait that has lost a race, it would be lost. */
   get #isShielded(): boolean {
     let hasShielded = false;
-    for (const call of this.#open) {
+    for (const call of this.#journal.open) {
       const isIdle = !isDo(call) && !isChild(call) &&
         call.interest.hasLost;
       if (call.isShielded) hasShielded = true;
@@ -276,7 +260,7 @@ export class Execution {
   #conclude(): Outcome | null {
     if (this.#outcome?.state !== "done") return this.#outcome;
     for (const call of this.#startChildren(true)) this.#advice.notAwaited(call);
-    this.#save();
+    this.#journal.save();
     return this.#outcome;
   }
 
@@ -291,7 +275,7 @@ export class Execution {
   /** Cancels the children. The open steps are rejected once all have answered. */
   #stopChildren(): void {
     this.#children.cancelAll();
-    this.#save();
+    this.#journal.save();
   }
 
   /**
@@ -316,11 +300,11 @@ export class Execution {
   /** Takes a row that was stored for a remote step, for the step that follows it, or for an answer. */
   adopt(key: string, row: StepRow): void {
     const call = this.#remote.get(key) ?? this.#children.take(key);
-    this.#lastEnded = Math.max(this.#lastEnded, row.order ?? 0);
+    this.#journal.follow(row);
     this.#continue?.();
     if (!call) return this.#replay.add(key, row);
     this.#remote.delete(key);
-    this.#close(call);
+    this.#journal.delete(call);
     call.row = row;
     this.#place(call);
     if (row.order === undefined) return;
@@ -341,7 +325,7 @@ export class Execution {
   /** Ends the execution. It stores nothing from now on, and its open promises stay pending. */
   stop(reason: Error): void {
     this.#isStopped = true;
-    this.#progress.discard();
+    this.#journal.progress.discard();
     for (const attempt of this.#running) {
       this.#run.own.forget(attempt);
       attempt.abandon(reason);
@@ -379,11 +363,11 @@ export class Execution {
 
   get #hasTurn(): boolean {
     if (this.#isStopped) return false;
-    return !this.#hasStarted || !this.#outcome && this.#ended.length > 0;
+    return !this.#hasStarted || !this.#outcome && this.#journal.unseen > 0;
   }
 
   #takeTurns(): Promise<void> {
-    const expected = Number(!this.#hasStarted) + this.#ended.length +
+    const expected = Number(!this.#hasStarted) + this.#journal.unseen +
       this.#replay.left;
     return this.#turns.batch(expected, () => this.#turn());
   }
@@ -391,9 +375,9 @@ export class Execution {
   #turn(): void {
     if (!this.#hasTurn) return;
     this.#turns.begin();
-    this.#races.beginTurn(this.#ended.peek()?.[0].interest);
+    const next = this.#journal.nextEnd();
+    this.#races.beginTurn(next?.[0].interest);
     if (!this.#hasStarted) return void this.#start();
-    const next = this.#ended.pop();
     if (!next) return;
     const [call, row] = next;
     this.#lastSettled = row.order ?? 0;
@@ -417,7 +401,7 @@ export class Execution {
 
   #resolve(call: Call, row: StepRow): void {
     // A replay does not repeat a use inside a step, so the history must show it.
-    if (row.kept) this.#change(call, { kept: undefined });
+    if (row.kept) this.#journal.change(call, { kept: undefined });
     const message = messageNameFor(call, row.message);
     const result = resultOf(this.#context.payloads, { ...row, message });
     call.interest.state = "resolved";
@@ -525,29 +509,22 @@ export class Execution {
 
   #report(value: unknown): void {
     const turn = this.#lastSettled;
-    if (this.#turns.isActive) this.#progress.fromTurn(value, turn);
+    if (this.#turns.isActive) this.#journal.progress.fromTurn(value, turn);
     else if (!this.#isStopped && !this.#isDetached) {
-      this.#progress.fromStep(value, turn, () => this.#continue?.());
+      this.#journal.progress.fromStep(value, turn, () => this.#continue?.());
     }
   }
 
   /** Puts a step into the state of its row. */
   #place(call: Call): void {
     const { key, row } = call;
-    if (row?.order !== undefined) return this.#ended.push([call, row]);
-    this.#open.add(call);
-    if (isDo(call)) this.#openWork++;
+    if (!this.#journal.add(call)) return;
     if (isChild(call)) this.#children.add(call);
     if (isDo(call) && isUnderWay(row)) {
       if (this.#run.remote.has(key)) return void this.#remote.set(key, call);
       this.#interrupted.add(call);
     }
     this.#asked.push(call);
-  }
-
-  #close(call: Call): void {
-    this.#open.delete(call);
-    if (isDo(call)) this.#openWork--;
   }
 
   /** Fails the run, as a replay would not ask for this step, or the history has no room for it. Returns the error of the step. */
@@ -585,7 +562,9 @@ export class Execution {
     const before = this.#outcome;
     if (before && (before.state !== "done" || this.#isStopped)) return;
     this.#outcome = { state: "failed", error };
-    if (this.#isStopped) return this.#run.strayed(error, this.#lastEnded);
+    if (this.#isStopped) {
+      return this.#run.strayed(error, this.#journal.lastOrder);
+    }
     if (this.#isDetached) return;
     this.#continue?.();
     this.#run.wake();
@@ -596,47 +575,7 @@ export class Execution {
   /** Returns true if no step may begin any more. After a return, those that have work still finish it. */
   #isOver(): boolean {
     return this.#outcome !== null &&
-      (this.#outcome.state !== "done" || this.#openWork === 0);
-  }
-
-  /** Stores the changed rows in one commit. */
-  #save(): void {
-    const { store, inbox, own } = this.#run;
-    for (const { key, row } of this.#unsaved) store.set(key, row);
-    for (const row of this.#taken) inbox.delete(row);
-    for (const items of this.#published.splice(0)) this.#run.post(items);
-    this.#replay.patches.save(store);
-    this.#progress.save();
-    this.#unsaved.clear();
-    this.#taken = [];
-    own.saved();
-  }
-
-  #change(call: Call, changes: Partial<StepRow>): StepRow {
-    const { request: { kind }, row, n } = call;
-    const isNew = !row || row.isQueued;
-    const started = isNew ? this.#context.scope.wallClock() : row.started;
-    this.#unsaved.add(call);
-    return call.row = { ...row, kind, n, started, ...changes };
-  }
-
-  #end(
-    call: Call,
-    changes: Partial<StepRow>,
-    attempt: Attempt | null = null,
-  ): void {
-    const ended = this.#context.scope.wallClock();
-    const order = ++this.#lastEnded;
-    const row = this.#change(call, { ...changes, ended, order });
-    this.#ended.push([call, row]);
-    this.#close(call);
-    this.#run.own.end({ key: call.key, row, attempt });
-  }
-
-  /** Ends an attempt, but not its step. */
-  #release(call: Call, changes: Partial<StepRow>, attempt: Attempt): void {
-    const row = this.#change(call, { ...changes, epoch: undefined });
-    this.#run.own.end({ key: call.key, row, attempt });
+      (this.#outcome.state !== "done" || !this.#journal.hasOpenWork);
   }
 
   /** Begins the steps that were asked for, and continues those whose wait is over. */
@@ -652,7 +591,7 @@ export class Execution {
       else if (!isChild(call)) {
         const { time } = call.request;
         const due = time instanceof Date ? time.getTime() : now + time;
-        this.#change(call, { due, isQueued: undefined });
+        this.#journal.change(call, { due, isQueued: undefined });
         this.#waits.add(call, due);
       }
     }
@@ -674,9 +613,10 @@ export class Execution {
       else this.#timeOut(call, now);
     }
     // A request is in the outbox already, so its row must not wait for the next turn.
-    if (this.#children.size > 0) this.#save();
+    if (this.#children.size > 0) this.#journal.save();
     const { store, inbox } = this.#run;
-    const grows = this.#ready.size + this.#taken.length + started.length > 0;
+    const grows = this.#ready.size + started.length > 0 ||
+      this.#journal.hasTaken;
     if (grows && store.size - inbox.bytes > rules.maxBytes) {
       return this.#exceed(
         `${rules.maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`,
@@ -690,24 +630,24 @@ export class Execution {
     }
     // The history shows what follows each result. Otherwise, new code could give that result to another step.
     for (const call of asked) {
-      if (call.isFirst && !call.row) this.#change(call, { isQueued: true });
+      if (call.isFirst && !call.row) {
+        this.#journal.change(call, { isQueued: true });
+      }
     }
     // Otherwise the next turn asks for more, which can share the commit.
-    if (attempts.length > 0 || !this.#hasTurn) this.#save();
+    if (attempts.length > 0 || !this.#hasTurn) this.#journal.save();
     if (attempts.length > 0) this.#attemptAll(attempts);
   }
 
   /** Ends a wait with a message. It leaves the inbox or its keeper in the same commit. */
   #deliver(call: Call, { name, bytes, row, at, keeper }: Offer): void {
-    this.#end(call, {
+    this.#journal.end(call, {
       value: { bytes },
       message: messageNameFor(call, name),
       ...call.interest.hasLost && { kept: { row, at } },
     });
-    if (!keeper?.row) return void this.#taken.push(row);
-    const { kind, n, started, due } = keeper.row;
-    keeper.row = { kind, n, started, due };
-    this.#unsaved.add(keeper);
+    if (!keeper?.row) return this.#journal.takeFromInbox(row);
+    this.#journal.takeFromKeeper(keeper, keeper.row);
     this.#place(keeper);
   }
 
@@ -726,7 +666,7 @@ export class Execution {
     const attempt = new Attempt(this.#context, this.#run, call, isRepeated);
     // A step that a crash interrupts may have had its effect, so the history must have it, too.
     const changes = { due: undefined, isQueued: undefined, epoch };
-    own.begin(attempt, call.key, this.#change(call, changes));
+    own.begin(attempt, call.key, this.#journal.change(call, changes));
     if (this.#interrupted.delete(call)) this.#repeats.add(attempt);
     this.#running.add(attempt);
     return attempt;
@@ -756,13 +696,18 @@ export class Execution {
     this.#continue?.();
     if (end !== "aborted" && delay === undefined) {
       this.#noteProgress();
-      if (attempt.items) this.#published.push(attempt.items);
-      return this.#end(call, { ...result, epoch: undefined }, attempt);
+      return this.#journal.end(call, { ...result, epoch: undefined }, attempt);
     }
     const due = this.#context.scope.wallClock() + (delay ?? 0);
     // A step that `cancel` has stopped is rejected with the others that wait.
     this.#release(call, { error: CANCELLED, ...result, due }, attempt);
     if (end !== "aborted") this.#waits.add(call, due);
+  }
+
+  /** Ends an attempt, but not its step. */
+  #release(call: Call, changes: Partial<StepRow>, attempt: Attempt): void {
+    const row = this.#journal.change(call, { ...changes, epoch: undefined });
+    this.#run.own.end({ key: call.key, row, attempt });
   }
 
   /** Notes that a step has ended. That is no progress beside one that may have crashed a server. */
@@ -773,21 +718,21 @@ export class Execution {
   /** Ends a sleep, or a wait without a message. */
   #timeOut(call: Call, now: number): void {
     this.#advice.timedOut(call, now);
-    this.#end(call, {});
+    this.#journal.end(call, {});
   }
 
   #rejectOpen(): void {
-    for (const call of [...this.#open]) {
+    for (const call of [...this.#journal.open]) {
       if (call.isShielded) continue;
       this.#advice.cancelled(call);
-      this.#end(call, { error: CANCELLED, isCancelled: true });
+      this.#journal.end(call, { error: CANCELLED, isCancelled: true });
     }
     // No step runs, so the shielded ones begin or wait anew.
-    this.#asked = [...this.#open];
+    this.#asked = [...this.#journal.open];
     this.#ready.clear();
     this.#children.clear();
     this.#waits.clear();
-    this.#save();
+    this.#journal.save();
     this.#run.told();
   }
 

@@ -321,7 +321,7 @@ async function afterLoss(
 testRule("a loser passes its message on only once", async (lab) => {
   const got = await afterLoss(lab, (step) => step.waitFor("m"));
   assertEquals(got, [{ data: 1 }, null]);
-}, { file: "execution.ts", code: "this.#unsaved.add(keeper);", fault: "" });
+}, { file: "journal.ts", code: "this.#unsaved.add(keeper);", fault: "" });
 
 testRule("a loser does not pass on what a step has read", async (lab) => {
   const got = await afterLoss(

@@ -76,8 +76,8 @@ testRule(
     );
   },
   {
-    file: "execution.ts",
-    code: "this.#replay.patches.save(store);",
+    file: "journal.ts",
+    code: "this.#patches.save(store);",
     fault: "",
   },
 );

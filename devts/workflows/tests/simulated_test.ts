@@ -39,7 +39,7 @@ const RULES: Readonly<
     /has the key of another/,
   ],
   "3: promises settle in their recorded order": [
-    "execution.ts",
+    "journal.ts",
     "([, { order: a = 0 }], [, { order: b = 0 }]) => a - b",
     "([{ n: a }], [{ n: b }]) => a - b",
     /its state was|has two keys|has the key of another/,
@@ -47,7 +47,7 @@ const RULES: Readonly<
   "4: a suspension throws nothing": [
     "execution.ts",
     "    this.#isStopped = true;\n",
-    "    this.#isStopped = true;\nfor (const call of this.#open) call.reject(reason);",
+    "    this.#isStopped = true;\nfor (const call of this.#journal.open) call.reject(reason);",
     /has caught its suspension/,
   ],
   "5: the first execution also gets stored results": [
