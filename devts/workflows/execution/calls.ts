@@ -12,8 +12,20 @@ import { checkRetryOptions } from "../../work/attempts/retries.ts";
 import { PATCH_OPTIONS, STEP_OPTIONS, WAIT_OPTIONS } from "../options.ts";
 import type { StepRow } from "../rows.ts";
 import type { Effects } from "../../work/attempts/effect_types.ts";
-import type { Step, StepContext, StepOptions, WaitOptions } from "../types.ts";
+import type {
+  RunError,
+  Step,
+  StepContext,
+  StepOptions,
+  WaitOptions,
+} from "../types.ts";
 import type { Interest } from "./races.ts";
+
+/** The error of the steps that `cancel` stops. */
+export const CANCELLED: RunError = {
+  name: "AbortError",
+  message: "the run was cancelled",
+};
 
 export type Work = (context: StepContext & Effects) => unknown;
 

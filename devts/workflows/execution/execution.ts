@@ -17,7 +17,7 @@
  * A step that an earlier owner still executes counts as running. After this node has lost the run in turn, the
  * execution is **detached**: its steps go on and its function sees their ends, but nothing is stored or begun.
  */
-import { callHandler, Fifo, quoted } from "@devts/node/internal";
+import { callHandler, quoted } from "@devts/node/internal";
 import { PermanentError } from "../../work/attempts/errors.ts";
 import {
   hasFailed,
@@ -39,10 +39,10 @@ import {
   storeValue,
 } from "../values.ts";
 import { Advice, SUCCESSOR } from "./advice.ts";
-import { Attempt } from "./attempt.ts";
+import { Attempts } from "./attempts.ts";
 import {
   type Call,
-  type DoCall,
+  CANCELLED,
   isChild,
   isDo,
   messageNameFor,
@@ -64,10 +64,6 @@ const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
 
-const CANCELLED: RunError = {
-  name: "AbortError",
-  message: "the run was cancelled",
-};
 const ONLY_STEPS: RunError = {
   name: "TypeError",
   message:
@@ -105,21 +101,13 @@ export class Execution {
   readonly #advice: Advice;
   readonly #races = new Races((loser) => this.#advice.reached(loser));
   readonly #children: Children;
-  readonly #ready = new Fifo<DoCall>();
-  readonly #running = new Set<Attempt>();
-  /** The steps that earlier owners execute, by their rows. */
-  readonly #remote = new Map<string, Call>();
-  /** The steps that an earlier execution has begun, until this one repeats them. */
-  readonly #interrupted = new Set<DoCall>();
-  /** The running attempts that repeat them. Each may have caused the crash. */
-  readonly #repeats = new Set<Attempt>();
+  readonly #attempts: Attempts;
   /** The `order` of the last end that the function has seen. */
   #lastSettled = 0;
   /** The `order` of the last end in whose turn the function has asked for a step. */
   #lastFollowed = -1;
   /** `true` once it has reached a step whose result is lost. */
   #hasLostResult = false;
-  #hasProgressed = false;
   #hasStarted = false;
   #prepared: Promise<void> | null = null;
   readonly #turns: Turns;
@@ -156,6 +144,13 @@ export class Execution {
     });
     this.#replay = new Replay(run.store);
     this.#journal = new Journal(context, run, this.#replay);
+    this.#attempts = new Attempts(
+      context,
+      run,
+      this.#journal,
+      this.#waits,
+      () => this.#continue?.(),
+    );
     if (this.#replay.left > 0) context.counts.replays++;
   }
 
@@ -195,12 +190,11 @@ export class Execution {
       if (this.#isStopped || this.#isDetached) return null;
       this.#journal.save();
       const isBlocked = this.#replay.left > 0;
-      if (isBlocked && this.#underWay === 0) {
+      if (isBlocked && this.#attempts.underWay === 0) {
         const error = this.#replay.mismatch(this.#outcome, this.#asked[0]);
         return { state: "blocked", error };
       }
-      this.#run.working(this.#hasProgressed);
-      this.#hasProgressed = false;
+      this.#run.working(this.#attempts.takeProgress());
       if (isBlocked) {
         await this.#pause(Infinity);
         continue;
@@ -213,21 +207,26 @@ export class Execution {
       const isCancelling = this.#run.isCancelling() && !this.#isShielded;
       const isHeld = isCancelling || isOver;
       // To cancel a run is also the way out if its step crashes servers.
-      if (isCancelling && this.#run.isSuspect()) this.#interrupted.clear();
-      if (isHeld && this.#interrupted.size > 0) {
-        if (!this.#run.isLeaving()) this.#repeatInterrupted();
-        else if (this.#underWay === 0) return scope.wallClock();
+      if (isCancelling && this.#run.isSuspect()) {
+        this.#attempts.forgetInterrupted();
       }
-      if (isOver && this.#underWay === 0) return this.#conclude();
+      if (isHeld && this.#attempts.hasInterrupted) {
+        if (!this.#run.isLeaving()) {
+          this.#attempts.repeatInterrupted(this.#run.isCancelling());
+        } else if (this.#attempts.underWay === 0) return scope.wallClock();
+      }
+      if (isOver && this.#attempts.underWay === 0) return this.#conclude();
       if (isCancelling && !isOver) this.#stopChildren();
-      const isStill = this.#underWay + Number(this.#children.holdsCancel) === 0;
+      const isStill =
+        this.#attempts.underWay + Number(this.#children.holdsCancel) === 0;
       if (isCancelling && isStill) this.#rejectOpen();
       else if (!isHeld) this.#begin();
       if (this.#hasTurn || this.#journal.hasUnsaved) continue;
       if (this.#isOver() !== isOver) continue;
       const due = isHeld ? Infinity : this.#due;
-      if (this.#underWay > 0) await this.#pause(due - scope.wallClock());
-      else if (this.#ready.size > 0 && !isHeld) return scope.wallClock();
+      if (this.#attempts.underWay > 0) {
+        await this.#pause(due - scope.wallClock());
+      } else if (this.#attempts.hasReady && !isHeld) return scope.wallClock();
       else if (this.#journal.open.size > 0) return due;
       else this.#fail(ONLY_STEPS);
     }
@@ -299,26 +298,22 @@ export class Execution {
 
   /** Takes a row that was stored for a remote step, for the step that follows it, or for an answer. */
   adopt(key: string, row: StepRow): void {
-    const call = this.#remote.get(key) ?? this.#children.take(key);
+    const call = this.#attempts.takeRemote(key) ?? this.#children.take(key);
     this.#journal.follow(row);
     this.#continue?.();
     if (!call) return this.#replay.add(key, row);
-    this.#remote.delete(key);
     this.#journal.delete(call);
     call.row = row;
     this.#place(call);
     if (row.order === undefined) return;
-    this.#noteProgress();
+    this.#attempts.noteProgress();
     // If this answer is not committed, the next owner may get another one first.
     if (isChild(call)) this.#run.own.end({ key, row, attempt: null });
   }
 
   /** Aborts the steps that run. The others are rejected once these have ended. */
   cancel(): void {
-    for (const attempt of this.#running) {
-      if (attempt.isAborted || attempt.isShielded) continue;
-      attempt.abort(errorOf(CANCELLED));
-    }
+    this.#attempts.cancel();
     this.#continue?.();
   }
 
@@ -326,10 +321,7 @@ export class Execution {
   stop(reason: Error): void {
     this.#isStopped = true;
     this.#journal.progress.discard();
-    for (const attempt of this.#running) {
-      this.#run.own.forget(attempt);
-      attempt.abandon(reason);
-    }
+    this.#attempts.abandon(reason);
     this.#continue?.();
   }
 
@@ -352,11 +344,6 @@ export class Execution {
       answers: this.#replay.patches.needed,
       matches: this.#replay.left === 0,
     };
-  }
-
-  /** Number of steps that run, here or elsewhere. */
-  get #underWay(): number {
-    return this.#running.size + this.#run.remote.size;
   }
 
   // Turns
@@ -517,13 +504,10 @@ export class Execution {
 
   /** Puts a step into the state of its row. */
   #place(call: Call): void {
-    const { key, row } = call;
     if (!this.#journal.add(call)) return;
     if (isChild(call)) this.#children.add(call);
-    if (isDo(call) && isUnderWay(row)) {
-      if (this.#run.remote.has(key)) return void this.#remote.set(key, call);
-      this.#interrupted.add(call);
-    }
+    const hasBegun = isDo(call) && isUnderWay(call.row);
+    if (hasBegun && this.#attempts.inherit(call) === "remote") return;
     this.#asked.push(call);
   }
 
@@ -587,7 +571,7 @@ export class Execution {
       const retryAt = call.row?.child?.retryAt;
       if (retryAt !== undefined) this.#waits.add(call, retryAt);
       if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
-      else if (isDo(call)) this.#ready.push(call);
+      else if (isDo(call)) this.#attempts.enqueue(call);
       else if (!isChild(call)) {
         const { time } = call.request;
         const due = time instanceof Date ? time.getTime() : now + time;
@@ -605,7 +589,7 @@ export class Execution {
     // A call that could not start may decide a race.
     const wakeups = this.#hasTurn ? [] : this.#waits.take(now);
     for (const { call, message } of wakeups) {
-      if (isDo(call)) this.#ready.push(call);
+      if (isDo(call)) this.#attempts.enqueue(call);
       else if (isChild(call)) {
         const again = this.#children.wake(call, now);
         if (again !== null) this.#waits.add(call, again);
@@ -615,19 +599,14 @@ export class Execution {
     // A request is in the outbox already, so its row must not wait for the next turn.
     if (this.#children.size > 0) this.#journal.save();
     const { store, inbox } = this.#run;
-    const grows = this.#ready.size + started.length > 0 ||
+    const grows = this.#attempts.hasReady || started.length > 0 ||
       this.#journal.hasTaken;
     if (grows && store.size - inbox.bytes > rules.maxBytes) {
       return this.#exceed(
         `${rules.maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`,
       );
     }
-    const attempts: [DoCall, Attempt][] = [];
-    while (this.#underWay < rules.concurrency && !this.#run.isLeaving()) {
-      const call = this.#ready.shift();
-      if (!call) break;
-      attempts.push([call, this.#newAttempt(call)]);
-    }
+    const batch = this.#attempts.prepare();
     // The history shows what follows each result. Otherwise, new code could give that result to another step.
     for (const call of asked) {
       if (call.isFirst && !call.row) {
@@ -635,8 +614,8 @@ export class Execution {
       }
     }
     // Otherwise the next turn asks for more, which can share the commit.
-    if (attempts.length > 0 || !this.#hasTurn) this.#journal.save();
-    if (attempts.length > 0) this.#attemptAll(attempts);
+    if (batch.length > 0 || !this.#hasTurn) this.#journal.save();
+    if (batch.length > 0) this.#attempts.start(batch);
   }
 
   /** Ends a wait with a message. It leaves the inbox or its keeper in the same commit. */
@@ -649,70 +628,6 @@ export class Execution {
     if (!keeper?.row) return this.#journal.takeFromInbox(row);
     this.#journal.takeFromKeeper(keeper, keeper.row);
     this.#place(keeper);
-  }
-
-  /** Repeats the steps that a crash has interrupted, although no other may begin: the run would have awaited them. */
-  #repeatInterrupted(): void {
-    const attempts = [...this.#interrupted]
-      .map((call): [DoCall, Attempt] => [call, this.#newAttempt(call)]);
-    if (this.#run.isCancelling()) this.cancel();
-    this.#attemptAll(attempts);
-  }
-
-  #newAttempt(call: DoCall): Attempt {
-    const { store, epoch, own } = this.#run;
-    const isRepeated = isUnderWay(call.row) || call.row?.error !== undefined ||
-      store.has(RETRIED + call.key);
-    const attempt = new Attempt(this.#context, this.#run, call, isRepeated);
-    // A step that a crash interrupts may have had its effect, so the history must have it, too.
-    const changes = { due: undefined, isQueued: undefined, epoch };
-    own.begin(attempt, call.key, this.#journal.change(call, changes));
-    if (this.#interrupted.delete(call)) this.#repeats.add(attempt);
-    this.#running.add(attempt);
-    return attempt;
-  }
-
-  async #attemptAll(attempts: readonly [DoCall, Attempt][]): Promise<void> {
-    // No effect may rest on a result that a crash can still lose, or repeat what a successor has completed.
-    const isOwner = await this.#run.confirmed();
-    if (!isOwner) this.#run.moved();
-    for (const [call, attempt] of attempts) {
-      if (isOwner) this.#attempt(call, attempt);
-      else this.#giveBack(call, attempt);
-    }
-  }
-
-  /** Leaves an attempt that has not started to the next owner, which may have its row. */
-  #giveBack(call: DoCall, attempt: Attempt): void {
-    const due = this.#context.scope.wallClock();
-    this.#running.delete(attempt);
-    this.#release(call, this.#repeats.delete(attempt) ? {} : { due }, attempt);
-  }
-
-  async #attempt(call: DoCall, attempt: Attempt): Promise<void> {
-    const { end, delay, ...result } = await attempt.run();
-    this.#running.delete(attempt);
-    this.#repeats.delete(attempt);
-    this.#continue?.();
-    if (end !== "aborted" && delay === undefined) {
-      this.#noteProgress();
-      return this.#journal.end(call, { ...result, epoch: undefined }, attempt);
-    }
-    const due = this.#context.scope.wallClock() + (delay ?? 0);
-    // A step that `cancel` has stopped is rejected with the others that wait.
-    this.#release(call, { error: CANCELLED, ...result, due }, attempt);
-    if (end !== "aborted") this.#waits.add(call, due);
-  }
-
-  /** Ends an attempt, but not its step. */
-  #release(call: Call, changes: Partial<StepRow>, attempt: Attempt): void {
-    const row = this.#journal.change(call, { ...changes, epoch: undefined });
-    this.#run.own.end({ key: call.key, row, attempt });
-  }
-
-  /** Notes that a step has ended. That is no progress beside one that may have crashed a server. */
-  #noteProgress(): void {
-    this.#hasProgressed ||= this.#repeats.size + this.#run.remote.size === 0;
   }
 
   /** Ends a sleep, or a wait without a message. */
@@ -729,7 +644,7 @@ export class Execution {
     }
     // No step runs, so the shielded ones begin or wait anew.
     this.#asked = [...this.#journal.open];
-    this.#ready.clear();
+    this.#attempts.clearReady();
     this.#children.clear();
     this.#waits.clear();
     this.#journal.save();

@@ -20,7 +20,7 @@ const RULES: Readonly<
   Record<string, readonly [string, string, string, RegExp, Script?]>
 > = {
   "1: a step starts after all earlier results are committed": [
-    "execution.ts",
+    "attempts.ts",
     "await this.#run.confirmed()",
     "true",
     /sees was|its state was|was repeated/,
@@ -51,7 +51,7 @@ const RULES: Readonly<
     /has caught its suspension/,
   ],
   "5: the first execution also gets stored results": [
-    "execution.ts",
+    "attempts.ts",
     "await attempt.run();",
     `await attempt.run();
      if (call.name === "value") { const { resolve } = call; call.resolve = () => resolve(call.request.work()); }`,
@@ -77,14 +77,14 @@ const RULES: Readonly<
   ],
   "8: cancel awaits the steps that run": [
     "execution.ts",
-    "isStill = this.#underWay + ",
+    "isStill = this.#attempts.underWay + ",
     "isStill = ",
     /refunds while it charges/,
   ],
   "8: also remote ones": [
     "execution.ts",
-    "isStill = this.#underWay + ",
-    "isStill = this.#running.size + ",
+    "isStill = this.#attempts.underWay + ",
+    "isStill = this.#attempts.underWay - this.#run.remote.size + ",
     /is cancelled while its step runs/,
   ],
   "9: retry reopens only failures that nothing has handled": [
@@ -100,7 +100,7 @@ const RULES: Readonly<
     /was provisioned after its refund/,
   ],
   "10: a draining server starts no step": [
-    "execution.ts",
+    "attempts.ts",
     " && !this.#run.isLeaving()",
     "",
     /began during a drain/,
@@ -136,8 +136,8 @@ const RULES: Readonly<
     /takes its charge for failed/,
   ],
   "17: an owner waits for remote steps": [
-    "execution.ts",
-    "this.#run.remote.has(key)",
+    "attempts.ts",
+    "this.#run.remote.has(call.key)",
     "false",
     /was repeated although/,
   ],
@@ -160,7 +160,7 @@ const RULES: Readonly<
     /was repeated although/,
   ],
   "18: and the attempts that it has not started": [
-    "execution.ts",
+    "attempts.ts",
     "else this.#giveBack(call, attempt);",
     "",
     /has not ended|has timed out/,
