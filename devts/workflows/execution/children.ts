@@ -1,35 +1,32 @@
 /**
  * The steps of an execution that await a method, a job or a run. A step's row and its request commit together, and the
- * answer ends the step in `answers.ts`, also while no execution is in memory.
+ * answer ends the step in `../run/family.ts`, also while no execution is in memory.
  */
 import type { Scope } from "@devts/node";
 import { Fifo } from "@devts/node/internal";
 import { callItem, type Item } from "@devts/node/objects/internal";
 import { uuidOf } from "../../work/attempts/receipts.ts";
 import { CHILD, type ChildRequest } from "../../work/children.ts";
-import { addressOfRun, type ChildRow, type StepRow } from "../rows.ts";
+import { addressOfRun, type ChildRow, RETRIED, type StepRow } from "../rows.ts";
+import type { WorkflowContext } from "../run/context.ts";
 import { storeError } from "../values.ts";
 import type { ChildCall } from "./calls.ts";
+import type { ExecutedRun } from "./executed_run.ts";
+import type { Journal } from "./journal.ts";
 
 /** Interval at which a run checks whether its full outbox has room for a call, in ms. */
-export const OUTBOX_CHECK = 5_000;
+const OUTBOX_CHECK = 5_000;
 
 /** What names a run for its children. */
 export interface Parent {
   readonly id: string;
   readonly nonce: string;
-  readonly line?: string | undefined;
 }
 
-/** The execution, as its children use it. It stores the rows together with the items. */
-export interface ParentExecution {
-  change(call: ChildCall, changes: Partial<StepRow>): void;
-  end(call: ChildCall, changes: Partial<StepRow>): void;
-  post(item: Item): void;
-  isOutboxFull(): boolean;
-  /** Returns what `retry` has noted of a step. */
-  retried(key: string): unknown;
-}
+type Run = Pick<
+  ExecutedRun,
+  "id" | "origin" | "store" | "outbox" | "hasChildren"
+>;
 
 /** Returns the item that asks for the answer of a step, or cancels its child. */
 export function requestOf(
@@ -60,18 +57,29 @@ export function roundAfter(row: StepRow | null): string | undefined {
 }
 
 export class Children {
-  readonly #scope: Scope;
-  readonly #parent: Parent;
-  readonly #execution: ParentExecution;
+  readonly #context: WorkflowContext;
+  readonly #run: Run;
+  readonly #journal: Pick<Journal, "change" | "end">;
   readonly #unstarted = new Fifo<ChildCall>();
   /** The steps that lack their answers, by their rows, and those of them that `cancel` can still reach. */
   readonly #awaited = new Map<string, ChildCall>();
   readonly #cancellable = new Set<ChildCall>();
 
-  constructor(scope: Scope, parent: Parent, execution: ParentExecution) {
-    this.#scope = scope;
-    this.#parent = parent;
-    this.#execution = execution;
+  constructor(
+    context: WorkflowContext,
+    run: Run,
+    journal: Pick<Journal, "change" | "end">,
+  ) {
+    this.#context = context;
+    this.#run = run;
+    this.#journal = journal;
+  }
+
+  /** Time at which to check whether the full outbox has room for a step, in ms since 1970. */
+  get due(): number {
+    const { scope, rules } = this.#context;
+    const waits = this.hasUnstarted && this.size < rules.maxOpenCalls;
+    return waits ? scope.wallClock() + OUTBOX_CHECK : Infinity;
   }
 
   /** Number of steps that lack their answers. */
@@ -113,39 +121,44 @@ export class Children {
     return call;
   }
 
-  /** Starts children until `max` are open or the outbox is full, and returns their steps. `Infinity` starts all. */
-  start(max: number): ChildCall[] {
+  /**
+   * Starts children until `maxOpenCalls` are open or the outbox is full, and returns their steps.
+   *
+   * @param isLast The run ends, so all children start, as none can wait for room.
+   */
+  start(isLast: boolean): ChildCall[] {
+    const max = isLast ? Infinity : this.#context.rules.maxOpenCalls;
     const started: ChildCall[] = [];
     while (this.size < max && this.hasUnstarted) {
-      const isFull = max < Infinity && this.#execution.isOutboxFull();
+      const isFull = !isLast && this.#run.outbox.isOutboxFull;
       const call = !isFull && this.#unstarted.shift();
       if (!call) break;
       // The run ends, and has cancelled this child before.
-      if (max === Infinity && call.row?.child?.hasStopped) continue;
+      if (isLast && call.row?.child?.hasStopped) continue;
       if (this.#start(call)) started.push(call);
     }
+    if (started.length > 0) this.#run.hasChildren();
     return started;
   }
 
   #start(call: ChildCall): boolean {
-    const { name, random, wallClock } = this.#scope;
-    const { change, end, post } = this.#execution;
+    const { name, random, wallClock } = this.#context.scope;
+    const { id, origin: { nonce, line }, store, outbox } = this.#run;
     const { to, args, timeout } = call.request;
     const token = Math.floor(random() * 2 ** 48).toString(36);
-    const noted = roundAfter(call.row) ?? this.#execution.retried(call.key);
+    const noted = roundAfter(call.row) ?? store.get(RETRIED + call.key);
     const round = typeof noted === "string" ? noted : undefined;
-    const { line } = this.#parent;
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,
         args,
-        uuidOf(`${this.#parent.nonce} ${call.key}`),
-        [addressOfRun(name, this.#parent.id), call.key, token],
+        uuidOf(`${nonce} ${call.key}`),
+        [addressOfRun(name, id), call.key, token],
         round,
         line && uuidOf(`${line} ${call.key}`),
       );
-      post(item);
-      change(call, {
+      outbox.post([item]);
+      this.#journal.change(call, {
         child: {
           ...child,
           address: item[0],
@@ -161,7 +174,10 @@ export class Children {
       return true;
     } catch (error) {
       this.take(call.key);
-      end(call, { error: storeError(error), isQueued: undefined });
+      this.#journal.end(call, {
+        error: storeError(error),
+        isQueued: undefined,
+      });
       return false;
     }
   }
@@ -172,7 +188,7 @@ export class Children {
       {};
     if (due <= now) this.cancel(call, "timeout");
     else if (retryAt <= now && this.#cancellable.has(call)) {
-      if (this.#execution.isOutboxFull()) return now + OUTBOX_CHECK;
+      if (this.#run.outbox.isOutboxFull) return now + OUTBOX_CHECK;
       this.#start(call);
     }
     return null;
@@ -188,12 +204,20 @@ export class Children {
   cancel(call: ChildCall, cancelledBy: "run" | "timeout"): void {
     const child = call.row?.child;
     if (!child || !this.#cancellable.delete(call)) return;
-    const { change, post } = this.#execution;
-    post(requestOf(this.#scope, this.#parent, call.key, child, "cancel"));
-    change(call, { child: { ...child, cancelledBy }, due: undefined });
+    this.#request(call, child, "cancel");
+    this.#journal.change(call, {
+      child: { ...child, cancelledBy },
+      due: undefined,
+    });
     // There is no child that would answer the cancel.
-    if (child.retryAt === undefined) return;
-    post(requestOf(this.#scope, this.#parent, call.key, child, "ask"));
+    if (child.retryAt !== undefined) this.#request(call, child, "ask");
+  }
+
+  #request({ key }: ChildCall, child: ChildRow, op: "ask" | "cancel"): void {
+    const { id, origin: { nonce }, outbox } = this.#run;
+    outbox.post([
+      requestOf(this.#context.scope, { id, nonce }, key, child, op),
+    ]);
   }
 
   /** Forgets the steps that have not started, as they are rejected. The shielded ones stay. */

@@ -22,10 +22,8 @@ import { PermanentError } from "../../work/attempts/errors.ts";
 import {
   hasFailed,
   INPUT,
-  isUnderWay,
   keptBy,
   OVERDUE,
-  RETRIED,
   STEP,
   type StepRow,
   type StoredValue,
@@ -42,20 +40,20 @@ import { Advice, SUCCESSOR } from "./advice.ts";
 import { Attempts } from "./attempts.ts";
 import {
   type Call,
-  CANCELLED,
   isChild,
   isDo,
   messageNameFor,
   type Request,
   stepOf,
 } from "./calls.ts";
-import { Children, OUTBOX_CHECK } from "./children.ts";
+import { Children } from "./children.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import type { ExecutedRun } from "./executed_run.ts";
 import { Journal } from "./journal.ts";
 import { Races } from "./races.ts";
-import { type Offer, Readers } from "./readers.ts";
+import { Readers } from "./readers.ts";
 import { Replay } from "./replay.ts";
+import { Scheduler } from "./scheduler.ts";
 import { Turns } from "./turns.ts";
 import { Waits } from "./waits.ts";
 
@@ -95,8 +93,7 @@ export class Execution {
   /** Number of steps that it was refused. */
   #refused = 0;
   readonly #journal: Journal;
-  #asked: Call[] = [];
-  readonly #waits: Waits;
+  readonly #scheduler: Scheduler;
   readonly #readers: Readers;
   readonly #advice: Advice;
   readonly #races = new Races((loser) => this.#advice.reached(loser));
@@ -132,25 +129,25 @@ export class Execution {
       },
       drew: (source) => this.#advice.drew(source),
     });
-    this.#waits = new Waits(this.#readers);
-    const { nonce, line } = run.origin;
-    const parent = { id: run.id, nonce, line };
-    this.#children = new Children(context.scope, parent, {
-      change: (call, changes) => this.#journal.change(call, changes),
-      end: (call, changes) => this.#journal.end(call, changes),
-      post: (item) => run.outbox.post([item]),
-      isOutboxFull: () => run.outbox.isOutboxFull,
-      retried: (key) => run.store.get(RETRIED + key),
-    });
+    const waits = new Waits(this.#readers);
     this.#replay = new Replay(run.store);
-    this.#journal = new Journal(context, run, this.#replay);
-    this.#attempts = new Attempts(
+    const journal = this.#journal = new Journal(context, run, this.#replay);
+    const children = this.#children = new Children(context, run, journal);
+    const attempts = this.#attempts = new Attempts(
       context,
       run,
-      this.#journal,
-      this.#waits,
+      journal,
+      waits,
       () => this.#continue?.(),
     );
+    this.#scheduler = new Scheduler(context, {
+      own: run.own,
+      journal,
+      attempts,
+      children,
+      waits,
+      advice: this.#advice,
+    });
     if (this.#replay.left > 0) context.counts.replays++;
   }
 
@@ -191,7 +188,10 @@ export class Execution {
       this.#journal.save();
       const isBlocked = this.#replay.left > 0;
       if (isBlocked && this.#attempts.underWay === 0) {
-        const error = this.#replay.mismatch(this.#outcome, this.#asked[0]);
+        const error = this.#replay.mismatch(
+          this.#outcome,
+          this.#scheduler.firstAsked,
+        );
         return { state: "blocked", error };
       }
       this.#run.working(this.#attempts.takeProgress());
@@ -204,7 +204,8 @@ export class Execution {
         this.#advice.checkAbandoned(() => this.#children.abandoned);
       }
       const isOver = this.#isOver();
-      const isCancelling = this.#run.isCancelling() && !this.#isShielded;
+      const isCancelling = this.#run.isCancelling() &&
+        !this.#scheduler.isShielded;
       const isHeld = isCancelling || isOver;
       // To cancel a run is also the way out if its step crashes servers.
       if (isCancelling && this.#run.isSuspect()) {
@@ -216,14 +217,21 @@ export class Execution {
         } else if (this.#attempts.underWay === 0) return scope.wallClock();
       }
       if (isOver && this.#attempts.underWay === 0) return this.#conclude();
-      if (isCancelling && !isOver) this.#stopChildren();
+      if (isCancelling && !isOver) {
+        this.#children.cancelAll();
+        this.#journal.save();
+      }
       const isStill =
         this.#attempts.underWay + Number(this.#children.holdsCancel) === 0;
-      if (isCancelling && isStill) this.#rejectOpen();
-      else if (!isHeld) this.#begin();
+      if (isCancelling && isStill) {
+        this.#scheduler.rejectOpen();
+        this.#run.told();
+      } else if (!isHeld) {
+        this.#scheduler.begin(this.#outcome !== null, () => this.#checkSize());
+      }
       if (this.#hasTurn || this.#journal.hasUnsaved) continue;
       if (this.#isOver() !== isOver) continue;
-      const due = isHeld ? Infinity : this.#due;
+      const due = isHeld ? Infinity : this.#scheduler.due;
       if (this.#attempts.underWay > 0) {
         await this.#pause(due - scope.wallClock());
       } else if (this.#attempts.hasReady && !isHeld) return scope.wallClock();
@@ -232,49 +240,14 @@ export class Execution {
     }
   }
 
-  /** `true` if a cancel has to wait for a later step. On a sleep or a wait that has lost a race, it would be lost. */
-  get #isShielded(): boolean {
-    let hasShielded = false;
-    for (const call of this.#journal.open) {
-      const isIdle = !isDo(call) && !isChild(call) &&
-        call.interest.hasLost;
-      if (call.isShielded) hasShielded = true;
-      else if (!isIdle) return false;
-    }
-    return hasShielded;
-  }
-
-  /** Time at which a step can go on without an event. */
-  get #due(): number {
-    const { size, hasUnstarted } = this.#children;
-    const now = this.#context.scope.wallClock();
-    const hasNoRoom = hasUnstarted && size < this.#context.rules.maxOpenCalls;
-    return Math.min(
-      this.#waits.next,
-      hasNoRoom ? now + OUTBOX_CHECK : Infinity,
-    );
-  }
-
   /** Returns the outcome. A call that the function has not awaited is still made, as a `do` is. */
   #conclude(): Outcome | null {
     if (this.#outcome?.state !== "done") return this.#outcome;
-    for (const call of this.#startChildren(true)) this.#advice.notAwaited(call);
+    for (const call of this.#children.start(true)) {
+      this.#advice.notAwaited(call);
+    }
     this.#journal.save();
     return this.#outcome;
-  }
-
-  /** `isLast`: the run ends, so no step can wait for room. */
-  #startChildren(isLast: boolean): readonly Call[] {
-    const { maxOpenCalls } = this.#context.rules;
-    const started = this.#children.start(isLast ? Infinity : maxOpenCalls);
-    if (started.length > 0) this.#run.hasChildren();
-    return started;
-  }
-
-  /** Cancels the children. The open steps are rejected once all have answered. */
-  #stopChildren(): void {
-    this.#children.cancelAll();
-    this.#journal.save();
   }
 
   /**
@@ -298,17 +271,8 @@ export class Execution {
 
   /** Takes a row that was stored for a remote step, for the step that follows it, or for an answer. */
   adopt(key: string, row: StepRow): void {
-    const call = this.#attempts.takeRemote(key) ?? this.#children.take(key);
-    this.#journal.follow(row);
+    if (!this.#scheduler.adopt(key, row)) this.#replay.add(key, row);
     this.#continue?.();
-    if (!call) return this.#replay.add(key, row);
-    this.#journal.delete(call);
-    call.row = row;
-    this.#place(call);
-    if (row.order === undefined) return;
-    this.#attempts.noteProgress();
-    // If this answer is not committed, the next owner may get another one first.
-    if (isChild(call)) this.#run.own.end({ key, row, attempt: null });
   }
 
   /** Aborts the steps that run. The others are rejected once these have ended. */
@@ -477,7 +441,7 @@ export class Execution {
     if (this.#outcome && (isDo(call) || isChild(call))) {
       this.#run.own.conclude(this.#lastSettled, undefined);
     }
-    this.#place(call);
+    this.#scheduler.place(call);
     return promise;
   }
 
@@ -500,15 +464,6 @@ export class Execution {
     else if (!this.#isStopped && !this.#isDetached) {
       this.#journal.progress.fromStep(value, turn, () => this.#continue?.());
     }
-  }
-
-  /** Puts a step into the state of its row. */
-  #place(call: Call): void {
-    if (!this.#journal.add(call)) return;
-    if (isChild(call)) this.#children.add(call);
-    const hasBegun = isDo(call) && isUnderWay(call.row);
-    if (hasBegun && this.#attempts.inherit(call) === "remote") return;
-    this.#asked.push(call);
   }
 
   /** Fails the run, as a replay would not ask for this step, or the history has no room for it. Returns the error of the step. */
@@ -536,6 +491,16 @@ export class Execution {
     return this.#total <= maxSteps;
   }
 
+  #checkSize(): boolean {
+    const { store, inbox } = this.#run;
+    const { maxBytes } = this.#context.rules;
+    if (store.size - inbox.bytes <= maxBytes) return true;
+    this.#exceed(
+      `${maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`,
+    );
+    return false;
+  }
+
   #exceed(limit: string): void {
     const message = `the run has more than ${limit}`;
     this.#fail({ name: "RangeError", message });
@@ -560,95 +525,6 @@ export class Execution {
   #isOver(): boolean {
     return this.#outcome !== null &&
       (this.#outcome.state !== "done" || !this.#journal.hasOpenWork);
-  }
-
-  /** Begins the steps that were asked for, and continues those whose wait is over. */
-  #begin(): void {
-    const { scope, rules } = this.#context;
-    const now = scope.wallClock();
-    const asked = this.#asked;
-    for (const call of asked) {
-      const retryAt = call.row?.child?.retryAt;
-      if (retryAt !== undefined) this.#waits.add(call, retryAt);
-      if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
-      else if (isDo(call)) this.#attempts.enqueue(call);
-      else if (!isChild(call)) {
-        const { time } = call.request;
-        const due = time instanceof Date ? time.getTime() : now + time;
-        this.#journal.change(call, { due, isQueued: undefined });
-        this.#waits.add(call, due);
-      }
-    }
-    this.#asked = [];
-    const started = this.#startChildren(false);
-    for (const call of started) {
-      if (call.row?.due !== undefined) this.#waits.add(call, call.row.due);
-    }
-    // The function has returned, so it would never see their messages.
-    if (this.#outcome) this.#readers.clear();
-    // A call that could not start may decide a race.
-    const wakeups = this.#hasTurn ? [] : this.#waits.take(now);
-    for (const { call, message } of wakeups) {
-      if (isDo(call)) this.#attempts.enqueue(call);
-      else if (isChild(call)) {
-        const again = this.#children.wake(call, now);
-        if (again !== null) this.#waits.add(call, again);
-      } else if (message) this.#deliver(call, message);
-      else this.#timeOut(call, now);
-    }
-    // A request is in the outbox already, so its row must not wait for the next turn.
-    if (this.#children.size > 0) this.#journal.save();
-    const { store, inbox } = this.#run;
-    const grows = this.#attempts.hasReady || started.length > 0 ||
-      this.#journal.hasTaken;
-    if (grows && store.size - inbox.bytes > rules.maxBytes) {
-      return this.#exceed(
-        `${rules.maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`,
-      );
-    }
-    const batch = this.#attempts.prepare();
-    // The history shows what follows each result. Otherwise, new code could give that result to another step.
-    for (const call of asked) {
-      if (call.isFirst && !call.row) {
-        this.#journal.change(call, { isQueued: true });
-      }
-    }
-    // Otherwise the next turn asks for more, which can share the commit.
-    if (batch.length > 0 || !this.#hasTurn) this.#journal.save();
-    if (batch.length > 0) this.#attempts.start(batch);
-  }
-
-  /** Ends a wait with a message. It leaves the inbox or its keeper in the same commit. */
-  #deliver(call: Call, { name, bytes, row, at, keeper }: Offer): void {
-    this.#journal.end(call, {
-      value: { bytes },
-      message: messageNameFor(call, name),
-      ...call.interest.hasLost && { kept: { row, at } },
-    });
-    if (!keeper?.row) return this.#journal.takeFromInbox(row);
-    this.#journal.takeFromKeeper(keeper, keeper.row);
-    this.#place(keeper);
-  }
-
-  /** Ends a sleep, or a wait without a message. */
-  #timeOut(call: Call, now: number): void {
-    this.#advice.timedOut(call, now);
-    this.#journal.end(call, {});
-  }
-
-  #rejectOpen(): void {
-    for (const call of [...this.#journal.open]) {
-      if (call.isShielded) continue;
-      this.#advice.cancelled(call);
-      this.#journal.end(call, { error: CANCELLED, isCancelled: true });
-    }
-    // No step runs, so the shielded ones begin or wait anew.
-    this.#asked = [...this.#journal.open];
-    this.#attempts.clearReady();
-    this.#children.clear();
-    this.#waits.clear();
-    this.#journal.save();
-    this.#run.told();
   }
 
   /** Waits until something has happened, or for a time in ms. */

@@ -36,6 +36,11 @@ export class Waits {
     if (call.request.kind === "waitFor") this.#readers.add(wait);
   }
 
+  /** Lets no present wait take a message any more, as the function would never see it. */
+  refuseMessages(): void {
+    this.#readers.clear();
+  }
+
   /** Removes all waits. */
   clear(): void {
     while (this.#heap.length > 0) this.#heap.pop();

@@ -27,8 +27,8 @@ const RULES: Readonly<
   ],
   "29: a cancel does not overtake its start": [
     "children.ts",
-    "      post(item);",
-    "this.#scope.clock.after(1_500, () => post(item));",
+    "outbox.post([item]);",
+    "this.#context.scope.clock.after(1_500, () => outbox.post([item]));",
     "timeout",
     /has not ended|has no result|: Error,/,
   ],
@@ -104,8 +104,8 @@ const RULES: Readonly<
   ],
   "37: a call that is not awaited is made beyond the limit": [
     "execution.ts",
-    "this.#startChildren(true)",
-    "this.#startChildren(false)",
+    "this.#children.start(true)",
+    "this.#children.start(false)",
     "hasty",
     /: undefined: a,b,c,d$/m,
   ],
