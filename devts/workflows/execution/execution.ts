@@ -17,56 +17,26 @@
  * A step that an earlier owner still executes counts as running. After this node has lost the run in turn, the
  * execution is **detached**: its steps go on and its function sees their ends, but nothing is stored or begun.
  */
-import { callHandler, quoted } from "@devts/node/internal";
-import { PermanentError } from "../../work/attempts/errors.ts";
-import {
-  hasFailed,
-  INPUT,
-  keptBy,
-  OVERDUE,
-  STEP,
-  type StepRow,
-  type StoredValue,
-} from "../rows.ts";
-import type { RunError, RunState, Step } from "../types.ts";
-import {
-  errorOf,
-  readValue,
-  resultOf,
-  storeError,
-  storeValue,
-} from "../values.ts";
+import { OVERDUE, type StepRow, type StoredValue } from "../rows.ts";
+import type { RunError, RunState } from "../types.ts";
 import { Advice, SUCCESSOR } from "./advice.ts";
 import { Attempts } from "./attempts.ts";
-import {
-  type Call,
-  isChild,
-  isDo,
-  messageNameFor,
-  type Request,
-  stepOf,
-} from "./calls.ts";
+import { type Call, isChild, isDo } from "./calls.ts";
 import { Children } from "./children.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import type { ExecutedRun } from "./executed_run.ts";
+import { Invocation, ONLY_STEPS } from "./invocation.ts";
+import type { KeyedRow } from "./patches.ts";
 import { Journal } from "./journal.ts";
-import { Races } from "./races.ts";
 import { Readers } from "./readers.ts";
 import { Replay } from "./replay.ts";
 import { Scheduler } from "./scheduler.ts";
-import { Turns } from "./turns.ts";
 import { Waits } from "./waits.ts";
 
 /** Longest time between two calls of {@linkcode ExecutedRun.working}, in ms. */
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
-
-const ONLY_STEPS: RunError = {
-  name: "TypeError",
-  message:
-    "the function awaits something that is not a step, which a replay cannot repeat: move it into step.do()",
-};
 
 /** The end of an execution. */
 export interface Outcome {
@@ -88,31 +58,18 @@ export class Execution {
   readonly #context: WorkflowContext;
   readonly #run: ExecutedRun;
   readonly #replay: Replay;
-  /** Number of steps that the function has asked for. */
-  #total = 0;
-  /** Number of steps that it was refused. */
-  #refused = 0;
   readonly #journal: Journal;
   readonly #scheduler: Scheduler;
   readonly #readers: Readers;
   readonly #advice: Advice;
-  readonly #races = new Races((loser) => this.#advice.reached(loser));
   readonly #children: Children;
   readonly #attempts: Attempts;
-  /** The `order` of the last end that the function has seen. */
-  #lastSettled = 0;
-  /** The `order` of the last end in whose turn the function has asked for a step. */
-  #lastFollowed = -1;
-  /** `true` once it has reached a step whose result is lost. */
-  #hasLostResult = false;
   #hasStarted = false;
   #prepared: Promise<void> | null = null;
-  readonly #turns: Turns;
+  readonly #invocation: Invocation;
   #isStopped = false;
   #isDetached = false;
   #outcome: Outcome | null = null;
-  /** The errors that `cancel` has caused. */
-  readonly #cancellations = new WeakSet<object>();
   /** Lets `advance` go on; `null` unless it waits for running steps. */
   #continue: (() => void) | null = null;
 
@@ -121,14 +78,6 @@ export class Execution {
     this.#run = run;
     this.#readers = new Readers(run.inbox);
     this.#advice = new Advice(context, run.id);
-    this.#turns = new Turns(context.scope.clock, {
-      // The run goes on, as its function may still await the promise.
-      unhandled: (reason) => {
-        if (this.#isCancellation(reason)) return;
-        context.log.unhandledRejection(run.id, reason);
-      },
-      drew: (source) => this.#advice.drew(source),
-    });
     const waits = new Waits(this.#readers);
     this.#replay = new Replay(run.store);
     const journal = this.#journal = new Journal(context, run, this.#replay);
@@ -147,6 +96,19 @@ export class Execution {
       children,
       waits,
       advice: this.#advice,
+    });
+    this.#invocation = new Invocation(context, {
+      run,
+      replay: this.#replay,
+      journal,
+      readers: this.#readers,
+      advice: this.#advice,
+    }, {
+      hasOutcome: () => this.#outcome !== null,
+      asked: (call) => this.#asked(call),
+      ended: (outcome) => this.#ended(outcome),
+      fail: (error) => this.#fail(error),
+      progressed: (value) => this.#progressed(value),
     });
     if (this.#replay.left > 0) context.counts.replays++;
   }
@@ -250,17 +212,9 @@ export class Execution {
     return this.#outcome;
   }
 
-  /**
-   * Of a failed run: returns the failed steps after which the function has asked for no other. Any later step may
-   * rest on a failure, if only through a variable. A lost result counts once the error of the run has explained it.
-   * It also returns the patches that follow these failures, which a retry may not reach.
-   */
-  retriable(): (readonly [string, StepRow])[] {
-    return this.#run.store.entries<StepRow>(STEP).filter(([key, row]) =>
-      hasFailed(row) && !row.isCancelled &&
-        (row.isLost ? this.#hasLostResult : row.order > this.#lastFollowed) ||
-      this.#replay.patches.isAfter(key, this.#lastFollowed)
-    );
+  /** Returns the rows that a retry of the failed run deletes. */
+  retriable(): KeyedRow[] {
+    return this.#invocation.retriable();
   }
 
   /** Notes that a message with this name has arrived. */
@@ -320,175 +274,37 @@ export class Execution {
   #takeTurns(): Promise<void> {
     const expected = Number(!this.#hasStarted) + this.#journal.unseen +
       this.#replay.left;
-    return this.#turns.batch(expected, () => this.#turn());
-  }
-
-  #turn(): void {
-    if (!this.#hasTurn) return;
-    this.#turns.begin();
-    const next = this.#journal.nextEnd();
-    this.#races.beginTurn(next?.[0].interest);
-    if (!this.#hasStarted) return void this.#start();
-    if (!next) return;
-    const [call, row] = next;
-    this.#lastSettled = row.order ?? 0;
-    this.#advice.settled(call);
-    const kept = call.interest.hasLost && keptBy(row);
-    if (kept) {
-      return this.#readers.keep(
-        call,
-        kept.name,
-        () => this.#resolve(call, row),
-      );
-    }
-    if (!hasFailed(row)) return this.#resolve(call, row);
-    if (row.isLost) return this.#lose(row.error);
-    const error = errorOf(row.error);
-    if (row.isCancelled) this.#cancellations.add(error);
-    else this.#advice.failed();
-    call.interest.state = "rejected";
-    call.reject(error);
-  }
-
-  #resolve(call: Call, row: StepRow): void {
-    // A replay does not repeat a use inside a step, so the history must show it.
-    if (row.kept) this.#journal.change(call, { kept: undefined });
-    const message = messageNameFor(call, row.message);
-    const result = resultOf(this.#context.payloads, { ...row, message });
-    call.interest.state = "resolved";
-    // The application names the type of the result.
-    call.resolve(result as never);
-  }
-
-  async #start(): Promise<void> {
-    const { run, payloads } = this.#context;
-    this.#hasStarted = true;
-    let outcome: Outcome;
-    try {
-      const bytes = this.#run.store.get<Uint8Array>(INPUT) ?? new Uint8Array();
-      const step = { ...this.#stepOf(false), shielded: this.#stepOf(true) };
-      // `start` has checked the type of the input.
-      const input = readValue(payloads, { bytes }) as never;
-      const result: unknown = await callHandler(run, step, input);
-      const value = storeValue(payloads, result, "The result of the run");
-      outcome = { state: "done", value };
-    } catch (error) {
-      outcome = this.#isCancellation(error)
-        ? { state: "cancelled" }
-        : { state: "failed", error: storeError(error), thrown: error };
-    }
-    if (!this.#turns.isActive) return this.#fail(ONLY_STEPS);
-    const { value } = this.#outcome ??= outcome;
-    // Only an owner can start the calls that are left.
-    if (value && this.#isOver() && !this.#children.hasUnstarted) {
-      this.#run.own.conclude(this.#lastSettled, value);
-    }
-  }
-
-  #stepOf(isShielded: boolean): Step["shielded"] {
-    return stepOf(this.#context.scope, {
-      runId: this.#run.id,
-      ask: (name, request) => this.#ask(name, request, isShielded),
-      patched: (name, isRetired) => this.#patched(name, isRetired),
-      progress: (value) => this.#report(value),
+    return this.#invocation.inTurns(expected, () => {
+      if (!this.#hasTurn) return;
+      if (this.#hasStarted) return this.#invocation.settleNext();
+      this.#hasStarted = true;
+      this.#invocation.start();
     });
   }
 
-  /** The step has had its effect, so the function must not take it for a failure. */
-  #lose(error: RunError): void {
-    this.#hasLostResult = true;
-    this.#fail(error);
-  }
-
-  #isCancellation(error: unknown): boolean {
-    if (!(error instanceof Error)) return false;
-    const causes = error instanceof AggregateError ? error.errors : [];
-    return [error, error.cause, ...causes].some((one: unknown) =>
-      one instanceof Error && this.#cancellations.has(one)
-    );
-  }
-
-  #ask(name: string, request: Request, isShielded: boolean): Promise<never> {
-    const { promise, resolve, reject } = Promise.withResolvers<never>();
-    // A step that fails before it is awaited must not end the process.
-    promise.catch(() => {});
-    const interest = this.#races.watchStep(promise);
-    if (!this.#turns.isActive || !this.#hasRoom()) {
-      this.#rejectSoon(reject, this.#refuse(name));
-      return promise;
-    }
-    const { key, row } = this.#replay.next(name);
-    const [n, isFirst] = [this.#total, this.#lastFollowed < this.#lastSettled];
-    if (!this.#outcome) this.#lastFollowed = this.#lastSettled;
-    // It is a call of the kind of its request.
-    const call = {
-      name,
-      key,
-      n,
-      turn: this.#lastSettled,
-      isFirst,
-      request,
-      isShielded,
-      row,
-      interest,
-      resolve,
-      reject,
-    } as Call;
-    this.#advice.asked(call);
-    if (!this.#replay.match(call)) return promise;
-    if (isFirst && !row) this.#run.own.follow(this.#lastSettled, call);
+  #asked(call: Call): void {
     // Another branch may ask for work after the return, in the same turn.
     if (this.#outcome && (isDo(call) || isChild(call))) {
-      this.#run.own.conclude(this.#lastSettled, undefined);
+      this.#run.own.conclude(this.#invocation.turn, undefined);
     }
     this.#scheduler.place(call);
-    return promise;
   }
 
-  #patched(name: string, isRetired: boolean): boolean {
-    const { answers } = this.#replay.patches;
-    const known = answers.get(name);
-    if (known !== undefined) return known;
-    if (!this.#turns.isActive) throw this.#refuse(name);
-    const turn = this.#lastSettled;
-    const now = this.#context.scope.wallClock();
-    const place = { n: this.#total, turn, now, isRetired };
-    const added = this.#replay.matchPatch(name, place);
-    if (added) this.#run.own.patch(turn, added);
-    return answers.get(name) === true && this.#hasRoom();
-  }
-
-  #report(value: unknown): void {
-    const turn = this.#lastSettled;
-    if (this.#turns.isActive) this.#journal.progress.fromTurn(value, turn);
-    else if (!this.#isStopped && !this.#isDetached) {
-      this.#journal.progress.fromStep(value, turn, () => this.#continue?.());
+  #ended(outcome: Outcome): void {
+    const { value } = this.#outcome ??= outcome;
+    // Only an owner can start the calls that are left.
+    if (value && this.#isOver() && !this.#children.hasUnstarted) {
+      this.#run.own.conclude(this.#invocation.turn, value);
     }
   }
 
-  /** Fails the run, as a replay would not ask for this step, or the history has no room for it. Returns the error of the step. */
-  #refuse(name: string): Error {
-    const why = this.#turns.isActive
-      ? "does not fit into the history of its run"
-      : "was asked for inside another step, or after awaiting something that is not a step: use `step` only in the function of the workflow, and await only steps there";
-    const message = `the step ${quoted(name)} ${why}`;
-    this.#fail({ name: "TypeError", message });
-    return new PermanentError(message);
-  }
-
-  /** Rejects a refused step, so that `finally` frees what the function holds. A loop that catches this must still end. */
-  #rejectSoon(reject: (error: Error) => void, error: Error): void {
-    if (++this.#refused > this.#context.rules.maxSteps) return;
-    this.#turns.batch(1, () => reject(error));
-  }
-
-  /** Counts a step, and fails the run if its history is too long. */
-  #hasRoom(): boolean {
-    const { maxSteps } = this.#context.rules;
-    this.#total++;
-    if (this.#replay.left === 0) this.#advice.grown(this.#total);
-    if (this.#total > maxSteps) this.#exceed(`${maxSteps} steps: ${SUCCESSOR}`);
-    return this.#total <= maxSteps;
+  #progressed(value: unknown): void {
+    if (this.#isStopped || this.#isDetached) return;
+    this.#journal.progress.fromStep(
+      value,
+      this.#invocation.turn,
+      () => this.#continue?.(),
+    );
   }
 
   #checkSize(): boolean {

@@ -147,7 +147,7 @@ testRule(
     Promise.race([step.waitFor("m"), step.sleep("gap", HOUR)])
   ),
   {
-    file: "execution.ts",
+    file: "invocation.ts",
     code: "call.interest.hasLost && keptBy(row)",
     fault: "false",
   },
@@ -329,7 +329,7 @@ testRule("a loser does not pass on what a step has read", async (lab) => {
     (step, loser) => step.do("read", () => loser),
   );
   assertEquals(got, [{ data: 1 }, null]);
-}, { file: "execution.ts", code: "if (row.kept)", fault: "if (false)" });
+}, { file: "invocation.ts", code: "if (row.kept)", fault: "if (false)" });
 
 testRule(
   "an awaited wait comes before a later one that has lost",

@@ -56,7 +56,7 @@ testRule("a run that has passed a patch keeps the old branch", keepPaths, {
   fault: "true",
 });
 testRule("a run keeps its first answer for a patch", keepPaths, {
-  file: "execution.ts",
+  file: "invocation.ts",
   code: "if (known !== undefined) return known;",
   fault: "",
 });

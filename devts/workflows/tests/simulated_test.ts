@@ -94,7 +94,7 @@ const RULES: Readonly<
     /was provisioned after its refund/,
   ],
   "9: also if a step rests on them from a later turn": [
-    "execution.ts",
+    "invocation.ts",
     "row.order > this.#lastFollowed",
     "row.order !== this.#lastFollowed",
     /was provisioned after its refund/,
@@ -130,7 +130,7 @@ const RULES: Readonly<
     /is listed as undefined/,
   ],
   "14: the function does not learn of a lost result": [
-    "execution.ts",
+    "invocation.ts",
     "if (row.isLost) return this.#lose(row.error);",
     "",
     /takes its charge for failed/,

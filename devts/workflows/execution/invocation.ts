@@ -1,0 +1,282 @@
+/**
+ * One call of the function of a workflow. It gives the function its `step`, turns each use of that into a `Call`, and
+ * settles the promises of the steps that have ended: one in each turn, in their recorded order. It begins no step.
+ */
+import { callHandler, quoted } from "@devts/node/internal";
+import { PermanentError } from "../../work/attempts/errors.ts";
+import { hasFailed, INPUT, keptBy, STEP, type StepRow } from "../rows.ts";
+import type { WorkflowContext } from "../run/context.ts";
+import type { RunError, Step } from "../types.ts";
+import {
+  errorOf,
+  readValue,
+  resultOf,
+  storeError,
+  storeValue,
+} from "../values.ts";
+import { type Advice, SUCCESSOR } from "./advice.ts";
+import { type Call, messageNameFor, type Request, stepOf } from "./calls.ts";
+import type { ExecutedRun } from "./executed_run.ts";
+import type { Outcome } from "./execution.ts";
+import type { Journal } from "./journal.ts";
+import type { KeyedRow } from "./patches.ts";
+import { Races } from "./races.ts";
+import type { Readers } from "./readers.ts";
+import type { Replay } from "./replay.ts";
+import { Turns } from "./turns.ts";
+
+export const ONLY_STEPS: RunError = {
+  name: "TypeError",
+  message:
+    "the function awaits something that is not a step, which a replay cannot repeat: move it into step.do()",
+};
+
+/** The parts that an invocation works with. */
+export interface InvocationParts {
+  readonly run: Pick<ExecutedRun, "id" | "store" | "own">;
+  readonly replay: Replay;
+  readonly journal: Pick<Journal, "nextEnd" | "change" | "progress">;
+  readonly readers: Pick<Readers, "keep">;
+  readonly advice: Advice;
+}
+
+/** The execution, which learns what the function does. */
+export interface Invoker {
+  /** Returns true once the run has an outcome. */
+  hasOutcome(): boolean;
+  asked(call: Call): void;
+  /** Is called when the function returns or throws. */
+  ended(outcome: Outcome): void;
+  /** Is called for a mistake that the function cannot catch. */
+  fail(error: RunError): void;
+  /** Is called for `step.progress` inside a step. */
+  progressed(value: unknown): void;
+}
+
+export class Invocation {
+  readonly #context: WorkflowContext;
+  readonly #parts: InvocationParts;
+  readonly #invoker: Invoker;
+  readonly #turns: Turns;
+  readonly #races: Races;
+  /** The errors that `cancel` has caused. */
+  readonly #cancellations = new WeakSet<object>();
+  /** Number of steps that the function has asked for, and of those that it was refused. */
+  #total = 0;
+  #refused = 0;
+  #turn = 0;
+  /** The last turn in which the function has asked for a step. */
+  #lastFollowed = -1;
+  /** `true` once the function has reached a step whose result is lost. */
+  #hasLostResult = false;
+
+  constructor(
+    context: WorkflowContext,
+    parts: InvocationParts,
+    invoker: Invoker,
+  ) {
+    const { run, advice } = parts;
+    this.#context = context;
+    this.#parts = parts;
+    this.#invoker = invoker;
+    this.#races = new Races((loser) => advice.reached(loser));
+    this.#turns = new Turns(context.scope.clock, {
+      // The run goes on, as its function may still await the promise.
+      unhandled: (reason) => {
+        if (this.#isCancellation(reason)) return;
+        context.log.unhandledRejection(run.id, reason);
+      },
+      drew: (source) => advice.drew(source),
+    });
+  }
+
+  /** The `order` of the last end that the function has seen; 0 in its first turn. */
+  get turn(): number {
+    return this.#turn;
+  }
+
+  /** Calls `task` up to `count` times, each in a task of the event loop. It may call `start` or `settleNext` once. */
+  inTurns(count: number, task: () => void): Promise<void> {
+    return this.#turns.batch(count, task);
+  }
+
+  /** Calls the function, as its first turn. */
+  async start(): Promise<void> {
+    const { run, payloads } = this.#context;
+    const { store } = this.#parts.run;
+    this.#turns.begin();
+    this.#races.beginTurn();
+    let outcome: Outcome;
+    try {
+      const bytes = store.get<Uint8Array>(INPUT) ?? new Uint8Array();
+      const step = { ...this.#stepOf(false), shielded: this.#stepOf(true) };
+      // The `start` of the workflow has checked the type of the input.
+      const input = readValue(payloads, { bytes }) as never;
+      const result: unknown = await callHandler(run, step, input);
+      const value = storeValue(payloads, result, "The result of the run");
+      outcome = { state: "done", value };
+    } catch (error) {
+      outcome = this.#isCancellation(error)
+        ? { state: "cancelled" }
+        : { state: "failed", error: storeError(error), thrown: error };
+    }
+    if (this.#turns.isActive) this.#invoker.ended(outcome);
+    else this.#invoker.fail(ONLY_STEPS);
+  }
+
+  /** Shows the function the next end of a step, as one turn. */
+  settleNext(): void {
+    const { journal, readers, advice } = this.#parts;
+    const next = journal.nextEnd();
+    if (!next) return;
+    const [call, row] = next;
+    this.#turns.begin();
+    this.#races.beginTurn(call.interest);
+    this.#turn = row.order ?? 0;
+    advice.settled(call);
+    const kept = call.interest.hasLost && keptBy(row);
+    if (kept) {
+      return readers.keep(call, kept.name, () => this.#resolve(call, row));
+    }
+    if (!hasFailed(row)) return this.#resolve(call, row);
+    if (row.isLost) return this.#lose(row.error);
+    const error = errorOf(row.error);
+    if (row.isCancelled) this.#cancellations.add(error);
+    else advice.failed();
+    call.interest.state = "rejected";
+    call.reject(error);
+  }
+
+  /**
+   * Returns the failed steps that a retry of the run may repeat: those after which the function has asked for no other.
+   * Any later step may rest on a failure, if only through a variable. A lost result counts once the error of the run has
+   * explained it. It also returns the patches that follow these failures, which a retry may not reach.
+   */
+  retriable(): KeyedRow[] {
+    const { run, replay } = this.#parts;
+    return run.store.entries<StepRow>(STEP).filter(([key, row]) =>
+      hasFailed(row) && !row.isCancelled &&
+        (row.isLost ? this.#hasLostResult : row.order > this.#lastFollowed) ||
+      replay.patches.isAfter(key, this.#lastFollowed)
+    );
+  }
+
+  #resolve(call: Call, row: StepRow): void {
+    // A replay does not repeat a use inside a step, so the history must show it.
+    if (row.kept) this.#parts.journal.change(call, { kept: undefined });
+    const message = messageNameFor(call, row.message);
+    const result = resultOf(this.#context.payloads, { ...row, message });
+    call.interest.state = "resolved";
+    // The application names the type of the result.
+    call.resolve(result as never);
+  }
+
+  /** Fails the run for a lost result. The step has had its effect, so the function must not take it for a failure. */
+  #lose(error: RunError): void {
+    this.#hasLostResult = true;
+    this.#invoker.fail(error);
+  }
+
+  #isCancellation(error: unknown): boolean {
+    if (!(error instanceof Error)) return false;
+    const causes = error instanceof AggregateError ? error.errors : [];
+    return [error, error.cause, ...causes].some((one: unknown) =>
+      one instanceof Error && this.#cancellations.has(one)
+    );
+  }
+
+  #stepOf(isShielded: boolean): Step["shielded"] {
+    return stepOf(this.#context.scope, {
+      runId: this.#parts.run.id,
+      ask: (name, request) => this.#ask(name, request, isShielded),
+      patched: (name, isRetired) => this.#patched(name, isRetired),
+      progress: (value) => this.#report(value),
+    });
+  }
+
+  #ask(name: string, request: Request, isShielded: boolean): Promise<never> {
+    const { run, replay, advice } = this.#parts;
+    const { promise, resolve, reject } = Promise.withResolvers<never>();
+    // A step that fails before it is awaited must not end the process.
+    promise.catch(() => {});
+    const interest = this.#races.watchStep(promise);
+    if (!this.#turns.isActive || !this.#hasRoom()) {
+      this.#rejectSoon(reject, this.#refuse(name));
+      return promise;
+    }
+    const { key, row } = replay.next(name);
+    const turn = this.#turn;
+    const isFirst = this.#lastFollowed < turn;
+    if (!this.#invoker.hasOutcome()) this.#lastFollowed = turn;
+    // It is a call of the kind of its request.
+    const call = {
+      name,
+      key,
+      n: this.#total,
+      turn,
+      isFirst,
+      request,
+      isShielded,
+      row,
+      interest,
+      resolve,
+      reject,
+    } as Call;
+    advice.asked(call);
+    if (!replay.match(call)) return promise;
+    if (isFirst && !row) run.own.follow(turn, call);
+    this.#invoker.asked(call);
+    return promise;
+  }
+
+  #patched(name: string, isRetired: boolean): boolean {
+    const { run, replay } = this.#parts;
+    const { answers } = replay.patches;
+    const known = answers.get(name);
+    if (known !== undefined) return known;
+    if (!this.#turns.isActive) throw this.#refuse(name);
+    const turn = this.#turn;
+    const now = this.#context.scope.wallClock();
+    const added = replay.matchPatch(name, {
+      n: this.#total,
+      turn,
+      now,
+      isRetired,
+    });
+    if (added) run.own.patch(turn, added);
+    return answers.get(name) === true && this.#hasRoom();
+  }
+
+  #report(value: unknown): void {
+    if (!this.#turns.isActive) return this.#invoker.progressed(value);
+    this.#parts.journal.progress.fromTurn(value, this.#turn);
+  }
+
+  /** Counts a step, and fails the run if its history is too long. */
+  #hasRoom(): boolean {
+    const { replay, advice } = this.#parts;
+    const { maxSteps } = this.#context.rules;
+    this.#total++;
+    if (replay.left === 0) advice.grown(this.#total);
+    if (this.#total <= maxSteps) return true;
+    const message = `the run has more than ${maxSteps} steps: ${SUCCESSOR}`;
+    this.#invoker.fail({ name: "RangeError", message });
+    return false;
+  }
+
+  /** Fails the run, as a replay would not ask for this step, or the history has no room for it. Returns the error of the step. */
+  #refuse(name: string): Error {
+    const why = this.#turns.isActive
+      ? "does not fit into the history of its run"
+      : "was asked for inside another step, or after awaiting something that is not a step: use `step` only in the function of the workflow, and await only steps there";
+    const message = `the step ${quoted(name)} ${why}`;
+    this.#invoker.fail({ name: "TypeError", message });
+    return new PermanentError(message);
+  }
+
+  /** Rejects a refused step, so that `finally` frees what the function holds. A loop that catches this must still end. */
+  #rejectSoon(reject: (error: Error) => void, error: Error): void {
+    if (++this.#refused > this.#context.rules.maxSteps) return;
+    this.#turns.batch(1, () => reject(error));
+  }
+}
