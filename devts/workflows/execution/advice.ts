@@ -6,6 +6,7 @@
  */
 import { quoted, warnOnce } from "@devts/node/internal";
 import { type Call, isChild, isDo, messageNamesOf } from "./calls.ts";
+import type { Children } from "./children.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import { areRacesWatched, type Interest } from "./races.ts";
 
@@ -107,8 +108,8 @@ export class Advice {
   }
 
   /** Checks the oldest child that the function no longer awaits, after its turns. */
-  checkAbandoned(abandoned: () => Call | undefined): void {
-    const call = this.#hasNewFailure && abandoned();
+  checkAbandoned(children: Pick<Children, "abandoned">): void {
+    const call = this.#hasNewFailure && children.abandoned;
     this.#hasNewFailure = false;
     if (!call) return;
     const step = quoted(call.name);

@@ -1,33 +1,40 @@
 /**
- * One execution of the function of a run. It is a cache: the next one replays the history to the same point.
- * `../README.md` has the reason for each rule.
- *
- * The function only runs in **turns**. A turn is a task of the event loop that starts the function or settles one
- * step, together with the microtasks that follow. Between turns, `advance` stores what has ended, and begins what
- * the function has asked for:
+ * Decides when a run goes on, waits and ends. An execution is a cache: the next one replays the history to the same
+ * point. It alternates between turns of the function, and the steps that the function has asked for.
  *
  * ```text
- *             ┌─► waits ──┬──────────────────────┐
- *   asked ────┤     ▲     ▼                      ▼
- *     │       └─────┼─► ready ─► running ─► ended ─► settled in a turn
- *     │             └──── retry ───┘             ▲
- *     └────────── the history has its end ───────┘
+ *        first turn            returns                  no `do` is open
+ *   new ───────────► running ──────────► returned ──────────────────────► the run is done
+ *                       │                    │ mistake
+ *                       │ throws, mistake    ▼          no step runs
+ *                       └───────────────► aborted ──────────────────────► the run is failed or cancelled
  * ```
  *
- * A step that an earlier owner still executes counts as running. After this node has lost the run in turn, the
- * execution is **detached**: its steps go on and its function sees their ends, but nothing is stored or begun.
+ * - An aborted run is cancelled if its function has thrown the error of a cancel. Otherwise, it has failed.
+ * - A **mistake** is an error that the function cannot catch: it uses `step` outside a turn, awaits something that is no
+ *   step, reaches a result that could not be stored, or exceeds a limit of the history.
+ * - A run never ends while a `do` runs, here or on an earlier owner, or before it has repeated those that a crash has
+ *   interrupted. Open sleeps, waits and children do not delay its end.
+ * - `cancel` does not end a run. It rejects the open steps, and the function decides what follows.
+ * - While the history has a step that the function has not asked for, the run neither begins a step nor ends. It is
+ *   **blocked**, and a later execution tries again.
+ *
+ * `../run/runner.ts` stores the outcome. It ends a run by itself in three cases: the run has lost ten servers, a detached
+ * execution reports that its function has returned, or a stopped one reports a mistake.
+ *
+ * `../README.md` names the parts of an execution, and has the reason for each rule.
  */
 import { OVERDUE, type StepRow, type StoredValue } from "../rows.ts";
+import type { WorkflowContext } from "../run/context.ts";
 import type { RunError, RunState } from "../types.ts";
 import { Advice, SUCCESSOR } from "./advice.ts";
 import { Attempts } from "./attempts.ts";
 import { type Call, isChild, isDo } from "./calls.ts";
 import { Children } from "./children.ts";
-import type { WorkflowContext } from "../run/context.ts";
 import type { ExecutedRun } from "./executed_run.ts";
 import { Invocation, ONLY_STEPS } from "./invocation.ts";
-import type { KeyedRow } from "./patches.ts";
 import { Journal } from "./journal.ts";
+import type { KeyedRow } from "./patches.ts";
 import { Readers } from "./readers.ts";
 import { Replay } from "./replay.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -37,6 +44,35 @@ import { Waits } from "./waits.ts";
 const RENEWAL = OVERDUE / 6;
 /** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
+
+type State =
+  /** The function has not been called yet. */
+  | { readonly name: "new" }
+  /** The function gets a turn for each step that ends. */
+  | { readonly name: "running" }
+  /** The function gets no further turn. The `do` steps that it has asked for still finish, with their retries. */
+  | { readonly name: "returned"; readonly outcome: Outcome }
+  /** The function gets no further turn, and no step begins. */
+  | { readonly name: "aborted"; readonly outcome: Outcome };
+
+/**
+ * What an execution may do, in any state. It only moves down this list.
+ *
+ * - `owner`: it stores rows, and begins steps.
+ * - `detached`: the run has another owner. The running steps go on, and the function sees their ends.
+ * - `stopped`: the function gets no further turn. Its open promises stay pending.
+ */
+type Role = "owner" | "detached" | "stopped";
+
+/** What follows a round of `advance`. Times are in ms since 1970. */
+type Next =
+  /** Something has changed, so another round follows at once. */
+  | { readonly name: "again" }
+  /** Steps run. Another round follows at the next event, or at this time. */
+  | { readonly name: "pause"; readonly until: number }
+  /** No step runs, so the run can be evicted until the next event or this time. */
+  | { readonly name: "suspend"; readonly until: number }
+  | { readonly name: "end"; readonly outcome: Outcome };
 
 /** The end of an execution. */
 export interface Outcome {
@@ -57,60 +93,49 @@ export interface Branches {
 export class Execution {
   readonly #context: WorkflowContext;
   readonly #run: ExecutedRun;
+  readonly #advice: Advice;
   readonly #replay: Replay;
   readonly #journal: Journal;
-  readonly #scheduler: Scheduler;
   readonly #readers: Readers;
-  readonly #advice: Advice;
   readonly #children: Children;
   readonly #attempts: Attempts;
-  #hasStarted = false;
-  #prepared: Promise<void> | null = null;
+  readonly #scheduler: Scheduler;
   readonly #invocation: Invocation;
-  #isStopped = false;
-  #isDetached = false;
-  #outcome: Outcome | null = null;
-  /** Lets `advance` go on; `null` unless it waits for running steps. */
-  #continue: (() => void) | null = null;
+  #state: State = { name: "new" };
+  #role: Role = "owner";
+  /** The turns that `prepare` has begun; `null` once they are over. */
+  #prepared: Promise<void> | null = null;
+  /** Ends the pause of `advance`; `null` outside a pause. */
+  #resume: (() => void) | null = null;
 
   constructor(context: WorkflowContext, run: ExecutedRun) {
     this.#context = context;
     this.#run = run;
-    this.#readers = new Readers(run.inbox);
-    this.#advice = new Advice(context, run.id);
-    const waits = new Waits(this.#readers);
-    this.#replay = new Replay(run.store);
-    const journal = this.#journal = new Journal(context, run, this.#replay);
+    const advice = this.#advice = new Advice(context, run.id);
+    const replay = this.#replay = new Replay(run.store);
+    const journal = this.#journal = new Journal(context, run, replay);
+    const readers = this.#readers = new Readers(run.inbox);
+    const waits = new Waits(readers);
     const children = this.#children = new Children(context, run, journal);
-    const attempts = this.#attempts = new Attempts(
+    const resume = (): void => this.#resume?.();
+    const attempts = new Attempts(context, run, journal, waits, resume);
+    this.#attempts = attempts;
+    this.#scheduler = new Scheduler(
       context,
-      run,
-      journal,
-      waits,
-      () => this.#continue?.(),
+      { own: run.own, journal, attempts, children, waits, advice },
     );
-    this.#scheduler = new Scheduler(context, {
-      own: run.own,
-      journal,
-      attempts,
-      children,
-      waits,
-      advice: this.#advice,
-    });
-    this.#invocation = new Invocation(context, {
-      run,
-      replay: this.#replay,
-      journal,
-      readers: this.#readers,
-      advice: this.#advice,
-    }, {
+    const parts = { run, replay, journal, readers, advice };
+    this.#invocation = new Invocation(context, parts, {
       hasOutcome: () => this.#outcome !== null,
       asked: (call) => this.#asked(call),
       ended: (outcome) => this.#ended(outcome),
       fail: (error) => this.#fail(error),
-      progressed: (value) => this.#progressed(value),
+      progressed: (value) => {
+        if (this.#role !== "owner") return;
+        journal.progress.fromStep(value, this.#invocation.turn, resume);
+      },
     });
-    if (this.#replay.left > 0) context.counts.replays++;
+    if (replay.left > 0) context.counts.replays++;
   }
 
   get hasFailed(): boolean {
@@ -138,78 +163,20 @@ export class Execution {
   }
 
   /**
-   * Runs until no step does. Resolves to the outcome, to the time at which there is work again, or to `null`
+   * Goes on until no step runs. Resolves to the outcome, to the time at which there is work again, or to `null`
    * after `stop` or `detach`.
    */
   async advance(): Promise<Outcome | number | null> {
-    const { scope } = this.#context;
     if (this.#prepared) await this.#prepared;
     for (;;) {
       while (this.#hasTurn) await this.#takeTurns();
-      if (this.#isStopped || this.#isDetached) return null;
+      if (this.#role !== "owner") return null;
       this.#journal.save();
-      const isBlocked = this.#replay.left > 0;
-      if (isBlocked && this.#attempts.underWay === 0) {
-        const error = this.#replay.mismatch(
-          this.#outcome,
-          this.#scheduler.firstAsked,
-        );
-        return { state: "blocked", error };
-      }
-      this.#run.working(this.#attempts.takeProgress());
-      if (isBlocked) {
-        await this.#pause(Infinity);
-        continue;
-      }
-      // A run that ends compensates for nothing.
-      if (!this.#outcome) {
-        this.#advice.checkAbandoned(() => this.#children.abandoned);
-      }
-      const isOver = this.#isOver();
-      const isCancelling = this.#run.isCancelling() &&
-        !this.#scheduler.isShielded;
-      const isHeld = isCancelling || isOver;
-      // To cancel a run is also the way out if its step crashes servers.
-      if (isCancelling && this.#run.isSuspect()) {
-        this.#attempts.forgetInterrupted();
-      }
-      if (isHeld && this.#attempts.hasInterrupted) {
-        if (!this.#run.isLeaving()) {
-          this.#attempts.repeatInterrupted(this.#run.isCancelling());
-        } else if (this.#attempts.underWay === 0) return scope.wallClock();
-      }
-      if (isOver && this.#attempts.underWay === 0) return this.#conclude();
-      if (isCancelling && !isOver) {
-        this.#children.cancelAll();
-        this.#journal.save();
-      }
-      const isStill =
-        this.#attempts.underWay + Number(this.#children.holdsCancel) === 0;
-      if (isCancelling && isStill) {
-        this.#scheduler.rejectOpen();
-        this.#run.told();
-      } else if (!isHeld) {
-        this.#scheduler.begin(this.#outcome !== null, () => this.#checkSize());
-      }
-      if (this.#hasTurn || this.#journal.hasUnsaved) continue;
-      if (this.#isOver() !== isOver) continue;
-      const due = isHeld ? Infinity : this.#scheduler.due;
-      if (this.#attempts.underWay > 0) {
-        await this.#pause(due - scope.wallClock());
-      } else if (this.#attempts.hasReady && !isHeld) return scope.wallClock();
-      else if (this.#journal.open.size > 0) return due;
-      else this.#fail(ONLY_STEPS);
+      const next = this.#round();
+      if (next.name === "end") return next.outcome;
+      if (next.name === "suspend") return next.until;
+      if (next.name === "pause") await this.#pause(next.until);
     }
-  }
-
-  /** Returns the outcome. A call that the function has not awaited is still made, as a `do` is. */
-  #conclude(): Outcome | null {
-    if (this.#outcome?.state !== "done") return this.#outcome;
-    for (const call of this.#children.start(true)) {
-      this.#advice.notAwaited(call);
-    }
-    this.#journal.save();
-    return this.#outcome;
   }
 
   /** Returns the rows that a retry of the failed run deletes. */
@@ -220,36 +187,36 @@ export class Execution {
   /** Notes that a message with this name has arrived. */
   received(name: string): void {
     this.#readers.received(name);
-    this.#continue?.();
+    this.#resume?.();
   }
 
   /** Takes a row that was stored for a remote step, for the step that follows it, or for an answer. */
   adopt(key: string, row: StepRow): void {
     if (!this.#scheduler.adopt(key, row)) this.#replay.add(key, row);
-    this.#continue?.();
+    this.#resume?.();
   }
 
   /** Aborts the steps that run. The others are rejected once these have ended. */
   cancel(): void {
     this.#attempts.cancel();
-    this.#continue?.();
-  }
-
-  /** Ends the execution. It stores nothing from now on, and its open promises stay pending. */
-  stop(reason: Error): void {
-    this.#isStopped = true;
-    this.#journal.progress.discard();
-    this.#attempts.abandon(reason);
-    this.#continue?.();
+    this.#resume?.();
   }
 
   /** Lets the running steps go on, as the run has another owner. */
   detach(): void {
-    this.#isDetached = true;
-    this.#continue?.();
+    if (this.#role === "owner") this.#role = "detached";
+    this.#resume?.();
   }
 
-  /** After `detach`: resolves once the function has seen all ends. */
+  /** Ends the execution, and aborts its running steps. */
+  stop(reason: Error): void {
+    this.#role = "stopped";
+    this.#journal.progress.discard();
+    this.#attempts.abandon(reason);
+    this.#resume?.();
+  }
+
+  /** Resolves once the function of a detached execution has seen all ends. */
   async catchUp(): Promise<void> {
     while (this.#hasTurn) await this.#takeTurns();
   }
@@ -258,100 +225,179 @@ export class Execution {
   async branches(): Promise<Branches> {
     this.detach();
     await this.catchUp();
-    return {
-      answers: this.#replay.patches.needed,
-      matches: this.#replay.left === 0,
-    };
+    const { patches, left } = this.#replay;
+    return { answers: patches.needed, matches: left === 0 };
   }
 
-  // Turns
+  // Changes of the state
+
+  get #outcome(): Outcome | null {
+    return "outcome" in this.#state ? this.#state.outcome : null;
+  }
+
+  /** The outcome with which the run ends once no step runs; `null` while steps may still begin. */
+  get #finalOutcome(): Outcome | null {
+    const hasWork = this.#state.name === "returned" &&
+      this.#journal.hasOpenWork;
+    return hasWork ? null : this.#outcome;
+  }
 
   get #hasTurn(): boolean {
-    if (this.#isStopped) return false;
-    return !this.#hasStarted || !this.#outcome && this.#journal.unseen > 0;
+    if (this.#role === "stopped") return false;
+    const { name } = this.#state;
+    return name === "new" || name === "running" && this.#journal.unseen > 0;
   }
 
   #takeTurns(): Promise<void> {
-    const expected = Number(!this.#hasStarted) + this.#journal.unseen +
+    const expected = Number(this.#state.name === "new") + this.#journal.unseen +
       this.#replay.left;
     return this.#invocation.inTurns(expected, () => {
       if (!this.#hasTurn) return;
-      if (this.#hasStarted) return this.#invocation.settleNext();
-      this.#hasStarted = true;
+      if (this.#state.name === "running") return this.#invocation.settleNext();
+      this.#state = { name: "running" };
       this.#invocation.start();
     });
   }
 
+  /** Takes what the function has returned or thrown. */
+  #ended(outcome: Outcome): void {
+    if (this.#state.name !== "running") return;
+    const name = outcome.state === "done" ? "returned" : "aborted";
+    this.#state = { name, outcome };
+    // If the run moves, its next owner can end it with this result, unless there are children left to start.
+    const value = this.#finalOutcome?.value;
+    if (value && !this.#children.hasUnstarted) {
+      this.#run.own.conclude(this.#invocation.turn, value);
+    }
+  }
+
   #asked(call: Call): void {
-    // Another branch may ask for work after the return, in the same turn.
+    // Another branch may ask for work after the return, in the same turn. Then the result does not end the run yet.
     if (this.#outcome && (isDo(call) || isChild(call))) {
       this.#run.own.conclude(this.#invocation.turn, undefined);
     }
     this.#scheduler.place(call);
   }
 
-  #ended(outcome: Outcome): void {
-    const { value } = this.#outcome ??= outcome;
-    // Only an owner can start the calls that are left.
-    if (value && this.#isOver() && !this.#children.hasUnstarted) {
-      this.#run.own.conclude(this.#invocation.turn, value);
-    }
+  /** Aborts the run for a mistake. */
+  #fail(error: RunError): void {
+    const [{ name }, role] = [this.#state, this.#role];
+    if (name === "aborted" || name === "returned" && role === "stopped") return;
+    this.#state = { name: "aborted", outcome: { state: "failed", error } };
+    if (role === "stopped") this.#run.strayed(error, this.lastOrder);
+    if (role !== "owner") return;
+    this.#resume?.();
+    this.#run.wake();
   }
 
-  #progressed(value: unknown): void {
-    if (this.#isStopped || this.#isDetached) return;
-    this.#journal.progress.fromStep(
-      value,
-      this.#invocation.turn,
-      () => this.#continue?.(),
+  // The rounds between turns
+
+  #round(): Next {
+    const isBlocked = this.#replay.left > 0;
+    if (isBlocked && this.#attempts.underWay === 0) return this.#block();
+    this.#run.working(this.#attempts.takeProgress());
+    // The function may ask for the missing steps once the running ones have ended.
+    if (isBlocked) return { name: "pause", until: Infinity };
+    if (this.#state.name === "running") {
+      this.#advice.checkAbandoned(this.#children);
+    }
+    const outcome = this.#finalOutcome;
+    const isCancelling = this.#run.isCancelling() &&
+      !this.#scheduler.isShielded;
+    if (!outcome && !isCancelling) return this.#work();
+    if (!this.#repeatInterrupted(isCancelling)) {
+      return { name: "suspend", until: this.#context.scope.wallClock() };
+    }
+    return outcome ? this.#end(outcome) : this.#cancelSteps();
+  }
+
+  #block(): Next {
+    const { firstAsked } = this.#scheduler;
+    const error = this.#replay.mismatch(this.#outcome, firstAsked);
+    return { name: "end", outcome: { state: "blocked", error } };
+  }
+
+  /** Begins the steps that can. */
+  #work(): Next {
+    const hasReturned = this.#state.name === "returned";
+    this.#scheduler.begin(hasReturned, () => this.#checkSize());
+    // A server that drains starts no step, so the next owner must continue at once.
+    const isLeft = this.#attempts.hasReady && this.#attempts.underWay === 0;
+    return this.#wait(
+      isLeft ? this.#context.scope.wallClock() : this.#scheduler.due,
     );
   }
 
+  /** Cancels the children. Once they have answered and no step runs, it rejects the open steps. */
+  #cancelSteps(): Next {
+    this.#children.cancelAll();
+    this.#journal.save();
+    const isStill = this.#attempts.underWay === 0;
+    if (isStill && !this.#children.holdsCancel) {
+      this.#scheduler.rejectOpen();
+      this.#run.told();
+    }
+    return this.#wait(Infinity);
+  }
+
+  /** Ends the run once no step runs. */
+  #end(outcome: Outcome): Next {
+    if (this.#journal.hasUnsaved) return { name: "again" };
+    if (this.#attempts.underWay > 0) return { name: "pause", until: Infinity };
+    if (outcome.state === "done") {
+      // A call that the function has not awaited is still made, as a `do` is.
+      const started = this.#children.start(true);
+      for (const call of started) this.#advice.notAwaited(call);
+      this.#journal.save();
+    }
+    return { name: "end", outcome };
+  }
+
+  /** Decides how a run waits that has done all it can until a time. */
+  #wait(until: number): Next {
+    if (this.#hasTurn || this.#journal.hasUnsaved || this.#finalOutcome) {
+      return { name: "again" };
+    }
+    if (this.#attempts.underWay > 0) return { name: "pause", until };
+    if (this.#journal.open.size > 0) return { name: "suspend", until };
+    this.#fail(ONLY_STEPS);
+    return { name: "again" };
+  }
+
+  /**
+   * Repeats the steps that a crash has interrupted, although no other step may begin: without the crash, the run would
+   * have awaited them. Returns false if this server can only leave them to the next owner.
+   */
+  #repeatInterrupted(isCancelling: boolean): boolean {
+    const [run, attempts] = [this.#run, this.#attempts];
+    // To cancel a run is also the way out if its step crashes servers.
+    if (isCancelling && run.isSuspect()) attempts.forgetInterrupted();
+    if (!attempts.hasInterrupted) return true;
+    if (!run.isLeaving()) attempts.repeatInterrupted(run.isCancelling());
+    return attempts.underWay > 0;
+  }
+
+  /** Returns true if the history may grow. Otherwise, it aborts the run. */
   #checkSize(): boolean {
     const { store, inbox } = this.#run;
     const { maxBytes } = this.#context.rules;
     if (store.size - inbox.bytes <= maxBytes) return true;
-    this.#exceed(
-      `${maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`,
-    );
+    const message =
+      `the run has more than ${maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`;
+    this.#fail({ name: "RangeError", message });
     return false;
   }
 
-  #exceed(limit: string): void {
-    const message = `the run has more than ${limit}`;
-    this.#fail({ name: "RangeError", message });
-  }
-
-  /** Ends the run for a mistake that its function cannot handle. */
-  #fail(error: RunError): void {
-    const before = this.#outcome;
-    if (before && (before.state !== "done" || this.#isStopped)) return;
-    this.#outcome = { state: "failed", error };
-    if (this.#isStopped) {
-      return this.#run.strayed(error, this.#journal.lastOrder);
-    }
-    if (this.#isDetached) return;
-    this.#continue?.();
-    this.#run.wake();
-  }
-
-  // Between turns
-
-  /** Returns true if no step may begin any more. After a return, those that have work still finish it. */
-  #isOver(): boolean {
-    return this.#outcome !== null &&
-      (this.#outcome.state !== "done" || !this.#journal.hasOpenWork);
-  }
-
-  /** Waits until something has happened, or for a time in ms. */
-  async #pause(time: number): Promise<void> {
+  /** Waits until something has happened, or until a time. */
+  async #pause(until: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const { clock } = this.#context.scope;
+    const { clock, wallClock } = this.#context.scope;
     const limit = this.#run.isLeaving() ? LEAVING_CHECK : RENEWAL;
-    const cancel = clock.after(Math.max(0, Math.min(time, limit)), resolve);
-    this.#continue = resolve;
+    const time = Math.max(0, Math.min(until - wallClock(), limit));
+    const cancel = clock.after(time, resolve);
+    this.#resume = resolve;
     await promise;
-    this.#continue = null;
+    this.#resume = null;
     cancel();
   }
 }

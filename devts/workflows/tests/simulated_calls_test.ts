@@ -34,8 +34,8 @@ const RULES: Readonly<
   ],
   "30: cancel waits for the children": [
     "execution.ts",
-    "Number(this.#children.holdsCancel)",
-    "0",
+    "this.#children.holdsCancel",
+    "false",
     "cancel",
     /: begin: begin,undo,undo/,
   ],

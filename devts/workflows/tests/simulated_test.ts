@@ -46,8 +46,8 @@ const RULES: Readonly<
   ],
   "4: a suspension throws nothing": [
     "execution.ts",
-    "    this.#isStopped = true;\n",
-    "    this.#isStopped = true;\nfor (const call of this.#journal.open) call.reject(reason);",
+    '    this.#role = "stopped";\n',
+    '    this.#role = "stopped";\nfor (const call of this.#journal.open) call.reject(reason);',
     /has caught its suspension/,
   ],
   "5: the first execution also gets stored results": [
@@ -77,14 +77,14 @@ const RULES: Readonly<
   ],
   "8: cancel awaits the steps that run": [
     "execution.ts",
-    "isStill = this.#attempts.underWay + ",
-    "isStill = ",
+    "isStill = this.#attempts.underWay === 0",
+    "isStill = true",
     /refunds while it charges/,
   ],
   "8: also remote ones": [
     "execution.ts",
-    "isStill = this.#attempts.underWay + ",
-    "isStill = this.#attempts.underWay - this.#run.remote.size + ",
+    "isStill = this.#attempts.underWay === 0",
+    "isStill = this.#attempts.underWay === this.#run.remote.size",
     /is cancelled while its step runs/,
   ],
   "9: retry reopens only failures that nothing has handled": [
@@ -107,8 +107,8 @@ const RULES: Readonly<
   ],
   "11: a run fails if it awaits something that is not a step": [
     "execution.ts",
-    "else this.#fail(ONLY_STEPS);\n    }\n  }",
-    "else return Infinity;\n    }\n  }",
+    "this.#fail(ONLY_STEPS);",
+    'return { name: "suspend", until };',
     /stray has not ended/,
   ],
   "11: a run fails after it has lost ten servers": [
