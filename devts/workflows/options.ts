@@ -2,7 +2,7 @@
 import { getHeapStatistics } from "node:v8";
 import type { OptionNames } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
-import { checkNumber } from "../work/attempts/checks.ts";
+import { checkChoice, checkNumber } from "../work/attempts/checks.ts";
 import {
   checkRetryOptions,
   type RetryRules,
@@ -18,6 +18,7 @@ export interface WorkflowRules extends RetryRules {
   readonly keep: number;
   readonly keepFailed: number;
   readonly lease: number;
+  readonly messageIdScope: "name" | "run";
   /** `true` if the application has set no `lease`. It then ends early for a server that is presumed dead. */
   readonly isDefaultLease: boolean;
   /** Maximum number of steps of a run. Each replay reads them all. */
@@ -72,6 +73,7 @@ export const OPTIONS: OptionNames<WorkflowOptions> = {
   keep: true,
   keepFailed: true,
   lease: true,
+  messageIdScope: true,
   maxExecuting: true,
   ...OBJECTS_OPTIONS,
 };
@@ -97,6 +99,7 @@ export function rulesOf(
   const { attempts = 3, backoff = 1_000, runTimeout = 600_000 } = options;
   const { concurrency = 10, keep = DAY, keepFailed = 7 * DAY } = options;
   const { lease = 30_000, maxExecuting = limits.maxExecuting } = options;
+  const { messageIdScope = "name" } = options;
   const what = "Cannot use a workflow: ";
   checkRetryOptions(what, options);
   checkNumber(`${what}concurrency`, concurrency, 1);
@@ -105,6 +108,7 @@ export function rulesOf(
   checkNumber(`${what}keep`, keep, 1_000, Infinity, " of ms");
   checkNumber(`${what}keepFailed`, keepFailed, 1_000, Infinity, " of ms");
   checkNumber(`${what}lease`, lease, 1_000, DAY, " of ms");
+  checkChoice(`${what}messageIdScope`, messageIdScope, ["name", "run"]);
   const retries = { attempts, backoff, runTimeout };
   return {
     ...retries,
@@ -112,6 +116,7 @@ export function rulesOf(
     keep,
     keepFailed,
     lease,
+    messageIdScope,
     isDefaultLease: options.lease === undefined,
     ...limits,
     maxExecuting,

@@ -63,6 +63,13 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly lease?: number;
   /**
+   * The messages among which the `id` of `send` must be unique: those of a run with the same `name`, or all of that `run`.
+   * With `"run"`, only the first of several answers with one id counts.
+   *
+   * @default {"name"}
+   */
+  readonly messageIdScope?: "name" | "run";
+  /**
    * Time after which a run that waits is evicted from memory, in ms.
    *
    * @default {5_000}
@@ -385,7 +392,7 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
   ): Promise<boolean>;
   /**
    * Stores a message for {@linkcode Step.waitFor}, also before the run waits or has started. A message with
-   * the name and the `id` of an earlier one is dropped.
+   * the name and the `id` of an earlier one is dropped: see {@linkcode WorkflowOptions.messageIdScope}.
    *
    * @returns Resolves to false if the run is done or cancelled. Rejects with a {@linkcode WorkflowError} if it
    * has 10,000 unread messages.

@@ -35,19 +35,22 @@ export class Inbox {
     return this.#counted = { size: rows.length, bytes };
   }
 
-  /** Returns true if the run has got a message with this name and id, whether or not it has read it. */
+  /** Returns true if the run has got a duplicate of this message, whether or not it has read it. */
   has(name: string, id: string): boolean {
     const names = this.#store.get<readonly string[] | true>(SENT + id);
-    // 0.5.0 stores no name, so the message may be a duplicate.
+    if (this.#rules.messageIdScope === "run") return names !== undefined;
+    // `true` stands for all names. 0.5.0 has stored it for each id.
     return names === true || names?.includes(name) === true;
   }
 
   /** Returns false if there is no room. The limits of messages and of steps also bound the number of ids. */
   add(name: string, message: MessageRow, id: string | null): boolean {
-    const { maxMessages, maxBytes } = this.#rules;
+    const { maxMessages, maxBytes, messageIdScope } = this.#rules;
     const totals = this.#totals;
     if (totals.size >= maxMessages || totals.bytes > maxBytes / 2) return false;
-    if (id !== null) {
+    if (id !== null && messageIdScope === "run") {
+      this.#store.set(SENT + id, true);
+    } else if (id !== null) {
       const names = this.#store.get<readonly string[]>(SENT + id) ?? [];
       this.#store.set(SENT + id, [...names, name]);
     }

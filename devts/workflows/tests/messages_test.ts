@@ -125,6 +125,21 @@ testRule("messages are duplicates by name and id", byNameAndId, {
   fault: "names !== undefined",
 });
 
+Deno.test("with messageIdScope, an id counts across names, also after a deploy without the option", async () => {
+  await using lab = new Lab();
+  const run = (step: Step): Promise<unknown> => step.waitFor("never");
+  const before = await lab.deploy(run);
+  const id = await before.start();
+  await before.send(id, "yes", 1, { id: "first" });
+  const flow = await lab.deploy(run, { messageIdScope: "run" });
+  await flow.send(id, "no", 2, { id: "first" });
+  await flow.send(id, "no", 3, { id: "second" });
+  await flow.send(id, "yes", 4, { id: "second" });
+  const after = await lab.deploy(run);
+  await after.send(id, "yes", 5, { id: "second" });
+  assertEquals((await after.get(id))?.unread.map(({ data }) => data), [1, 3]);
+});
+
 /** Sends a message between a race that its wait has lost and the next wait. */
 function betweenRaces(race: (step: Step) => Promise<unknown>): Scenario {
   return async (lab) => {
