@@ -19,6 +19,7 @@ export interface WorkflowRules extends RetryRules {
   readonly keepFailed: number;
   readonly lease: number;
   readonly messageIdScope: "name" | "run";
+  readonly waitOrder: "latest" | "oldest";
   /** `true` if the application has set no `lease`. It then ends early for a server that is presumed dead. */
   readonly isDefaultLease: boolean;
   /** Maximum number of steps of a run. Each replay reads them all. */
@@ -74,6 +75,7 @@ export const OPTIONS: OptionNames<WorkflowOptions> = {
   keepFailed: true,
   lease: true,
   messageIdScope: true,
+  waitOrder: true,
   maxExecuting: true,
   ...OBJECTS_OPTIONS,
 };
@@ -99,7 +101,7 @@ export function rulesOf(
   const { attempts = 3, backoff = 1_000, runTimeout = 600_000 } = options;
   const { concurrency = 10, keep = DAY, keepFailed = 7 * DAY } = options;
   const { lease = 30_000, maxExecuting = limits.maxExecuting } = options;
-  const { messageIdScope = "name" } = options;
+  const { messageIdScope = "name", waitOrder = "latest" } = options;
   const what = "Cannot use a workflow: ";
   checkRetryOptions(what, options);
   checkNumber(`${what}concurrency`, concurrency, 1);
@@ -109,6 +111,7 @@ export function rulesOf(
   checkNumber(`${what}keepFailed`, keepFailed, 1_000, Infinity, " of ms");
   checkNumber(`${what}lease`, lease, 1_000, DAY, " of ms");
   checkChoice(`${what}messageIdScope`, messageIdScope, ["name", "run"]);
+  checkChoice(`${what}waitOrder`, waitOrder, ["latest", "oldest"]);
   const retries = { attempts, backoff, runTimeout };
   return {
     ...retries,
@@ -117,6 +120,7 @@ export function rulesOf(
     keepFailed,
     lease,
     messageIdScope,
+    waitOrder,
     isDefaultLease: options.lease === undefined,
     ...limits,
     maxExecuting,

@@ -70,6 +70,13 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly messageIdScope?: "name" | "run";
   /**
+   * Which of several open waits for a name gets a message. `"oldest"` suits parallel branches that wait for the same name.
+   * `"latest"` suits a loop that leaves waits behind. With both, the losers of `Promise.race` come last.
+   *
+   * @default {"latest"}
+   */
+  readonly waitOrder?: "latest" | "oldest";
+  /**
    * Time after which a run that waits is evicted from memory, in ms.
    *
    * @default {5_000}

@@ -114,7 +114,10 @@ export class Execution {
     const advice = this.#advice = new Advice(context, run.id);
     const replay = this.#replay = new Replay(run.store);
     const journal = this.#journal = new Journal(context, run, replay);
-    const readers = this.#readers = new Readers(run.inbox);
+    const readers = this.#readers = new Readers(
+      run.inbox,
+      context.rules.waitOrder,
+    );
     const waits = new Waits(readers);
     const children = this.#children = new Children(context, run, journal);
     const resume = (): void => this.#resume?.();

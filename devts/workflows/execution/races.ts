@@ -23,6 +23,8 @@ const interests = new WeakMap<object, Interest>();
 let inspected: unknown = null;
 /** The races of the function whose turn runs. */
 let current: Races | null = null;
+/** Number of promises that have been watched. It tells which of them existed at a use. */
+let watched = 0;
 
 /** What the function of a run has done with a promise. */
 export class Interest {
@@ -33,8 +35,9 @@ export class Interest {
   /** Of a step: the wrapper that seems to await it. */
   wrapper: Interest | undefined;
   state: "pending" | "resolved" | "rejected" = "pending";
-  /** `true` after a use outside of a race. */
-  #isAwaited = false;
+  readonly #number = ++watched;
+  /** The number of the newest promise at the last use of this one outside of a race; 0 without such a use. */
+  #awaitedAt = 0;
   #wasRaced = false;
   #openRaces = 0;
   readonly isStep: boolean;
@@ -44,7 +47,7 @@ export class Interest {
   }
 
   get #hasListeners(): boolean {
-    return this.#isAwaited || this.#openRaces > 0;
+    return this.#awaitedAt > 0 || this.#openRaces > 0;
   }
 
   /** `true` if only races have used it, and all are decided. No code would see it settle. */
@@ -58,11 +61,17 @@ export class Interest {
       this.state === "pending" && this.wrapper?.hasLost === true;
   }
 
+  /** Returns true if the function has set a newer promise aside unused, and has then awaited this one. */
+  isAwaitedBefore(newer: Interest): boolean {
+    const isUnused = newer.#awaitedAt === 0 && !newer.#wasRaced;
+    return isUnused && this.#awaitedAt >= newer.#number;
+  }
+
   use(isRace: boolean): void {
     // Further code awaits it, beside the wrapper.
-    if (this.#isAwaited) this.wrapper = undefined;
+    if (this.#awaitedAt > 0) this.wrapper = undefined;
     if (isRace) this.#openRaces++;
-    else this.#isAwaited = true;
+    else this.#awaitedAt = watched;
     this.#wasRaced ||= isRace;
     this.onUse?.();
     this.onRevival?.();

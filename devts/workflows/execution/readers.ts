@@ -1,5 +1,5 @@
 /**
- * Decides which wait gets a message.
+ * Hands the messages of a run to its waits, in the order of their arrival. `wait_queue.ts` chooses the wait.
  *
  * A wait that has lost a race stays open, as the function may use it again. If no other wait wants a message, such a
  * wait takes it, but only as its **keeper**: its promise stays pending, so no code has seen the message.
@@ -17,12 +17,7 @@ import TinyQueue from "tinyqueue";
 import { arrivalOf, keptBy, type Message } from "../rows.ts";
 import { type Call, messageNamesOf } from "./calls.ts";
 import type { Inbox } from "../run/inbox.ts";
-import type { Interest } from "./races.ts";
-
-export interface Wait {
-  readonly call: Call;
-  isOver: boolean;
-}
+import { type Wait, type WaitOrder, WaitQueue } from "./wait_queue.ts";
 
 /** The next message with a name, and the wait that gets it. */
 export interface Offer extends Message {
@@ -31,22 +26,11 @@ export interface Offer extends Message {
   readonly keeper: Call | undefined;
 }
 
-/** The order of waits: awaited ones, those whose wrapper has lost, and those that have lost themselves. */
-const RANKS: readonly ((interest: Interest) => boolean)[] = [
-  ({ mayHaveLost }) => !mayHaveLost,
-  ({ hasLost }) => !hasLost,
-  () => true,
-];
-
-/** Within a rank, the latest turn comes first, and then the oldest wait. */
-function byTurn({ call: a }: Wait, { call: b }: Wait): number {
-  return b.turn - a.turn || a.n - b.n;
-}
-
 export class Readers {
   readonly #inbox: Inbox;
-  /** For each name and rank, its waits, and some that are over or no longer have that rank. */
-  readonly #queues = new Map<string, TinyQueue<Wait>[]>();
+  readonly #order: WaitOrder;
+  /** The waits for each name. */
+  readonly #queues = new Map<string, WaitQueue>();
   /** For each name, its keepers, the oldest message first. The messages in the inbox are newer. */
   readonly #keepers = new Map<string, Set<Call>>();
   /** The names whose offers must be looked up again. */
@@ -59,7 +43,8 @@ export class Readers {
     (a, b) => arrivalOf(a.row) < arrivalOf(b.row) ? -1 : 1,
   );
 
-  constructor(inbox: Inbox) {
+  constructor(inbox: Inbox, order: WaitOrder) {
+    this.#order = order;
     this.#inbox = inbox;
   }
 
@@ -73,10 +58,9 @@ export class Readers {
     // A use raises the rank of a wait that has lost.
     wait.call.interest.onUse = () => this.add(wait);
     for (const name of messageNamesOf(wait.call)) {
-      const queues = this.#queues.get(name) ??
-        RANKS.map(() => new TinyQueue([], byTurn));
-      for (const queue of queues) queue.push(wait);
-      this.#queues.set(name, queues);
+      const queue = this.#queues.get(name) ?? new WaitQueue(this.#order);
+      queue.add(wait);
+      this.#queues.set(name, queue);
       this.#changed.add(name);
     }
   }
@@ -140,11 +124,8 @@ export class Readers {
   }
 
   #readerOf(name: string): Wait | undefined {
-    for (const [rank, queue] of this.#queues.get(name)?.entries() ?? []) {
-      for (let wait; (wait = queue.peek()); queue.pop()) {
-        if (!wait.isOver && RANKS[rank]?.(wait.call.interest)) return wait;
-      }
-    }
-    this.#queues.delete(name);
+    const wait = this.#queues.get(name)?.first;
+    if (!wait) this.#queues.delete(name);
+    return wait;
   }
 }

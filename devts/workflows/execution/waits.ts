@@ -1,7 +1,8 @@
 /** The steps of a run that wait: for a time, for a message, or for their next attempt. A `call` waits for its timeout. */
 import TinyQueue from "tinyqueue";
 import { type Call, isChild, isDo } from "./calls.ts";
-import type { Offer, Readers, Wait } from "./readers.ts";
+import type { Offer, Readers } from "./readers.ts";
+import type { Wait } from "./wait_queue.ts";
 
 /** The end of a wait. */
 export interface Wakeup {

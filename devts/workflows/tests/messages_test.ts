@@ -3,7 +3,13 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { eventually } from "../../../node/tests/_support.ts";
-import { type Step, type Workflow, workflow, WorkflowError } from "../mod.ts";
+import {
+  type Step,
+  type Workflow,
+  workflow,
+  WorkflowError,
+  type WorkflowOptions,
+} from "../mod.ts";
 import { type Scenario, testRule } from "./_faults.ts";
 import { DAY, HOUR, Lab } from "./_lab.ts";
 
@@ -101,7 +107,7 @@ Deno.test("a loop that races a wait gets its message", async () => {
   await inLoop(lab);
 });
 testRule("it also does in a hand-made race", latestFirst, {
-  file: "readers.ts",
+  file: "wait_queue.ts",
   code: "b.turn - a.turn",
   fault: "a.turn - b.turn",
 });
@@ -361,7 +367,7 @@ testRule(
     await lab.clock.advance(2 * HOUR);
     assertEquals(await flow.result(id), { data: 1 });
   },
-  { file: "readers.ts", code: "!mayHaveLost", fault: "true" },
+  { file: "wait_queue.ts", code: "!mayHaveLost", fault: "true" },
 );
 
 Deno.test("the log warns if a wait that has lost a race unseen takes a message", async () => {
@@ -494,6 +500,60 @@ Deno.test("waits that the function still awaits all get their messages", async (
   for (const n of [1, 2, 3]) await flow.send(id, "vote", n);
   assertEquals(await flow.result(id), [2, 3, 1]);
 });
+
+type Waiting = Promise<{ readonly data: unknown } | null>;
+
+/** Sends 1 and 2 to a function with waits of two turns, and expects what `use` returns after a replay. */
+function twoWaits(
+  use: (
+    older: Waiting,
+    ask: () => Waiting,
+    step: Step,
+  ) => Promise<Awaited<Waiting>[]>,
+  expected: readonly number[],
+  options: WorkflowOptions = {},
+): Scenario {
+  return async (lab) => {
+    const flow = await lab.deploy(async (step) => {
+      const older = step.waitFor("m");
+      await step.do("between", () => {});
+      const messages = await use(older, () => step.waitFor("m"), step);
+      await step.sleep("replay", HOUR);
+      return messages.map((one) => one?.data);
+    }, options);
+    const id = await flow.start();
+    await lab.clock.advance(0);
+    for (const n of [1, 2]) await flow.send(id, "m", n);
+    await lab.clock.advance(2 * HOUR);
+    assertEquals(await flow.result(id), expected);
+  };
+}
+
+testRule(
+  "a wait that is set aside leaves the message to the older one that the function awaits",
+  twoWaits(async (older, ask) => {
+    const newer = ask();
+    return [await older, await newer];
+  }, [1, 2]),
+  { file: "wait_queue.ts", code: "? oldest : wait", fault: "? wait : wait" },
+);
+testRule(
+  "it does not leave it to one that the function may have left behind",
+  twoWaits(async (older, ask, step) => {
+    older.then(() => {});
+    const newer = ask();
+    await step.sleep("remind", HOUR);
+    return [await newer];
+  }, [1]),
+  { file: "races.ts", code: ">= newer.#number", fault: "> 0" },
+);
+testRule(
+  "with waitOrder, waits that are awaited together get their messages by age",
+  twoWaits((older, ask) => Promise.all([older, ask()]), [1, 2], {
+    waitOrder: "oldest",
+  }),
+  { file: "wait_queue.ts", code: "ORDERS[order]", fault: "ORDERS.latest" },
+);
 
 Deno.test("a workflow declares the names and the data of its messages", async () => {
   interface Messages {
