@@ -1,6 +1,6 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
-import { assertEquals } from "@std/assert";
-import { ROOT } from "../tools/members.ts";
+import { assert, assertEquals } from "@std/assert";
+import { filesUnder, ROOT } from "../tools/members.ts";
 import { checkoutOf, type Release, VERSIONS } from "./harness/released.ts";
 
 /** Messages in the tests of released versions that have another wording today. */
@@ -81,16 +81,22 @@ async function copyPackages(root: URL): Promise<void> {
   }).output();
 }
 
-/** Returns the tests that differ from those of this checkout, or whose program does. */
+/** Returns the tests that differ from those of this checkout, or whose program does. The others already run as ours. */
 async function changedTests(root: URL): Promise<string[]> {
+  const all = await Array.fromAsync(
+    filesUnder(new URL("examples/", root), "_test.ts"),
+  );
+  assert(all.length > 0, "The release has no tests of examples");
   const tests: string[] = [];
-  for await (const { name } of Deno.readDir(new URL("examples/", root))) {
-    if (!name.endsWith("_test.ts") || SKIPPED.test(name)) continue;
+  for (const { href } of all) {
+    const test = href.slice(`${root}examples/`.length);
+    const name = test.replace("tests/", "");
+    if (SKIPPED.test(name)) continue;
     const program = name.replace("_test.ts", ".ts");
     const isSame =
-      await example(root, name) === await example(ROOT, `tests/${name}`) &&
+      await example(root, test) === await example(ROOT, `tests/${name}`) &&
       await example(root, program) === await example(ROOT, program);
-    if (!isSame) tests.push(`examples/${name}`);
+    if (!isSame) tests.push(`examples/${test}`);
   }
   return tests;
 }

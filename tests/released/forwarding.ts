@@ -19,6 +19,10 @@ const UNPUBLISHED = /^(?:bench|examples|tests|tools)\//;
 const DECLARATION =
   /^export (?:async |abstract )?(?:function\*?|class|const|let) (\w+)/gm;
 const LIST = /^export \{([^}]*)\}/gm;
+/** The module with which tests plant faults in the text of the implementation. */
+export const MUTANTS = "node/coordination/tests/_mutant.ts";
+/** The error that ends a test at its planted fault, as that quotes the old code. Its scenario has passed by then. */
+export const NO_MUTANT = "The planted faults of a release do not apply";
 
 /** The modules and packages of a checkout. */
 export interface Tree {
@@ -84,6 +88,10 @@ export async function forwardToThisCheckout(release: Tree): Promise<void> {
       : entryLines(entry, source, ours);
     await Deno.writeTextFile(new URL(path, release.root), lines.join("\n"));
   }
+  await Deno.writeTextFile(
+    new URL(MUTANTS, release.root),
+    `export async function importMutant() { throw new Error("${NO_MUTANT}"); }`,
+  );
   const scopes = { [ROOT.href]: await importMapOf(ours, release.root) };
   for await (const file of filesUnder(release.root, "deno.json")) {
     const config = parseConfig(await Deno.readTextFile(file));

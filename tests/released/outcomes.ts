@@ -1,5 +1,6 @@
 /** Runs test files of a release with its own runner, and compares what happened with the exceptions. */
 import type { Exception } from "./exceptions.ts";
+import { NO_MUTANT } from "./forwarding.ts";
 
 /** How a test or a step has ended. */
 export interface Outcome {
@@ -69,6 +70,12 @@ function unescaped(xml: string): string {
   return xml.replace(/&(\w+);/g, (all, name: string) => ENTITIES[name] ?? all);
 }
 
+/** Returns true if a test got as far as its planted fault, or is a step that only plants one. */
+function failsAtPlantedFault({ test, error }: Outcome): boolean {
+  return error.startsWith(`Error: ${NO_MUTANT}`) ||
+    / > +finds a fault in: /.test(test);
+}
+
 /** Returns a message for each file without tests, each failure that is no exception, and each needless exception. */
 export function problemsOf(
   files: readonly string[],
@@ -83,6 +90,7 @@ export function problemsOf(
     .filter((file) => !outcomes.some((outcome) => outcome.file === file));
   const failed = outcomes.filter((outcome) =>
     outcome.state === "failed" &&
+    !failsAtPlantedFault(outcome) &&
     !exceptions.some((exception) => covers(exception, outcome))
   );
   const needless = exceptions.filter((exception) =>

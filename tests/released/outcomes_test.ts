@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { NO_MUTANT } from "./forwarding.ts";
 import { type Outcome, problemsOf, runTests } from "./outcomes.ts";
 
 /** Writes test files into a folder, and runs them. */
@@ -67,4 +68,15 @@ Deno.test("an exception covers only its own failure, and only while it is needed
     "a_test.ts has run no test",
     needless,
   ]);
+});
+
+Deno.test("a test may end at its planted fault, but not before", () => {
+  const problems = (error: string): string[] =>
+    problemsOf(
+      [],
+      [{ file: "a_test.ts", test: "a", state: "failed", error }],
+      [],
+    );
+  assertEquals(problems(`Error: ${NO_MUTANT}`), []);
+  assertEquals(problems("Error: 1 < 2"), ["a_test.ts: a\nError: 1 < 2"]);
 });

@@ -6,11 +6,11 @@
  * - needs internal modules, and starts no node,
  * - has no test of its own, but only calls a conformance suite, which would be ours,
  * - is a search over seeds: `simulated…_test.ts`, or
- * - plants faults in the text of the implementation, with `_mutant.ts`.
+ * - plants faults in the text of the implementation, with `_mutant.ts`, and does not itself call `createNode`.
  */
 import { resolve } from "../../tools/import_graph.ts";
 import { scan } from "../../tools/scan.ts";
-import { entryOf, isProduct, type Tree } from "./forwarding.ts";
+import { entryOf, isProduct, MUTANTS, type Tree } from "./forwarding.ts";
 
 const FILES = /^(?:devts|node\/objects|node\/tests)\/.*_test\.ts$/;
 const SEARCH = /\/simulated\w*_test\.ts$/;
@@ -26,11 +26,12 @@ export function publicTests(release: Tree): string[] {
 function isPublic(release: Tree, test: string): boolean {
   const isInternal = (path: string): boolean =>
     isProduct(path) && entryOf(release, path) === null;
-  if (!release.sources.get(test)?.includes("Deno.test(")) return false;
+  const source = release.sources.get(test) ?? "";
+  if (!source.includes("Deno.test(")) return false;
   const own = importsOf(release, test);
   const subject = test.replace(/_test\.ts$/, ".ts");
   if (own.includes(subject) && isInternal(subject)) return false;
-  if (own.some((path) => path.endsWith("/_mutant.ts"))) return false;
+  if (own.includes(MUTANTS) && !source.includes("createNode(")) return false;
   const files = new Set([test]);
   let needsInternals = false;
   // The loop also visits the support files that it adds.
