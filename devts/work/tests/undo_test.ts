@@ -9,6 +9,7 @@ import { topic } from "../../topics/mod.ts";
 const ALARM = Date.UTC(2100, 0, 1);
 const IDLE = 5_000;
 const LONG = "x".repeat(2_000_000);
+const STAY = "earlier changes stay";
 
 class Money {}
 
@@ -77,6 +78,20 @@ async function start() {
     // deno-lint-ignore require-await -- applications write such methods
     async soon(n: number, end: End): Promise<unknown> {
       return this.now(n, end);
+    }
+    /** Passes the outcome of `soon` through a number of helpers. */
+    // deno-lint-ignore require-await -- applications write such methods
+    async deep(n: number, end: End, helpers: number): Promise<unknown> {
+      return helpers === 0 ? this.soon(n, end) : this.deep(n, end, helpers - 1);
+    }
+    /** Catches a refusal, and then waits for ever. */
+    async tolerate(n: number): Promise<void> {
+      await this.soon(n, "row").catch(() => new Promise(() => {}));
+    }
+    async early(n: number): Promise<unknown> {
+      this.book(n);
+      await new Promise<void>((resolve) => clock.after(1, resolve));
+      return new Money();
     }
     async late(n: number, end: End): Promise<unknown> {
       await new Promise<void>((resolve) => clock.after(10, resolve));
@@ -192,6 +207,38 @@ for (const method of ["now", "soon"] as const) {
     await bank.assertBooked([1, 2, 3]);
   });
 }
+
+Deno.test("each refusal undoes a method behind any number of async helpers", async () => {
+  await using bank = await start();
+  await bank.clock.pass(1_000);
+  for (const helpers of [0, 20]) {
+    for (const end of REFUSALS) {
+      const call = bank.clock.settle(bank.ada.deep(2, end, helpers));
+      const { message } = await assertRejects(() => call, Error, "Cannot");
+      assertEquals(message.includes(STAY), false, end);
+    }
+  }
+  await bank.assertBooked([1]);
+});
+
+Deno.test("later calls wait while a refusal passes through helpers, but not for a method that catches it", async () => {
+  await using bank = await start();
+  const refused = assertRejects(() => bank.ada.deep(2, "row", 20));
+  bank.ada.tolerate(3).catch(() => {});
+  await bank.clock.settle(Promise.all([refused, bank.ada.book(4)]));
+  await bank.assertBooked([1, 3, 4]);
+});
+
+Deno.test("a refusal says that changes stay if they were seen, or if the method has awaited", async () => {
+  await using bank = await start();
+  const { ada, clock } = bank;
+  const seen = assertRejects(() => ada.deep(2, "result", 20), Error, STAY);
+  assertEquals(await clock.settle(ada.peek()), 2);
+  await clock.settle(seen);
+  await assertRejects(() => clock.settle(ada.early(3)), Error, STAY);
+  await assertRejects(() => clock.settle(ada.late(4, "row")), Error, STAY);
+  await bank.assertBooked([1, 2, 3, 4]);
+});
 
 Deno.test("the items of the call before do not commit a refused async method", async () => {
   await using bank = await start();

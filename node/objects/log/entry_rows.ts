@@ -160,14 +160,9 @@ export class EntryRows {
       while (this.hasTrimmed && !owner.isLeaving) {
         const kept = this.#kept;
         const rows = await this.#select(this.first, kept);
-        while (owner.store.undo.isParked) await Promise.resolve();
-        if (owner.signal.aborted || !owner.change()) return;
-        const trimmed = rows.filter(([name]) => numberOf(name) < kept);
-        for (const [name, { length }] of trimmed) {
-          this.#cold.remove(name, length);
+        if (!await owner.store.undo.after(() => this.#delete(rows, kept))) {
+          return;
         }
-        const last = trimmed.at(-1);
-        this.first = last ? numberOf(last[0]) + 1 : kept;
         if (!await owner.committed()) return;
       }
     } catch (error) {
@@ -181,6 +176,18 @@ export class EntryRows {
       owner.retained--;
       this.#isSweeping = false;
     }
+  }
+
+  /** Deletes the rows of a page that precede the number `kept`. Returns false if the object has left this server. */
+  #delete(rows: ColdPage["rows"], kept: number): boolean {
+    if (this.#owner.signal.aborted || !this.#owner.change()) return false;
+    const trimmed = rows.filter(([name]) => numberOf(name) < kept);
+    for (const [name, { length }] of trimmed) {
+      this.#cold.remove(name, length);
+    }
+    const last = trimmed.at(-1);
+    this.first = last ? numberOf(last[0]) + 1 : kept;
+    return true;
   }
 
   #select(

@@ -139,26 +139,27 @@ export class ObjectLog implements Log<unknown> {
   /** Resolves to the entries from a place, which nobody has checked. They may not be committed yet. */
   async page(place: unknown): Promise<Page> {
     const { undo } = this.#owner.store;
-    for (;;) {
-      const clears = this.#clears;
-      const from = place === "start"
-        ? this.#start
-        : Number.isSafeInteger(place)
-        ? Number(place)
-        : this.#end;
-      if (from < this.#start || from >= this.#end) return this.#pageOf(from);
-      const entries = await this.#rows.read(
-        this.#base + from,
-        this.#base + this.#end,
-        Math.min(PAGE_BYTES, this.#room),
-      );
-      while (undo.isParked) await Promise.resolve();
-      if (clears !== this.#clears || from < this.#start) continue;
+    const clears = this.#clears;
+    const from = place === "start"
+      ? this.#start
+      : Number.isSafeInteger(place)
+      ? Number(place)
+      : this.#end;
+    if (from < this.#start || from >= this.#end) return this.#pageOf(from);
+    const entries = await this.#rows.read(
+      this.#base + from,
+      this.#base + this.#end,
+      Math.min(PAGE_BYTES, this.#room),
+    );
+    return await undo.after(() => {
+      if (clears !== this.#clears || from < this.#start) {
+        return this.page(place);
+      }
       if (entries.length > 0) return this.#pageOf(from, entries);
       throw new Error(
         `Cannot read the log of ${this.#owner.title}: its storage lacks the entry at ${from}; restore a backup, or trim the log`,
       );
-    }
+    });
   }
 
   /** Returns the alarm of the object in a key that has this stored one. */

@@ -272,43 +272,47 @@ export class ObjectOutbox {
     if (turns.busy >= MAX_SENDING) return void turns.queued.add(lane);
     turns.queued.delete(lane);
     turns.busy++;
-    this.#send(lane, () => {
+    this.#sending.add(lane);
+    const onEnd = (): void => {
+      this.#sending.delete(lane);
       turns.busy--;
       const [next] = turns.queued;
       if (next !== undefined && !this.#source.signal.aborted) {
         this.#enqueue(next);
       }
-    });
+    };
+    // The method that has published may publish more.
+    Promise.resolve().then(() =>
+      this.#source.store.undo.after(() => this.#send(lane, null, onEnd))
+    );
   }
 
-  /** Sends all items of a lane, in order. */
-  async #send(lane: string, onEnd: () => void): Promise<void> {
+  /** Sends the next items of a lane, and then the rest. Calls `onEnd` as soon as none is left, or one has failed. */
+  async #send(
+    lane: string,
+    last: OwnOffer | null,
+    onEnd: () => void,
+  ): Promise<void> {
     const source = this.#source;
     const { quorum, isClosing } = this.#context;
-    this.#sending.add(lane);
+    let offer: OwnOffer | null = null;
     try {
-      // The method that has published may publish more.
-      await Promise.resolve();
-      for (let last: OwnOffer | null = null;;) {
-        while (source.store.undo.isParked) await Promise.resolve();
-        // The next owner sends them. Their target may wait for this handoff.
-        if (isKeyed(lane) && isClosing()) return;
-        const offer: OwnOffer | null = last = this.#offer(lane, last);
-        if (!offer) return;
-        // Nobody may see what a failover could undo.
-        if (!await source.committed()) return;
-        const { sender } = offer;
-        const { view } = sender;
-        if (!quorum.hasLease()) await quorum.confirm();
-        offer.isConfirmed = () => sender.view === view;
-        await sender.send(offer).finally(() => offer.deleted);
-      }
+      // The next owner sends them. Their target may wait for this handoff.
+      if (isKeyed(lane) && isClosing()) return onEnd();
+      offer = this.#offer(lane, last);
+      if (!offer) return onEnd();
+      // Nobody may see what a failover could undo.
+      if (!await source.committed()) return onEnd();
+      const { sender } = offer;
+      const { view } = sender;
+      if (!quorum.hasLease()) await quorum.confirm();
+      offer.isConfirmed = () => sender.view === view;
+      await sender.send(offer).finally(() => offer?.deleted);
     } catch (error) {
       if (!source.signal.aborted) this.#failed(lane, reasonOf(error));
-    } finally {
-      this.#sending.delete(lane);
-      onEnd();
+      return onEnd();
     }
+    source.store.undo.after(() => void this.#send(lane, offer, onEnd));
   }
 
   #failed(lane: string, error: string): void {
@@ -397,12 +401,13 @@ export class ObjectOutbox {
     const { instance, quorum } = this.#context;
     // A node notices only the loss of its own commits, so it makes one after that of the target.
     if (instance) await quorum.confirm();
-    while (store.undo.isParked) await Promise.resolve();
-    if (signal.aborted || instance?.number !== sentOn) return false;
-    this.#remove(lane, rows);
-    this.#context.stuck.delete(this.#source.key, lane);
-    this.#failures = 0;
-    return true;
+    return store.undo.after(() => {
+      if (signal.aborted || instance?.number !== sentOn) return false;
+      this.#remove(lane, rows);
+      this.#context.stuck.delete(this.#source.key, lane);
+      this.#failures = 0;
+      return true;
+    });
   }
 
   /** Deletes the first rows of a lane. An operator may have discarded one meanwhile. */

@@ -158,7 +158,7 @@ Deno.test("a target gets what objects publish once and in order, whatever fails"
 const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   "items are sent before their commit": {
     file: "object_outbox.ts",
-    code: "if (!await source.committed()) return;",
+    code: "if (!await source.committed()) return onEnd();",
     fault: "",
     seed: 10,
   },

@@ -29,6 +29,7 @@ import type { Clock } from "@devts/routing";
 import type { KeyReplication } from "../replication/key_replication.ts";
 import { movedOr, OutageError, type Quorum } from "../replication/quorum.ts";
 import type { Reply } from "../wire/call_messages.ts";
+import { afterMethod } from "./store/pauses.ts";
 import type { UndoLog } from "./store/undo_log.ts";
 
 /** Interval at which calls that wait for a commit check whether it can still come, in ms. */
@@ -196,7 +197,8 @@ export class Commits {
 
   /** `true` if all changes are committed, and all events are sent. */
   get isDone(): boolean {
-    return !this.#events && !this.#object.store.undo.isBusy && this.isCommitted;
+    const { undo } = this.#object.store;
+    return !this.#events && !undo.isBusy && !undo.isUnseen && this.isCommitted;
   }
 
   /** Number of replies that wait for a commit. */
@@ -241,19 +243,18 @@ export class Commits {
     this.#isFlushPlanned = true;
     await afterMethod();
     this.#isFlushPlanned = false;
-    if (undo.isBusy) await this.#flushBetweenMethods();
+    if (undo.isBusy) await undo.queue(() => this.#flushUnlessUndoable());
+    else this.#flushUnlessUndoable();
+  }
+
+  /** Nobody waits for this flush, so it need not keep a method that may still be refused. */
+  #flushUnlessUndoable(): void {
+    const { undo } = this.#object.store;
+    if (undo.isUnseen) undo.nextState().then(() => this.flushLater());
     else this.flush();
   }
 
   #flushBetweenMethods(): Promise<void> {
-    return this.#object.store.undo.after(() => this.flush());
+    return this.#object.store.undo.queue(() => this.flush());
   }
-}
-
-/**
- * Resolves after a method that has made a change without an `await` has returned, also if the method
- * is asynchronous.
- */
-async function afterMethod(): Promise<void> {
-  for (let i = 0; i < 3; i++) await Promise.resolve();
 }

@@ -194,11 +194,16 @@ export class ObjectCode {
   }
 
   async #awaitHook(result: PromiseLike<unknown>): Promise<void> {
+    const { undo } = this.#object.store;
+    const { serial } = undo;
     const running = { hasReturned: false };
     (this.#hooks ??= new Set()).add(running);
     this.awaits();
     try {
       await result;
+    } catch (error) {
+      undo.fail(serial, error);
+      throw error;
     } finally {
       this.#hooks.delete(running);
       this.returned(running);
@@ -209,7 +214,10 @@ export class ObjectCode {
   #undoable<T>(method: object, run: () => T, call?: IncomingCall): T {
     if (this.isBuiltIn) return run();
     const { store, outgoing } = this.#object;
-    return store.undo.method(() => outgoing.run(method, run, call));
+    return store.undo.method(
+      () => outgoing.run(method, run, call),
+      this.#context.clock,
+    );
   }
 }
 

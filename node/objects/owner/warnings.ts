@@ -21,7 +21,7 @@ export function warnOfChanges(
   { id: { handlerLine }, method, changes }: IncomingCall,
   thrown?: Thrown,
 ): void {
-  if (changes !== "none" && handlerLine !== undefined) {
+  if (handlerLine !== undefined) {
     warnOnce(
       scope,
       `handler ${method}`,

@@ -7,6 +7,9 @@ import { describeThrown, reasonOf } from "../../../errors.ts";
 /** Errors that are faults of the application, as a rule: nobody expects them. */
 const FAULTS = [TypeError, ReferenceError, SyntaxError];
 
+/** The refusals that already say that changes stay. */
+const explained = new WeakSet<Error>();
+
 /** Logs the errors of methods with their lines, up to ten faults and ten others a second. */
 export class MethodErrors {
   readonly #scope: Pick<Scope, "logger">;
@@ -41,6 +44,18 @@ export function errorOf(thrown: unknown, method: string): unknown {
   return withoutLines(
     new TypeError(`${method}() threw ${what}: throw an Error`),
   );
+}
+
+/** Adds to a refusal that its method was not undone, and returns it. */
+export function withKeptChanges(error: unknown): unknown {
+  // Several calls may await the same rejected promise.
+  if (!(error instanceof Error) || explained.has(error)) return error;
+  explained.add(error);
+  const message =
+    `${error.message}. The method's earlier changes stay; use this.store.transaction() to undo changes in an async method`;
+  // The application may have frozen the error. An assignment would throw.
+  Reflect.set(error, "message", message);
+  return error;
 }
 
 /** Deletes the stack of an error about the application that has no line of it. */

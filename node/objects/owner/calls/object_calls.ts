@@ -33,11 +33,12 @@ import { KEYED_METHOD, type Reply } from "../../wire/call_messages.ts";
 import { type Encoded, encodedIn, hashOf } from "../../wire/encoded_values.ts";
 import type { Commits } from "../commits.ts";
 import type { ObjectCode, RunningMethod } from "../object_code.ts";
-import { encodeError, encodeResult, isError } from "../replies.ts";
+import { encodeError, encodeResult, isError, thrownIn } from "../replies.ts";
 import { RECEIPTS_HOLD } from "../results/hold_release.ts";
 import { isKeyed } from "../results/keyed_results.ts";
 import { type CallId, keyedId, type Results } from "../results/results.ts";
 import { explainFrozen, isKey } from "../store/key_store.ts";
+import { isRefusal } from "../store/undo_log.ts";
 import {
   type WarningContext,
   warnOfChanges,
@@ -49,7 +50,7 @@ import {
   CallReceiver,
 } from "./call_receiver.ts";
 import { IncomingCall } from "./incoming_call.ts";
-import { errorOf } from "./method_errors.ts";
+import { errorOf, withKeptChanges } from "./method_errors.ts";
 
 /** Maximum number of calls of an object that run or whose replies wait. */
 const MAX_CALLS = 1_000;
@@ -148,7 +149,7 @@ export class ObjectCalls {
     const object = this.#object;
     object.use();
     if (object.store.undo.isParked) {
-      return object.store.undo.after<Reply>(() =>
+      return object.store.undo.queue<Reply>(() =>
         object.isGone ? "moved" : this.watch(register)
       );
     }
@@ -192,7 +193,7 @@ export class ObjectCalls {
   }
 
   #waitForMethod(call: IncomingCall, args: Args): Promise<Reply> {
-    return this.#object.store.undo.after<Reply>(() =>
+    return this.#object.store.undo.queue<Reply>(() =>
       this.#object.isGone ? "moved" : this.#proceed(call, args)
     );
   }
@@ -332,7 +333,7 @@ export class ObjectCalls {
     this.#code.awaits();
     const end = (result: Encoded): void => {
       // Its write would include the changes of another method.
-      if (undo.isParked) return void Promise.resolve(result).then(end);
+      if (undo.isParked) return void undo.after(() => end(result));
       this.#running?.delete(name);
       this.#code.returned(running);
       this.#object.use();
@@ -344,7 +345,10 @@ export class ObjectCalls {
     };
     value.then(
       (value) => end(this.#returned(call, value, serial)),
-      (error) => end(this.#failed(call, error)),
+      (error) => {
+        undo.fail(serial, error);
+        end(this.#failed(call, error));
+      },
     );
     return reply;
   }
@@ -353,12 +357,17 @@ export class ObjectCalls {
   #returned(call: IncomingCall, value: unknown, serial: number): Encoded {
     const result = this.#encode(call.method, value);
     this.#object.store.undo.end(serial, isError(result));
-    if (!this.#object.isGone) warnOfChanges(this.#context, call);
-    return result;
+    if (this.#object.isGone || call.changes === "none") return result;
+    warnOfChanges(this.#context, call);
+    if (!isError(result)) return result;
+    return encodeError(withKeptChanges(thrownIn(result)?.error));
   }
 
   #failed(call: IncomingCall, error: unknown): Encoded {
-    if (!this.#object.isGone) warnOfChanges(this.#context, call, { error });
+    if (!this.#object.isGone && call.changes !== "none") {
+      warnOfChanges(this.#context, call, { error });
+      if (isRefusal(error)) withKeptChanges(error);
+    }
     return this.#thrown(call.method, error);
   }
 
@@ -391,10 +400,11 @@ export class ObjectCalls {
       this.#repeatable--;
       object.use();
     }
-    while (object.store.undo.isParked) await Promise.resolve();
-    if (object.isGone) return "moved";
-    this.#commits.flush();
-    return await this.#commits.whenCurrent(result);
+    return await object.store.undo.after<Reply>(() => {
+      if (object.isGone) return "moved";
+      this.#commits.flush();
+      return this.#commits.whenCurrent(result);
+    });
   }
 
   #runIdempotent({ method }: IncomingCall, args: Args): unknown {

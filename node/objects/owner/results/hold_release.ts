@@ -29,13 +29,17 @@ export function releaseHolds(
     sweepReceipts(store, wallClock());
     return hasReceipts(store);
   };
-  return inParallel(results.dueHolds(), AT_ONCE, async (hold) => {
-    while (store.undo.isParked) await Promise.resolve();
+  const ask = async (hold: Hold): Promise<void> => {
     if (signal.aborted) return;
     const isKept = hold.caller === RECEIPTS_HOLD[0]
       ? keepsReceipts()
       : await isOpen(hold);
     if (isKept) askLater(hold, wallClock());
     else results.release(hold.caller);
-  });
+  };
+  return inParallel(
+    results.dueHolds(),
+    AT_ONCE,
+    async (hold) => await store.undo.after(() => ask(hold)),
+  );
 }

@@ -1,32 +1,45 @@
 /**
- * Undoes a transaction that throws, and a method without `await` that ends with a **refusal**: an error of devts about
- * what it was asked to store, emit, publish or return. The application's own throw undoes only transactions, as a
- * method may count a failed login and then throw.
+ * Undoes a transaction that throws, and a method that ends with a **refusal**: an error of devts about what it was
+ * asked to store, emit, publish or return. The application's own throw undoes only transactions, as a method may count
+ * a failed login and then throw.
  *
- * Changes apply at once, and note how to undo them. Effects, such as events, wait until the changes are kept.
+ * Changes apply at once, and note how to undo them. Effects, such as events, wait until the changes are kept. They are
+ * kept as soon as any other code uses the object, which includes the same method after an `await`.
  *
  * ```text
- * closed ── a method starts ──► open ── it returns ──► parked ── its result is encoded ──► closed
+ *           a method starts         it returns           its promise is pending
+ *   closed ────────────────► open ─────────────► parked ───────────────────────► unseen
+ *      ▲                                           │                               │
+ *      └───────────────────────────────────────────┴───────────────────────────────┘
+ *              the method ends, other code uses the object, or the task ends
  * ```
  *
- * An `async` method shows only in the next microtask that it has ended without an `await`. So it stays parked for that
- * long, and further calls and the work of devts wait. If other code uses the object meanwhile, the changes are kept.
+ * While a method is parked, further calls and the work of devts wait. A method that has met a refusal stays parked
+ * although its promise is pending, as the error may still be on its way through `async` helpers.
  */
+import type { Clock } from "@devts/routing";
 import { isThenable } from "../../../common/callbacks.ts";
+import { afterHandlers, atEndOfTask } from "./pauses.ts";
 
 const refusals = new WeakSet<object>();
+/** Number of refusals so far. If it rises while a method is open, that method has met one. */
+let refusalCount = 0;
 
 /** Marks an error as a refusal, and returns it. */
 export function refusal<T>(error: T): T {
+  refusalCount++;
   if (error instanceof Error) refusals.add(error);
   return error;
 }
 
-function isRefusal(error: unknown): boolean {
+/** Returns true if an error is a refusal. */
+export function isRefusal(error: unknown): error is Error {
   return error instanceof Error && refusals.has(error);
 }
 
 type Step = () => void;
+/** The state of the last method that has returned. */
+type State = "closed" | "parked" | "unseen";
 
 /** The changes of an object that can still be undone. */
 export class UndoLog {
@@ -34,11 +47,12 @@ export class UndoLog {
   serial = 0;
   readonly #steps: Step[] = [];
   readonly #effects: Step[] = [];
-  /** Lets the work of {@linkcode UndoLog.after} go on, in order. */
+  /** Lets the work of {@linkcode UndoLog.queue} go on, in order. */
   readonly #waiting: Step[] = [];
   #depth = 0;
   #transactions = 0;
-  #isParked = false;
+  #state: State = "closed";
+  #nextState: PromiseWithResolvers<void> | null = null;
 
   /** `true` while a method or a transaction runs. Each change must then call {@linkcode UndoLog.add}. */
   get isOpen(): boolean {
@@ -51,12 +65,15 @@ export class UndoLog {
 
   /** `true` if other work must wait: a commit would include changes that may be undone. */
   get isBusy(): boolean {
-    return this.#depth > 0 || this.#isParked || this.#waiting.length > 0;
+    return this.#depth > 0 || this.isParked || this.#waiting.length > 0;
   }
 
-  /** `true` for the few microtasks in which any use of the store would keep a method that may yet be refused. */
   get isParked(): boolean {
-    return this.#isParked;
+    return this.#state === "parked";
+  }
+
+  get isUnseen(): boolean {
+    return this.#state === "unseen";
   }
 
   /** Notes how to undo a change. */
@@ -73,7 +90,7 @@ export class UndoLog {
 
   /** Keeps the changes of a method that has returned, as they are about to be seen. */
   keep(): void {
-    if (this.#isParked) this.#close();
+    if (this.#state !== "closed") this.#close();
   }
 
   /** Runs `work`, and undoes it if it throws. */
@@ -95,32 +112,47 @@ export class UndoLog {
   }
 
   /** Runs a method, and undoes it if it throws a refusal. If it returns no promise, `end` or `keep` must follow. */
-  method<T>(run: () => T): T {
+  method<T>(run: () => T, clock: Pick<Clock, "soon">): T {
     this.keep();
     const serial = ++this.serial;
+    const refusedBefore = refusalCount;
     let value: T;
     this.#depth++;
     try {
       value = run();
     } catch (error) {
       this.#park();
-      this.end(serial, isRefusal(error));
+      this.fail(serial, error);
       throw error;
     }
     this.#park();
-    if (this.#isParked && isThenable(value)) this.#watch(serial, value);
+    if (this.isParked && isThenable(value)) {
+      this.#awaitEnd(serial, refusalCount > refusedBefore, clock);
+    }
     return value;
   }
 
   /** Ends the method with a `serial`, unless its changes are kept already. */
   end(serial: number, isRefused: boolean): void {
-    if (!this.#isParked || serial !== this.serial) return;
+    if (!this.#isUndecided(serial)) return;
     if (isRefused) this.#undo(0, 0);
     this.#close();
   }
 
-  /** Runs `work` once no changes can be undone, after earlier such work. */
-  async after<T>(work: () => T | Promise<T>): Promise<T> {
+  /** Ends a method that has thrown. If it is no longer parked, it has met its refusal after an `await`. */
+  fail(serial: number, error: unknown): void {
+    this.end(serial, this.isParked && isRefusal(error));
+  }
+
+  /** Runs work of devts that uses the object: at once, or as soon as no method is parked. */
+  after<T>(work: () => T | Promise<T>): T | Promise<T> {
+    if (this.isParked) return this.nextState().then(() => this.after(work));
+    this.keep();
+    return work();
+  }
+
+  /** Runs `work` between two methods, after all that was queued before. Call it only while the log is busy. */
+  async queue<T>(work: () => T | Promise<T>): Promise<T> {
     await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#waiting.shift();
     try {
@@ -130,18 +162,38 @@ export class UndoLog {
     }
   }
 
-  /** Ends a method that has returned a promise, unless the handlers of that do so in the next microtask. */
-  #watch(serial: number, value: PromiseLike<unknown>): void {
-    // The `then` of a query builder would run its query.
-    if (value instanceof Promise && value.constructor === Promise) {
-      value.catch((error) => this.end(serial, isRefusal(error)));
-    }
-    Promise.resolve().then().then(() => this.end(serial, false));
+  /** Resolves once the last method has left the state "parked" or "unseen". */
+  nextState(): Promise<void> {
+    return (this.#nextState ??= Promise.withResolvers()).promise;
+  }
+
+  #isUndecided(serial: number): boolean {
+    return this.#state !== "closed" && serial === this.serial;
+  }
+
+  /** Leaves a method that has returned a promise undoable until the end of this task. */
+  #awaitEnd(
+    serial: number,
+    hasRefusal: boolean,
+    clock: Pick<Clock, "soon">,
+  ): void {
+    afterHandlers(() => {
+      if (!this.#isUndecided(serial)) return;
+      if (!hasRefusal) this.#enter("unseen");
+      atEndOfTask(clock, () => this.end(serial, false));
+    });
   }
 
   #park(): void {
     this.#depth--;
-    this.#isParked = this.#steps.length + this.#effects.length > 0;
+    const hasChanges = this.#steps.length + this.#effects.length > 0;
+    this.#enter(hasChanges ? "parked" : "closed");
+  }
+
+  #enter(state: State): void {
+    this.#state = state;
+    this.#nextState?.resolve();
+    this.#nextState = null;
     this.#release();
   }
 
@@ -151,15 +203,16 @@ export class UndoLog {
   }
 
   #close(): void {
-    this.#isParked = false;
+    // The effects may use the object.
+    this.#state = "closed";
     while (this.#steps.pop());
     if (this.#effects.length > 0) {
       for (const effect of this.#effects.splice(0)) effect();
     }
-    this.#release();
+    this.#enter("closed");
   }
 
   #release(): void {
-    if (this.#depth === 0 && !this.#isParked) this.#waiting[0]?.();
+    if (this.#depth === 0 && !this.isParked) this.#waiting[0]?.();
   }
 }
