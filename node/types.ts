@@ -388,7 +388,7 @@ export interface DrainOptions {
 export interface WorkFailure {
   /** What the code has thrown. After a timeout, repeated crashes or the like, an error of devts. */
   readonly error: unknown;
-  /** What has failed. */
+  /** What has failed. `alarm` also stands for other code of an object that has no caller: see `method`. */
   readonly kind: "job" | "message" | "step" | "run" | "alarm";
   /** The name under which the node uses the queue, the topic, the workflow or the objects. */
   readonly feature: string;
@@ -396,6 +396,8 @@ export interface WorkFailure {
   readonly id: string;
   /** The name of the step, or of the consumer. */
   readonly name?: string;
+  /** The method of an object, unless it is `onAlarm`: that of a published call, `onIdle` or `onWatch`. */
+  readonly method?: string;
   /** Number of the attempt, from 1. A run has 1, and an alarm counts anew on each server. */
   readonly attempt: number;
   /** `true` unless devts tries again by itself, as it does for every alarm and for a blocked run. */

@@ -303,6 +303,46 @@ Deno.test("the result of a call with the id of a step stays until the step canno
   assertEquals(await entries(), [3, 1, 3]);
 });
 
+Deno.test("a result whose key has the ids of two running steps stays until both are over", async () => {
+  await using world = virtualWorld();
+  const { node, accounts, options } = bankOf(world);
+  const { clock } = world;
+  const other = Promise.withResolvers<string>();
+  const paid = Promise.withResolvers<string>();
+  let isBroken = true;
+  const pay = (idempotencyKey: string): Promise<void> =>
+    accounts.get("ada", { idempotencyKey }).deposit(3);
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      step.do("order", ({ id }) => {
+        other.resolve(id);
+        return paid.promise;
+      }), options),
+  );
+  const payments = node.use(
+    "payments",
+    workflow((step) =>
+      step.do("pay", { attempts: 1 }, async ({ id }) => {
+        const key = `${await other.promise}/${id}`;
+        await pay(key);
+        paid.resolve(key);
+        if (isBroken) throw new Error("the bank is down");
+      }), options),
+  );
+  await clock.settle(orders.start());
+  const id = await clock.settle(payments.start());
+  await assertRejects(() => clock.settle(payments.result(id)), Error, "down");
+  await clock.pass(25 * MINUTE);
+  isBroken = false;
+  await clock.settle(payments.retry(id));
+  await clock.settle(payments.result(id));
+  assertEquals(await clock.settle(accounts.get("ada").entries()), [3]);
+  await clock.pass(90 * MINUTE);
+  await clock.settle(pay(await paid.promise));
+  assertEquals(await clock.settle(accounts.get("ada").entries()), [3, 3]);
+});
+
 Deno.test("an idempotency key that returns with other arguments is logged, also after an eviction", async () => {
   await using world = virtualWorld();
   const bank = bankOf(world);

@@ -15,20 +15,25 @@ export class WatchedPromise<T> extends Promise<T> {
     // a method `then` of this class, which `await` would call in a later step.
     Object.defineProperty(this.prototype, "constructor", {
       get(this: WatchedPromise<unknown>): PromiseConstructor {
-        this.isAwaited = true;
+        this.uses++;
         return Promise;
       },
     });
   }
 
-  /** `true` once the program awaits the promise, or handles its result in another way. */
-  isAwaited = false;
+  /** Rises by 1 with each `await` or `then`. `finally` and `Promise.all` add more. */
+  uses = 0;
 
   /** Reports that the program has made a text of the promise. `null` if only devts has the promise. */
   reportText: ReportText | null = null;
 
   /** The line of the program that made the call, or `null` if it is unknown. */
   calledAt: string | null = null;
+
+  /** `true` once the program awaits the promise, or handles its result in another way. */
+  get isAwaited(): boolean {
+    return this.uses > 0;
+  }
 
   /** Returns what JSON has for any promise. */
   toJSON(): object {
@@ -45,16 +50,16 @@ export class WatchedPromise<T> extends Promise<T> {
 
   /** Calls a function once the promise has settled. That does not count as awaiting it. */
   onSettled(settled: () => void): void {
-    const { isAwaited } = this;
+    const { uses } = this;
     this.then(settled, settled);
-    this.isAwaited = isAwaited;
+    this.uses = uses;
   }
 
   /** Calls a function if the promise rejects. That does not count as awaiting it. */
   onRejection(rejected: (reason: unknown) => void): void {
-    const { isAwaited } = this;
+    const { uses } = this;
     this.then(undefined, rejected);
-    this.isAwaited = isAwaited;
+    this.uses = uses;
   }
 }
 

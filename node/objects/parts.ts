@@ -46,7 +46,7 @@ import { OldNodes } from "./peers/old_nodes.ts";
 import { offerRemoval } from "./host/remove_server.ts";
 import { SharedTable } from "./placement/shared_table.ts";
 import { Logs } from "./log/logs.ts";
-import type { ObjectsOptions } from "./api/types.ts";
+import type { ClassOptions, ObjectsOptions } from "./api/types.ts";
 import { Watches } from "./client/watches.ts";
 
 /** Room in a message for all that surrounds a row, arguments or a result, in bytes. */
@@ -56,7 +56,7 @@ const ROOM = 8_192;
 export interface PartsSettings {
   readonly scope: Scope<ExchangeEvents>;
   readonly Class: ObjectClass<KeyedObject<never>>;
-  readonly options: ObjectsOptions;
+  readonly options: ClassOptions;
   readonly times: Partial<HostTimes>;
   readonly nameOf: NameOf;
   /** `true` if `nameOf` hides the keys. */
@@ -210,6 +210,8 @@ function hostOf(shared: SharedParts, onOpened: () => void): ObjectHost | null {
     isAlone: coordination.isAlone === true,
     idle: options.idle ?? 60_000,
     acceptsLoss: acceptsLoss(scope, options),
+    // Queues and topics pass on their options, where this one is about handlers.
+    doneOnReturn: options.doneOnReturn === true && !traitsOf(shared.Class),
     onLostTable: shared.refuseStart,
     onOpened,
   });

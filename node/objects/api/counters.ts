@@ -6,6 +6,8 @@ export interface ObjectCounters {
   readonly retries: number;
   /** Number of calls of this node that were refused with the reason `full`. */
   readonly refusedCalls: number;
+  /** Number of calls that this node did not begin as their owner, as they had timed out while they waited. */
+  readonly expiredCalls?: number;
   /** Number of calls of this node that have no answer now. */
   readonly waitingCalls: number;
   /** Number of partitions among which all keys are divided. */
@@ -38,6 +40,10 @@ export interface ObjectCounters {
   readonly repaired: number;
   /** Number of times that `onAlarm` has thrown. Each is retried. */
   readonly alarmErrors: number;
+  /** Number of times that `onIdle` has thrown, or that `onWatch` has begun to throw. */
+  readonly hookErrors?: number;
+  /** Number of times that `onAlarm` or `onIdle` has run for longer than the option `timeout`. */
+  readonly slowHooks?: number;
   /** Number of times that an object could not pass on what it has published. Each is retried. */
   readonly publishErrors: number;
   /** Number of published items and durable calls that their targets do not take now. Later ones wait behind each. */
@@ -63,7 +69,7 @@ export interface KeySize {
 
 /** Counters that their owners increase. */
 export type ObjectCounts = {
-  -readonly [K in keyof ObjectCounters]: ObjectCounters[K];
+  -readonly [K in keyof ObjectCounters]-?: number;
 };
 
 /** Returns counters that are 0. */
@@ -72,6 +78,7 @@ export function newCounts(): ObjectCounts {
     calls: 0,
     retries: 0,
     refusedCalls: 0,
+    expiredCalls: 0,
     waitingCalls: 0,
     partitions: 0,
     ownedPartitions: 0,
@@ -88,6 +95,8 @@ export function newCounts(): ObjectCounts {
     lost: 0,
     repaired: 0,
     alarmErrors: 0,
+    hookErrors: 0,
+    slowHooks: 0,
     publishErrors: 0,
     stuckItems: 0,
     droppedItems: 0,

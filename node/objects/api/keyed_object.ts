@@ -133,6 +133,7 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
    * Aborts when the server of this object begins to shut down, or with `signal`. The shutdown waits for methods that
    * run, so pass it to long work. The object can still store its progress. An `onAlarm` that has read this
    * property may stop early at the abort. So its alarm stays, whatever it returns, unless it has set or deleted that.
+   * The option `doneOnReturn` turns this rule off.
    */
   get drainSignal(): AbortSignal {
     return this.#context.drainSignal;
@@ -164,6 +165,8 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
    * between. Do not await it inside `work`: each would wait for the other. The inner one rejects after the
    * `timeout` of `objects()`, unless a callback of other code calls it, such as of a connection pool.
    * Then only the log says so.
+   *
+   * If a call begins with this method and times out before its turn, `work` does not run, and the promise rejects.
    */
   exclusive<T>(work: () => T | Promise<T>): Promise<T> {
     if (typeof work !== "function") {

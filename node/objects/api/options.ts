@@ -6,9 +6,9 @@ import {
   quoted,
   UNDEFINED_VOTERS,
 } from "../../common/options.ts";
-import type { ObjectsOptions } from "./types.ts";
+import type { ClassOptions, ObjectsOptions } from "./types.ts";
 
-/** The names of all options of `objects()`, for behaviours that pass them on. */
+/** The names of the options that other features pass on to their objects. */
 export const OBJECTS_OPTIONS: OptionNames<ObjectsOptions> = {
   voters: true,
   registers: true,
@@ -19,6 +19,24 @@ export const OBJECTS_OPTIONS: OptionNames<ObjectsOptions> = {
   timeout: true,
   idle: true,
 };
+
+/** The names of all options of `objects()`. */
+export const CLASS_OPTIONS: OptionNames<ClassOptions> = {
+  ...OBJECTS_OPTIONS,
+  doneOnReturn: true,
+};
+
+/** Checks all options of `objects()`, and throws like {@linkcode checkObjectsOptions}. */
+export function checkClassOptions(options: ClassOptions): void {
+  checkObjectsOptions(options);
+  const { doneOnReturn = false } = options;
+  if (typeof doneOnReturn === "boolean") return;
+  throw new TypeError(
+    `Cannot use objects: doneOnReturn must be true or false, not ${
+      quoted(doneOnReturn)
+    }`,
+  );
+}
 
 /**
  * Checks the options of `objects()`, for behaviours that pass them on.

@@ -13,7 +13,7 @@ import type { LogEntry, LogReadOptions } from "../log/types.ts";
 import type { Sendable, SendableArguments } from "./sendable.ts";
 import type { WatchHandler } from "../client/watches.ts";
 
-/** Options of {@linkcode objects}. Without `storage` and `voters`, those of the node apply. */
+/** Options of objects, and of the features that build on them. Without `storage` and `voters`, those of the node apply. */
 export interface ObjectsOptions {
   /**
    * The ids of the nodes that agree on who owns what: 1, 3, 5 or 7, and the same list on all nodes.
@@ -57,6 +57,17 @@ export interface ObjectsOptions {
    * @default {60_000}
    */
   readonly idle?: number;
+}
+
+/** Options of {@linkcode objects}, with those that concern only the classes of an application. */
+export interface ClassOptions extends ObjectsOptions {
+  /**
+   * Counts an `onAlarm` that returns as done, even if it has read `drainSignal` and that has aborted. An alarm that
+   * stops early must then throw, or set the alarm again.
+   *
+   * @default {false}
+   */
+  readonly doneOnReturn?: boolean;
 }
 
 /** Names of the methods of a class that other nodes can call. */

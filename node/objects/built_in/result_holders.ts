@@ -15,6 +15,9 @@ type Ask = (work: readonly string[]) => Promise<boolean>;
 /** Matches the ids of steps, and also those of jobs and runs. A key may have several, as in `${runId}/${id}`. */
 const STEP_ID = /[\da-f]{8}-[\da-f]{4}-8[\da-f]{3}-8[\da-f]{3}-[\da-f]{12}/g;
 
+/** Number of such ids that fit into a key. */
+export const MAX_HOLDERS = 28;
+
 /** The steps that run in this process, and have read their ids. */
 const running = new Map<string, Holder>();
 /** Returns the features of a node that answer for holders. */
@@ -26,13 +29,12 @@ export function holdResults(id: string, holder: Holder): () => void {
   return () => void (running.get(id) === holder && running.delete(id));
 }
 
-/** Returns the holder of the result of a call, if it has one. */
-export function holderOf(idempotencyKey: string): Holder | undefined {
-  if (running.size === 0) return undefined;
-  for (const [id] of idempotencyKey.matchAll(STEP_ID)) {
-    const holder = running.get(id);
-    if (holder) return holder;
-  }
+/** Returns the running steps whose ids are in a key. Any of them may be the one that makes the call. */
+export function holdersOf(idempotencyKey: string): Holder[] {
+  if (running.size === 0) return [];
+  return [...new Set(idempotencyKey.match(STEP_ID))].map((id) =>
+    running.get(id)
+  ).filter((holder) => holder !== undefined);
 }
 
 /** Returns true if a value from another node is a holder. */

@@ -7,6 +7,7 @@
  */
 import { isAway } from "../../behaviours/members.ts";
 import type { Scope } from "../../behaviours/scope.ts";
+import { warnEvery } from "../../common/warnings.ts";
 import { isFeatureReport } from "../admin/messages.ts";
 import { serviceOf } from "../admin/service.ts";
 import type { ExchangeEvents } from "../peers/exchange.ts";
@@ -46,7 +47,6 @@ export class MissingMethods {
   #leftAt = -Infinity;
   /** Whether each server lacks a method. The class and the table bound their number. */
   readonly #findings = new Map<string, Promise<boolean>>();
-  readonly #warnedAt = new Map<string, number>();
 
   constructor(context: MissingMethodsContext) {
     const { scope } = this.#context = context;
@@ -68,11 +68,12 @@ export class MissingMethods {
     if (isHopeless) {
       return `${lacks}, and no other running server can run the call; ${remedy}`;
     }
-    const { scope: { clock, logger, signal }, title } = this.#context;
-    const last = this.#warnedAt.get(call.method) ?? -Infinity;
-    if (!signal.aborted && clock.now() - last >= WARN_INTERVAL) {
-      this.#warnedAt.set(call.method, clock.now());
-      logger.warn(
+    const { scope, title } = this.#context;
+    if (!scope.signal.aborted) {
+      warnEvery(
+        scope,
+        WARN_INTERVAL,
+        `missing ${call.method}`,
         `calls of ${call.method}() of ${title} wait for a deploy to replace their owner: ${lacks}; ${remedy}`,
       );
     }

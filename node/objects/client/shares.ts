@@ -1,5 +1,5 @@
 /** Passes the user of a call to the owner, so that it can limit each user's share of the results that it keeps. */
-import { holderOf } from "../built_in/result_holders.ts";
+import { holdersOf } from "../built_in/result_holders.ts";
 
 /** The option of a call that names its user. */
 export const SHARE: unique symbol = Symbol.for("devts.share");
@@ -12,10 +12,10 @@ export interface SharedCallOptions {
   readonly [SHARE]?: string;
 }
 
-/** Returns the first argument of a call with an idempotency key: the key, or the key, the user and the holder. */
+/** Returns the first argument of a call with an idempotency key: the key, or the key, the user and the holders. */
 export function keyArgument(options: SharedCallOptions): unknown {
   const { idempotencyKey, [SHARE]: share } = options;
-  const holder = holderOf(idempotencyKey ?? "");
-  if (holder) return [idempotencyKey, share ?? null, holder];
+  const holders = holdersOf(idempotencyKey ?? "");
+  if (holders.length > 0) return [idempotencyKey, share ?? null, ...holders];
   return share === undefined ? idempotencyKey : [idempotencyKey, share];
 }

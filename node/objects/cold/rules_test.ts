@@ -237,7 +237,7 @@ const RULES: Readonly<
       },
       fault: {
         file: "object_calls.ts",
-        code: 'clock.now() > end ? "late" : ',
+        code: 'clock.now() > end ? this.#expired("its rows") : ',
         fault: "",
       },
     },

@@ -74,6 +74,7 @@ export interface ObjectHostContext {
   /** Maximum time that work of an object waits for the same other one, in ms. */
   readonly timeout: number;
   readonly acceptsLoss: boolean;
+  readonly doneOnReturn: boolean;
   readonly times: Partial<HostTimes>;
   /** Is called if the voters have no table for the data in the storage. */
   onLostTable(why: string): void;
@@ -353,6 +354,7 @@ export class ObjectHost implements TableFollower {
       wallClock,
       random,
       nameOf,
+      doneOnReturn: this.#context.doneOnReturn,
       logger: scope.logger,
       encoder: new Encoder(codec, scope.logger),
       piece: placement.piece,

@@ -5,6 +5,7 @@ import {
 } from "../../behaviours/option_names.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { quoted } from "../../common/options.ts";
+import { warnEvery } from "../../common/warnings.ts";
 import { reasonOf } from "../../errors.ts";
 import type { Calls } from "../client/calls.ts";
 import type { Watches } from "../client/watches.ts";
@@ -40,7 +41,6 @@ export class Logs {
   readonly #waiting = new Set<() => void>();
   /** The reads that are about to be sent. After a failover, all followers of a key ask for the same page. */
   readonly #unsent = new Map<string, Promise<Page>>();
-  #warnedAt = -Infinity;
 
   constructor(context: LogsContext) {
     this.#context = context;
@@ -66,9 +66,12 @@ export class Logs {
       follow: (handler) =>
         watches.watch(key, { start: () => handler(), event: handler }),
       warnOfOutage: (error) => {
-        if (clock.now() - this.#warnedAt < WARN_INTERVAL) return;
-        this.#warnedAt = clock.now();
-        logger.warn(`readers of logs wait: ${reasonOf(error)}`);
+        warnEvery(
+          { clock, logger },
+          WARN_INTERVAL,
+          "log outage",
+          `readers of logs wait: ${reasonOf(error)}`,
+        );
       },
     }, rules);
   }

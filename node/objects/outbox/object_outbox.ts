@@ -3,6 +3,8 @@ import { backoff } from "@devts/routing/internal";
 import { propertiesOf } from "../../common/properties.ts";
 import { reasonOf } from "../../errors.ts";
 import type { KeyStore } from "../owner/store/key_store.ts";
+import { TimeoutError } from "../api/errors.ts";
+import { OutageError } from "../replication/quorum.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
 import { type Item, laneOf, NO_TARGET, partsOf, titleOf } from "./addresses.ts";
 import { MAX_ENTRIES, type Offer, type Sender } from "./sender.ts";
@@ -40,6 +42,8 @@ type ItemRow = readonly [id: string, item: unknown, address?: string];
 /** A caller that waits until the lanes have delivered their items up to these rows. */
 interface Waiter extends PromiseWithResolvers<void> {
   readonly last: Map<string, string>;
+  /** Returns false once the caller has given up. */
+  readonly isAwaited: () => boolean;
 }
 
 interface OwnOffer extends Offer {
@@ -211,11 +215,11 @@ export class ObjectOutbox {
   }
 
   /** Resolves once the targets have all present items. Rejects as soon as one refuses, or the object ends. */
-  async delivered(): Promise<void> {
+  async delivered(isAwaited: () => boolean): Promise<void> {
     const rows = this.#source.store.names(ITEMS, {});
     if (rows.length === 0) return;
     const last = new Map(rows.map((row) => [laneOfRow(row), row]));
-    const waiter = { ...Promise.withResolvers<void>(), last };
+    const waiter = { ...Promise.withResolvers<void>(), last, isAwaited };
     this.#waiters.add(waiter);
     for (const lane of last.keys()) this.#enqueue(lane);
     await waiter.promise.finally(() => this.#waiters.delete(waiter));
@@ -309,13 +313,23 @@ export class ObjectOutbox {
       offer.isConfirmed = () => sender.view === view;
       await sender.send(offer).finally(() => offer?.deleted);
     } catch (error) {
-      if (!source.signal.aborted) this.#failed(lane, reasonOf(error));
-      return onEnd();
+      if (source.signal.aborted) return onEnd();
+      const isOutage = error instanceof OutageError ||
+        error instanceof TimeoutError;
+      this.#failed(lane, reasonOf(error), isOutage);
+      // The alarm retries too, but a caller should not wait for its backoff.
+      if (!isOutage || !this.#isAwaited(lane) || isClosing()) return onEnd();
     }
     source.store.undo.after(() => void this.#send(lane, offer, onEnd));
   }
 
-  #failed(lane: string, error: string): void {
+  #isAwaited(lane: string): boolean {
+    return this.#waiters.values().some(({ last, isAwaited }) =>
+      last.has(lane) && isAwaited()
+    );
+  }
+
+  #failed(lane: string, error: string, isOutage: boolean): void {
     const { key, store, title } = this.#source;
     const { stuck, wallClock, outboxFailed } = this.#context;
     const [first] = store.list<ItemRow>(prefixOf(lane), { first: 1 });
@@ -334,12 +348,14 @@ export class ObjectOutbox {
       `${this.#count} items of ${title} wait in its outbox, as it cannot publish to ${
         titleOf(address)
       }: ${error}`;
-    this.#rejectWaiters(lane, message);
+    this.#rejectWaiters(lane, message, isOutage);
     outboxFailed(message);
   }
 
-  #rejectWaiters(lane: string, message: string): void {
-    for (const { last, reject } of this.#waiters) {
+  /** An outage is no refusal, so it rejects only the waiters whose callers have given up. */
+  #rejectWaiters(lane: string, message: string, isOutage = false): void {
+    for (const { last, reject, isAwaited } of this.#waiters) {
+      if (isOutage && isAwaited()) continue;
       if (last.has(lane)) reject(new Error(message));
     }
   }

@@ -12,11 +12,12 @@ import {
   type ObjectContext,
 } from "../api/keyed_object.ts";
 import { traitsOf } from "../built_in/traits.ts";
-import { type ExclusiveContext, ExclusiveQueue } from "./calls/exclusive.ts";
+import { ExclusiveQueue } from "./calls/exclusive.ts";
 import type { IncomingCall } from "./calls/incoming_call.ts";
 import { errorOf, withoutLines } from "./calls/method_errors.ts";
 import type { OutgoingCalls } from "./calls/outgoing_calls.ts";
 import { explainFrozen, type KeyStore } from "./store/key_store.ts";
+import { reportFailure, type WarningContext, watchHook } from "./warnings.ts";
 
 /** The hooks that may await. */
 type Hook = "onAlarm" | "onIdle";
@@ -25,6 +26,10 @@ type Hook = "onAlarm" | "onIdle";
 export interface RunningMethod {
   /** `true` once that promise has settled. */
   hasReturned: boolean;
+}
+
+interface RunningHook extends RunningMethod {
+  readonly unwatch: (() => void) | null;
 }
 
 /** The object, as its code uses it. */
@@ -38,7 +43,7 @@ export interface CodeOwner extends ObjectContext {
 }
 
 /** What an {@linkcode ObjectCode} needs from its node. */
-export interface CodeContext extends ExclusiveContext {
+export interface CodeContext extends WarningContext {
   readonly Class: ObjectClass<KeyedObject<never>>;
   readonly methods: ReadonlySet<string>;
   readonly quorum: { readonly isLost: boolean };
@@ -53,7 +58,7 @@ export class ObjectCode {
   #instance: KeyedObject<never> | null = null;
   /** Number of methods and hooks that have not returned yet. */
   #running = 0;
-  #hooks: Set<RunningMethod> | null = null;
+  #hooks: Set<RunningHook> | null = null;
   #exclusive: ExclusiveQueue | null = null;
   /** `true` from a failure of `onWatch` to its next success. Watchers retry, and only the first failure is reported. */
   #isWatchFailing = false;
@@ -128,7 +133,10 @@ export class ObjectCode {
 
   exclusive<T>(work: () => T | Promise<T>): Promise<T> {
     this.#exclusive ??= new ExclusiveQueue(this.#context, this.#object.title);
-    return this.#exclusive.add(work);
+    const { call, isBeforeAwait } = this.#object.outgoing;
+    if (call) call.exclusiveWorks++;
+    // A method that has awaited may have had an effect elsewhere, which this work is to record.
+    return this.#exclusive.add(work, isBeforeAwait ? call : undefined);
   }
 
   /** Returns the result of `onWatch`, or throws the error for the watcher. */
@@ -172,7 +180,7 @@ export class ObjectCode {
   callHook(hook: Hook): Promise<void> | null {
     const instance = this.instance();
     const result = this.#undoable(instance[hook], () => instance[hook]());
-    return isThenable(result) ? this.#awaitHook(result) : null;
+    return isThenable(result) ? this.#awaitHook(hook, result) : null;
   }
 
   /** Writes the changes of a hook that has thrown, and reports its error. */
@@ -185,18 +193,32 @@ export class ObjectCode {
   /** Cancels all timers, as the object has left memory. Code that runs goes on. */
   close(): void {
     this.#exclusive?.close();
+    for (const { unwatch } of this.#hooks ?? []) unwatch?.();
   }
 
   #report(hook: Hook | "onWatch", error: unknown): void {
     this.#context.warn(
       `${hook} of ${this.#object.title} failed: ${describeThrown(error)}`,
     );
+    // The alarm counts and reports its own attempts.
+    if (hook === "onAlarm") return;
+    this.#context.counters.hookErrors++;
+    reportFailure(this.#context, this.#object.key, {
+      error,
+      method: hook,
+      attempt: 1,
+      isLast: hook === "onIdle",
+    });
   }
 
-  async #awaitHook(result: PromiseLike<unknown>): Promise<void> {
+  async #awaitHook(hook: Hook, result: PromiseLike<unknown>): Promise<void> {
     const { undo } = this.#object.store;
     const { serial } = undo;
-    const running = { hasReturned: false };
+    // The alarms of built-in classes have time limits of their own.
+    const unwatch = this.isBuiltIn
+      ? null
+      : watchHook(this.#context, this.#object, hook);
+    const running = { hasReturned: false, unwatch };
     (this.#hooks ??= new Set()).add(running);
     this.awaits();
     try {
@@ -205,6 +227,7 @@ export class ObjectCode {
       undo.fail(serial, error);
       throw error;
     } finally {
+      unwatch?.();
       this.#hooks.delete(running);
       this.returned(running);
     }

@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
+import { newCounts } from "../api/counters.ts";
 import { Log, passFor } from "../../tests/_support.ts";
 import { ChangeQueue } from "../replication/change_queue.ts";
 import type { ComparableReplica } from "../wire/replica.ts";
@@ -48,7 +49,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
       methods: new Set<string>(),
       nameOf: (key: string) => key,
       ticks: { now: 0 },
-      counters: { loaded: 0, alarmErrors: 0, repaired: 0 },
+      counters: newCounts(),
       timeout: 30_000,
       scope: { codec, logger: new Log(), maxMessage: 1_000 },
       wallClock: () => 0,

@@ -1,15 +1,28 @@
-/** The warnings about objects that only their owner can give. This file decides nothing. */
+/** Reports what only the owner of an object can see to the log, the counters and the error tracker. It decides nothing. */
+import type { Clock } from "@devts/routing";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { CallSite, see, thrownAt } from "../../common/call_sites.ts";
 import { quoted } from "../../common/options.ts";
 import type { Thrown } from "../../common/tracer.ts";
-import { warnOnce } from "../../common/warnings.ts";
-import type { Logger } from "../../types.ts";
+import { warnEvery, warnOnce } from "../../common/warnings.ts";
+import type { Logger, WorkFailure } from "../../types.ts";
+import type { NameOf, ObjectCounts } from "../api/counters.ts";
+import { traitsOf } from "../built_in/traits.ts";
 import type { IncomingCall } from "./calls/incoming_call.ts";
+
+/** Shortest time between two warnings of slow work in a class, in ms. */
+const INTERVAL = 60_000;
 
 /** What the warnings need from the node of the objects. */
 export interface WarningContext {
   readonly scope: { readonly logger: Logger };
   readonly Class: { readonly name: string };
+  readonly clock: Clock;
+  readonly counters: ObjectCounts;
+  readonly nameOf: NameOf;
+  /** The time limit of calls, in ms. */
+  readonly timeout: number;
+  readonly wallClock: () => number;
   warn(message: string): void;
   /** Logs a likely mistake of the application, at a limited rate. */
   misused(message: string): void;
@@ -104,4 +117,74 @@ export function warnOfMissingOnAlarm(
     "no onAlarm",
     `the alarm of ${title} does nothing: ${Class.name} has no method onAlarm(); add one`,
   );
+}
+
+/** Passes a failure that no caller sees to the error tracker. */
+export function reportFailure(
+  { Class, nameOf, scope }: WarningContext,
+  key: string,
+  failure: Pick<WorkFailure, "error" | "method" | "attempt" | "isLast">,
+): void {
+  // Built-in classes report the failures of the application themselves.
+  if (traitsOf(Class)) return;
+  internalsOf(scope).reportFailure({
+    ...failure,
+    kind: "alarm",
+    id: nameOf(key),
+  });
+}
+
+/** Counts and logs a call that does not begin. It is no failure for the error tracker, as its caller has got one. */
+export function reportExpiredCall(
+  { Class, clock, counters, nameOf, scope: { logger } }: WarningContext,
+  key: string,
+  waitedFor: string,
+): void {
+  counters.expiredCalls++;
+  // Built-in features retry their calls, and report outages themselves.
+  if (traitsOf(Class)) return;
+  warnEvery(
+    { clock, logger },
+    INTERVAL,
+    `expired ${waitedFor}`,
+    `a call of ${Class.name} ${
+      quoted(nameOf(key))
+    } is dropped, as it timed out while it waited for ${waitedFor}; expiredCalls counts such calls`,
+  );
+}
+
+/**
+ * Reports a hook that outlasts the time limit of calls. It may be long on purpose, so it is a failure only once it has
+ * kept the next alarm waiting for that long, too. Returns a function that ends this.
+ */
+export function watchHook(
+  context: WarningContext,
+  object: {
+    readonly key: string;
+    readonly title: string;
+    readonly alarm: number | null;
+  },
+  hook: "onAlarm" | "onIdle",
+): () => void {
+  const { clock, counters, scope: { logger }, timeout, wallClock } = context;
+  const describe = (): string =>
+    `${hook} of ${object.title} has run for over ${
+      timeout / 1_000
+    } s, and its ${
+      hook === "onAlarm" ? "next alarm" : "eviction"
+    } waits until it returns; if it hangs, give what it awaits a time limit`;
+  const checkNextAlarm = (): void => {
+    if (wallClock() - (object.alarm ?? Infinity) < timeout) {
+      cancel = clock.after(timeout, checkNextAlarm);
+      return;
+    }
+    const error = new Error(describe());
+    reportFailure(context, object.key, { error, attempt: 1, isLast: false });
+  };
+  let cancel = clock.after(timeout, () => {
+    counters.slowHooks++;
+    warnEvery({ clock, logger }, INTERVAL, `slow ${hook}`, describe());
+    if (hook === "onAlarm") checkNextAlarm();
+  });
+  return () => cancel();
 }

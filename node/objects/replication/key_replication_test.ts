@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
+import { newCounts } from "../api/counters.ts";
 import { Log, pass, passFor } from "../../tests/_support.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import { memoryStorage } from "../../storage/memory.ts";
@@ -75,7 +76,7 @@ class Hosts {
         piece: PIECE,
         maxRow: PIECE,
         ticks: { now: 0 },
-        counters: { loaded: 0, alarmErrors: 0, repaired: 0 },
+        counters: newCounts(),
         readOwn: () => Promise.resolve({ keys: [], end: null }),
         numberEvent: () => null,
         sendEvents: () => {},

@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
+import { newCounts } from "../api/counters.ts";
 import { Log, pass, passFor } from "../../tests/_support.ts";
 import {
   backwardListOf,
@@ -81,7 +82,7 @@ export class Cluster {
         ? new Set(Object.getOwnPropertyNames(Class.prototype))
         : new Set(["write", "read", "clear", "wait"]),
       nameOf: (key: string) => key,
-      counters: { loaded: 0, alarmErrors: 0, repaired: 0 },
+      counters: newCounts(),
       numberEvent: () => null,
       timeout: 30_000,
       scope: { codec, logger: new Log(), maxMessage: 1_000 },

@@ -5,6 +5,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { systemClock } from "@devts/routing/clock";
 import { VirtualClock } from "@devts/routing/testing";
+import { newCounts } from "../api/counters.ts";
 import type { Mutation } from "../../coordination/tests/_mutant.ts";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { Log, pass, passFor, turns } from "../../tests/_support.ts";
@@ -179,7 +180,7 @@ async function versionsAfterLoad(
       Class: class extends KeyedObject {},
       methods: new Set<string>(),
       nameOf: (key: string) => key,
-      counters: { loaded: 0, alarmErrors: 0, repaired: 0 },
+      counters: newCounts(),
       numberEvent: () => null,
       timeout: 30_000,
       scope: { codec, logger: new Log(), maxMessage: 1_000 },

@@ -10,7 +10,6 @@
  * The time stays stored while it fires, so that the next owner fires it again after a crash.
  */
 import type { RepeatReason, Repeats } from "../../../behaviours/repeats.ts";
-import { internalsOf } from "../../../behaviours/scope_internals.ts";
 import { outsideRequest } from "../../../common/async_context.ts";
 import { KeyedObject } from "../../api/keyed_object.ts";
 import { traitsOf } from "../../built_in/traits.ts";
@@ -19,7 +18,11 @@ import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
 import type { KeyStore } from "../store/key_store.ts";
 import { refusal } from "../store/undo_log.ts";
 import type { ObjectCode } from "../object_code.ts";
-import { type WarningContext, warnOfMissingOnAlarm } from "../warnings.ts";
+import {
+  reportFailure,
+  type WarningContext,
+  warnOfMissingOnAlarm,
+} from "../warnings.ts";
 
 /** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
 const FIRST_ALARM = Date.UTC(2000, 0, 1);
@@ -49,9 +52,9 @@ type Hooks = Pick<
 /** What an {@linkcode ObjectAlarm} needs from its node. */
 export interface AlarmContext extends WarningContext {
   readonly quorum: { readonly epoch: number; readonly isLost: boolean };
-  readonly counters: { alarmErrors: number };
+  /** `true` if an alarm that returns is done, even after `drainSignal` has aborted. */
+  readonly doneOnReturn?: boolean;
   readonly repeats?: Pick<Repeats, "add"> | undefined;
-  readonly wallClock: () => number;
   readonly random: () => number;
   /** Returns true once the node has begun to shut down. */
   isDraining(): boolean;
@@ -269,7 +272,7 @@ export class ObjectAlarm {
     if (returned) await returned;
     else this.#object.store.undo.keep();
     // It may have stopped early without an error, as the streams of many libraries do.
-    if (this.#isSpent && this.#drainReader) {
+    if (this.#isSpent && this.#drainReader && !this.#context.doneOnReturn) {
       this.#drain?.signal.throwIfAborted();
     }
     // In one version with the changes of the method, if it has no `await`.
@@ -288,13 +291,9 @@ export class ObjectAlarm {
   }
 
   #reportFailure(error: unknown, attempt: number): void {
-    const { Class, quorum, scope } = this.#context;
-    // Built-in classes report the failures of the application themselves.
-    if (traitsOf(Class) || quorum.isLost) return;
-    internalsOf(scope).reportFailure({
+    if (this.#context.quorum.isLost) return;
+    reportFailure(this.#context, this.#object.key, {
       error,
-      kind: "alarm",
-      id: this.#object.key,
       attempt,
       isLast: false,
     });

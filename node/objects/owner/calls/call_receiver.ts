@@ -19,6 +19,7 @@ import { Origins } from "../../outbox/origins.ts";
 import { bytesOf, type Encoder } from "../../wire/encoded_values.ts";
 import { explainFrozen, type KeyStore } from "../store/key_store.ts";
 import type { ObjectCode } from "../object_code.ts";
+import { reportFailure, type WarningContext } from "../warnings.ts";
 import { errorOf } from "./method_errors.ts";
 import {
   decodeResult,
@@ -29,11 +30,14 @@ import {
 
 /** Maximum length of an error that a source shows, in characters. */
 const MAX_WHY = 1_000;
+/** Maximum number of failing calls whose attempts an object counts. Further ones are reported as first attempts. */
+const MAX_FAILING = 1_000;
 /** Room around a result in an answer and in the row of its step, in bytes. */
 const ANSWER_ROOM = 49_152;
 
 /** The object that durable calls run on. */
 export interface Callee {
+  readonly key: string;
   readonly title: string;
   readonly store: KeyStore;
   post(items: readonly Item[]): void;
@@ -42,11 +46,9 @@ export interface Callee {
 type Methods = Pick<ObjectCode, "methodOf" | "apply">;
 
 /** What durable calls need from the node of their object. */
-export interface CalleeContext extends CallInboxContext {
+export interface CalleeContext extends CallInboxContext, WarningContext {
   readonly scope: CallScope;
   readonly encoder: Encoder;
-  readonly Class: { readonly name: string };
-  warn(message: string): void;
   /** Counts and logs that an item will never arrive. */
   dropped(message: string): void;
   /** Logs the error of a method. */
@@ -62,6 +64,8 @@ export class CallReceiver {
   readonly #context: CalleeContext;
   readonly #scope: CallScope;
   readonly #inbox: CallInbox;
+  /** Number of failures of each published call that is still retried. */
+  #failures: Map<string, number> | null = null;
 
   constructor(callee: Callee, code: Methods, context: CalleeContext) {
     this.#code = code;
@@ -97,10 +101,11 @@ export class CallReceiver {
     this.origins = new Origins(call.origin ?? id);
     try {
       callee.store.undo.transaction(() => this.#run(method, call));
+      this.#failures?.delete(id);
       return null;
     } catch (thrown) {
       explainFrozen(thrown);
-      return this.#failed(call, errorOf(thrown, name));
+      return this.#failed(call, id, errorOf(thrown, name));
     } finally {
       this.origins = undefined;
     }
@@ -136,15 +141,44 @@ export class CallReceiver {
     warn(
       `${title} has returned a promise to a durable call. Only its changes until then are sure to commit; do the rest with this.publish()`,
     );
-    if (value instanceof Promise) value.catch((error) => failed(title, error));
+    if (!(value instanceof Promise)) return;
+    value.catch((error) => {
+      failed(title, error);
+      reportFailure(this.#context, this.#callee.key, {
+        error,
+        method: name,
+        attempt: 1,
+        isLast: true,
+      });
+    });
   }
 
-  #failed({ method, replyTo }: DurableCall, error: unknown): string | null {
+  /** Reports the error of a published call, which has no caller that could see it. */
+  #report(id: string, method: string, error: unknown, isLast: boolean): void {
+    const failures = this.#failures ??= new Map<string, number>();
+    const attempt = (failures.get(id) ?? 0) + 1;
+    failures.delete(id);
+    if (!isLast && failures.size < MAX_FAILING) failures.set(id, attempt);
+    if (error instanceof Error && hasBrand(error, "RetryLater")) return;
+    reportFailure(this.#context, this.#callee.key, {
+      error,
+      method,
+      attempt,
+      isLast,
+    });
+  }
+
+  #failed(
+    { method, replyTo }: DurableCall,
+    id: string,
+    error: unknown,
+  ): string | null {
     const { failed, dropped } = this.#context;
     const title = `${method}() of ${this.#callee.title}`;
-    if (
-      !replyTo && error instanceof Error && hasBrand(error, "PermanentError")
-    ) {
+    const isPermanent = error instanceof Error &&
+      hasBrand(error, "PermanentError");
+    if (!replyTo) this.#report(id, method, error, isPermanent);
+    if (!replyTo && isPermanent) {
       dropped(
         `a durable call of ${title} is dropped: ${describeThrown(error)}`,
       );

@@ -5,6 +5,7 @@ import { type CallSite, see } from "../../../common/call_sites.ts";
 import type { WatchedPromise } from "../../../common/watched_promise.ts";
 import { internalsOf } from "../../../behaviours/scope_internals.ts";
 import { TimeoutError } from "../../api/errors.ts";
+import type { IncomingCall } from "./incoming_call.ts";
 
 /** Time after which work that waits for the same other one is a warning, in ms. */
 const LONG = 1_000;
@@ -28,6 +29,8 @@ interface Waiting {
   readonly since: number;
   /** The line of its call, until a warning has named it. */
   calledAt: string | null;
+  /** The call that began with this work, and has done nothing but wait for it. */
+  incoming?: IncomingCall;
   run(): Promise<void>;
   reject(error: Error): void;
 }
@@ -63,8 +66,8 @@ export class ExclusiveQueue {
     );
   }
 
-  /** Runs work after all that was added before. */
-  add<T>(work: () => T | Promise<T>): Promise<T> {
+  /** Runs work after all that was added before. `incoming` is the call that begins with it, if any. */
+  add<T>(work: () => T | Promise<T>, incoming?: IncomingCall): Promise<T> {
     const { clock, scope } = this.#context;
     callers ??= asyncStore();
     const id = ++lastId;
@@ -93,7 +96,7 @@ export class ExclusiveQueue {
     promise.onRejection(() => {});
     const since = clock.now();
     const caller = callers ? callers.getStore() ?? 0 : null;
-    this.#waiting.add({
+    const waiting: Waiting = {
       id,
       caller,
       result: promise,
@@ -101,7 +104,15 @@ export class ExclusiveQueue {
       calledAt,
       run,
       reject,
-    });
+    };
+    this.#waiting.add(waiting);
+    if (incoming && !isFirst) {
+      incoming.deadline(since);
+      // A method that has not awaited the work by then does something else meanwhile.
+      clock.soon(() => {
+        if (promise.isAwaited) waiting.incoming = incoming;
+      });
+    }
     if (isFirst) this.#runAll();
     else this.#checkLater();
     return promise;
@@ -112,12 +123,25 @@ export class ExclusiveQueue {
     for (const next of this.#waiting) {
       this.#waiting.delete(next);
       this.#begunAt = this.#context.clock.now();
+      if (this.#dropIfExpired(next, this.#begunAt)) continue;
       this.#current = next.id;
       await next.run();
     }
     this.#begunAt = -1;
     this.#cancelCheck?.();
     this.#cancelCheck = null;
+  }
+
+  /** Rejects work whose call has timed out. Otherwise, later calls would time out behind it. */
+  #dropIfExpired({ incoming, result, reject }: Waiting, now: number): boolean {
+    // Other code that uses the promise may still need the work, or may not handle a rejection.
+    if (result.uses > 1 || !incoming?.dropIfExpired(now)) return false;
+    reject(
+      new TimeoutError(
+        `exclusive() of ${this.#title} did not begin: its call timed out before its turn`,
+      ),
+    );
+    return true;
   }
 
   /** The object was evicted. Its work goes on, and has no time limit. */

@@ -10,14 +10,14 @@
  * ```
  *
  * A call waits for three things, in this order: for a method that may still be undone, for an alarm that is about to
- * fire, and for its cold rows. Most calls wait for none, and run without an `await`.
+ * fire, and for its cold rows. Most calls wait for none, and run without an `await`. If a call times out during a
+ * wait, it does not begin: its caller has got an error, and may have done something else instead.
  *
  * Any write while a method awaits may include some of its changes. So that write **marks** the call with an empty
  * result. If the next owner finds the mark, it answers `"interrupted"`, and does not run the method again.
  */
-import type { Clock } from "@devts/routing";
 import { isThenable } from "../../../common/callbacks.ts";
-import { isHolder } from "../../built_in/result_holders.ts";
+import { isHolder, MAX_HOLDERS } from "../../built_in/result_holders.ts";
 import { storedTraitsOf, type Traits } from "../../built_in/traits.ts";
 import type { ColdRows } from "../../cold/cold_rows.ts";
 import { hasReceipts } from "../../outbox/call_inbox.ts";
@@ -40,7 +40,7 @@ import { type CallId, keyedId, type Results } from "../results/results.ts";
 import { explainFrozen, isKey } from "../store/key_store.ts";
 import { isRefusal } from "../store/undo_log.ts";
 import {
-  type WarningContext,
+  reportExpiredCall,
   warnOfChanges,
   warnOfReusedKey,
 } from "../warnings.ts";
@@ -58,7 +58,7 @@ const MAX_CALLS = 1_000;
 type Args = readonly unknown[];
 
 /** A call whose method has returned a promise. */
-interface RunningCall extends RunningMethod {
+interface RunningCall {
   readonly call: IncomingCall;
   readonly reply: Promise<Reply>;
   /** `true` once a write has marked it. */
@@ -73,7 +73,7 @@ export interface CalledObject extends Callee {
   /** Sends all changes to the replicas. */
   write(now: number): void;
   /** Resolves once all that the object has published so far has arrived. */
-  delivered(): Promise<void> | undefined;
+  delivered(isAwaited: () => boolean): Promise<void> | undefined;
 }
 
 /** The other parts of the object that its calls use. */
@@ -86,8 +86,7 @@ export interface CallParts {
 }
 
 /** What {@linkcode ObjectCalls} needs from its node. */
-export type ObjectCallsContext = CalleeContext & WarningContext & {
-  readonly clock: Clock;
+export type ObjectCallsContext = CalleeContext & {
   readonly methods: ReadonlySet<string>;
   /** Maximum length of a result, in bytes. */
   readonly maxRow: number;
@@ -123,7 +122,7 @@ export class ObjectCalls {
 
   /** The methods that a handoff waits for. */
   get running(): Iterable<RunningMethod> {
-    return this.#running?.values() ?? [];
+    return this.#running?.values().map(({ call }) => call) ?? [];
   }
 
   /** Number of idempotent methods that run. A handoff does not wait for them, as their callers can repeat them. */
@@ -137,8 +136,13 @@ export class ObjectCalls {
   }
 
   /** Calls a method, unless the call was made before. The partition has held a valid lease since the call arrived. */
-  call(id: CallId, method: string, args: Args): Reply | Promise<Reply> {
-    return this.#admit(new IncomingCall(id, method), args);
+  call(
+    id: CallId,
+    method: string,
+    args: Args,
+    deadline?: number,
+  ): Reply | Promise<Reply> {
+    return this.#admit(new IncomingCall(id, method, deadline), args);
   }
 
   /**
@@ -204,9 +208,12 @@ export class ObjectCalls {
     args: Args,
   ): Reply | Promise<Reply> {
     if (held.length >= MAX_CALLS) return "full";
+    const { clock } = this.#context;
+    const deadline = call.deadline(clock.now());
     return new Promise((resolve) =>
       held.push(() => {
         if (this.#object.isGone) resolve("moved");
+        else if (clock.now() > deadline) resolve(this.#expired("its alarm"));
         else resolve(this.#admit(call, args));
       })
     );
@@ -234,22 +241,28 @@ export class ObjectCalls {
       return fail(error);
     }
     if (isReady) return this.#start(call, args);
-    const end = clock.now() + call.id.timeout;
-    // Its caller has got an error, and may have done something else instead.
+    const end = call.deadline(clock.now());
     const run = (): Reply | Promise<Reply> =>
-      clock.now() > end ? "late" : this.#start(call, args);
+      clock.now() > end ? this.#expired("its rows") : this.#start(call, args);
     return cold.prepare(method, args, run).catch(fail);
+  }
+
+  #expired(waitedFor: string): Reply {
+    reportExpiredCall(this.#context, this.#object.key, waitedFor);
+    return "late";
   }
 
   /** Continues a call under its idempotency key, which is its first argument. */
   #useKey(call: IncomingCall, [first, ...args]: Args): Reply | Promise<Reply> {
     const method = call.method = call.method.slice(KEYED_METHOD.length);
     const { methods, encoder } = this.#context;
-    const [key, user, step]: unknown[] = Array.isArray(first) ? first : [first];
+    const [key, user, ...steps]: unknown[] = Array.isArray(first)
+      ? first
+      : [first];
     if (!isKey(key) || !methods.has(method)) return "missing";
     call.id = keyedId(method, key, {
       share: isKey(user) ? user : undefined,
-      holder: isHolder(step) ? step : undefined,
+      holders: steps.slice(0, MAX_HOLDERS).filter(isHolder),
       hash: hashOf(encoder.encodeList(args)),
     });
     if (this.#results.differs(call.id)) {
@@ -265,10 +278,13 @@ export class ObjectCalls {
     const runningCalls = this.#running?.size ?? 0;
     const known = this.#results.find(id);
     if (known === "late") return known;
+    const running = runningCalls > 0 && this.#running?.get(nameOf(id));
+    if (running) {
+      running.call.join(call, this.#context.clock.now());
+      return running.reply;
+    }
     if (known === null) return commits.whenCurrent("interrupted");
     if (known !== undefined) return commits.whenCurrent(encodedIn(known));
-    const running = runningCalls > 0 && this.#running?.get(nameOf(id));
-    if (running) return running.reply;
     const open = runningCalls + this.#repeatable + commits.waitingReplies;
     if (open >= MAX_CALLS) return "full";
     if (!this.#context.methods.has(method)) return "missing";
@@ -327,7 +343,7 @@ export class ObjectCalls {
     const { serial } = undo;
     if (commits.hasUnwritten) commits.flushLater();
     const { promise: reply, resolve, reject } = Promise.withResolvers<Reply>();
-    const running = { call, reply, hasReturned: false, isMarked: false };
+    const running = { call, reply, isMarked: false };
     const name = nameOf(call.id);
     (this.#running ??= new Map()).set(name, running);
     this.#code.awaits();
@@ -335,8 +351,13 @@ export class ObjectCalls {
       // Its write would include the changes of another method.
       if (undo.isParked) return void undo.after(() => end(result));
       this.#running?.delete(name);
-      this.#code.returned(running);
+      this.#code.returned(call);
       this.#object.use();
+      if (call.isDropped) {
+        const late = this.#expired("exclusive()");
+        // A method that has recorded the error ends like any other.
+        if (!call.hasEffects) return resolve(this.#abandon(running, late));
+      }
       const mustStore = running.isMarked || commits.emitted > emitted;
       Promise.resolve(this.#end(call.id, result, mustStore)).then(
         resolve,
@@ -350,6 +371,14 @@ export class ObjectCalls {
         end(this.#failed(call, error));
       },
     );
+    return reply;
+  }
+
+  /** Ends a call that has done nothing. It leaves no result, so that a retry with its idempotency key runs. */
+  #abandon({ call, isMarked }: RunningCall, reply: Reply): Reply {
+    const now = this.#context.clock.now();
+    this.#results.abandon(call.id, now);
+    if (isMarked) this.#object.write(now);
     return reply;
   }
 
@@ -407,8 +436,13 @@ export class ObjectCalls {
     });
   }
 
-  #runIdempotent({ method }: IncomingCall, args: Args): unknown {
-    if (method === DELIVERED) return this.#object.delivered();
+  #runIdempotent(call: IncomingCall, args: Args): unknown {
+    const { method } = call;
+    if (method === DELIVERED) {
+      const { clock } = this.#context;
+      const deadline = call.deadline(clock.now());
+      return this.#object.delivered(() => clock.now() <= deadline);
+    }
     if (method !== DELIVER) return this.#code.run(method, args);
     // Only the outboxes of other servers send it.
     return this.#receive(args[0] as Delivery<DurableCall>);

@@ -127,6 +127,17 @@ export class OutgoingCalls {
     return this.#resumed?.call;
   }
 
+  /** `true` while a method of this object runs that has not awaited yet. */
+  get isBeforeAwait(): boolean {
+    return current === this;
+  }
+
+  /** Notes that the running call has an effect other than a change of data. */
+  noteEffect(): void {
+    const { call } = this;
+    if (call) call.hasOtherEffects = true;
+  }
+
   /** The call of this object that runs now, after an `await`. */
   get #resumed(): AsyncCall | null {
     const call = this.isRunning ? contexts?.getStore() : undefined;
@@ -180,6 +191,7 @@ export class OutgoingCalls {
 
   /** Returns what a call of the object must wait for. */
   commit(): Promise<void> | null {
+    this.noteEffect();
     const object = this.#object;
     if (!object.isWriting) return this.#commit;
     const commit = object.committed().then((isCommitted) => {

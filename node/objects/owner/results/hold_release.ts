@@ -33,7 +33,7 @@ export function releaseHolds(
     if (signal.aborted) return;
     const isKept = hold.caller === RECEIPTS_HOLD[0]
       ? keepsReceipts()
-      : await isOpen(hold);
+      : await isOpen(hold) || results.hasFurtherHold(hold);
     if (isKept) askLater(hold, wallClock());
     else results.release(hold.caller);
   };

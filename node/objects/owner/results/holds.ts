@@ -8,6 +8,12 @@ import { KEEP, KEYED } from "./keyed_results.ts";
 /** Begins the caller of the row of a hold. The caller of its result follows. No method has such a name. */
 export const HOLD = `${KEYED}^`;
 
+/**
+ * Precedes the caller once in the second hold of a result, twice in the third, and so on. Only the first hold keeps the
+ * result, and each further one keeps the hold before it.
+ */
+export const FURTHER = "+";
+
 /** Longest time between two questions to a holder, in ms. */
 const MAX_PAUSE = 86_400_000;
 

@@ -18,7 +18,7 @@ import {
 import type { Grace } from "../../api/keyed_object.ts";
 import type { Holder } from "../../built_in/result_holders.ts";
 import { RESULT, type Row } from "../../wire/replica.ts";
-import { encodeHolder, HOLD, type Hold, holdOf } from "./holds.ts";
+import { encodeHolder, FURTHER, HOLD, type Hold, holdOf } from "./holds.ts";
 import {
   isKeyed,
   KEEP,
@@ -52,16 +52,16 @@ export interface CallId {
   readonly timeout: number;
   /** The user of a call with an idempotency key, if it names one. It is not stored. */
   readonly share?: string | undefined;
-  /** Of such a call: a hash of its arguments, and the step that makes it. */
+  /** Of such a call: a hash of its arguments, and the steps that may repeat it. */
   readonly hash?: number | undefined;
-  readonly holder?: Holder | undefined;
+  readonly holders?: readonly Holder[];
 }
 
 /** Returns the id under which a call with an idempotency key is stored. */
 export function keyedId(
   method: string,
   key: string,
-  details: Pick<CallId, "share" | "hash" | "holder"> = {},
+  details: Pick<CallId, "share" | "hash" | "holders"> = {},
 ): CallId {
   return {
     ...details,
@@ -261,6 +261,11 @@ export class Results {
     this.#changes.add(position);
   }
 
+  /** Returns true if a hold must stay, as its result has a further holder. */
+  hasFurtherHold({ caller }: Hold): boolean {
+    return this.#holds?.has(FURTHER + caller) === true;
+  }
+
   /** Returns the holds whose holders are to be asked. */
   dueHolds(): Hold[] {
     const now = this.#wallClock();
@@ -313,7 +318,7 @@ export class Results {
 
   /** Adds the result of a call, or `null` for one that still runs. */
   add(
-    { caller, number, lowest, timeout, share, hash, holder }: CallId,
+    { caller, number, lowest, timeout, share, hash, holders }: CallId,
     result: Encoded | null,
     now: number,
   ): void {
@@ -322,7 +327,7 @@ export class Results {
     const { row, start } = encodeRow({
       timeout: hash === undefined
         ? timeout
-        : HASHED + (holder ? HELD : 0) + hash,
+        : HASHED + (holders?.length ? HELD : 0) + hash,
       number: hasKey ? time : number,
       caller,
     }, result);
@@ -333,13 +338,26 @@ export class Results {
       known.lowest = Math.max(known.lowest, lowest);
       known.results.set(number, { position, row, start });
     } else {
-      if (holder) this.hold(caller, holder);
+      for (const [n, holder] of holders?.entries() ?? []) {
+        this.hold(FURTHER.repeat(n) + caller, holder);
+      }
       const expiry = time + KEEP;
       const keyed = { position, row, start, at: now, expiry, share };
       this.#keyedResults().set(caller, keyed);
     }
     this.#rows.set(position, row);
     this.#changes.add(position);
+  }
+
+  /** Deletes the mark of a call that was dropped, with the next changes. Only a retry with an idempotency key may run. */
+  abandon({ caller, number, timeout }: CallId, now: number): void {
+    if (isKeyed(caller)) {
+      this.release(caller);
+      return this.#keyed?.delete(caller);
+    }
+    const known = this.#callerOf(caller, now + timeout);
+    known.received.add(number);
+    this.#delete(known, number);
   }
 
   /** Deletes the results of callers that have given up, with the next changes. */
