@@ -1,4 +1,5 @@
 /** `Node.start`: listens, finds the other nodes, and waits until every feature is ready. */
+import { isPromise } from "./common/callbacks.ts";
 import type { Address, Listener } from "@devts/transport";
 import { backoff } from "@devts/routing/internal";
 import { propertiesOf } from "./common/properties.ts";
@@ -85,7 +86,8 @@ export class Startup {
       this.#hasJoined = true;
       waitsFor = () => listed([...this.#waiting().keys()]);
       for (let left = this.#waiting(); left.size > 0; left = this.#waiting()) {
-        await unlessAborted(Promise.all(left.values()), signal);
+        // The `Promise.all` of zone.js takes only arrays.
+        await unlessAborted(Promise.all([...left.values()]), signal);
       }
     } catch (error) {
       throw this.refusal ?? error;
@@ -154,7 +156,7 @@ export class Startup {
     const waiting = new Map<string, Promise<unknown>>();
     for (const [name, feature] of this.#context.features) {
       const { ready } = propertiesOf(feature);
-      if (!(ready instanceof Promise)) continue;
+      if (!isPromise(ready)) continue;
       if (!this.#settled.has(ready)) {
         this.#settled.set(ready, false);
         ready.then(() => this.#settled.set(ready, true), () => {});

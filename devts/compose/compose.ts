@@ -9,6 +9,7 @@ import type {
 } from "@devts/node";
 import {
   checkNodeBacking,
+  isPromiseReplaced,
   type OptionNames,
   timeOfDay,
   warnOfUnknown,
@@ -338,7 +339,9 @@ export function compose(
 ): NodeParts {
   if (!("withResolvers" in Promise)) {
     throw new TypeError(
-      `Cannot create a node: ${defaults.tooOld()}; use Node.js 22.16, Deno 2.9, Bun 1.5, or a later version`,
+      isPromiseReplaced()
+        ? "Cannot create a node: a library such as Bluebird has replaced the global Promise, and lacks Promise.withResolvers; import it under a name of its own"
+        : `Cannot create a node: ${defaults.tooOld()}; use Node.js 22.16, Deno 2.9, Bun 1.5, or a later version`,
     );
   }
   refuseText(options);

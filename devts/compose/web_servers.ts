@@ -3,7 +3,7 @@
  * `Deno.serve` is wrapped for that; `node:http` reports its requests in all runtimes.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
-import { propertiesOf } from "@devts/node/internal";
+import { isPromise, propertiesOf } from "@devts/node/internal";
 
 /** A server that accepts requests. */
 interface WebServer {
@@ -247,7 +247,7 @@ function watchedHandler(
       return status === 101 ? response : finish(response);
     };
     const response = handler(request, info);
-    if (!(response instanceof Promise)) return end(response);
+    if (!isPromise(response)) return end(response);
     return new Promise((resolve, reject) => {
       response.then(end).then(resolve, reject);
       const headers = { connection: "close" };

@@ -1,6 +1,6 @@
 /** Describes the routes of a gateway in OpenAPI 3.1. */
 import type { StandardSchema } from "@devts/node";
-import { describedBy, propertiesOf } from "@devts/node/internal";
+import { describedBy, isPromise, propertiesOf } from "@devts/node/internal";
 import { type Definition, JOB_OPTIONS, type Method } from "./definition.ts";
 import { MAX_ARGUMENTS, MAX_JOB_WAIT, MAX_KEY } from "./input.ts";
 import { MAX_CLIENT, MODES } from "./watch_routes.ts";
@@ -303,7 +303,7 @@ function requiredOf({ args = [] }: Method): number {
 function isRequired(schema: StandardSchema | undefined): boolean {
   try {
     const result = schema?.["~standard"].validate(undefined);
-    if (!(result instanceof Promise)) {
+    if (!isPromise(result)) {
       return Boolean(propertiesOf(result).issues);
     }
     result.catch(() => {});

@@ -1,6 +1,6 @@
 /** Identifies users. Jobs, idempotency keys and limits belong to an id, so two users must never get the same. */
 import { isDeepStrictEqual } from "node:util";
-import { propertiesOf } from "@devts/node/internal";
+import { isPromise, propertiesOf } from "@devts/node/internal";
 import type { Caller } from "./access.ts";
 import type { Definition } from "./definition.ts";
 import { Refusal, SetupError } from "./errors.ts";
@@ -128,7 +128,7 @@ function derivesFromFields(value: object, getter: () => unknown): boolean {
     try {
       const result = getter.call(receiver);
       // Nobody awaits it, so its rejection would end the process.
-      if (result instanceof Promise) result.catch(() => {});
+      if (isPromise(result)) result.catch(() => {});
       return [result];
     } catch (error) {
       return String(error);

@@ -157,7 +157,7 @@ async function measureEvents(
       outcomes.add(scope.send(target.id, "bench", filler));
     }
     // The promises resolve once the queues have room again.
-    await Promise.allSettled(outcomes);
+    await Promise.allSettled([...outcomes]);
     await pause(due > 0 && rate > 1_000_000 / TICK ? 0 : TICK);
   }
   return await Promise.all(targets.map(async (target) => {

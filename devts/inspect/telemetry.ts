@@ -9,6 +9,7 @@
  */
 import type { Middleware } from "@devts/node";
 import {
+  isPromise,
   MAX_TRACE,
   reasonOf,
   type SpanDetails,
@@ -233,7 +234,7 @@ export function telemetry(api: TelemetryApi): Middleware {
     }
     try {
       const result = api.context.with(context, () => promised(run()));
-      if (result instanceof Promise) result.then(settle, fail);
+      if (isPromise(result)) result.then(settle, fail);
       // It is no promise, so `await` would return it unchanged.
       else settle(result as Awaited<T>);
       return result;
@@ -330,7 +331,7 @@ export function telemetry(api: TelemetryApi): Middleware {
 function promised<T>(result: T): T {
   const isThenable = typeof result === "object" && result !== null &&
     "then" in result && typeof result.then === "function";
-  if (!isThenable || result instanceof Promise) return result;
+  if (!isThenable || isPromise(result)) return result;
   // Callers only await a thenable.
   return Promise.resolve(result) as T;
 }

@@ -16,6 +16,6 @@ export class BackgroundWork {
 
   /** Resolves when all work has ended that runs now. */
   async ended(): Promise<void> {
-    await Promise.allSettled(this.#running);
+    await Promise.allSettled([...this.#running]);
   }
 }

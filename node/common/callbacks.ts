@@ -9,7 +9,7 @@ export function callBack<A extends unknown[]>(
 ): void {
   try {
     const result = callback(...args);
-    if (result instanceof Promise) result.catch(failed);
+    if (isPromise(result)) result.catch(failed);
   } catch (error) {
     failed(error);
   }
@@ -22,6 +22,25 @@ export function callBack<A extends unknown[]>(
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof value === "object" && value !== null && "then" in value &&
     typeof value.then === "function";
+}
+
+/** The class of the promises of `async` functions. Libraries such as zone.js replace the global `Promise`. */
+const NativePromise = (async (): Promise<void> => {})().constructor;
+
+/** Returns true if a library has replaced the global `Promise`. */
+export function isPromiseReplaced(): boolean {
+  return Promise !== NativePromise;
+}
+
+/** Returns true for a promise of the runtime or of the global class. `instanceof Promise` may miss the first kind. */
+export function isPromise(value: unknown): value is Promise<unknown> {
+  return value instanceof NativePromise || value instanceof Promise;
+}
+
+/** Returns true for a promise that is of no subclass, so that its `then` has no side effect. */
+export function isPlainPromise(value: unknown): value is Promise<unknown> {
+  return isPromise(value) &&
+    (value.constructor === NativePromise || value.constructor === Promise);
 }
 
 /** A callback with its number. Numbers rise in the order of registration. */

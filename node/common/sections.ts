@@ -2,6 +2,7 @@
  * Tells whether running code belongs to a **section**, such as a handler or the function of `once`, also after an
  * `await`. A section ends with its function, so a timer that it leaves behind is no part of it.
  */
+import { isPlainPromise } from "./callbacks.ts";
 import { asyncStore, IS_CONTEXT_SLOW } from "./async_context.ts";
 
 interface Section {
@@ -31,7 +32,7 @@ export function inSection<T>(mark: object, work: () => T): T {
     return result = sections.run(section, work);
   } finally {
     // The `then` of a query builder would run its query.
-    if (result instanceof Promise && result.constructor === Promise) {
+    if (isPlainPromise(result)) {
       result.then(end, end);
     } else end();
   }

@@ -3,6 +3,7 @@
  * Valibot, ArkType and others provide it under `~standard`. The types are declared here, so
  * no library is needed.
  */
+import { isPromise } from "../common/callbacks.ts";
 
 /** A schema of any library that supports Standard Schema. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -75,7 +76,7 @@ const MAX_TEXT = 400;
  */
 export function parsed(schema: StandardSchema, value: unknown): unknown {
   const result = schema["~standard"].validate(value);
-  if (result instanceof Promise) {
+  if (isPromise(result)) {
     result.catch(() => {});
     throw new TypeError(
       "its schema is asynchronous, but events are checked synchronously: move slow checks to the handler",

@@ -5,7 +5,7 @@
  */
 import type { Codec, ViewCount } from "@devts/protocol";
 import type { Clock, NodeId } from "@devts/routing";
-import { isThenable } from "../common/callbacks.ts";
+import { isPromise, isThenable } from "../common/callbacks.ts";
 import { type BatchVisitor, NO_REQUEST, readBatch } from "../wire/batch.ts";
 import {
   EVERY_GROUP,
@@ -503,7 +503,7 @@ export class Dispatcher implements BatchVisitor<ResolvedName>, Service {
     this.dataSize = end - start;
     for (const handler of chosen) {
       const result = callHandler(handler, data, deliveryContext);
-      if (result instanceof Promise) {
+      if (isPromise(result)) {
         this.#followDelivery(result, name, handling);
       }
     }
@@ -653,7 +653,7 @@ export class Dispatcher implements BatchVisitor<ResolvedName>, Service {
       if (!handler) continue;
       const result = callHandler(handler, data, context);
       const answered = i === 0 ? request : NO_REQUEST;
-      if (result instanceof Promise) this.#follow(result, name, answered);
+      if (isPromise(result)) this.#follow(result, name, answered);
       else if (answered !== NO_REQUEST) {
         this.#options.replies.reply(context.from, answered, result, name);
       }
@@ -888,7 +888,7 @@ function callHandler(
   try {
     const result = handler(data, context);
     if (!isThenable(result)) return result;
-    return result instanceof Promise
+    return isPromise(result)
       ? result
       : new Promise((resolve) => resolve(result));
   } catch (error) {

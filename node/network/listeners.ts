@@ -110,7 +110,7 @@ export class Listeners {
     await Promise.allSettled(
       [...this.#listeners].map((listener) => listener.close()),
     );
-    await Promise.allSettled(this.#serving);
+    await Promise.allSettled([...this.#serving]);
   }
 
   async #serve(listener: Listener): Promise<void> {

@@ -3,6 +3,7 @@
  * faults happen. After the last fault, the network heals, stopped machines start again, and all
  * nodes must converge. In the end, the history of the clients is checked.
  */
+import { isPromise } from "../common/callbacks.ts";
 import {
   type Fault,
   InvariantError,
@@ -219,7 +220,7 @@ export class Trial<S> {
     const version = this.#scenario.version?.(store, key);
     if (version === undefined) return;
     const read = this.#scenario.read(store, key);
-    if (read instanceof Promise) read.catch(() => {});
+    if (isPromise(read)) read.catch(() => {});
     else if (read === value) this.#recorder.version(running, version);
   }
 
@@ -240,7 +241,7 @@ export class Trial<S> {
     });
     try {
       const read = this.#scenario.read(store, key);
-      const value = read instanceof Promise ? await read : read;
+      const value = isPromise(read) ? await read : read;
       if (!this.#isAlive(node, session)) return;
       const version = this.#scenario.version?.(store, key);
       this.#recorder.end(running, { outcome: "ok", value, version });

@@ -83,7 +83,7 @@ export class Peers {
   async settled(): Promise<void> {
     const end = this.#scope.clock.now() + MAX_HOLD;
     while (this.isHolding && this.#scope.clock.now() < end) {
-      await Promise.all(this.#holds);
+      await Promise.all([...this.#holds]);
     }
   }
 

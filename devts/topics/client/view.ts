@@ -1,7 +1,12 @@
 /** Keeps the latest value of each key of a compacted topic in memory. */
 import { isDeepStrictEqual } from "node:util";
 import type { Scope } from "@devts/node";
-import { freeze, outsideRequest, reasonOf } from "@devts/node/internal";
+import {
+  freeze,
+  isPromise,
+  outsideRequest,
+  reasonOf,
+} from "@devts/node/internal";
 import { ObjectError, TimeoutError } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { visitRecords } from "../batch.ts";
@@ -302,7 +307,7 @@ export class View<V> implements TopicView<V> {
     for (const listener of this.#listeners) {
       try {
         const result = listener(change);
-        if (result instanceof Promise) result.catch(report);
+        if (isPromise(result)) result.catch(report);
       } catch (error) {
         report(error);
       }

@@ -5,6 +5,7 @@
 import {
   asBytes,
   isBuffer,
+  isPromise,
   isRecord,
   mapParts,
   MARK,
@@ -233,7 +234,7 @@ function read(value: object, name: string): unknown {
   try {
     const part = propertiesOf(value)[name];
     // Nobody awaits it, so its rejection would end the process.
-    if (part instanceof Promise) part.catch(() => {});
+    if (isPromise(part)) part.catch(() => {});
     return part;
   } catch {
     return UNREADABLE;

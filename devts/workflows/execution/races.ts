@@ -10,6 +10,7 @@
  *
  * Callbacks run in the same order as with plain promises, so stored histories replay alike.
  */
+import { isPromiseReplaced } from "@devts/node/internal";
 
 /** For each method of `Promise`, the states in which one argument makes the others lose. */
 const METHODS = [
@@ -21,6 +22,8 @@ const METHODS = [
 const interests = new WeakMap<object, Interest>();
 /** The promise that this module or a race uses right now, and not the application. */
 let inspected: unknown = null;
+/** `true` while the race of a library inspects all its arguments. */
+let isRacing = false;
 /** The races of the function whose turn runs. */
 let current: Races | null = null;
 /** Number of promises that have been watched. It tells which of them existed at a use. */
@@ -88,7 +91,7 @@ class WatchedPromise<T> extends Promise<T> {
   static {
     Object.defineProperty(this.prototype, "constructor", {
       get(this: object): unknown {
-        if (this !== inspected) interests.get(this)?.use(false);
+        if (this !== inspected && !isRacing) interests.get(this)?.use(false);
         // With another class, `await` would take further microtasks.
         return Promise;
       },
@@ -123,7 +126,9 @@ function rethrow(reason: unknown): never {
 function watch(promise: Promise<unknown>, isStep: boolean): Interest {
   const interest = new Interest(isStep);
   interests.set(promise, interest);
-  if (Reflect.getPrototypeOf(promise) === Promise.prototype) {
+  // A library may have replaced the global class since this module was loaded.
+  const base = Reflect.getPrototypeOf(WatchedPromise.prototype);
+  if (Reflect.getPrototypeOf(promise) === base) {
     Reflect.setPrototypeOf(promise, WatchedPromise.prototype);
   }
   return interest;
@@ -208,7 +213,17 @@ const methods = METHODS.map(([name, deciding]) => {
   function watching(this: unknown, values: Iterable<unknown>): unknown {
     const races = this === Promise ? current : null;
     const entrants = races?.enter(values, deciding);
-    return original.call(this, entrants ?? values);
+    if (!entrants || !isPromiseReplaced()) {
+      return original.call(this, entrants ?? values);
+    }
+    // The methods of zone.js take only arrays.
+    const all = [...entrants];
+    isRacing = true;
+    try {
+      return original.call(this, all);
+    } finally {
+      isRacing = false;
+    }
   }
   return { name, original, watching };
 });

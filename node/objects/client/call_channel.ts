@@ -2,6 +2,7 @@
  * Carries calls to the nodes that own their keys, and the replies back. With several callers, all calls
  * for a node in a turn of the event loop travel as one event, and so do their replies.
  */
+import { isPromise } from "../../common/callbacks.ts";
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
@@ -299,7 +300,7 @@ export class CallChannel {
       } catch (error) {
         reply = encodeError(error);
       }
-      if (reply instanceof Promise) {
+      if (isPromise(reply)) {
         this.#replyLater(from, caller, ticket, reply);
       } else this.#reply(from, caller, ticket, reply);
     }

@@ -2,6 +2,7 @@
  * The calls of this node. Each goes to the owner of its key. If the owner fails or changes, the call is
  * sent again with the same number, so that it takes effect once.
  */
+import { isPromise } from "../../common/callbacks.ts";
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
 import { backoff } from "@devts/routing/internal";
@@ -244,7 +245,7 @@ export class Calls implements CallTarget {
         ? this.#callOwn(own, key, number, method, encoded, timeout, handlerLine)
         : null;
       // Most calls of objects on this node end here.
-      if (typeof reply === "object" && reply && !(reply instanceof Promise)) {
+      if (typeof reply === "object" && reply && !isPromise(reply)) {
         const value = decodeResult(this.#encoder, reply);
         if (calledAt === null) return Promise.resolve(value);
         // Among the first calls are those of an application that forgets to await them.
@@ -464,7 +465,7 @@ export class Calls implements CallTarget {
     call.node = this.#context.scope.id;
     call.epoch = epoch;
     call.sentAt = now;
-    if (!(reply instanceof Promise)) return this.#replied(call, reply);
+    if (!isPromise(reply)) return this.#replied(call, reply);
     const { ticket } = call;
     reply.then(
       (reply) => {

@@ -4,6 +4,7 @@
  * time. They do not count as requests: calls that wait for a slow method never keep back the writes
  * that these calls wait for.
  */
+import { isPromise } from "../../common/callbacks.ts";
 import type { Clock } from "@devts/routing";
 import {
   internalsOf,
@@ -218,7 +219,7 @@ export class Exchange {
     };
     try {
       const result = this.#handlers.get(kind)?.(body, from) ?? null;
-      if (!(result instanceof Promise)) answer(result);
+      if (!isPromise(result)) answer(result);
       else result.then(answer).catch((error) => this.failed(error));
     } catch (error) {
       this.failed(error);

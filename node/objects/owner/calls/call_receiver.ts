@@ -1,7 +1,7 @@
 /** Runs the durable calls that reach an object. Each is a transaction, and commits with its receipt and its answer. */
 import { internalsOf } from "../../../behaviours/scope_internals.ts";
 import { hasBrand } from "../../../common/brand.ts";
-import { isThenable } from "../../../common/callbacks.ts";
+import { isPromise, isThenable } from "../../../common/callbacks.ts";
 import { describeThrown, reasonOf } from "../../../errors.ts";
 import type { Item } from "../../outbox/addresses.ts";
 import { CallInbox, type CallInboxContext } from "../../outbox/call_inbox.ts";
@@ -121,15 +121,15 @@ export class CallReceiver {
     const value = tracer && trace
       ? tracer.resume(trace, `${Class.name}.${name}`, apply)
       : apply();
-    const isPromise = isThenable(value);
-    if (isPromise) this.#promised(name, value);
+    const hasPromised = isThenable(value);
+    if (hasPromised) this.#promised(name, value);
     if (!replyTo) return;
     const max = this.#maxAnswer;
-    const reply = isPromise
+    const reply = hasPromised
       ? encodeError(new TypeError(whyNotAsync(name, this.#callee.title)))
       : encodeResult(encoder, value, max, name, Class);
     // It throws the error, which undoes the call.
-    if (!isPromise && isError(reply)) decodeResult(encoder, reply);
+    if (!hasPromised && isError(reply)) decodeResult(encoder, reply);
     const answer = { kind: "reply", bytes: bytesOf(reply) } as const;
     this.#callee.post([answerItem(scope, replyTo, answer)]);
   }
@@ -141,7 +141,7 @@ export class CallReceiver {
     warn(
       `${title} has returned a promise to a durable call. Only its changes until then are sure to commit; do the rest with this.publish()`,
     );
-    if (!(value instanceof Promise)) return;
+    if (!isPromise(value)) return;
     value.catch((error) => {
       failed(title, error);
       reportFailure(this.#context, this.#callee.key, {

@@ -1,4 +1,5 @@
 /** The work that `exclusive` of an object runs one after the other. */
+import { isPromise } from "../../../common/callbacks.ts";
 import type { Clock } from "@devts/routing";
 import { type AsyncStore, asyncStore } from "../../../common/async_context.ts";
 import { type CallSite, see } from "../../../common/call_sites.ts";
@@ -82,7 +83,7 @@ export class ExclusiveQueue {
     const done = turn.promise.then(async (): Promise<void> => {
       try {
         const value = callers ? callers.run(id, work) : work();
-        if (value instanceof Promise) this.#refuse(value);
+        if (isPromise(value)) this.#refuse(value);
         call.resolve(await value);
       } catch (error) {
         reject(error);
