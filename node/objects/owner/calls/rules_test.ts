@@ -1,0 +1,248 @@
+/** Calls that wait at their owner, and what happens to them if their callers give up. */
+import {
+  assert,
+  assertEquals,
+  AssertionError,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import { memoryRegisters } from "../../../coordination/mod.ts";
+import {
+  importMutant,
+  type Mutation,
+} from "../../../coordination/tests/_mutant.ts";
+import { memoryStorage } from "../../../storage/mod.ts";
+import { pass } from "../../../tests/_support.ts";
+import { virtualWorld } from "../../../tests/_world.ts";
+import {
+  type CallOptions,
+  KeyedObject,
+  type Objects,
+  objects,
+  TimeoutError,
+} from "../../mod.ts";
+import { internalObjects } from "../../objects.ts";
+import { OwnedPartition } from "../partition.ts";
+import { DiskReplica } from "../../replica/disk_replica.ts";
+import { Cluster, TIMEOUT } from "../../tests/_cluster.ts";
+import { Book, Servers, VOTERS } from "../../tests/_servers.ts";
+
+const PARTS = { DiskReplica, KeyedObject, objects, OwnedPartition };
+type Parts = typeof PARTS;
+
+/** Tests a rule, and then plants a fault that the same test must find. */
+function rule(
+  name: string,
+  fault: Mutation,
+  check: (parts: Parts) => Promise<void>,
+): void {
+  Deno.test(`${name}, and the test finds it if not`, async () => {
+    await check(PARTS);
+    const mutant = await importMutant(
+      { ...fault, folder: "../../objects/" },
+      "disk_replica.ts",
+      "keyed_object.ts",
+      "objects.ts",
+      "partition.ts",
+    );
+    await assertRejects(
+      () => check({ ...PARTS, ...mutant }),
+      AssertionError,
+      "Values are not equal",
+    );
+  });
+}
+
+/** Returns a show whose `exclusive` is taken until `open`. Its calls time out after a second. */
+async function busyShow({ KeyedObject, objects }: Parts) {
+  const world = virtualWorld();
+  const { clock } = world;
+  const { node, log } = world.add("a");
+  const gate = Promise.withResolvers<void>();
+  const booked: string[] = [];
+  const sleep = (): Promise<void> =>
+    new Promise((resolve) => clock.after(10, resolve));
+  class Show extends KeyedObject {
+    block(): void {
+      this.exclusive(() => gate.promise);
+    }
+    write(): void {
+      this.store.append("", 1);
+    }
+    book(name: string): Promise<number> {
+      return this.exclusive(() => booked.push(name));
+    }
+    /** Books, and does what its argument names. */
+    async bookWith(what: string): Promise<unknown> {
+      if (what === "a row") this.write();
+      if (what === "an event") this.emit(1);
+      if (what === "an alarm") this.setAlarm(Date.UTC(2100, 0));
+      if (what === "a call") shows.get("other").write();
+      if (what === "other work") this.exclusive(() => {});
+      if (what === "an earlier await") await sleep();
+      const booking = this.book(what);
+      if (what === "a later await") await sleep();
+      if (what === "a second reader") booking.then(() => {});
+      if (what === "no wait") return void booking.catch(() => {});
+      return await booking;
+    }
+  }
+  const shows: Objects<Show> = node.use(
+    "shows",
+    objects(Show, { registers: memoryRegisters(), storage: memoryStorage() }),
+  );
+  await clock.settle(shows.get("show").block());
+  return {
+    clock,
+    log,
+    shows,
+    booked,
+    show: (options?: CallOptions) =>
+      shows.get("show", { timeout: 1_000, ...options }),
+    timesOut: (call: Promise<unknown>) =>
+      assertRejects(() => clock.settle(call), TimeoutError),
+    open(): Promise<unknown> {
+      gate.resolve();
+      return clock.pass(500);
+    },
+    [Symbol.asyncDispose]: () => world[Symbol.asyncDispose](),
+  };
+}
+
+rule("a call that times out before its turn in exclusive() does not begin", {
+  file: "object_calls.ts",
+  code: "this.#results.abandon(call.id, now);",
+  fault: "",
+}, async (parts) => {
+  await using busy = await busyShow(parts);
+  await busy.timesOut(busy.show().bookWith("nothing"));
+  // This caller has not yet noticed that its time is over, and retries.
+  const last = busy.show({ timeout: 1 }).book("last").catch((error) => error);
+  const patient = busy.show({ timeout: 5_000 }).book("patient");
+  await busy.clock.pass(2);
+  await busy.open();
+  await patient;
+  assertEquals(busy.booked, ["patient"]);
+  assert(await last instanceof TimeoutError);
+  assertEquals(busy.shows.counters.expiredCalls, 2);
+  assertStringIncludes(busy.log.of("warn").join(), "waited for exclusive()");
+});
+
+rule(
+  "a call that has done more than wait for exclusive() goes on after its timeout",
+  {
+    file: "incoming_call.ts",
+    code: "!hasBegun && ",
+    fault: "",
+  },
+  async (parts) => {
+    await using busy = await busyShow(parts);
+    const all = [
+      "a row",
+      "an event",
+      "an alarm",
+      "a call",
+      "other work",
+      "an earlier await",
+      "a later await",
+      "a second reader",
+    ];
+    await busy.clock.settle(busy.show().bookWith("no wait"));
+    for (const what of all) await busy.timesOut(busy.show().bookWith(what));
+    await busy.open();
+    assertEquals(busy.booked, ["no wait", ...all]);
+  },
+);
+
+rule(
+  "a retry with an idempotency key joins its waiting call, or runs in place of a dropped one",
+  {
+    file: "object_calls.ts",
+    code: "running.call.join(call, this.#context.clock.now());",
+    fault: "",
+  },
+  async (parts) => {
+    await using busy = await busyShow(parts);
+    const book = (idempotencyKey: string): Promise<number> =>
+      busy.show({ idempotencyKey }).book(idempotencyKey);
+    await busy.timesOut(book("dropped"));
+    await busy.timesOut(book("joined"));
+    // This write marks both calls.
+    await busy.clock.settle(busy.show().write());
+    const retry = book("joined");
+    await busy.open();
+    assertEquals(await retry, 1);
+    assertEquals(busy.shows.counters.expiredCalls, 1);
+    await busy.clock.passUntil(
+      () => busy.shows.counters.objects === 0,
+      120_000,
+    );
+    assertEquals(await busy.clock.settle(book("dropped")), 2);
+    assertEquals(busy.booked, ["joined", "dropped"]);
+  },
+);
+
+rule(
+  "a call that times out while an alarm waits for its commit does not begin",
+  {
+    file: "object_calls.ts",
+    code: "clock.now() > deadline",
+    fault: "false",
+  },
+  async (parts) => {
+    class Timer extends parts.KeyedObject {
+      set(at: number): void {
+        this.setAlarm(at);
+      }
+    }
+    const cluster = await Cluster.start(parts, Timer);
+    const { owner, away, clock } = cluster.failOver("a#1", "b#1", "c#1");
+    await cluster.call("set", 5);
+    away.add("b#1").add("c#1");
+    cluster.reply("lobby", "set", 6);
+    const fired = owner.fire("lobby", 6);
+    await pass(clock, 1);
+    const reply = cluster.reply("lobby", "set", 7);
+    await pass(clock, 2 * TIMEOUT);
+    away.clear();
+    owner.catchUp();
+    assertEquals(await cluster.wait(Promise.all([reply, fired])), [
+      "late",
+      true,
+    ]);
+    assertEquals(owner.alarmOf("lobby"), 0);
+  },
+);
+
+Deno.test("delivered() waits through an outage that is longer than the timeout of a delivery", async () => {
+  const servers = new Servers();
+  let owner = "";
+  let isCut = false;
+  servers.create = (options, { id }) => {
+    class Source extends Book {
+      override write(line: number): number {
+        if (line === 1) {
+          this.publish(servers.get(id).books.get(this.key), "write", 2);
+        } else if (line === 2 && !isCut) {
+          isCut = true;
+          servers.crash(...VOTERS.filter((other) => other !== id));
+        }
+        owner = id;
+        return super.write(line);
+      }
+    }
+    return internalObjects<Book>(Source, { ...options, timeout: 3_000 }, {
+      partitions: 1,
+    });
+  };
+  await servers.start(...VOTERS);
+  await servers.settle(servers.get("a").books.get("book").write(0));
+  const { books } = servers.get(owner);
+  await servers.settle(books.get("book").write(1));
+  const delivered = books.delivered("book", { timeout: 60_000 });
+  await servers.pass(15_000);
+  assert(books.counters.publishErrors > 0);
+  await servers.start(...VOTERS.filter((id) => id !== owner));
+  await servers.settle(delivered);
+  assertEquals(await servers.settle(books.get("book").lines()), [0, 1, 2]);
+});
