@@ -33,7 +33,7 @@ export function isPromiseReplaced(): boolean {
 }
 
 /** Returns true for a promise of the runtime or of the global class. `instanceof Promise` may miss the first kind. */
-export function isPromise(value: unknown): value is Promise<unknown> {
+export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
   return value instanceof NativePromise || value instanceof Promise;
 }
 

@@ -229,6 +229,13 @@ Deno.test("later calls wait while a refusal passes through helpers, but not for 
   await bank.assertBooked([1, 3, 4]);
 });
 
+Deno.test("a refusal undoes an async method that has waited behind one that awaits", async () => {
+  await using bank = await start();
+  const calls = [bank.ada.early(2), bank.ada.soon(3, "row"), bank.ada.book(4)];
+  await bank.clock.settle(Promise.allSettled(calls));
+  await bank.assertBooked([1, 2, 4]);
+});
+
 Deno.test("a refusal says that changes stay if they were seen, or if the method has awaited", async () => {
   await using bank = await start();
   const { ada, clock } = bank;

@@ -250,8 +250,8 @@ export class Commits {
   /** Nobody waits for this flush, so it need not keep a method that may still be refused. */
   #flushUnlessUndoable(): void {
     const { undo } = this.#object.store;
-    if (undo.isUnseen) undo.nextState().then(() => this.flushLater());
-    else this.flush();
+    if (!undo.isUnseen && !undo.isParked) this.flush();
+    else undo.onNextState(() => this.#flushUnlessUndoable());
   }
 
   #flushBetweenMethods(): Promise<void> {

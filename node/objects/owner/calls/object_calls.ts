@@ -101,6 +101,7 @@ export class ObjectCalls {
   readonly #alarm: CallParts["alarm"];
   readonly #context: ObjectCallsContext;
   readonly #traits: Traits | undefined;
+  /** `null` while there is none, which saves an idle object the memory of a map. */
   #running: Map<string, RunningCall> | null = null;
   /** Number of idempotent methods that run. */
   #repeatable = 0;
@@ -278,7 +279,7 @@ export class ObjectCalls {
     const runningCalls = this.#running?.size ?? 0;
     const known = this.#results.find(id);
     if (known === "late") return known;
-    const running = runningCalls > 0 && this.#running?.get(nameOf(id));
+    const running = this.#running?.get(nameOf(id));
     if (running) {
       running.call.join(call, this.#context.clock.now());
       return running.reply;
@@ -350,7 +351,8 @@ export class ObjectCalls {
     const end = (result: Encoded): void => {
       // Its write would include the changes of another method.
       if (undo.isParked) return void undo.after(() => end(result));
-      this.#running?.delete(name);
+      if (this.#running?.size === 1) this.#running = null;
+      else this.#running?.delete(name);
       this.#code.returned(call);
       this.#object.use();
       if (call.isDropped) {

@@ -167,6 +167,7 @@ rule(
       busy.show({ idempotencyKey }).book(idempotencyKey);
     await busy.timesOut(book("dropped"));
     await busy.timesOut(book("joined"));
+    await busy.clock.pass(1);
     // This write marks both calls.
     await busy.clock.settle(busy.show().write());
     const retry = book("joined");

@@ -52,7 +52,8 @@ export class UndoLog {
   #depth = 0;
   #transactions = 0;
   #state: State = "closed";
-  #nextState: PromiseWithResolvers<void> | null = null;
+  /** Those of {@linkcode UndoLog.onNextState}. */
+  #callbacks: Step[] | null = null;
 
   /** `true` while a method or a transaction runs. Each change must then call {@linkcode UndoLog.add}. */
   get isOpen(): boolean {
@@ -146,7 +147,10 @@ export class UndoLog {
 
   /** Runs work of devts that uses the object: at once, or as soon as no method is parked. */
   after<T>(work: () => T | Promise<T>): T | Promise<T> {
-    if (this.isParked) return this.nextState().then(() => this.after(work));
+    if (this.isParked) {
+      const retry = async (): Promise<T> => await this.after(work);
+      return new Promise((resolve) => this.onNextState(() => resolve(retry())));
+    }
     this.keep();
     return work();
   }
@@ -162,9 +166,9 @@ export class UndoLog {
     }
   }
 
-  /** Resolves once the last method has left the state "parked" or "unseen". */
-  nextState(): Promise<void> {
-    return (this.#nextState ??= Promise.withResolvers()).promise;
+  /** Calls back once the last method has left the state "parked" or "unseen". */
+  onNextState(callback: Step): void {
+    (this.#callbacks ??= []).push(callback);
   }
 
   #isUndecided(serial: number): boolean {
@@ -180,6 +184,7 @@ export class UndoLog {
     afterHandlers(() => {
       if (!this.#isUndecided(serial)) return;
       if (!hasRefusal) this.#enter("unseen");
+      this.#release();
       atEndOfTask(clock, () => this.end(serial, false));
     });
   }
@@ -188,13 +193,19 @@ export class UndoLog {
     this.#depth--;
     const hasChanges = this.#steps.length + this.#effects.length > 0;
     this.#enter(hasChanges ? "parked" : "closed");
+    this.#release();
   }
 
   #enter(state: State): void {
     this.#state = state;
-    this.#nextState?.resolve();
-    this.#nextState = null;
-    this.#release();
+    const callbacks = this.#callbacks;
+    if (!callbacks) return;
+    this.#callbacks = null;
+    for (const callback of callbacks) {
+      // Any other state is entered in the middle of code that uses the object.
+      if (state === "unseen") callback();
+      else queueMicrotask(callback);
+    }
   }
 
   #undo(steps: number, effects: number): void {
@@ -203,13 +214,14 @@ export class UndoLog {
   }
 
   #close(): void {
-    // The effects may use the object.
-    this.#state = "closed";
+    const { isUnseen } = this;
+    this.#enter("closed");
     while (this.#steps.pop());
     if (this.#effects.length > 0) {
       for (const effect of this.#effects.splice(0)) effect();
     }
-    this.#enter("closed");
+    // An unseen method has already released the next call, which may be the one that runs now.
+    if (!isUnseen) this.#release();
   }
 
   #release(): void {
