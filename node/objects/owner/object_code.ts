@@ -4,6 +4,7 @@
  */
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
+import { propertiesOf } from "../../common/properties.ts";
 import { describeThrown } from "../../errors.ts";
 import {
   createObject,
@@ -100,7 +101,8 @@ export class ObjectCode {
   /** Calls a method, and returns its result. */
   run(method: string, args: readonly unknown[], call?: IncomingCall): unknown {
     const instance = this.instance();
-    const run: unknown = Reflect.get(instance, method);
+    // `Reflect.get` would cost each call a slow lookup.
+    const run = propertiesOf(instance)[method];
     if (typeof run !== "function") return null;
     return this.#undoable(run, () => callHandler(run, instance, args), call);
   }

@@ -6,6 +6,7 @@ import { type CallSite, see } from "../../../common/call_sites.ts";
 import type { WatchedPromise } from "../../../common/watched_promise.ts";
 import { internalsOf } from "../../../behaviours/scope_internals.ts";
 import { TimeoutError } from "../../api/errors.ts";
+import { atEndOfTask } from "../store/pauses.ts";
 import type { IncomingCall } from "./incoming_call.ts";
 
 /** Time after which work that waits for the same other one is a warning, in ms. */
@@ -110,7 +111,7 @@ export class ExclusiveQueue {
     if (incoming && !isFirst) {
       incoming.deadline(since);
       // A method that has not awaited the work by then does something else meanwhile.
-      clock.soon(() => {
+      atEndOfTask(clock, () => {
         if (promise.isAwaited) waiting.incoming = incoming;
       });
     }

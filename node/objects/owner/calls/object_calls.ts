@@ -388,7 +388,7 @@ export class ObjectCalls {
   #returned(call: IncomingCall, value: unknown, serial: number): Encoded {
     const result = this.#encode(call.method, value);
     this.#object.store.undo.end(serial, isError(result));
-    if (this.#object.isGone || call.changes === "none") return result;
+    if (call.changes === "none" || this.#object.isGone) return result;
     warnOfChanges(this.#context, call);
     if (!isError(result)) return result;
     return encodeError(withKeptChanges(thrownIn(result)?.error));

@@ -4,14 +4,25 @@
  */
 import type { Clock } from "@devts/routing";
 
-/** Calls back once all code has run that waits for no timer and no I/O. It may call back twice. */
+/** The callbacks that wait for the end of this task, by their clock. They share one timer. */
+const waiting = new WeakMap<object, (() => void)[]>();
+
+/** Calls back once all code has run that waits for no timer and no I/O. */
 export function atEndOfTask(
   clock: Pick<Clock, "soon">,
   callback: () => void,
 ): void {
-  // Only this runs before any timer. Browsers lack it, and the tests of an application may fake it.
-  globalThis.process?.nextTick?.(callback);
-  clock.soon(callback);
+  if (waiting.get(clock)?.push(callback)) return;
+  const callbacks = [callback];
+  waiting.set(clock, callbacks);
+  const run = (): void => {
+    if (waiting.get(clock) !== callbacks) return;
+    waiting.delete(clock);
+    for (const callback of callbacks) callback();
+  };
+  // From a microtask, this follows all others and precedes any timer. Browsers lack it, and tests may fake it.
+  queueMicrotask(() => globalThis.process?.nextTick?.(run));
+  clock.soon(run);
 }
 
 /**
