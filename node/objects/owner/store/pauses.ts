@@ -20,9 +20,15 @@ export function atEndOfTask(
     waiting.delete(clock);
     for (const callback of callbacks) callback();
   };
-  // From a microtask, this follows all others and precedes any timer. Browsers lack it, and tests may fake it.
-  queueMicrotask(() => globalThis.process?.nextTick?.(run));
+  // In Bun, the first `nextTick` of a process comes too early.
+  afterMicrotasks(() => afterMicrotasks(run));
+  // Browsers lack `nextTick`, and the tests of an application may fake it.
   clock.soon(run);
+}
+
+/** Calls back once no microtask is left, and before any timer. */
+function afterMicrotasks(callback: () => void): void {
+  queueMicrotask(() => globalThis.process?.nextTick?.(callback));
 }
 
 /**
