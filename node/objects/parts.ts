@@ -52,7 +52,7 @@ import { Watches } from "./client/watches.ts";
 /** Room in a message for all that surrounds a row, arguments or a result, in bytes. */
 const ROOM = 8_192;
 
-/** What the parts are made from. */
+/** The arguments of {@linkcode createParts}. */
 export interface PartsSettings {
   readonly scope: Scope<ExchangeEvents>;
   readonly Class: ObjectClass<KeyedObject<never>>;
@@ -67,7 +67,7 @@ export interface PartsSettings {
   refuseStart(why: string): void;
 }
 
-/** What the caller's side and the owner's side of a node both use. */
+/** The parts that the caller's side and the owner's side of a node both use. */
 interface SharedParts extends PartsSettings {
   readonly title: string;
   readonly methods: ReadonlySet<string>;

@@ -418,7 +418,7 @@ export class Calls implements CallTarget {
       const why = `${MAX_CALLS} calls of this node wait for an answer`;
       throw refusedCall(this.#titleOf({ key, method }), "full", why);
     }
-    // Optional parameters at the end need no marks, which 0.5.0 refuses.
+    // Optional parameters at the end need no marks.
     let count = args.length;
     while (count > 0 && args[count - 1] === undefined) count--;
     const encoded = this.#encoder.encodeList(

@@ -3,7 +3,7 @@
  * would otherwise ask another one dozens of questions every two seconds.
  *
  * An owner adds its **stamp** to each answer. That changes with any count of events, of any feature. So one feature
- * asks first, and another one asks only if its own last answer had another stamp. A node of 0.5.0 sends none.
+ * asks first, and another one asks only if its own last answer had another stamp.
  */
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 

@@ -47,13 +47,13 @@ export interface CommittedObject {
     KeyReplication,
     "isCommitted" | "committed" | "whenCommitted"
   >;
-  /** What the last call that the object has made still waits for. */
+  /** The commit for which the last call by the object still waits. */
   readonly outgoing: { readonly pending: Promise<void> | null };
   /** Sends all changes to the replicas, and calls {@linkcode Commits.written}. */
   write(): void;
 }
 
-/** What {@linkcode Commits} needs from its node. */
+/** The dependencies of {@linkcode Commits}. */
 export interface CommitsContext {
   readonly clock: Clock;
   readonly quorum: Quorum;

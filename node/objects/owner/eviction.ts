@@ -1,5 +1,5 @@
 /**
- * Decides which objects of a partition leave memory. Only an idle object can, for one of three reasons:
+ * Decides which objects of a partition are evicted. Only an idle object is, for one of three reasons:
  *
  * - Nobody has used it for a while.
  * - It is large, and its class needs the memory for other alarms.
@@ -34,7 +34,7 @@ interface EvictedResults {
   readonly isEmpty: boolean;
 }
 
-/** What an {@linkcode Eviction} needs from its partition. */
+/** The dependencies of an {@linkcode Eviction}. */
 export interface EvictionContext {
   readonly Class: object;
   readonly clock: Clock;

@@ -43,7 +43,7 @@ export interface CodeOwner extends ObjectContext {
   flush(): void;
 }
 
-/** What an {@linkcode ObjectCode} needs from its node. */
+/** The dependencies of an {@linkcode ObjectCode}. */
 export interface CodeContext extends WarningContext {
   readonly Class: ObjectClass<KeyedObject<never>>;
   readonly methods: ReadonlySet<string>;
@@ -192,7 +192,7 @@ export class ObjectCode {
     if (!this.#context.quorum.isLost) this.#report(hook, error);
   }
 
-  /** Cancels all timers, as the object has left memory. Code that runs goes on. */
+  /** Cancels all timers, as the object is gone. Code that runs goes on. */
   close(): void {
     this.#exclusive?.close();
     for (const { unwatch } of this.#hooks ?? []) unwatch?.();

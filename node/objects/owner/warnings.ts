@@ -13,7 +13,7 @@ import type { IncomingCall } from "./calls/incoming_call.ts";
 /** Shortest time between two warnings of slow work in a class, in ms. */
 const INTERVAL = 60_000;
 
-/** What the warnings need from the node of the objects. */
+/** The dependencies of the warnings. */
 export interface WarningContext {
   readonly scope: { readonly logger: Logger };
   readonly Class: { readonly name: string };

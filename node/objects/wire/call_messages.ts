@@ -9,7 +9,7 @@
  * reply   0 u8 · length · result, or the position of a `Refused`, from 1 on, u8
  * result  type u8 = 0 · value, or type u8 = 1 for `undefined`, or type u8 = 2 · error
  * error   name · message · 1 u8 if the code is a number · code as text, empty if there is none ·
- *         `ErrorDetails` as JSON, if it has some; 0.5.0 neither writes nor reads them
+ *         `ErrorDetails` as JSON, if it has some
  * ```
  */
 import type { CallId } from "../owner/results/results.ts";
@@ -102,7 +102,7 @@ export interface SentCall {
 
 /**
  * The method of a **carrier**: a call whose arguments are the trace context of the next call or `null`, and its
- * `handlerLine` if it has one. 0.5.0 reads only the first. Its epoch is 0, so a node that does not know it
+ * `handlerLine` if it has one. Its epoch is 0, so a node that does not know it
  * answers `moved`, to a ticket for which nobody waits.
  */
 export const TRACE_METHOD = "\0trace";

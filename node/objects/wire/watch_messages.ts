@@ -68,7 +68,7 @@ export function readWatched(reader: Reader): WatchAnswer {
 
 /** The answer to the question for lost events. */
 export interface CountedEvents extends SentEvents {
-  /** See `event_stamp.ts`. It is `null` from a node of 0.5.0, and for a guest. */
+  /** See `event_stamp.ts`. It is `null` for a guest. */
   readonly stamp: number | null;
 }
 

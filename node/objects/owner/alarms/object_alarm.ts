@@ -49,7 +49,7 @@ type Hooks = Pick<
   "created" | "instance" | "callHook" | "hookFailed"
 >;
 
-/** What an {@linkcode ObjectAlarm} needs from its node. */
+/** The dependencies of an {@linkcode ObjectAlarm}. */
 export interface AlarmContext extends WarningContext {
   readonly quorum: { readonly epoch: number; readonly isLost: boolean };
   /** `true` if an alarm that returns is done, even after `drainSignal` has aborted. */
@@ -122,7 +122,7 @@ export class ObjectAlarm {
     this.#drain?.abort(new Error(`${this.#object.title} leaves this server`));
   }
 
-  /** Notes that the object has left memory. */
+  /** Notes that the object is gone. */
   interrupt(): void {
     if (this.#isFiring) this.#countRepeat();
   }

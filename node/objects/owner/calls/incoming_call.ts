@@ -1,4 +1,4 @@
-/** What the owner knows about one call, from its arrival until its method has returned. */
+/** The state of one call at its owner, from its arrival until its method has returned. */
 import type { SentId } from "../../wire/call_messages.ts";
 import type { UndoLog } from "../store/undo_log.ts";
 

@@ -85,7 +85,7 @@ export interface CallParts {
   readonly alarm: { readonly held: (() => void)[] | null };
 }
 
-/** What {@linkcode ObjectCalls} needs from its node. */
+/** The dependencies of {@linkcode ObjectCalls}. */
 export type ObjectCallsContext = CalleeContext & {
   readonly methods: ReadonlySet<string>;
   /** Maximum length of a result, in bytes. */

@@ -52,7 +52,7 @@ export class UndoLog {
   #depth = 0;
   #transactions = 0;
   #state: State = "closed";
-  /** Those of {@linkcode UndoLog.onNextState}. */
+  /** The callbacks that wait for the next state. */
   #callbacks: Step[] | null = null;
 
   /** `true` while a method or a transaction runs. Each change must then call {@linkcode UndoLog.add}. */
