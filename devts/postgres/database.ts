@@ -155,6 +155,7 @@ export class Database {
             call: (op, args, shape) => this.#send({ op, shape }, args),
             read: (text) => this.#query(text, [], TIMEOUT),
             migrate: (text) => this.#query(text, [], MAX_PATIENCE * TIMEOUT),
+            warn: (line) => void this.#context.logger.warn(line),
           });
         } catch (cause) {
           signal.throwIfAborted();

@@ -19,6 +19,7 @@ import {
   DEFAULT_SCHEMA,
   inspectionSql,
   migrationSql,
+  restoreRightsSql,
   tablesOf,
   VERSION,
 } from "./schema.ts";
@@ -33,6 +34,7 @@ export interface Statements {
   read(text: string): Promise<readonly unknown[]>;
   /** Runs a statement that may wait for locks. */
   migrate(text: string): Promise<unknown>;
+  warn(line: string): void;
 }
 
 /** The state of a schema, according to the catalog. */
@@ -40,6 +42,8 @@ interface Found {
   /** 0 if devts has not created it. */
   readonly version: number;
   readonly isRenamed: boolean;
+  /** `true` if a restore has given its functions to `PUBLIC`. */
+  readonly isPublic: boolean;
 }
 
 /** Matches the codes with which PostgreSQL refuses a second object of a name. */
@@ -73,10 +77,23 @@ export async function prepareSchema(
       `Cannot use ${statements.title}: a newer devts has upgraded the schema "${schema}" to version ${version}, and this one knows version ${VERSION}. Upgrade devts`,
     );
   }
+  if (found.isPublic) await restoreRights(schema, statements);
+}
+
+/** The server works with the rights as they are, so it starts even if it cannot change them. */
+async function restoreRights(
+  schema: string,
+  statements: Statements,
+): Promise<void> {
+  await statements.migrate(restoreRightsSql(schema)).catch(() => {});
+  if (!(await inspect(schema, statements)).isPublic) return;
+  statements.warn(
+    `PUBLIC may execute the functions of the schema "${schema}", as after pg_restore --no-acl, so even a role with only pg_read_all_data can change its data. Let an administrator run the SQL of \`devts schema\` with --role or --adding-role for each role`,
+  );
 }
 
 async function inspect(schema: string, { read }: Statements): Promise<Found> {
-  const [version, isRenamed, tables] = shaped(
+  const [version, isRenamed, tables, isPublic] = shaped(
     await read(inspectionSql(schema)),
   );
   const missing = tablesOf(version).filter((name) => !tables.includes(name));
@@ -87,12 +104,14 @@ async function inspect(schema: string, { read }: Statements): Promise<Found> {
       }. ${INCOMPLETE}`,
     );
   }
-  return { version, isRenamed };
+  return { version, isRenamed, isPublic };
 }
 
-function shaped(rows: readonly unknown[]): [number, boolean, string[]] {
+function shaped(
+  rows: readonly unknown[],
+): [number, boolean, string[], boolean] {
   try {
-    return tuple(integer, boolean, array(string))(resultOf(rows));
+    return tuple(integer, boolean, array(string), boolean)(resultOf(rows));
   } catch (cause) {
     throw new ConfigurationError(
       "its client returns no rows, or changes their values. Pass a URL, or a client without such a transform",

@@ -3,6 +3,8 @@ import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import pg from "pg";
 import { createNode } from "@devts/devts";
 import { jobs } from "@devts/devts/jobs";
+import { topic } from "@devts/devts/topics";
+import { Log } from "../../node/tests/_support.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
 import { postgres } from "./mod.ts";
 import { grantAddingSql, grantSql, migrationSql } from "./schema.ts";
@@ -113,6 +115,93 @@ Deno.test({
       }
       assertEquals((await sql(urlOf("reader", "moved"), find)).length, 3);
       assertEquals((await sql(urlOf("app", "moved"), call)).length, 1);
+    });
+
+    await test.step("after such a restore, a server takes the writing functions from a role that only reads", async () => {
+      await sql(
+        url,
+        "create role analyst login password 'hush' in role pg_read_all_data",
+      );
+      const add = "select c.add_job('shop', 'mails', '1')";
+      const call = "select c.call('version', '{}')";
+      // In the last two, `reader` relies on PUBLIC, and only an administrator can say what it is.
+      const remedies = {
+        alone: "",
+        server: grantSql("c", "reader"),
+        adder: grantAddingSql("c", "reader"),
+      };
+      for (const [name, remedy] of Object.entries(remedies)) {
+        await sql(url, `create database ${name}`);
+        const moved = server.urlOf(name);
+        await server.run(
+          "pg_restore",
+          "--no-acl",
+          "--no-owner",
+          "-d",
+          moved,
+          "dump",
+        );
+        if (remedy) await sql(moved, "grant usage on schema c to reader");
+        const logger = new Log();
+        await using node = createNode({
+          cluster: "shop",
+          storage: postgres(moved, { schema: "c" }),
+          logger,
+        });
+        node.use("mails", jobs());
+        await node.start({ listen: "tcp://127.0.0.1:0" });
+        const analyst = urlOf("analyst", name);
+        await assertRejects(
+          () => sql(analyst, add),
+          Error,
+          "permission denied",
+        );
+        assertEquals(
+          logger.of("warn").join().includes("PUBLIC may"),
+          remedy !== "",
+        );
+        if (remedy) await sql(urlOf("reader", name), `${add}; ${call}`);
+        await sql(moved, remedy);
+        await assertRejects(
+          () => sql(analyst, call),
+          Error,
+          "permission denied",
+        );
+        await sql(
+          analyst,
+          "select from c.jobs, c.find_job('shop', 'mails', 'a')",
+        );
+      }
+    });
+
+    await test.step("a message that cannot be decoded stays in the outbox, and stops no reader", async () => {
+      const logger = new Log();
+      await using node = createNode({
+        cluster: "shop",
+        storage: postgres(url, { schema: "a" }),
+        logger,
+      });
+      const orders = node.use("orders", topic<number>());
+      await node.start({ listen: "tcp://127.0.0.1:0" });
+      const rows = [{
+        id: "",
+        bytes: btoa('{"n":1}'),
+        options: { message: 1 },
+      }];
+      await sql(urlOf("billing"), "select a.add_encoded($1)", [{
+        cluster: "shop",
+        queue: "orders",
+        rows,
+      }]);
+      await orders.publish(2);
+      assertEquals(
+        await Array.fromAsync(
+          orders.read({ follow: false }),
+          ({ data }) => data,
+        ),
+        [2],
+      );
+      assertStringIncludes(logger.of("error").join(), "cannot be decoded");
     });
   },
 });

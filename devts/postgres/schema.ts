@@ -59,6 +59,13 @@ const FIFTH: readonly Part[] = [
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];
 
+/** The other functions that change data. */
+const SERVER_FUNCTIONS = [
+  "call(text, text)",
+  RETRYING_FUNCTION,
+  EFFECT_FUNCTION,
+];
+
 /** The functions that let a role do more than add. All others need rights to tables, or only convert a value. */
 const PRIVILEGED_FUNCTIONS = [
   "call(text, text)",
@@ -139,11 +146,12 @@ function catalogOf(
   };
 }
 
-/** Returns the statement whose result is the JSON of [version or 0, whether it was renamed, its tables]. */
+/** Returns the statement whose result is the JSON of [version or 0, whether it was renamed, its tables, whether it has lost its grants]. */
 export function inspectionSql(schema: string): string {
   const { version, renamed } = catalogOf(schema);
   return `select json_build_array(${version}, exists (select from ${renamed}),
-  array(select relname from pg_class where relnamespace = to_regnamespace('"${schema}"') and relkind in ('r', 'p')))::text`;
+  array(select relname from pg_class where relnamespace = to_regnamespace('"${schema}"') and relkind in ('r', 'p')),
+  ${lacksRights(schema)})::text`;
 }
 
 /**
@@ -210,14 +218,10 @@ end $devts$`;
 
 /** Returns the statements that let a role run servers and add jobs. */
 export function grantSql(schema: string, role: string): string {
-  const all = qualified(schema, [
-    "call(text, text)",
-    RETRYING_FUNCTION,
-    EFFECT_FUNCTION,
-    ...WRITING_FUNCTIONS,
-  ]);
+  const all = qualified(schema, [...SERVER_FUNCTIONS, ...WRITING_FUNCTIONS]);
   return `grant usage on schema "${schema}" to ${quoted(role)};
-grant execute on function ${all.join(",\n  ")} to ${quoted(role)}`;
+grant execute on function ${all.join(",\n  ")} to ${quoted(role)};
+${restoreRightsSql(schema)}`;
 }
 
 /** Returns the statements that let a role add jobs, and nothing else. It can use the schema only after the last one. */
@@ -227,7 +231,56 @@ export function grantAddingSql(schema: string, role: string): string {
   return `grant execute on function ${all.join(",\n  ")} to ${to};
 revoke execute on function "${schema}".${REPLACING_FUNCTION} from ${to};
 ${revokePublicSql(schema, role)};
-grant usage on schema "${schema}" to ${to}`;
+grant usage on schema "${schema}" to ${to};
+${restoreRightsSql(schema)}`;
+}
+
+/**
+ * Returns the condition that `PUBLIC` may change data only because of `pg_restore --no-acl`. Each member of
+ * `pg_read_all_data` can then do so. Nobody grants an internal function on purpose, except along with the schema.
+ */
+function lacksRights(schema: string): string {
+  const publicHas = (names: readonly string[]): string =>
+    `exists (select from ${
+      catalogOf(schema).functions
+    } and has_function_privilege('public', oid, 'execute')
+    and proname = any ('{${names.map((name) => name.split("(")[0]).join()}}'))`;
+  return `${publicHas(["fences_of"])}
+  and ${publicHas([...SERVER_FUNCTIONS, ...WRITING_FUNCTIONS])}
+  and not has_schema_privilege('public', to_regnamespace('"${schema}"')::oid, 'usage')`;
+}
+
+/**
+ * Returns the statement that takes the functions that change data from `PUBLIC` after such a restore. The roles that
+ * were granted the schema keep them. If one of those may or may not be a server, the functions of servers stay public
+ * until `devts schema` has named it.
+ */
+export function restoreRightsSql(schema: string): string {
+  const listOf = (functions: readonly string[]): string =>
+    `array['${qualified(schema, functions).join("', '")}']::regprocedure[]`;
+  return `do $devts$
+declare
+  _function regprocedure; _role regrole; _functions regprocedure[] = ${
+    listOf(WRITING_FUNCTIONS)
+  };
+  _users oid[] = array(select grantee from pg_namespace, aclexplode(coalesce(nspacl, acldefault('n', nspowner)))
+    where nspname = '${schema}' and privilege_type = 'USAGE');
+begin
+perform pg_advisory_xact_lock(hashtext('devts schema ${schema}'));
+if not (${lacksRights(schema)}) then return; end if;
+if _users <@ array(select grantee from pg_proc, aclexplode(coalesce(proacl, acldefault('f', proowner)))
+  where oid = '"${schema}".call(text, text)'::regprocedure)
+then _functions = _functions || ${listOf(SERVER_FUNCTIONS)};
+end if;
+for _function in select oid from pg_proc
+  where oid = any (_functions) and pg_has_role(proowner, 'usage') and has_function_privilege('public', oid, 'execute')
+loop
+  for _role in select oid from pg_roles where oid = any (_users) or rolname = 'pg_write_all_data' loop
+    execute format('grant execute on function %s to %s', _function, _role);
+  end loop;
+  execute format('revoke execute on function %s from public', _function);
+end loop;
+end $devts$`;
 }
 
 /**
@@ -249,12 +302,16 @@ declare
   _adders oid[] = array(${granteesOf("add_encoded(text)")} and grantee <> 0
     except ${granteesOf("call(text, text)")}
     except select oid from pg_roles where rolsuper);
-  _users oid[] = array(select grantee from pg_namespace, aclexplode(nspacl) where nspname = '${schema}');
+  _users oid[] = array(select grantee from pg_namespace, aclexplode(coalesce(nspacl, acldefault('n', nspowner)))
+    where nspname = '${schema}');
 begin
 foreach _function in array array[${functions.join(", ")}] loop
   if has_function_privilege('public', _function, 'execute') then
     for _role in select rolname from pg_roles
       where not rolsuper and rolname !~ '^pg_' and has_schema_privilege(oid, '${schema}', 'usage')
+        -- A role that has the schema only through pg_read_all_data keeps only what reads.
+        and (_function::text ~ 'find_job[(]' or 0 = any (_users) or exists (select from pg_roles giver
+          where pg_has_role(pg_roles.oid, giver.oid, 'usage') and (giver.oid = any (_users) or giver.rolname = 'pg_write_all_data')))
         and not exists (select from unnest(_adders) adder
           where pg_has_role(adder, oid, 'member') or pg_has_role(oid, adder, 'usage') and oid <> all (_users))
     loop

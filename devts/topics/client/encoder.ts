@@ -103,6 +103,19 @@ export class MessageEncoder {
     return contentOf(given, output, (one) => this.#encode("", one), this.max);
   }
 
+  /** @throws {TypeError} If no reader could decode these bytes. */
+  checkEncoded(bytes: Uint8Array): void {
+    try {
+      this.#payloads.decode(bytes);
+    } catch (error) {
+      throw new TypeError(
+        `its data cannot be decoded: ${
+          reasonOf(error)
+        }. To publish JSON, call publish()`,
+      );
+    }
+  }
+
   /** Returns the data of a record, as this node reads it. The application names its type. */
   decode<T>(record: Content): T {
     const payloads = this.#payloads;
