@@ -1,4 +1,4 @@
-/** A client of Prisma for a schema without models, as `prisma generate` writes it. */
+/** A client of Prisma for a schema with one model, as `prisma generate` writes it. */
 import { PrismaPg } from "@prisma/adapter-pg";
 import {
   getPrismaClient,
@@ -12,8 +12,29 @@ const PrismaClient = getPrismaClient({
   clientVersion: "7.10.1",
   engineVersion: "",
   activeProvider: "postgresql",
-  inlineSchema: 'datasource db {\n  provider = "postgresql"\n}\n',
-  runtimeDataModel: { models: {}, enums: {}, types: {} },
+  inlineSchema: `datasource db {
+    provider = "postgresql"
+  }
+  model part {
+    id Int @id
+    parent Int?
+    whole part? @relation("parts", fields: [parent], references: [id])
+    parts part[] @relation("parts")
+  }`,
+  runtimeDataModel: {
+    models: {
+      part: {
+        dbName: null,
+        schema: null,
+        fields: [],
+        uniqueFields: [],
+        uniqueIndexes: [],
+        primaryKey: null,
+      },
+    },
+    enums: {},
+    types: {},
+  },
   parameterizationSchema: { strings: [], graph: "AAAA" },
   compilerWasm: {
     getRuntime: () => import(`${COMPILER}.mjs`),
@@ -31,6 +52,12 @@ type Client = InstanceType<typeof PrismaClient>;
 export type PrismaTransaction = Omit<Client, ITXClientDenyList>;
 
 /** Returns a client for a database. */
-export function prismaClient(connectionString: string): Client {
-  return new PrismaClient({ adapter: new PrismaPg({ connectionString }) });
+export function prismaClient(
+  connectionString: string,
+  pool: object = {},
+): Client {
+  return new PrismaClient({
+    adapter: new PrismaPg({ connectionString, ...pool }),
+    transactionOptions: { timeout: 600_000, maxWait: 60_000 },
+  });
 }

@@ -3,11 +3,13 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import type { Postgres } from "./_server.ts";
 
+type Target = Pick<Postgres, "url" | "port">;
+
 /** A TCP proxy on loopback. */
 export class DatabaseAddress implements AsyncDisposable {
   /** Returns the time for which the next bytes of a client are held back, with all that follow them, in ms. */
   delay: () => number = () => 0;
-  #target: Postgres;
+  #target: Target;
   #isOpen = true;
   readonly #sockets = new Set<Socket>();
   /** The connections of clients whose bytes pass. */
@@ -17,11 +19,11 @@ export class DatabaseAddress implements AsyncDisposable {
     (near) => this.#accept(near),
   );
 
-  private constructor(target: Postgres) {
+  private constructor(target: Target) {
     this.#target = target;
   }
 
-  static async of(target: Postgres): Promise<DatabaseAddress> {
+  static async of(target: Target): Promise<DatabaseAddress> {
     const address = new DatabaseAddress(target);
     await once(address.#server.listen(0, "127.0.0.1"), "listening");
     return address;
@@ -40,10 +42,15 @@ export class DatabaseAddress implements AsyncDisposable {
   }
 
   /** Ends all connections. New ones lead to another server, or with `null`, are closed. */
-  moveTo(target: Postgres | null): void {
+  moveTo(target: Target | null): void {
     this.#isOpen = target !== null;
     this.#target = target ?? this.#target;
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  /** Ends all connections. New ones work. */
+  cut(): void {
+    this.moveTo(this.#target);
   }
 
   /** Drops all bytes of the open connections from now on. New ones work. */

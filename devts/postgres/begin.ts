@@ -1,15 +1,25 @@
-/** Begins a transaction with the pool or the ORM of an application. As in `transactions.ts`, its methods tell which it is. */
-import { type Properties, propertiesOf } from "@devts/node/internal";
-import { dropBrokenConnections, onConnection } from "./pg_pool.ts";
-import { withoutPool } from "./pool_guard.ts";
+/**
+ * Runs a transaction of `once` with the pool or the ORM of an application. A library cannot be trusted to end one that
+ * has failed: its `rollback` waits behind running statements, can time out, and can have further statements behind it.
+ * So devts closes the gate, and drains the connection. Only then does the library learn of the failure, and roll back.
+ */
 import {
-  has,
-  invoke,
-  isPgPool,
-  LIBRARIES,
-  type Transaction,
-  transactionOf,
-} from "./transactions.ts";
+  type BackendContext,
+  nextTurn,
+  outsideSections,
+  propertiesOf,
+} from "@devts/node/internal";
+import { codeOf } from "./failures.ts";
+import type { Begun, Library } from "./libraries/library.ts";
+import { withoutPool } from "./pool_guard.ts";
+import { libraryOf } from "./transactions.ts";
+
+/** Time for which a connection may be busy before its statement is cancelled, in ms. */
+const PATIENCE = 200;
+/** Number of such waits after which the backend is terminated. A stall of this process counts as one. */
+const CANCELS = 5;
+/** Time after a failure at which the caller stops waiting for the rollback, in ms. */
+const ROLLBACK_TIME = 2_000;
 
 /**
  * The transaction that a pool or an ORM passes to its callback.
@@ -44,157 +54,160 @@ export type TransactionOf<Database> =
       { transaction(work: (transaction: infer T) => never): unknown } ? T
     : never;
 
-/** Gets the transaction of the library, and the same for the statements of devts. */
-type Work<T> = (given: unknown, own: Transaction) => Promise<T>;
+/** The ways to interrupt a backend: end its statement, or its connection. */
+export type Interruption = "cancel" | "terminate";
 
-/**
- * Runs work in a new transaction, and commits unless it throws.
- *
- * @throws {TypeError} If `database` is no pool.
- */
-export async function inTransaction<T>(
-  database: unknown,
-  work: Work<T>,
-): Promise<T> {
-  const own = propertiesOf(database);
-  let result: { readonly value: T } | undefined;
-  const run = async (given: unknown): Promise<void> => {
-    const transaction = transactionOf(given);
-    if (!transaction) throw noPool();
-    result = { value: await withoutPool(own, () => work(given, transaction)) };
-  };
-  if (isConnection(own)) throw noPool();
-  if (isPgPool(own)) await inPgPool(own, run);
-  else if (has(own, "$transaction")) await invoke(own, "$transaction", run);
-  else if (has(own, "unsafe", "begin")) await inSqlPool(own, run);
-  else if (has(own, "executeQuery", "transaction")) {
-    await invoke(propertiesOf(invoke(own, "transaction")), "execute", run);
-  } else if (has(own, "transaction", "selectDistinctOn")) {
-    await inDrizzle(own, run);
-  } else if (has(own, "transaction")) await invoke(own, "transaction", run);
-  else throw noPool();
-  // Knex resolves after a `rollback()` of the work.
-  if (!result) {
-    throw new Error("Cannot commit once(): its work has rolled back");
+/** One transaction to run. */
+export interface Plan<T> {
+  readonly database: unknown;
+  /** Rolls the transaction back, unless `work` has resolved. */
+  readonly signal: AbortSignal;
+  work(begun: Begun): Promise<T>;
+  /** Interrupts the backend of this transaction from another connection. Resolves to false if it has none any more. */
+  interrupt(how: Interruption): Promise<boolean>;
+}
+
+/** Returns the code of an error of a library: the SQLSTATE, if the database has sent it. */
+export function stateOf(library: Library, error: unknown): string {
+  return codeOf(library.unwrap?.(propertiesOf(error)) ?? error);
+}
+
+/** Runs work in a new transaction, and commits unless it throws or is aborted. */
+export function inTransaction<T>(context: Context, plan: Plan<T>): Promise<T> {
+  return new Run(context, plan).result();
+}
+
+type Context = Pick<BackendContext, "clock" | "signal">;
+
+class Run<T> {
+  readonly #context: Context;
+  readonly #plan: Plan<T>;
+  readonly #library: Library;
+  /** Rejects if the caller should not wait for the library any more. */
+  readonly #givenUp = Promise.withResolvers<never>();
+  /** Fails the current phase: the wait for a connection, or the work. It has no effect on a commit. */
+  #fail: (reason: unknown) => void = this.#givenUp.reject;
+  #done: { readonly value: T } | null = null;
+  #isOver = false;
+  #cancelLimit: (() => void) | null = null;
+
+  constructor(context: Context, plan: Plan<T>) {
+    this.#context = context;
+    this.#plan = plan;
+    this.#library = libraryOf(plan.database);
   }
-  return result.value;
-}
 
-function noPool(): TypeError {
-  return new TypeError(
-    `Cannot run once(): pass a pool or a database of ${LIBRARIES}. It begins a transaction of its own, which it cannot do in another one, or on a connection that handlers share`,
-  );
-}
-
-/** Returns true for a transaction, and for a single connection. */
-function isConnection(own: Properties): boolean {
-  return own.isTransaction === true || has(own, "rollback") ||
-    has(own, "savepoint") || has(own, "unsafe", "release") ||
-    has(own, "$transaction") && !has(own, "$connect") ||
-    // Drizzle on a client of pg
-    has(propertiesOf(own.$client), "escapeLiteral");
-}
-
-type Run = (given: unknown) => Promise<void>;
-
-async function inPgPool(pool: Properties, run: Run): Promise<void> {
-  dropBrokenConnections(pool);
-  const client = propertiesOf(await invoke(pool, "connect"));
-  let isBroken = false;
-  const guard = new Guard();
-  try {
-    await invoke(client, "query", "begin");
-    await run(guard.around(client)).finally(() => guard.end());
-    await invoke(client, "query", "commit");
-  } catch (error) {
-    await Promise.resolve(invoke(client, "query", "rollback"))
-      .catch(() => isBroken = true);
-    throw error;
-  } finally {
-    invoke(client, "release", isBroken);
+  async result(): Promise<T> {
+    const { database, signal } = this.#plan;
+    signal.throwIfAborted();
+    const abort = (): void => this.#fail(signal.reason);
+    signal.addEventListener("abort", abort);
+    try {
+      await Promise.race([
+        this.#givenUp.promise,
+        this.#library.transact(
+          propertiesOf(database),
+          (one) => this.#body(one),
+        ),
+      ]);
+      if (this.#done) return this.#done.value;
+      // Knex resolves after a `rollback()` of the work.
+      throw new Error("Cannot commit once(): its work has rolled back");
+    } catch (error) {
+      // If the connection was cut, its backend may still run a statement.
+      this.#fail(error);
+      throw error;
+    } finally {
+      this.#isOver = true;
+      this.#cancelLimit?.();
+      signal.removeEventListener("abort", abort);
+    }
   }
-}
 
-/** When its connection ends, postgres.js rejects at once, and sends later statements wherever that connects next. */
-async function inSqlPool(pool: Properties, run: Run): Promise<void> {
-  const guard = new Guard();
-  try {
-    await invoke(
-      pool,
-      "begin",
-      (sql: object) => guard.whileOpen(run(guard.around(sql))),
-    );
-  } finally {
-    guard.end();
-  }
-}
-
-/** Drizzle passes on the habits of both drivers. With pg, it keeps a connection whose `begin` fails. */
-async function inDrizzle(database: Properties, run: Run): Promise<void> {
-  const guard = new Guard();
-  let release: ((mustClose?: unknown) => void) | undefined;
-  const watched = onConnection(database, (client) => {
-    const own = { release: client.release };
-    let isReleased = false;
-    release = (mustClose): void => {
-      if (!isReleased) invoke(own, "release", mustClose);
-      isReleased = true;
+  async #body(begun: Begun): Promise<void> {
+    const { database, signal, work } = this.#plan;
+    // A wrapper of the application may repeat its callback.
+    this.#cancelLimit?.();
+    signal.throwIfAborted();
+    if (this.#isOver) throw new Error("Cannot run once(): it has failed");
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    this.#fail = (reason) => {
+      begun.gate.close("rollback");
+      if (begun.gate.outcome === "rollback") reject(reason);
     };
-    // The pool replaces this function each time that it lends the connection.
-    Object.assign(client, { release });
-  });
-  try {
-    await invoke(watched, "transaction", (transaction: Properties) => {
-      const session = propertiesOf(transaction.session);
-      const client = propertiesOf(session.client);
-      if (has(client, "unsafe")) {
-        Object.assign(session, { client: guard.around(client) });
+    const method = this.#library.poolMethod?.(propertiesOf(database));
+    withoutPool(method, () => work(begun)).then(resolve, reject);
+    try {
+      this.#done = { value: await promise };
+      begun.gate.close("commit");
+    } catch (error) {
+      begun.gate.close("rollback");
+      this.#limitRollback(begun, error);
+      const isDrained = await outsideSections(() => this.#drain(begun));
+      // The rollback will fail, and some libraries would report that instead.
+      if (!isDrained) this.#givenUp.reject(error);
+      throw error;
+    }
+  }
+
+  #limitRollback(begun: Begun, error: unknown): void {
+    if (this.#isOver) return;
+    this.#cancelLimit = this.#context.clock.after(ROLLBACK_TIME, () => {
+      begun.destroy?.();
+      this.#givenUp.reject(error);
+    });
+  }
+
+  /**
+   * Resolves to true once the database has answered all statements, and to false if it never will. No `rollback` has
+   * been sent meanwhile, so a pooler cannot lend the backend to another client while it is being interrupted.
+   */
+  async #drain(begun: Begun): Promise<boolean> {
+    const { clock, signal } = this.#context;
+    // A driver fails its statements before it notes that their connection is closed.
+    await nextTurn(clock);
+    let answer = this.#ask(begun);
+    /** Resolves to whether the transaction still had a backend, or to `null` if the database does not say. */
+    let interrupted: Promise<boolean | null> | undefined;
+    for (let round = 1;; round++) {
+      const isAnswered = await this.#briefly(answer);
+      if (isAnswered) return true;
+      const isLate = round >= CANCELS;
+      // This also frees a connection for the interruption, if the pool or the pooler has no other one.
+      if (isLate) begun.destroy?.();
+      interrupted ??= this.#plan.interrupt(isLate ? "terminate" : "cancel")
+        .catch(() => null);
+      const wasAlive = await this.#briefly(interrupted);
+      if (wasAlive === undefined) round++;
+      else interrupted = undefined;
+      if (wasAlive === false && isAnswered === false) return false;
+      if (
+        isLate && (wasAlive === false || wasAlive === null || signal.aborted)
+      ) {
+        return false;
       }
-      return guard.whileOpen(run(transaction));
-    });
-  } finally {
-    guard.end();
-    // A `begin` that has timed out may still open a transaction.
-    release?.(true);
-  }
-}
-
-/** Keeps statements from a connection once its transaction has ended. They would commit without the receipt. */
-class Guard {
-  #hasEnded = false;
-
-  end(): void {
-    this.#hasEnded = true;
-  }
-
-  /** Returns a stand-in for a connection. */
-  around(connection: object): object {
-    const check = (): void => {
-      if (!this.#hasEnded) return;
-      throw new Error(
-        "Cannot use the transaction of once(): it has ended. Await each statement inside once()",
+      if (isAnswered === undefined) continue;
+      // The driver has given the question up, as after its `query_timeout`.
+      await this.#briefly(
+        new Promise(() => {}),
+        round > 2 * CANCELS ? ROLLBACK_TIME : PATIENCE,
       );
-    };
-    return new Proxy(connection, {
-      apply(target, self, args): unknown {
-        check();
-        return typeof target === "function" && target.apply(self, args);
-      },
-      get(target, name): unknown {
-        const value: unknown = Reflect.get(target, name);
-        if (typeof value !== "function" || name === "constructor") return value;
-        return new Proxy(value, {
-          apply(method, _, args): unknown {
-            check();
-            return method.apply(target, args);
-          },
-        });
-      },
-    });
+      answer = this.#ask(begun);
+    }
   }
 
-  /** Settles as the work does, but never after the end: the library would then send its `commit` or `rollback`. */
-  whileOpen(work: Promise<void>): Promise<void> {
-    return work.finally(() => this.#hasEnded && new Promise(() => {}));
+  /** Resolves to true if the database answers a further statement, if only to say that the transaction has failed. */
+  #ask(begun: Begun): Promise<boolean> {
+    return (begun.drain?.() ?? begun.query("select 1")).then(
+      () => true,
+      (error) => ["25P02", "P0001"].includes(stateOf(this.#library, error)),
+    );
+  }
+
+  /** Resolves as a promise does, or to `undefined` after some ms. */
+  #briefly<V>(promise: Promise<V>, time = PATIENCE): Promise<V | void> {
+    const timeout = Promise.withResolvers<void>();
+    const cancel = this.#context.clock.after(time, timeout.resolve);
+    return Promise.race([promise, timeout.promise]).finally(cancel);
   }
 }

@@ -9,6 +9,7 @@ import {
   type OutboxStep,
   propertiesOf,
   type RowCount,
+  warnOnce,
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
 import type { Database } from "./database.ts";
@@ -82,7 +83,6 @@ export class PostgresOutbox implements Outbox {
   readonly #reader = outboxReader((op, args, shape) =>
     this.#call(op, args, shape)
   );
-  #hasWarned = false;
   /** The last known {@linkcode IDENTITY} of the database. */
   #identity = "";
 
@@ -127,9 +127,10 @@ export class PostgresOutbox implements Outbox {
     if (typeof identity === "string") {
       await this.#checkIdentity(queue, identity);
     }
-    if (!this.#hasWarned && transaction.isAutocommit()) {
-      this.#hasWarned = true;
-      logger.warn(
+    if (transaction.isAutocommit()) {
+      warnOnce(
+        { logger },
+        "autocommit",
         `what was added to "${queue}" was committed at once, and no rollback removes it: its \`transaction\` is a pool, or a connection without an open transaction. ${ADVICE}`,
       );
     }

@@ -9,54 +9,25 @@ import {
   type Properties,
   propertiesOf,
 } from "@devts/node/internal";
-import { has, invoke, isPgPool } from "./transactions.ts";
+import type { PoolMethod } from "./libraries/library.ts";
 
 /** The objects with a wrapped method. */
 const guarded = new WeakSet<object>();
 
-/** Runs work during which its own statements on `database` throw. Those of other code do not. */
+/** Runs work during which its own statements on the pool throw. Those of other code do not. */
 export function withoutPool<T>(
-  database: Properties,
+  method: PoolMethod | undefined,
   work: () => Promise<T>,
 ): Promise<T> {
-  const pool = guardPool(database);
-  return pool ? inSection(pool, work) : work();
+  const owner = method && guard(method);
+  return owner ? inSection(method.pool ?? owner, work) : work();
 }
 
-/** Returns the object that stands for the pool of a library; `null` if that cannot be guarded. */
-function guardPool(own: Properties): object | null {
-  if (isPgPool(own)) return guard(own, "connect");
-  // Prisma
-  if (has(own, "$transaction")) {
-    return guard(
-      own._requestHandler,
-      "request",
-      (self, request) => propertiesOf(request).transaction ? null : self,
-    );
-  }
-  // postgres.js: a query is sent when it is awaited, to the handler of its pool or its transaction.
-  if (has(own, "unsafe") && "shared" in propertiesOf(own.options)) {
-    const query = propertiesOf(invoke(own, "unsafe", ""));
-    const poolOf = (one: Properties): object | null =>
-      one.executed ? null : propertiesOf(one.handler);
-    return guard(Object.getPrototypeOf(query), "handle", poolOf) &&
-      poolOf(query);
-  }
-  // Drizzle
-  if (own.$client) return guardPool(propertiesOf(own.$client));
-  // Kysely, Knex and Sequelize
-  return guard(invoke(own, "getExecutor"), "provideConnection") ??
-    guard(own.client, "acquireConnection") ??
-    guard(own.connectionManager, "getConnection");
-}
-
-/** Wraps a method, and returns its object. `poolOf` returns the pool that a call uses, if it uses one. */
+/** Wraps a method, and returns its object; `null` if that lacks the method. */
 function guard(
-  target: unknown,
-  name: string,
-  poolOf = (self: Properties, _argument: unknown): object | null => self,
+  { owner, name, poolOf = (self) => self }: PoolMethod,
 ): object | null {
-  const own = propertiesOf(target);
+  const own = propertiesOf(owner);
   const method = own[name];
   if (typeof method !== "function") return null;
   if (guarded.has(own)) return own;

@@ -1,4 +1,4 @@
-/** A message that has passed through an outbox has an origin. 0.5.0 refuses further fields, so it precedes the trace. */
+/** A message that has passed through an outbox has an origin. The stored format has no field for it, so it precedes the trace. */
 import type { Encoded } from "./batch.ts";
 
 /** To a tracer, this begins a header that it does not know. */

@@ -3,7 +3,7 @@
  * what SQL has published, the **original**, and each node that reads it applies its own schema. A message from the
  * command line counts as one from SQL.
  *
- * Such a record has no trace, and that field marks it. 0.5.0 expects the output of a schema as the data. So if the
+ * Such a record has no trace, and that field marks it. A node whose schema refuses the original reads the data. So if the
  * output differs from the original, it is the data, and the JSON of the original follows the mark.
  */
 import { isDeepStrictEqual } from "node:util";

@@ -351,6 +351,8 @@ export interface TopicCounters extends ObjectCounters {
   readonly lostWorkers: number;
   /** Number of messages of this node that were refused with the reason `full`. */
   readonly refusedMessages: number;
+  /** Number of handlers on this node that have run for a minute. */
+  readonly slowHandlers?: number;
 }
 
 /**

@@ -51,6 +51,15 @@ export interface EffectRequest {
   work(transaction: unknown, isNew: readonly boolean[]): Promise<EffectResult>;
   /** Is called right before the commit of that work, and throws to prevent it. */
   committing(): void;
+  /** Is called if the database has rolled the work back for a conflict. It may then run again. */
+  rolledBack?(): void;
+  /** Ends the wait for a connection, and rolls the transaction back, unless it commits already. */
+  readonly signal?: AbortSignal;
+  /**
+   * Is called when a wait for a connection begins, and its result when that ends. `takeExcused` returns the time since
+   * its last call for which other transactions have had their turns, in ms.
+   */
+  waiting?(takeExcused: () => number): () => void;
 }
 
 /** The result of the transaction that has done the work, or `fenced` if the round is not the current one. */
@@ -71,6 +80,12 @@ export interface EffectCounters {
   readonly receiptsFound: number;
   /** Number of old receipts that this node has deleted. */
   readonly receiptsDeleted: number;
+  /** Number of transactions of `once` that have ended in a serialization failure or a deadlock. */
+  readonly onceConflicts: number;
+  /** Number of calls of `once` that wait for a connection now. */
+  readonly onceWaiting: number;
+  /** Number of times that this node has cancelled or terminated the backend of a failed transaction. */
+  readonly onceInterruptions: number;
 }
 
 /** The number of some receipts, and the sum of their hashes modulo 2 ** 32. */
@@ -99,6 +114,10 @@ export interface EffectStore {
     source: string,
     seek: () => Promise<number>,
   ): Promise<void>;
+  /** Resolves to true while the transaction of a rebuild of a source is open. */
+  isRebuilding(source: string): Promise<boolean>;
+  /** Resolves to true if the rebuild that has begun a round is known to have committed. */
+  isRebuilt(source: string, round: number): Promise<boolean>;
   /** Counts the next receipts of a feature. */
   count(feature: number, after: string | null): Promise<ReceiptPage>;
   /** Deletes the old receipts of a source whose work is over, at intervals, until the signal aborts. */

@@ -2,6 +2,7 @@
 import type { Scope } from "@devts/node";
 import { warnOfUnknown } from "@devts/node/internal";
 import type { Remote } from "@devts/node/objects";
+import { pause } from "@devts/routing/clock";
 import { hasTransaction } from "../../work/attempts/checks.ts";
 import type { Receipts } from "../../work/attempts/receipts.ts";
 import { TopicError } from "../errors.ts";
@@ -16,9 +17,16 @@ import type {
   From,
   InTransaction,
 } from "../types.ts";
+import { warnOfLateHandlers } from "../warnings.ts";
 import { caughtUp, type CaughtUpContext } from "./caught_up.ts";
 import { checkPage } from "./cursor.ts";
 import type { MessageEncoder } from "./encoder.ts";
+
+/**
+ * Time for which a rebuild waits for aborted handlers, and the interval at which it asks, in ms. They may be waiting
+ * for its own connection or locks, and Prisma ends a transaction after 5 s.
+ */
+const STOP = { limit: 2_000, interval: 20 };
 
 /** The dependencies of a {@linkcode ConsumerControl}. */
 export interface ControlContext extends CaughtUpContext {
@@ -136,6 +144,19 @@ export class ConsumerControl<T> implements Consumer<T> {
       if (refusal) throw rejectionError(what, refusal);
     }
     this.#context.onMoved();
+    if (isRebuild) await this.#handlersStopped();
+  }
+
+  /** Waits for the aborted handlers. One that does not use `once` could write to the emptied tables. */
+  async #handlersStopped(): Promise<void> {
+    const { scope, head } = this.#context;
+    const end = scope.clock.now() + STOP.limit;
+    while ((await head.progress(this.#name, 0))?.isStopping) {
+      if (scope.clock.now() >= end) {
+        return warnOfLateHandlers(scope, this.#name);
+      }
+      await pause(scope.clock, STOP.interval, scope.signal);
+    }
   }
 
   /** A position that is `undefined` by mistake must not mean all. */

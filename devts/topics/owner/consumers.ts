@@ -19,14 +19,19 @@ export interface StoredConsumer {
 /** Why a consumer gets a new position. */
 export type Move = "creation" | "seek" | "rebuild";
 
+type OnLoad = (consumer: StoredConsumer, group: Group) => void;
+
 /** All consumers of a topic. */
 export class Consumers {
   readonly #store: HeadStore;
   readonly #context: GroupContext;
+  readonly #onLoad: OnLoad | undefined;
   readonly #all = new Map<string, StoredConsumer>();
   readonly #deadTotal = { bytes: 0 };
 
-  constructor(store: HeadStore, context: GroupContext) {
+  /** `onLoad` is called with each group before a worker uses it. */
+  constructor(store: HeadStore, context: GroupContext, onLoad?: OnLoad) {
+    this.#onLoad = onLoad;
     this.#store = store;
     this.#context = context;
     for (const [row, value] of store.entries<GroupRow>(CONSUMER)) {
@@ -116,6 +121,7 @@ export class Consumers {
     const { name, rows, dead } = consumer;
     const group = new Group(name, rows, dead, this.#context);
     await group.load();
+    this.#onLoad?.(consumer, group);
     return consumer.group = group;
   }
 

@@ -76,6 +76,8 @@ interface Lease {
 
 /** The workers and the open messages of a consumer. */
 export class Group {
+  /** `true` while it waits for the commit of a rebuild. It hands out no message then. */
+  isPaused = false;
   readonly #name: string;
   readonly #context: GroupContext;
   readonly #rows: GroupRows;
@@ -133,6 +135,11 @@ export class Group {
   /** `true` if a worker has messages, or had some before a seek. */
   get isLeased(): boolean {
     return this.#rows.row.workers.length > 0 || this.#predecessors.areAwaited;
+  }
+
+  /** `true` while handlers from before a seek may still run. */
+  get isStopping(): boolean {
+    return this.#predecessors.areAwaited;
   }
 
   /** Reads the open messages again, and continues their leases. */
@@ -216,7 +223,7 @@ export class Group {
   /** Returns the worker to wake: the one that has waited longest, of those that may find a message. */
   wakeOne(): string | undefined {
     const { ready, suspects, canFill } = this.#window;
-    if (this.#predecessors.areAwaited) return;
+    if (this.isPaused || this.isStopping) return;
     const isForAll = ready.size > 0 || canFill;
     if (!isForAll && suspects.size === 0) return;
     const now = this.#context.now();
@@ -366,7 +373,7 @@ export class Group {
 
   /** Returns the entries that a worker gets, and whether it should ask again. */
   #deal(lease: Lease, { want, slots }: Report): [Entry[], boolean] {
-    if (this.#predecessors.areAwaited) {
+    if (this.isPaused || this.isStopping) {
       if (this.#idle.size < MAX_IDLE) this.#idle.add(lease.name);
       return [[], false];
     }

@@ -1,7 +1,7 @@
 /** Stores the window of a consumer, and reads it again. Acknowledgements change one row, however many they are. */
 import { Writer } from "@devts/node/internal";
 import { checkFormat, FORMAT, readerOf, recordsOf } from "../batch.ts";
-import type { Task } from "../messages.ts";
+import { isRebuildRound, type Task } from "../messages.ts";
 import type { DeadLetters } from "./dead_letters.ts";
 import type { Log } from "./log.ts";
 import {
@@ -37,6 +37,8 @@ export interface GroupRow {
   readonly format: number;
   /** Rises when its messages are to be handled again, and is odd after a rebuild. Without it, it is 0. */
   readonly round?: number | undefined;
+  /** `true` from a rebuild until an owner has seen its commit. */
+  readonly awaitsCommit?: boolean;
   /** The cursor, the position of the oldest open message, and the number of open messages. */
   readonly next: number;
   readonly floor: number;
@@ -91,6 +93,7 @@ export class GroupRows {
     const rows = new GroupRows(store, name, {
       format: FORMAT,
       ...round && { round },
+      ...isRebuildRound(round) && { awaitsCommit: true },
       next: position,
       floor: position,
       open: 0,
@@ -180,6 +183,13 @@ export class GroupRows {
     this.#store.set(CONSUMER + this.#name, this.row);
   }
 
+  /** Notes that the rebuild of this round has committed. */
+  rebuilt(): void {
+    if (!this.row.awaitsCommit) return;
+    this.row = { ...this.row, awaitsCommit: false };
+    this.#store.set(CONSUMER + this.#name, this.row);
+  }
+
   /** Stores a window. */
   save(
     window: Window,
@@ -208,6 +218,7 @@ export class GroupRows {
     this.row = {
       format: FORMAT,
       ...this.row.round && { round: this.row.round },
+      ...this.row.awaitsCommit && { awaitsCommit: true },
       next: window.next,
       floor,
       open,

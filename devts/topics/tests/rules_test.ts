@@ -614,6 +614,20 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     },
     { file: "lanes.ts", code: "this.#overdue.add(lane);", fault: "{}" },
   ],
+  "31: a handler that hangs reaches the log and a counter": [
+    async (parts) => {
+      const world = await World.start(parts.topic, { ids: "A" });
+      const { events, log } = world.owner;
+      await world.settle(world.publish(world.owner, ["ada"]));
+      events.consume("index", never, { runTimeout: Infinity });
+      await world.clock.pass(65_000);
+      const lines = log.of("warn").filter((line) =>
+        line.includes("has run for a minute")
+      );
+      assertEquals([lines.length, events.counters.slowHandlers], [1, 1]);
+    },
+    { file: "lanes.ts", code: "this.#reportSlow(lane);", fault: "{}" },
+  ],
   "32: a message that hangs in a batch ends up alone": [
     async (parts) => {
       const world = await World.start(parts.topic, { ids: "A" });

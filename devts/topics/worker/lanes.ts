@@ -7,11 +7,14 @@ import { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { AttemptMetrics } from "../../work/attempts/metrics.ts";
 import type { Failure, HandlerItems, Task } from "../messages.ts";
 import type { WorkerRules } from "../options.ts";
+import { warnOfSlowHandler } from "../warnings.ts";
 import { type AttemptContext, type Invoke, judge } from "./attempt.ts";
 import { checkResult } from "./generators.ts";
 
 /** Time after which a handler seems to hang, and leaves its place to another one, in ms. */
 const OVERDUE = 10_000;
+/** Time after which a handler is reported as slow, in ms. */
+const SLOW = 60_000;
 /** Number of messages that are remembered to have timed out: as many as a consumer has open. */
 const MAX_TIMED_OUT = 10_000;
 
@@ -22,6 +25,7 @@ export interface LanesContext extends AttemptContext {
   readonly rules: WorkerRules;
   readonly invoke: Invoke;
   readonly metrics: AttemptMetrics;
+  readonly counters: { slowHandlers: number };
   /** Is called when there is something to report. */
   onChange(): void;
 }
@@ -35,6 +39,8 @@ interface Lane {
   startedAt: number;
   /** That call at the last tick. */
   ticked: TimedCall | null;
+  /** The last call that was reported as slow. */
+  reported?: TimedCall | null;
   /** `lost`: its messages belong to others. `stopped`: its signal has aborted, and only the return of a handler that has not read it counts. */
   state: "active" | "lost" | "stopped";
 }
@@ -133,6 +139,7 @@ export class Lanes {
       if (lane.call === lane.ticked) this.#release(lane.waiting.splice(0));
       lane.ticked = lane.call;
       if (now - lane.startedAt >= OVERDUE) this.#overdue.add(lane);
+      if (now - lane.startedAt >= SLOW) this.#reportSlow(lane);
     }
     this.#start();
   }
@@ -171,6 +178,15 @@ export class Lanes {
   get #limit(): number {
     const { concurrency, maxRunning } = this.#context.rules;
     return Math.min(concurrency + this.#overdue.size, maxRunning);
+  }
+
+  #reportSlow(lane: Lane): void {
+    const { scope: { logger }, clock, consumer, counters } = this.#context;
+    const [task] = lane.running;
+    if (!task || lane.reported === lane.call) return;
+    lane.reported = lane.call;
+    counters.slowHandlers++;
+    warnOfSlowHandler({ clock, logger }, consumer, task.position);
   }
 
   #start(): void {

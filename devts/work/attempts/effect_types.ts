@@ -13,7 +13,7 @@ type Publish = Publisher["publish"];
 /** Options of `once`. */
 export interface OnceOptions {
   /**
-   * Isolation level of the transaction. A serialization failure rejects, like any error.
+   * Isolation level of the transaction. After a serialization failure or a deadlock, `work` runs again.
    *
    * @default {that of the connection}
    */

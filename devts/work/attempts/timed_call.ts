@@ -86,6 +86,11 @@ export class TimedCall {
     if (runTimeout === Infinity) return handled;
     return new Promise((resolve, reject) => {
       const expire = (isLast: boolean): void => {
+        const excused = this.effects?.takeExcused() ?? 0;
+        if (excused > 0) {
+          this.#cancelLimit = this.#clock.after(excused, () => expire(false));
+          return;
+        }
         // An attempt must not fail while its transaction may commit.
         const isInDoubt = this.effects?.isCommitting;
         if (isInDoubt && !isLast) {
@@ -122,11 +127,13 @@ export class TimedCall {
   /** Ends the attempt after its handler has thrown. */
   thrown(): void {
     this.#hasEnded = true;
+    this.effects?.abort();
   }
 
   /** Aborts the signal. The handler decides whether it stops. */
   abort(reason: Error): void {
     this.#abortReason ??= reason;
+    this.effects?.abort();
     outsideRequest(() => this.#controller?.abort(reason));
   }
 

@@ -31,6 +31,8 @@ export class Shop implements AsyncDisposable {
   server: Postgres;
   /** The pending timers of the node, with their delays. */
   readonly #timers = new Map<() => void, number>();
+  readonly #pools: pg.Pool[] = [];
+  readonly #clock: Scope["clock"];
   readonly #gates: { open(): void }[] = [];
 
   constructor(
@@ -50,6 +52,7 @@ export class Shop implements AsyncDisposable {
       backend: connectionOf(scope, storage)!.backend,
     }));
     this.backend = backend;
+    this.#clock = clock;
     const { after } = clock;
     Object.assign(clock, {
       after: (delay: number, callback: () => void) => {
@@ -68,6 +71,13 @@ export class Shop implements AsyncDisposable {
     return this;
   }
 
+  /** Returns a further pool, which ends with the test. */
+  poolWith(config: pg.PoolConfig): pg.Pool {
+    const pool = new pg.Pool({ connectionString: this.server.url, ...config });
+    this.#pools.push(pool);
+    return pool;
+  }
+
   /** Returns a gate that opens at the latest when the test ends. */
   gate(): ReturnType<typeof gate> {
     const one = gate();
@@ -80,7 +90,10 @@ export class Shop implements AsyncDisposable {
   }
 
   /** The effect of all handlers. */
-  async sell(client: pg.PoolClient, ...items: string[]): Promise<void> {
+  async sell(
+    client: pg.PoolClient | pg.Pool,
+    ...items: string[]
+  ): Promise<void> {
     await client.query(
       `insert into ${this.name} select unnest($1::text[])`,
       [items],
@@ -104,6 +117,14 @@ export class Shop implements AsyncDisposable {
     for (const [fire, delay] of [...this.#timers]) {
       if (delays.includes(delay)) fire();
     }
+  }
+
+  /** Fires the timers with a delay now, and lets their callbacks see that much time as passed. */
+  hurryAfter(delay: number): void {
+    const { now } = this.#clock;
+    Object.assign(this.#clock, { now: () => now() + delay });
+    this.hurry(delay);
+    Object.assign(this.#clock, { now });
   }
 
   /** Makes all receipts older, and resolves to the number that a sweep leaves. */
@@ -142,6 +163,6 @@ export class Shop implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { open } of this.#gates) open();
     await this.node[Symbol.asyncDispose]();
-    await this.pool.end();
+    for (const pool of [this.pool, ...this.#pools]) await pool.end();
   }
 }

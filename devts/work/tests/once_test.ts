@@ -9,11 +9,12 @@ import {
   assertRejects,
 } from "@std/assert";
 import type pg from "pg";
+import postgresJs from "postgres";
 import { createNode } from "@devts/devts";
 import { backup, restore } from "@devts/devts/backup";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
-import type { EffectAnswer } from "@devts/node/internal";
+import type { EffectAnswer, EffectRequest } from "@devts/node/internal";
 import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
 import { eventually, Log } from "../../../node/tests/_support.ts";
 import { metricsOf } from "../../inspect/metrics.ts";
@@ -21,7 +22,8 @@ import { pieceOf as pieceOfJob } from "../../jobs/identity.ts";
 import { type Once, PermanentError, RetryLater } from "../../jobs/mod.ts";
 import { DatabaseAddress } from "../../postgres/_proxy.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
-import { migrationSql } from "../../postgres/schema.ts";
+import { grantSql, migrationSql } from "../../postgres/schema.ts";
+import { until } from "../../postgres/tests/_trial.ts";
 import type { Topic } from "../../topics/mod.ts";
 import { digestOf } from "../attempts/receipts.ts";
 import { type Parts, PATIENT, REAL, Shop } from "./_once.ts";
@@ -68,6 +70,7 @@ function attempt(
   idleTimeout: number,
   work: (tx: pg.PoolClient) => Promise<unknown>,
   database = shop.pool,
+  more: Partial<EffectRequest> = {},
 ): Promise<EffectAnswer> {
   return shop.backend.effects!.run({
     feature: 0,
@@ -78,7 +81,26 @@ function attempt(
     work: (tx) =>
       work(tx as pg.PoolClient).then(() => ({ bytes: new Uint8Array() })),
     committing() {},
+    ...more,
   });
+}
+
+/** Returns the pieces of another job than that of `attempt`. */
+function job(n: number): Partial<EffectRequest> {
+  return { pieces: [{ name: "job", tag: 2, hash: digestOf(`${n}`) }] };
+}
+
+/** Returns a topic whose consumer sells each message without `once`. */
+function sellingPlainly(
+  shop: Shop,
+  before: (signal: AbortSignal) => unknown = () => {},
+): Topic<string> {
+  const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+  sales.consume("sell", async (item, { signal }) => {
+    await before(signal);
+    await shop.sell(shop.pool, item);
+  });
+  return sales;
 }
 
 /** Returns a topic whose consumer sells each message, after `before`. */
@@ -375,7 +397,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       await caughtUp(sales);
       assertEquals(await shop.sold(), "a");
     },
-    faults: [["perform pg_advisory_xact_lock_shared(_lock);", ""]],
+    faults: [["perform pg_advisory_xact_lock(_lock);", ""]],
   },
 
   "a rebuild that could miss rows is refused": {
@@ -506,10 +528,10 @@ const RULES: Readonly<Record<string, Rule>> = {
       );
     },
     faults: [[
-      "await this.#store(own, transaction, fresh, made);",
+      "await this.#finish(one, begun, result, role);",
       "",
       "postgres",
-      "effects.ts",
+      "effect_call.ts",
     ]],
   },
 
@@ -528,7 +550,12 @@ const RULES: Readonly<Record<string, Rule>> = {
       await ended.passed;
       assertEquals(await shop.sold(), "");
     },
-    faults: [["if (endReason) throw endReason;", "", "jobs", "effects.ts"]],
+    faults: [[
+      "return this.#abortReason;",
+      "return null;",
+      "jobs",
+      "timed_call.ts",
+    ]],
   },
 
   "a step whose commit has no answer looks it up": {
@@ -553,10 +580,10 @@ const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await shop.sold(), "a");
     },
     faults: [[
-      'if (committing === "") throw error;',
-      "throw error;",
+      'one.phase === "committing"',
+      "false",
       "postgres",
-      "effects.ts",
+      "effect_call.ts",
     ]],
   },
 
@@ -794,6 +821,330 @@ const RULES: Readonly<Record<string, Rule>> = {
       }
     },
     faults: [["attach(with_effects(a))", "attach(a)"]],
+  },
+
+  "a rebuild pauses a consumer without once, through a failover and a crash": {
+    async check(shop) {
+      const sales = sellingPlainly(shop);
+      await sales.publish("a");
+      await caughtUp(sales);
+      const transaction = await shop.pool.connect();
+      await using next = new Shop(
+        shop.parts,
+        shop.server,
+        shop.server.url,
+        shop.schema,
+        shop.name,
+      );
+      const moved = sellingPlainly(next);
+      try {
+        await transaction.query("begin");
+        await sales.consumer("sell").seek(0, { transaction });
+        await shop.node.close();
+        await next.start();
+        await moved.publish("b");
+      } finally {
+        transaction.release(true);
+      }
+      await eventually(async () =>
+        next.log.of("warn").join().includes("repeat the seek") ||
+        await next.sold() !== "a"
+      );
+      assertEquals(await next.sold(), "a");
+      await rebuild(next, moved);
+      await caughtUp(moved);
+      assertEquals(await next.sold(), "a b");
+    },
+    faults: [
+      ["group.isPaused = true;", "", "topic", "head.ts"],
+      ["this.row.awaitsCommit && {", "false && {", "topic", "group_rows.ts"],
+    ],
+  },
+
+  "a rebuild waits for the handlers that it aborts": {
+    async check(shop) {
+      let count = 0;
+      const sales = sellingPlainly(shop, async (signal) => {
+        if (count++ > 0) return;
+        await eventually(() => signal.aborted);
+        await shop.sql("select pg_sleep(0.3)");
+      });
+      await sales.publish("a");
+      await eventually(() => count === 1);
+      await rebuild(shop, sales);
+      await caughtUp(sales);
+      // If the machine stalls, the rebuild stops waiting, and says so.
+      if (shop.log.of("warn").join().includes("have not stopped")) return;
+      assertEquals(await shop.sold(), "a");
+    },
+    faults: [[
+      "await this.#handlersStopped();",
+      "{}",
+      "topic",
+      "consumer_control.ts",
+    ]],
+  },
+
+  "a transaction does not wait for a rebuild": {
+    async check(shop) {
+      const transaction = await shop.pool.connect();
+      let answer: unknown;
+      try {
+        await transaction.query("begin");
+        await shop.backend.effects!.rebuild(
+          transaction,
+          `0000${shop.name.slice(-8)}`,
+          () => Promise.resolve(5),
+        );
+        attempt(shop, HOUR, () => Promise.resolve(), shop.pool, { round: 5 })
+          .then((one) => answer = one, () => {});
+        await eventually(async () => Boolean(answer) || await shop.isBlocked());
+        assertEquals(answer, "fenced");
+      } finally {
+        transaction.release(true);
+      }
+    },
+    faults: [["args.round === undefined", "true", "postgres", "effect_sql.ts"]],
+  },
+
+  "a batch runs the lazy queries that it returns": {
+    async check(shop) {
+      const db = postgresJs(shop.server.url);
+      const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+      sales.consumeBatches(
+        "sell",
+        (_, { once }) =>
+          once(
+            db,
+            (tx, unseen) =>
+              unseen.map(({ data }) =>
+                tx`insert into ${tx(shop.name)} values (${data})`
+              ),
+          ),
+      );
+      await sales.publishMany([{ data: "a" }, { data: "b" }]);
+      await caughtUp(sales);
+      await db.end();
+      assertEquals(await shop.sold(), "a b");
+    },
+    faults: [["hasPromises(result)", "false", "topic", "attempt.ts"]],
+  },
+
+  "a transaction that another user of the pool has left open does not commit": {
+    async check(shop) {
+      const client = await shop.pool.connect();
+      await client.query("begin");
+      await shop.sell(client, "half");
+      client.release();
+      await attempt(shop, HOUR, (tx) => shop.sell(tx, "a"));
+      assertEquals(await shop.sold(), "a");
+      assertMatch(shop.log.of("warn").join(), /with an open transaction/);
+    },
+    faults: [["colon > 0", "false", "postgres", "effect_sql.ts"]],
+  },
+
+  "a call that is aborted behind an earlier attempt frees its connection, and learns of that commit":
+    {
+      async check(shop) {
+        const [begun, resumed] = [shop.gate(), shop.gate()];
+        const first = attempt(shop, HOUR, () => (begun.open(), resumed.passed));
+        await begun.passed;
+        const abort = new AbortController();
+        const second = attempt(
+          shop,
+          HOUR,
+          (tx) => shop.sell(tx, "again"),
+          shop.pool,
+          { signal: abort.signal },
+        )
+          .then(() => "found", String);
+        await eventually(() => shop.isBlocked());
+        abort.abort();
+        await eventually(() =>
+          shop.pool.totalCount - shop.pool.idleCount === 1
+        );
+        await shop.sql("select pg_sleep(0.3)");
+        resumed.open();
+        await first;
+        assertEquals([await second, await shop.sold()], ["found", ""]);
+      },
+      faults: [[
+        'signal.aborted && one.phase !== "working"',
+        "false",
+        "postgres",
+        "effect_call.ts",
+      ]],
+    },
+
+  "an abort interrupts a role that the storage may not signal": {
+    async check(shop) {
+      const { name, server, parts } = shop;
+      await shop.sql(
+        `create role ${name} login password 'hush'; ${grantSql("devts", name)}`,
+      );
+      await using weak = await new Shop(
+        parts,
+        server,
+        server.urlOf("postgres", name, "hush"),
+      ).start();
+      const abort = new AbortController();
+      const sleeps = async (): Promise<boolean> =>
+        (await shop.sql(
+          "select from pg_stat_activity where wait_event = 'PgSleep'",
+        )).length > 0;
+      const ended = assertRejects(() =>
+        attempt(
+          weak,
+          HOUR,
+          (tx) => tx.query("select pg_sleep(600)"),
+          shop.pool,
+          { signal: abort.signal },
+        )
+      );
+      await eventually(sleeps);
+      abort.abort();
+      await until(async () => !await sleeps(), 2_000);
+      await ended;
+    },
+  },
+
+  "a conflict that never ends fails, with a warning": {
+    async check(shop) {
+      await assertRejects(
+        () =>
+          attempt(
+            shop,
+            HOUR,
+            (tx) => tx.query("do 'begin raise serialization_failure; end'"),
+          ),
+        Error,
+        "serialization_failure",
+      );
+      assertMatch(shop.log.of("warn").join(), /gives up after 50/);
+      assertMatch(
+        await metricsOf(shop.node),
+        /^devts_once_conflicts_total.* 50$/m,
+      );
+    },
+  },
+
+  "a function can wait for a call that needs the spare connection": {
+    async check(shop) {
+      const pool = shop.poolWith({ max: 2 });
+      const begun = shop.gate();
+      let isDone = false;
+      const outer = attempt(
+        shop,
+        HOUR,
+        () => (begun.open(), until(() => isDone, 3_000)),
+        pool,
+      );
+      await begun.passed;
+      const inner = attempt(
+        shop,
+        HOUR,
+        () => Promise.resolve(isDone = true),
+        pool,
+        job(1),
+      );
+      const ends = await Promise.allSettled([outer, inner]);
+      assertEquals(ends.map(({ status }) => status), [
+        "fulfilled",
+        "fulfilled",
+      ]);
+    },
+    faults: [["this.#stalled = new Set(holders);", "", "postgres", "turns.ts"]],
+  },
+
+  "slow statements of several nodes leave the spare connection": {
+    async check(shop) {
+      const pool = shop.poolWith({ max: 2 });
+      await using other = await new Shop(
+        shop.parts,
+        shop.server,
+        shop.server.url,
+      ).start();
+      const begun = shop.gate();
+      let count = 0;
+      const first = attempt(shop, HOUR, async (tx) => {
+        begun.open();
+        await tx.query("select pg_sleep(1.5)");
+        count = pool.totalCount;
+      }, pool);
+      await begun.passed;
+      await Promise.all([
+        first,
+        attempt(other, HOUR, () => Promise.resolve(), pool),
+      ]);
+      assertEquals(count, 1);
+    },
+    faults: [["count >= tokens.length", "false", "postgres", "tokens.ts"]],
+  },
+
+  "a pool that times out while other calls run fails no call": {
+    async check(shop) {
+      const pool = shop.poolWith({ max: 3 });
+      const held = [await pool.connect(), await pool.connect()];
+      const [begun, resumed] = [shop.gate(), shop.gate()];
+      const first = attempt(
+        shop,
+        HOUR,
+        () => (begun.open(), resumed.passed),
+        pool,
+      );
+      await begun.passed;
+      pool.options.connectionTimeoutMillis = 1;
+      const second = attempt(shop, HOUR, () => Promise.resolve(), pool, job(1))
+        .then(() => "done", String);
+      await shop.sql("select");
+      await eventually(() => pool.waitingCount === 0);
+      pool.options.connectionTimeoutMillis = 0;
+      for (const client of held) client.release();
+      const end = await second;
+      resumed.open();
+      await first;
+      assertEquals(end, "done");
+    },
+    faults: [[
+      "this.#turns.running === 0",
+      "true",
+      "postgres",
+      "effect_call.ts",
+    ]],
+  },
+
+  "the wait for a turn counts towards runTimeout only if the pool is stuck": {
+    async check(shop) {
+      const pool = shop.poolWith({ max: 1 });
+      const { counters } = shop.backend.effects!;
+      const queue = shop.node.use(
+        "sales",
+        shop.parts.jobs<string>({
+          ...PATIENT,
+          attempts: 1,
+          runTimeout: 77_777,
+        }),
+      );
+      queue.work((item, { once }) => once(pool, (tx) => shop.sell(tx, item)));
+      const gates = [shop.gate(), shop.gate()];
+      const holders = gates.map(({ passed }, n) =>
+        attempt(shop, HOUR, () => passed, pool, job(n))
+      );
+      await eventually(() => counters.onceWaiting === 1);
+      const stuck = await queue.add("stuck");
+      await eventually(() => counters.onceWaiting === 2);
+      shop.hurry(77_777);
+      await assertRejects(() => queue.result(stuck), Error, "runTimeout");
+      const late = await queue.add("late");
+      await eventually(() => counters.onceWaiting === 2);
+      gates[0]?.open();
+      await holders[0];
+      shop.hurryAfter(77_777);
+      gates[1]?.open();
+      await Promise.allSettled([queue.result(late), ...holders]);
+      assertEquals(await shop.sold(), "late");
+    },
+    faults: [["excused > 0", "false", "jobs", "timed_call.ts"]],
   },
 
   "a transaction in another database is refused": {

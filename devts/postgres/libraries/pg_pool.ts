@@ -2,8 +2,8 @@
  * Keeps an application's pool of pg usable when connections break. In pg, a broken connection without a listener ends
  * the process. And Drizzle never releases one whose `begin` has failed, so its own transactions can use up the pool.
  */
-import { type Properties, propertiesOf } from "@devts/node/internal";
-import { invoke, isPgPool } from "./transactions.ts";
+import type { Properties } from "@devts/node/internal";
+import { invoke } from "./library.ts";
 
 /** The pools and connections that have listeners. */
 const watched = new WeakSet<object>();
@@ -25,23 +25,4 @@ export function dropBrokenConnections(pool: Properties): void {
       invoke(pool, "_pulseQueue");
     });
   });
-}
-
-/** Returns a database of Drizzle that reports each connection which it takes from a pool of pg. */
-export function onConnection(
-  database: Properties,
-  report: (client: Properties) => void,
-): Properties {
-  const session = propertiesOf(database.session);
-  const pool = propertiesOf(session.client);
-  if (!isPgPool(pool)) return database;
-  dropBrokenConnections(pool);
-  const replace = (base: object, name: string, value: unknown): Properties =>
-    propertiesOf(Object.create(base, { [name]: { value } }));
-  const reporting = replace(pool, "connect", async () => {
-    const client = propertiesOf(await invoke(pool, "connect"));
-    report(client);
-    return client;
-  });
-  return replace(database, "session", replace(session, "client", reporting));
 }

@@ -1,0 +1,394 @@
+/** Runs the transactions of one call of `once`, until one commits or the call fails. `../work/attempts/README.md` has the rules. */
+import {
+  type BackendContext,
+  type EffectAnswer,
+  type EffectRequest,
+  type EffectResult,
+  propertiesOf,
+} from "@devts/node/internal";
+import { pause } from "@devts/routing/clock";
+import { inTransaction, stateOf } from "./begin.ts";
+import { isConflict, pauseAfterConflict } from "./conflicts.ts";
+import { call, type Database } from "./database.ts";
+import {
+  type EffectSql,
+  RECEIPTS,
+  type Receipts,
+  textOf,
+} from "./effect_sql.ts";
+import {
+  SLOW_BEGIN,
+  warnOfBegin,
+  warnOfConflicts,
+  warnOfInherited,
+  warnOfPool,
+} from "./effect_warnings.ts";
+import { endedError } from "./libraries/gate.ts";
+import type { Begun, Library } from "./libraries/library.ts";
+import { arrayOf, idOf, packName } from "./receipt_ids.ts";
+import { nullable } from "./results.ts";
+import { newToken, type Token, type Tokens } from "./tokens.ts";
+import { libraryOf, noPool, WRAPPER } from "./transactions.ts";
+import { type Caller, type Turns, turnsAt } from "./turns.ts";
+
+const FOUND = nullable(RECEIPTS);
+/** Interval at which the outcome of a transaction is looked up, and at which a full pool is asked again, in ms. */
+const LOOKUP = 200;
+/** Longest `idle_in_transaction_session_timeout`, in ms. */
+const MAX_IDLE = 2 ** 31 - 1;
+/** Number of conflicts at which a call fails. Only one of several transactions may win, so each rival adds some. */
+const CONFLICTS = { least: 50, perRival: 20 };
+/** Number of open transactions of others that a call rolls back. After that, the pool seems to begin each one so. */
+const MAX_INHERITED = 3;
+/** Number of times that a call asks a pool which fails to begin its transaction. */
+const MAX_BEGINS = 20;
+/** Number of round trips for which a commit waits for statements that the function has not awaited. */
+const MAX_STRAGGLING = 100;
+
+/** The state that the calls of one node share. */
+export interface CallContext {
+  readonly node: BackendContext;
+  readonly database: Database;
+  readonly sql: EffectSql;
+  readonly tokens: Tokens;
+  /** Time for which receipts stay, in hours. */
+  readonly keep: number;
+  /** The pools whose functions have changed to a role that cannot store a result. */
+  readonly changingRoles: WeakSet<Turns>;
+  readonly counters: Record<
+    | "receiptsWritten"
+    | "receiptsFound"
+    | "onceConflicts"
+    | "onceWaiting"
+    | "onceInterruptions",
+    number
+  >;
+}
+
+/** Rolls a transaction back for a reason that is no failure of its work. */
+class Refusal extends Error {
+  readonly why: "elsewhere" | "fenced" | "inherited" | "role";
+
+  constructor(why: Refusal["why"]) {
+    super(why);
+    this.why = why;
+  }
+}
+
+/** One transaction of a call. */
+interface Try extends Caller {
+  phase: "waiting" | "claiming" | "working" | "committing";
+  /** Number of the instance of the database, and the id of the transaction in it. */
+  instance: number;
+  id: string;
+  /** The receipts that it has inserted. */
+  fresh: readonly string[];
+}
+
+/** One call of `once`. */
+export class EffectCall {
+  readonly #context: CallContext;
+  readonly #request: EffectRequest;
+  readonly #signal: AbortSignal;
+  readonly #library: Library;
+  readonly #turns: Turns;
+  /** The id of the receipt of each piece. A topic has a message twice if only its publisher was restored. */
+  readonly #all: readonly string[];
+  readonly #ids: readonly string[];
+  readonly #refusals = { elsewhere: 0, fenced: 0, inherited: 0, role: 0 };
+  #failedBegins = 0;
+  #conflicts = 0;
+  #rivals = 0;
+
+  /** @throws {TypeError} If the database of the request is no pool. */
+  constructor(context: CallContext, request: EffectRequest) {
+    const { database, source, pieces, signal } = request;
+    this.#context = context;
+    this.#request = request;
+    this.#signal = signal ?? context.node.signal;
+    this.#library = libraryOf(database);
+    const pool = this.#library.poolOf(propertiesOf(database));
+    if (!pool) throw noPool();
+    this.#turns = turnsAt(pool);
+    this.#all = pieces.map((piece) => idOf(source, piece));
+    this.#ids = [...new Set(this.#all)];
+  }
+
+  async run(): Promise<EffectAnswer> {
+    const { node: { clock, random }, tokens } = this.#context;
+    for (;;) {
+      const one: Try = {
+        token: newToken(this.#ids[0] ?? "0", random),
+        signal: this.#signal,
+        clock,
+        areBusy: (all) => tokens.areBusy(all),
+        phase: "waiting",
+        instance: 0,
+        id: "",
+        fresh: [],
+      };
+      try {
+        return this.#committed(one, await this.#transact(one));
+      } catch (error) {
+        const answer = await this.#failed(one, error);
+        if (answer !== "again") return answer;
+      }
+    }
+  }
+
+  async #transact(one: Try): Promise<EffectResult> {
+    const { node, tokens, counters } = this.#context;
+    const { database } = this.#request;
+    const turns = this.#turns;
+    const endWait = this.#beginWait();
+    try {
+      await turns.take(one);
+      return await inTransaction(node, {
+        database,
+        signal: this.#signal,
+        work: (begun) => {
+          endWait();
+          turns.begun(one);
+          return this.#work(one, begun);
+        },
+        interrupt: async (how) => {
+          const wasAlive = await tokens.interrupt(one.token, how, database);
+          if (wasAlive) counters.onceInterruptions++;
+          return wasAlive;
+        },
+      });
+    } finally {
+      endWait();
+      turns.leave(one);
+    }
+  }
+
+  /** Accounts for the wait for a connection, until the result is called. */
+  #beginWait(): () => void {
+    const { node, counters } = this.#context;
+    const turns = this.#turns;
+    let [since, seen] = [node.clock.now(), turns.ended];
+    let isOver = false;
+    // Only a queue that moves is an excuse. At a pool that is stuck, the attempt times out.
+    const takeExcused = (): number => {
+      if (isOver || turns.ended === seen) return 0;
+      const time = node.clock.now() - since;
+      [since, seen] = [since + time, turns.ended];
+      return time;
+    };
+    const endExcuse = this.#request.waiting?.(takeExcused);
+    const cancelWarning = node.clock.after(SLOW_BEGIN, () => warnOfPool(node));
+    counters.onceWaiting++;
+    return () => {
+      if (isOver) return;
+      endExcuse?.();
+      isOver = true;
+      counters.onceWaiting--;
+      cancelWarning();
+    };
+  }
+
+  async #work(one: Try, begun: Begun): Promise<EffectResult> {
+    const request = this.#request;
+    one.phase = "claiming";
+    const known = await this.#claim(one, begun);
+    const seen = new Set(known.map(([id]) => id));
+    one.fresh = this.#ids.filter((id) => !seen.has(id));
+    if (one.fresh.length === 0) return resultIn(known);
+    const role = this.#context.changingRoles.has(this.#turns)
+      ? textOf(await begun.query("select current_setting('role') as role"))
+      : null;
+    this.#signal.throwIfAborted();
+    one.phase = "working";
+    const left = new Set(one.fresh);
+    const isNew = this.#all.map((id) => left.delete(id));
+    const result = await request.work(begun.given, isNew);
+    await this.#finish(one, begun, result, role);
+    request.committing();
+    begun.gate.close("commit");
+    one.phase = "committing";
+    return result;
+  }
+
+  /** Inserts the receipts, and returns those that were there. */
+  async #claim(one: Try, begun: Begun): Promise<Receipts> {
+    const { database, sql, keep } = this.#context;
+    const { source, feature, pieces, round, isolation, idleTimeout } =
+      this.#request;
+    const names = new Map(
+      this.#all.map((id, at) => [id, pieces[at]?.name ?? ""]),
+    );
+    if (isolation) {
+      await begun.query(`set transaction isolation level ${isolation}`);
+    }
+    this.#signal.throwIfAborted();
+    const claim = await sql.claim(begun, one.token, {
+      op: "claim",
+      instance: one.instance = database.instance.number,
+      source,
+      feature,
+      round,
+      keep,
+      idle: Math.min(Math.ceil(idleTimeout), MAX_IDLE),
+      ids: arrayOf(this.#ids),
+      subjects: arrayOf([...names.values()].map(packName)),
+    });
+    if (typeof claim === "string") throw new Refusal(claim);
+    // A wrapper of the application may write before it calls back.
+    const mustBeNew = this.#library !== WRAPPER &&
+      this.#refusals.inherited < MAX_INHERITED;
+    if (claim.hadWritten && mustBeNew) throw new Refusal("inherited");
+    one.id = claim.transaction;
+    return claim.known;
+  }
+
+  /** Stores the result, and checks that no statement has failed. After one has, `commit` rolls back without an error. */
+  async #finish(
+    one: Try,
+    begun: Begun,
+    result: EffectResult,
+    role: string | null,
+  ): Promise<void> {
+    const { sql, changingRoles } = this.#context;
+    const { gate, query } = begun;
+    let id = one.id;
+    let admitted = -1;
+    try {
+      for (let round = 0; admitted < gate.admitted; round++) {
+        if (gate.outcome === "rollback") throw endedError();
+        if (round === MAX_STRAGGLING) gate.close("commit");
+        admitted = gate.admitted;
+        if (round === 0 && result.bytes.length > 0) {
+          id = await sql.store(query, one.id, one.fresh, result, role);
+        } else if (!begun.isIntact?.()) id = await sql.transactionId(query);
+        if (id !== one.id) break;
+      }
+    } catch (cause) {
+      const state = stateOf(this.#library, cause);
+      if (isConflict(state)) throw cause;
+      if (state === "42501" && role === null) {
+        changingRoles.add(this.#turns);
+        throw new Refusal("role");
+      }
+      throw new Error(
+        "Cannot commit once(): its transaction has failed or ended. If its work catches errors of SQL, use a savepoint; if it waits for other systems, do that outside of once()",
+        { cause },
+      );
+    }
+    if (id === one.id) return;
+    throw new TypeError(
+      "Cannot commit once(): its work has ended the transaction. Leave commit and rollback to once()",
+    );
+  }
+
+  #committed({ instance, fresh }: Try, result: EffectResult): EffectAnswer {
+    const { counters } = this.#context;
+    counters.receiptsWritten += fresh.length;
+    counters.receiptsFound += this.#ids.length - fresh.length;
+    // Those that it has found were committed before its own.
+    const receipts = fresh.length > 0 ? fresh.slice(0, 1) : this.#ids;
+    return { result, commit: { instance, receipts } };
+  }
+
+  /** Decides what follows a transaction that has rejected. Throws if the call fails. */
+  async #failed(one: Try, error: unknown): Promise<EffectAnswer | "again"> {
+    const { node, counters } = this.#context;
+    const signal = this.#signal;
+    if (error instanceof Refusal) return await this.#refused(error);
+    if (isConflict(stateOf(this.#library, error))) {
+      return await this.#conflicted(error);
+    }
+    if (one.phase === "committing") {
+      const answer = this.#answerOf(
+        await this.#lookUp(one),
+        one.instance,
+        error,
+      );
+      counters.receiptsWritten += one.fresh.length;
+      return answer;
+    }
+    if (signal.aborted && one.phase !== "working") {
+      const { number } = this.#context.database.instance;
+      const found = await this.#findEarlier(one.token).catch(() => []);
+      const answer = this.#answerOf(found, number, error);
+      counters.receiptsFound += found.length;
+      return answer;
+    }
+    // The pool has no connection for this call, but other calls will give theirs back.
+    if (one.phase !== "waiting" || this.#turns.running === 0) throw error;
+    if (++this.#failedBegins >= MAX_BEGINS) throw error;
+    warnOfBegin(node, error);
+    await pause(node.clock, LOOKUP, signal);
+    return "again";
+  }
+
+  async #refused({ why }: Refusal): Promise<"fenced" | "again"> {
+    const { node, database } = this.#context;
+    const count = ++this.#refusals[why];
+    if (why === "fenced") return why;
+    if (why === "inherited") warnOfInherited(node);
+    if (why !== "elsewhere") return "again";
+    if (count > 1) {
+      throw new Error(
+        `Cannot run once(): its transaction is in another database than the storage, ${database.title}. Pass a pool or an ORM that is connected to that one`,
+      );
+    }
+    // The database may have restarted. Any call attaches to the new instance.
+    await database.once(call("find_effects", { ids: "{}" }, FOUND));
+    return "again";
+  }
+
+  async #conflicted(error: unknown): Promise<"again"> {
+    const { node, counters } = this.#context;
+    this.#request.rolledBack?.();
+    counters.onceConflicts++;
+    this.#rivals = Math.max(this.#rivals, this.#turns.running);
+    const limit = CONFLICTS.least + CONFLICTS.perRival * this.#rivals;
+    if (++this.#conflicts >= limit) {
+      warnOfConflicts(node, this.#conflicts);
+      throw error;
+    }
+    await pauseAfterConflict(this.#conflicts - 1, node, this.#signal);
+    return "again";
+  }
+
+  /** Throws `error` unless all receipts are there. If their instance has ended, the owner lets the handler run again. */
+  #answerOf(found: Receipts, instance: number, error: unknown): EffectAnswer {
+    if (found.length < this.#ids.length) throw error;
+    return {
+      result: resultIn(found),
+      commit: { instance, receipts: this.#ids },
+    };
+  }
+
+  /** Waits for the end of a transaction whose commit has no answer, and returns the receipts that exist then. */
+  async #lookUp({ instance, id }: Try): Promise<Receipts> {
+    const { node: { clock, signal }, database } = this.#context;
+    const args = { ids: arrayOf(this.#ids), instance, transaction: id };
+    for (;;) {
+      signal.throwIfAborted();
+      const found = await database.once(call("find_effects", args, FOUND))
+        .catch(() => null);
+      if (found) return found;
+      await pause(clock, LOOKUP, signal);
+    }
+  }
+
+  /** Returns the receipts of earlier attempts. A cancelled step must learn of them, so that its run can compensate. */
+  async #findEarlier(token: Token): Promise<Receipts> {
+    const { node: { clock, signal }, database, tokens } = this.#context;
+    while (await tokens.hasRival(token) && !signal.aborted) {
+      await pause(clock, LOOKUP, signal);
+    }
+    const args = { ids: arrayOf(this.#ids) };
+    return await database.once({
+      ...call("find_effects", args, RECEIPTS),
+      order: "",
+    });
+  }
+}
+
+function resultIn([receipt]: Receipts): EffectResult {
+  const [, bytes, notes] = receipt ?? [];
+  return { bytes: bytes ?? new Uint8Array(), notes: notes ?? undefined };
+}

@@ -1,0 +1,56 @@
+/** Warnings about the transactions of `once`. Each warning appears at most once a minute. */
+import { type BackendContext, warnEvery } from "@devts/node/internal";
+import { messageOf } from "./failures.ts";
+
+/** Wait for a connection after which the log warns, in ms. */
+export const SLOW_BEGIN = 20_000;
+
+function warn(node: BackendContext, key: string, line: string): void {
+  if (!node.signal.aborted) warnEvery(node, 60_000, `once ${key}`, line);
+}
+
+export function warnOfPool(node: BackendContext): void {
+  warn(
+    node,
+    "pool",
+    `once() has waited ${
+      SLOW_BEGIN / 1_000
+    } s for the application's pool to begin a transaction. If the database answers, all connections of that pool are in use: enlarge it, or find the code that does not release them`,
+  );
+}
+
+export function warnOfBegin(node: BackendContext, error: unknown): void {
+  warn(
+    node,
+    "begin",
+    `once() cannot begin a transaction, and tries again, as other calls have connections of that pool: ${
+      messageOf(error)
+    }`,
+  );
+}
+
+export function warnOfConflicts(node: BackendContext, count: number): void {
+  warn(
+    node,
+    "conflicts",
+    `once() gives up after ${count} serialization failures or deadlocks in a row, so its attempt fails. Lock the contended rows first, and in the same order, or lower the concurrency`,
+  );
+}
+
+export function warnOfInherited(node: BackendContext): void {
+  warn(
+    node,
+    "inherited",
+    "once() got a connection with an open transaction from the application's pool, and has rolled that back. Find the code that releases a connection before its commit or rollback has succeeded, as some ORMs do after a query_timeout",
+  );
+}
+
+export function warnOfInterruption(node: BackendContext, error: unknown): void {
+  warn(
+    node,
+    "interruption",
+    `once() cannot interrupt a transaction that has failed, so its locks stay until its statement ends: ${
+      messageOf(error)
+    }. Grant pg_signal_backend to the role of postgres(), or set a statement_timeout`,
+  );
+}

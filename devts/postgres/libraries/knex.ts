@@ -1,0 +1,58 @@
+/** The adapter of Knex. */
+import { type Properties, propertiesOf } from "@devts/node/internal";
+import {
+  at,
+  has,
+  invoke,
+  type Library,
+  type Query,
+  queryOf,
+} from "./library.ts";
+import { Gate } from "./gate.ts";
+import { HeldConnection, PG } from "./pg.ts";
+
+export const KNEX: Library = {
+  owns: (value) => has(value, "raw", "queryBuilder"),
+  transactionOf: (value) => ({
+    query: queryIn(value),
+    isAutocommit: () => value.isTransaction !== true,
+  }),
+  poolOf(value) {
+    if (value.isTransaction === true) return null;
+    const key = propertiesOf(at(value, "client").pool ?? value);
+    return { key, size: key.max };
+  },
+  poolMethod: ({ client }) => ({ owner: client, name: "acquireConnection" }),
+  // Knex would release a connection whose `rollback` fails, but it does not release one that it is given.
+  async transact(database, body) {
+    const pool = at(database, "client");
+    const connection = propertiesOf(await invoke(pool, "acquireConnection"));
+    const release = (): unknown =>
+      invoke(pool, "releaseConnection", connection);
+    const close = async (): Promise<unknown> => await invoke(connection, "end");
+    const held = PG.owns(connection) && new HeldConnection(
+      connection,
+      (mustClose) => mustClose ? close().then(release, release) : release(),
+    );
+    const run = (given: Properties): Promise<void> =>
+      body(
+        held
+          ? held.begun(given)
+          : { given, gate: new Gate(), query: queryIn(given) },
+      );
+    try {
+      await invoke(database, "transaction", run, {
+        connection: held ? held.client : connection,
+      });
+    } finally {
+      await (held ? held.release() : release());
+    }
+  },
+};
+
+/** Each statement of devts has its parameters once, and in order. */
+function queryIn(value: Properties): Query {
+  return queryOf((text, values) =>
+    invoke(value, "raw", text.replace(/\$\d/g, "?"), values)
+  );
+}

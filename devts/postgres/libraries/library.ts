@@ -1,0 +1,117 @@
+/** The interface between devts and a driver or an ORM. An adapter recognizes its library by its methods, so devts depends on none. */
+import { type Properties, propertiesOf } from "@devts/node/internal";
+import type { Gate } from "./gate.ts";
+
+/** Runs a statement with its parameters, and resolves to its rows. */
+export type Query = (
+  text: string,
+  ...values: string[]
+) => Promise<readonly unknown[]>;
+
+/** A transaction that the application has begun. */
+export interface Transaction {
+  readonly query: Query;
+  /** Returns true if the last statement is known to have run outside of a transaction, as in a pool. */
+  isAutocommit(): boolean;
+}
+
+/** A transaction that a library has begun for `once`. */
+export interface Begun {
+  /** The transaction that the function of the application gets. Its statements pass `gate`. */
+  readonly given: unknown;
+  readonly gate: Gate;
+  /** Runs the statements of devts, which do not pass the gate. */
+  readonly query: Query;
+  /** `true` if a statement costs less without parameters, as the driver prepares none. */
+  readonly prefersLiterals?: boolean;
+  /** Sends a statement behind all earlier ones, and leaves the transaction open. The default is `select 1`. */
+  drain?(): Promise<unknown>;
+  /** Returns true if the driver knows that the transaction is open, and that all its statements have succeeded. */
+  isIntact?(): boolean;
+  /** Closes the connection, so that its pool replaces it. */
+  destroy?(): void;
+}
+
+/** The body of a transaction. If it rejects, the library rolls back. */
+export type Body = (begun: Begun) => Promise<void>;
+
+/** The connections behind a database of the application. */
+export interface Pool {
+  /** The same object for all databases that share these connections, as far as the library reveals that. */
+  readonly key: object;
+  /** Maximum number of connections. It is no number if the library hides it. */
+  readonly size?: unknown;
+}
+
+/** The method through which a library gets a connection. `../pool_guard.ts` wraps it. */
+export interface PoolMethod {
+  readonly owner: unknown;
+  readonly name: string;
+  /** The object that stands for the pool. The default is `owner`. */
+  readonly pool?: object;
+  /** Returns that object for a call that uses a pool, and otherwise `null`. The default returns `self`. */
+  readonly poolOf?: (self: Properties, argument: unknown) => object | null;
+}
+
+/** The adapter of a library. */
+export interface Library {
+  /** Returns true for each pool, connection and transaction of this library. */
+  owns(value: Properties): boolean;
+  /** Returns the transaction that such a value stands for, or `null`. */
+  transactionOf(value: Properties): Transaction | null;
+  /** Returns the pool of such a value; `null` for a transaction and for a single connection. */
+  poolOf(value: Properties): Pool | null;
+  poolMethod?(database: Properties): PoolMethod | undefined;
+  /** Runs a body in a new transaction, and then commits or rolls back. */
+  transact(database: Properties, body: Body): unknown;
+  /** Returns the error of the driver, if the library has wrapped it. */
+  unwrap?(error: Properties): unknown;
+}
+
+/** Returns true if an object has all these methods. */
+export function has(object: Properties, ...methods: string[]): boolean {
+  return methods.every((name) => typeof object[name] === "function");
+}
+
+/** Calls a method, if the object has it. */
+export function invoke(
+  object: Properties,
+  name: string,
+  ...args: unknown[]
+): unknown {
+  const method = object[name];
+  return typeof method === "function" ? method.apply(object, args) : undefined;
+}
+
+/** Returns the properties of a nested object. There are none if it is missing. */
+export function at(object: Properties, ...path: string[]): Properties {
+  return path.reduce((outer, name) => propertiesOf(outer[name]), object);
+}
+
+/** Adapts a function that resolves to rows, or to an object with `rows`. */
+export function queryOf(
+  run: (text: string, values: string[]) => unknown,
+): Query {
+  return async (text, ...values) => {
+    const result = await run(text, values);
+    const rows = Array.isArray(result) ? result : propertiesOf(result).rows;
+    return Array.isArray(rows) ? rows : [];
+  };
+}
+
+/** Adapts a method that takes a text and an array of values. */
+export function queryBy(object: Properties, method: string): Query {
+  return queryOf((text, values) => invoke(object, method, text, values));
+}
+
+/** Returns a stand-in for an object, with some other members. The object does not change. */
+export function standIn(object: Properties, members: Properties): Properties {
+  return new Proxy(object, {
+    get(target, name): unknown {
+      if (Object.hasOwn(members, name)) return Reflect.get(members, name);
+      const value: unknown = Reflect.get(target, name);
+      const isMethod = typeof value === "function" && name !== "constructor";
+      return isMethod ? value.bind(target) : value;
+    },
+  });
+}

@@ -1,0 +1,132 @@
+/** The adapter of pg. Those of Drizzle, Knex and Sequelize use its connections, too. */
+import { type Properties, propertiesOf } from "@devts/node/internal";
+import { endedError, Gate } from "./gate.ts";
+import {
+  at,
+  type Begun,
+  has,
+  invoke,
+  type Library,
+  queryBy,
+  standIn,
+} from "./library.ts";
+import { dropBrokenConnections } from "./pg_pool.ts";
+
+export const PG: Library = {
+  owns: (value) => isPgPool(value) || has(value, "query", "escapeLiteral"),
+  transactionOf: (value) => ({
+    query: queryBy(value, "query"),
+    isAutocommit: () =>
+      isPgPool(value) || invoke(value, "getTransactionStatus") === "I",
+  }),
+  poolOf: (key) => isPgPool(key) ? { key, size: at(key, "options").max } : null,
+  poolMethod: (owner) => ({ owner, name: "connect" }),
+  async transact(pool, body) {
+    const held = await borrow(pool);
+    try {
+      await invoke(held.client, "query", "begin");
+      await body(held.begun(held.client));
+      await held.end("commit");
+    } finally {
+      await held.release();
+    }
+  },
+};
+
+/** Returns true for a pool of pg. */
+export function isPgPool(value: Properties): boolean {
+  return typeof value.totalCount === "number";
+}
+
+/** Takes a connection from a pool of pg. */
+export async function borrow(pool: Properties): Promise<HeldConnection> {
+  dropBrokenConnections(pool);
+  return new HeldConnection(propertiesOf(await invoke(pool, "connect")));
+}
+
+/** A connection of pg during one transaction. It is closed unless the database confirms the end of that transaction. */
+export class HeldConnection {
+  /** The stand-in that the application or its ORM uses. */
+  readonly client: Properties;
+  readonly #gate = new Gate();
+  readonly #client: Properties;
+  readonly #giveBack: (mustClose: boolean) => unknown;
+  #state: "open" | "ended" | "released" = "open";
+
+  constructor(
+    client: Properties,
+    giveBack = (mustClose: boolean): unknown =>
+      invoke(client, "release", mustClose),
+  ) {
+    this.#client = client;
+    this.#giveBack = giveBack;
+    this.client = standIn(client, {
+      query: (...args: unknown[]) => this.#query(args),
+      release: () => {},
+    });
+  }
+
+  /** Returns the transaction whose function gets `given`. */
+  begun(given: unknown): Begun {
+    const client = this.#client;
+    const send = queryBy(client, "query");
+    const query: Begun["query"] = (...args) =>
+      this.#state === "open" ? send(...args) : Promise.reject(endedError());
+    return {
+      given,
+      gate: this.#gate,
+      query,
+      prefersLiterals: true,
+      // An empty statement causes no error, even in a transaction that has failed.
+      drain: () => query(";"),
+      isIntact: () =>
+        client.readyForQuery === true &&
+        invoke(client, "getTransactionStatus") === "T",
+      destroy: () => this.#leave(),
+    };
+  }
+
+  /** Commits or rolls back. */
+  async end(statement: string): Promise<unknown> {
+    if (this.#state !== "open") throw endedError();
+    const result = await invoke(this.#client, "query", statement);
+    if (this.#state === "open") this.#state = "ended";
+    return result;
+  }
+
+  /** Rolls back unless the transaction has ended, and gives the connection back. */
+  async release(): Promise<void> {
+    this.#gate.close("rollback");
+    if (this.#state === "open") await this.end("rollback").catch(() => {});
+    this.#leave();
+  }
+
+  /** Gives up the connection without a statement, as the ORM has released it. */
+  forget(): void {
+    this.#gate.close("rollback");
+    this.#state = "released";
+  }
+
+  #leave(): void {
+    if (this.#state === "released") return;
+    const mustClose = this.#state === "open";
+    this.forget();
+    this.#giveBack(mustClose);
+  }
+
+  #query(args: unknown[]): unknown {
+    const gate = this.#gate;
+    if (gate.admit()) return invoke(this.#client, "query", ...args);
+    const config = propertiesOf(args[0]);
+    // A cursor or a stream has no promise that could reject.
+    if (has(config, "submit")) throw endedError();
+    // An ORM ends its transaction through this stand-in, too.
+    const text = String(config.text ?? args[0]).toLowerCase().replace(/;$/, "");
+    const answer = text === "rollback" || text === gate.outcome
+      ? this.end(text)
+      : Promise.reject(endedError());
+    const callback = args.at(-1);
+    if (typeof callback !== "function") return answer;
+    answer.then((result) => callback(null, result), (error) => callback(error));
+  }
+}

@@ -1,0 +1,74 @@
+/** The adapter of Prisma, which hides its connections, and itself refuses the operations of a closed transaction. */
+import { type Properties, propertiesOf } from "@devts/node/internal";
+import { endedError, Gate } from "./gate.ts";
+import {
+  at,
+  has,
+  invoke,
+  type Library,
+  type Query,
+  queryOf,
+} from "./library.ts";
+
+/**
+ * An operation with several statements, such as a nested write, would continue after the rollback. After this error,
+ * the database refuses its next statement, which ends it.
+ */
+const FAIL = "do 'begin raise ''once() rolls this transaction back''; end'";
+/** The default size of a pool of pg. */
+const PG_SIZE = 10;
+
+export const PRISMA: Library = {
+  owns: (value) => has(value, "$queryRawUnsafe") || has(value, "$transaction"),
+  transactionOf: (value) =>
+    has(value, "$queryRawUnsafe")
+      ? { query: queryIn(value), isAutocommit: () => has(value, "$connect") }
+      : null,
+  poolOf(value) {
+    if (!has(value, "$connect", "$transaction")) return null;
+    const { adapterName, config, externalPool } = at(
+      value,
+      "_engineConfig",
+      "adapter",
+    );
+    const isPg = adapterName === "@prisma/adapter-pg" && config;
+    return {
+      key: propertiesOf(externalPool ?? value._requestHandler ?? value),
+      size: isPg && (propertiesOf(config).max ?? PG_SIZE),
+    };
+  },
+  poolMethod: ({ _requestHandler }) => ({
+    owner: _requestHandler,
+    name: "request",
+    poolOf: (self, request) => propertiesOf(request).transaction ? null : self,
+  }),
+  transact: (database, body) =>
+    invoke(database, "$transaction", (transaction: Properties) => {
+      const gate = new Gate();
+      const query = queryIn(transaction);
+      // The gate only counts: each operation begins with a property such as `user` or `$executeRaw`.
+      const given = new Proxy(transaction, {
+        get(target, name): unknown {
+          gate.admit();
+          return Reflect.get(target, name);
+        },
+      });
+      // Prisma skips a statement, and resolves, if an earlier one of the same turn has failed.
+      const drain = (): Promise<unknown> =>
+        query(FAIL).then(() => Promise.reject(endedError()));
+      return body({ given, gate, query, drain });
+    }),
+  unwrap(error) {
+    // This is Prisma's code for a serialization failure or a deadlock.
+    if (error.code === "P2034") return { code: "40001" };
+    const meta = at(error, "meta");
+    const cause = at(propertiesOf(meta.driverAdapterError ?? error), "cause");
+    return { code: cause.originalCode ?? meta.code };
+  },
+};
+
+function queryIn(value: Properties): Query {
+  return queryOf((text, values) =>
+    invoke(value, "$queryRawUnsafe", text, ...values)
+  );
+}

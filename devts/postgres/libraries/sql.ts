@@ -1,0 +1,142 @@
+/** The adapter of postgres.js, and of `Bun.SQL`, which has the same interface. */
+import { type Properties, propertiesOf } from "@devts/node/internal";
+import { endedError, Gate } from "./gate.ts";
+import {
+  at,
+  type Body,
+  has,
+  invoke,
+  type Library,
+  queryBy,
+} from "./library.ts";
+
+/** The methods that send a query. */
+const AWAITING: readonly unknown[] = ["then", "catch", "finally"];
+const SENDING: readonly unknown[] = [...AWAITING, "execute", "forEach", "run"];
+/** The methods that send it later, through `this`. */
+const STREAMING: readonly unknown[] = ["cursor", "readable", "writable"];
+
+export const SQL: Library = {
+  owns: (value) => has(value, "unsafe"),
+  transactionOf: (value) => ({
+    query: queryBy(value, "unsafe"),
+    isAutocommit: () => isPool(value),
+  }),
+  poolOf: (key) => isPool(key) ? { key, size: at(key, "options").max } : null,
+  poolMethod(sql) {
+    // Only postgres.js has this option. It sends a query to the handler of its pool or its transaction.
+    if (!("shared" in at(sql, "options"))) return;
+    const query = propertiesOf(invoke(sql, "unsafe", ""));
+    return {
+      owner: Object.getPrototypeOf(query),
+      name: "handle",
+      pool: at(query, "handler"),
+      poolOf: (one) => one.executed ? null : at(one, "handler"),
+    };
+  },
+  async transact(pool, body) {
+    const held = new HeldSql();
+    try {
+      await invoke(pool, "begin", (sql: Properties) => held.run(sql, body));
+    } finally {
+      held.release();
+    }
+  },
+};
+
+/** A transaction has `savepoint`, and a reserved connection `release`. */
+function isPool(value: Properties): boolean {
+  return has(value, "begin") && !has(value, "savepoint") &&
+    !has(value, "release");
+}
+
+/**
+ * A connection during one transaction. If it breaks, postgres.js rejects `begin` at once, and would send later
+ * statements wherever it connects next. So nothing is sent after `release`, not even the library's `rollback`.
+ */
+export class HeldSql {
+  #gate = new Gate();
+  #isReleased = false;
+
+  /** Runs the callback of `begin`. */
+  run(sql: Properties, body: Body): Promise<void> {
+    const gate = this.#gate = new Gate();
+    const send = queryBy(sql, "unsafe");
+    return body({
+      given: gated(sql, gate),
+      gate,
+      query: (...args) =>
+        this.#isReleased ? Promise.reject(endedError()) : send(...args),
+    }).finally(() => this.#isReleased && never());
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    this.#gate.close("rollback");
+  }
+}
+
+function never(): Promise<never> {
+  return new Promise(() => {});
+}
+
+/** Returns a stand-in for the `sql` of a transaction or a savepoint. */
+function gated(sql: Properties, gate: Gate): Properties {
+  return new Proxy<Properties>(sql, {
+    apply: (target: unknown, self, args): unknown =>
+      typeof target === "function" &&
+      gatedQuery(target.apply(self, args), gate),
+    get(target, name): unknown {
+      if (name === "savepoint") {
+        return (...args: unknown[]) =>
+          gate.pass(() => savepoint(target, args, gate));
+      }
+      if (name !== "unsafe" && name !== "file") {
+        return Reflect.get(target, name);
+      }
+      return (...args: unknown[]) =>
+        gatedQuery(invoke(target, name, ...args), gate);
+    },
+  });
+}
+
+/** A query is sent when it is awaited, which can be long after it was created. Other values pass unchanged. */
+function gatedQuery(query: unknown, gate: Gate): unknown {
+  if (!has(propertiesOf(query), "execute")) return query;
+  let isSent = false;
+  return new Proxy(propertiesOf(query), {
+    get(target, name, proxy): unknown {
+      const value: unknown = Reflect.get(target, name);
+      if (typeof value !== "function" || name === "constructor") return value;
+      if (STREAMING.includes(name)) return value;
+      return (...args: unknown[]): unknown => {
+        if (SENDING.includes(name) && !(isSent ||= gate.admit())) {
+          if (!AWAITING.includes(name)) throw endedError();
+          const refusal = propertiesOf(Promise.reject(endedError()));
+          return invoke(refusal, String(name), ...args);
+        }
+        const result: unknown = value.apply(target, args);
+        return result === target ? proxy : result;
+      };
+    },
+  });
+}
+
+/** The library never learns that a callback has ended behind a closed gate, as it would send `rollback to`. */
+function savepoint(sql: Properties, args: unknown[], gate: Gate): unknown {
+  const late = Promise.withResolvers<never>();
+  const wrapped = args.map((work) =>
+    typeof work !== "function" ? work : async (inner: Properties) => {
+      try {
+        const result: unknown = work(gated(inner, gate));
+        return await (Array.isArray(result) ? Promise.all(result) : result);
+      } finally {
+        if (!gate.admit()) {
+          late.reject(endedError());
+          await never();
+        }
+      }
+    }
+  );
+  return Promise.race([invoke(sql, "savepoint", ...wrapped), late.promise]);
+}

@@ -1,0 +1,241 @@
+/** The real libraries, behind one interface. Each converts its results if it can. This also runs in Node.js and Bun. */
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { PGlite, Transaction as LiteTx } from "@electric-sql/pglite";
+import { sql as raw } from "drizzle-orm";
+import { drizzle as drizzlePg } from "drizzle-orm/node-postgres";
+import { withReplicas } from "drizzle-orm/pg-core";
+import { drizzle as drizzleJs } from "drizzle-orm/postgres-js";
+import knex, { type Knex } from "knex";
+import {
+  CamelCasePlugin,
+  CompiledQuery,
+  Kysely,
+  ParseJSONResultsPlugin,
+  PostgresDialect,
+  type Transaction as KyselyTx,
+} from "kysely";
+import pg from "pg";
+import postgresJs from "postgres";
+import { Sequelize, type Transaction as SequelizeTx } from "sequelize";
+import type { Once, OnceOptions } from "../../jobs/mod.ts";
+import type { TransactionOf } from "../begin.ts";
+
+/** A transaction, or a savepoint. */
+export interface Tx {
+  /** Returns the library's own query, which may be lazy. */
+  run(text: string): PromiseLike<unknown>;
+  savepoint(work: (inner: Tx) => Promise<unknown>): PromiseLike<unknown>;
+}
+
+/** A library that is connected to a database. */
+export interface Connected {
+  readonly database: unknown;
+  transact(
+    once: Once,
+    work: (tx: Tx) => unknown,
+    options?: OnceOptions,
+  ): Promise<unknown>;
+  /** Runs a statement outside of any transaction. */
+  onPool(text: string): PromiseLike<unknown>;
+  close(): PromiseLike<unknown>;
+}
+
+/** The settings of a pool, as pg names them. postgres.js and `Bun.SQL` have no such time limits. */
+export type Settings =
+  & Pick<pg.PoolConfig, "query_timeout" | "connectionTimeoutMillis">
+  & {
+    readonly connectionString: string;
+    readonly max: number;
+  };
+
+export type Connect = (settings: Settings) => Connected;
+
+/** Compiles only if a transaction has exactly this type. */
+export function typed<T>(): <U>(
+  value: U,
+  ...wrong: 0 extends 1 & U ? [never] : [T, U] extends [U, T] ? [] : [never]
+) => U {
+  return (value, ..._) => value;
+}
+
+/** Without `savepoint`, savepoints are statements. */
+export function connected<D>(
+  database: D,
+  run: (tx: TransactionOf<D>, text: string) => PromiseLike<unknown>,
+  close: () => PromiseLike<unknown>,
+  savepoint = async (
+    tx: TransactionOf<D>,
+    work: (inner: TransactionOf<D>) => Promise<unknown>,
+  ): Promise<unknown> => {
+    await run(tx, "savepoint own");
+    try {
+      return await work(tx);
+    } catch (error) {
+      await run(tx, "rollback to own");
+      throw error;
+    }
+  },
+): Connected {
+  const adapt = (tx: TransactionOf<D>): Tx => ({
+    run: (text) => run(tx, text),
+    savepoint: (work) => savepoint(tx, (inner) => work(adapt(inner))),
+  });
+  return {
+    database,
+    transact: (once, work, options) =>
+      once(database, (tx) => work(adapt(tx)), options),
+    // All but Sequelize use their pool as they use a transaction.
+    onPool: (text) =>
+      database instanceof Sequelize
+        ? database.query(text, { transaction: null })
+        : run(database as TransactionOf<D>, text),
+    close,
+  };
+}
+
+/** Adapts postgres.js or `Bun.SQL`. Each statement is a fragment of another query. */
+export function connectedSql(sql: postgresJs.Sql): Connected {
+  return connected(
+    sql,
+    (tx, text) => typed<postgresJs.TransactionSql>()(tx)`${tx.unsafe(text)}`,
+    () => sql.end({ timeout: 0.1 }),
+    (tx, work) => tx.savepoint(work),
+  );
+}
+
+/** Adapts a PGlite, which its caller closes. */
+export function connectedLite(db: PGlite): Connected {
+  // Unlike `query`, this method does not check whether its transaction has ended.
+  const run = (tx: LiteTx, text: string) =>
+    tx.sql(Object.assign([text], { raw: [text] }));
+  return connected(
+    db,
+    (tx, text) => run(typed<LiteTx>()(tx), text),
+    () => Promise.resolve(),
+  );
+}
+
+function sqlOf({ connectionString, max }: Settings): postgresJs.Sql {
+  const from = (value: unknown): unknown =>
+    typeof value === "string" && /^[["]/.test(value)
+      ? JSON.parse(value)
+      : value;
+  const transform = { column: { from: postgresJs.toCamel }, value: { from } };
+  return postgresJs(connectionString, {
+    max,
+    prepare: false,
+    backoff: () => 0,
+    onnotice() {},
+    transform,
+  });
+}
+
+function drizzleOnPg(settings: Settings, hasReplica: boolean): Connected {
+  const pool = new pg.Pool(settings);
+  const primary = drizzlePg(pool);
+  const db: typeof primary = hasReplica
+    ? withReplicas(primary, [primary])
+    : primary;
+  type Own = Parameters<Parameters<typeof db.transaction>[0]>[0];
+  return connected(
+    db,
+    (tx, text) => typed<Own>()(tx).execute(raw.raw(text)),
+    () => pool.end(),
+    (tx, work) => tx.transaction(work),
+  );
+}
+
+function sequelizeOf(
+  { connectionString, max, connectionTimeoutMillis, ...dialectOptions }:
+    Settings,
+): Sequelize {
+  const pool = { max, acquire: connectionTimeoutMillis ?? 60_000 };
+  return new Sequelize(connectionString, {
+    logging: false,
+    dialectModule: pg,
+    pool,
+    dialectOptions,
+  });
+}
+
+export const LIBRARIES = {
+  "pg"(settings) {
+    const pool = new pg.Pool(settings);
+    return connected(
+      pool,
+      (tx, text) => typed<pg.PoolClient>()(tx).query(text),
+      () => pool.end(),
+    );
+  },
+  "postgres.js": (settings) => connectedSql(sqlOf(settings)),
+  "Drizzle on pg": (settings) => drizzleOnPg(settings, false),
+  "Drizzle on postgres.js"(settings) {
+    const sql = sqlOf(settings);
+    return connected(
+      drizzleJs(sql),
+      (tx, text) => tx.execute(raw.raw(text)),
+      () => sql.end({ timeout: 0.1 }),
+      (tx, work) => tx.transaction(work),
+    );
+  },
+  "Kysely"(settings) {
+    type Tables = { users: { name: string } };
+    const pool = new pg.Pool(settings).on("error", () => {});
+    // Kysely hides its connections, so only the application can do this.
+    pool.on("connect", (client) => client.on("error", () => {}));
+    const db = new Kysely<Tables>({
+      dialect: new PostgresDialect({ pool }),
+      plugins: [new CamelCasePlugin(), new ParseJSONResultsPlugin()],
+    });
+    return connected(
+      db,
+      (tx, text) =>
+        typed<KyselyTx<Tables>>()(tx).executeQuery(CompiledQuery.raw(text)),
+      () => db.destroy(),
+    );
+  },
+  "Knex"({ max, connectionTimeoutMillis = 60_000, ...connection }) {
+    const db = knex({
+      client: "pg",
+      connection: () => ({ ...connection } as Knex.PgConnectionConfig),
+      pool: { min: 0, max },
+      acquireConnectionTimeout: connectionTimeoutMillis,
+      postProcessResponse: (result) => ({ count: result?.rowCount }),
+      log: { warn() {} },
+    });
+    return connected(
+      db,
+      (tx, text) => typed<Knex.Transaction>()(tx).raw(text),
+      () => db.destroy(),
+      (tx, work) => tx.transaction(work),
+    );
+  },
+  "Sequelize"(settings) {
+    const db = sequelizeOf(settings);
+    return connected(
+      db,
+      (tx, text) => db.query(text, { transaction: typed<SequelizeTx>()(tx) }),
+      () => db.close(),
+      (transaction, work) => db.transaction({ transaction }, work),
+    );
+  },
+} satisfies Record<string, Connect>;
+
+/** Setups in which statements take another way to their connection. */
+export const VARIANTS = {
+  "Drizzle with replicas": (settings) => drizzleOnPg(settings, true),
+  "Sequelize with CLS"(settings) {
+    const store = new AsyncLocalStorage<Map<string, unknown>>();
+    Sequelize.useCLS({
+      bind: AsyncLocalStorage.bind,
+      run: (work: () => void) => store.run(new Map(store.getStore()), work),
+      get: (name: string) => store.getStore()?.get(name),
+      set: (name: string, value: unknown) => store.getStore()?.set(name, value),
+    });
+    const db = sequelizeOf(settings);
+    return connected(db, (_, text) => db.query(text), () => {
+      Reflect.deleteProperty(Sequelize, "_cls");
+      return db.close();
+    });
+  },
+} satisfies Record<string, Connect>;

@@ -1,0 +1,324 @@
+/**
+ * `once` promises this with each library:
+ *
+ * 1. No statement of the function commits after it has failed, and a success has committed all of them.
+ * 2. No connection returns to its pool with an open transaction. `Trial.sold` checks that after each scenario.
+ * 3. An abort frees its locks and its connection within 2 s.
+ * 4. Conflicts and bursts use no attempt.
+ */
+import assert from "node:assert/strict";
+import type { Settings, Tx } from "./_libraries.ts";
+import { type Call, type Trial, until } from "./_trial.ts";
+
+interface Scenario {
+  readonly settings?: Partial<Settings>;
+  /** Matches the libraries to which it does not apply. PGlite has one connection, and no network. */
+  readonly except?: RegExp;
+  /** The items that must be committed afterwards. */
+  readonly sold: string;
+  run(trial: Trial): Promise<void>;
+}
+
+const SLEEP = "do 'begin perform pg_sleep(600); end'";
+
+function sell(tx: Tx, item: string): PromiseLike<unknown> {
+  return tx.run(`insert into sales values ('${item}')`);
+}
+
+/** Sells an item in a call of its own. */
+async function sellOnce(trial: Trial, item: string): Promise<void> {
+  await assert.doesNotReject(
+    trial.call(async (tx) => void await sell(tx, item)).result,
+  );
+}
+
+/** Checks that a call which has sold "a" frees that row and the only connection in time. */
+async function assertFreed(trial: Trial, { result }: Call): Promise<void> {
+  let isFree = false;
+  trial.library.onPool("insert into sales values ('a')").then(
+    () => isFree = true,
+    () => {},
+  );
+  await until(() => isFree, 2_000);
+  await assert.rejects(result);
+}
+
+/** Lets a branch of a function sell until it is refused, while another branch throws. */
+async function failBeside(
+  trial: Trial,
+  branch: (tx: Tx, loop: (tx: Tx) => Promise<void>) => PromiseLike<unknown>,
+): Promise<void> {
+  const failure = Promise.withResolvers<void>();
+  let ended: PromiseLike<unknown> | undefined;
+  const loop = async (tx: Tx): Promise<void> => {
+    for (let n = 0; n < 20; n++) {
+      await sell(tx, `late ${n}`).then(null, () => {});
+      failure.reject(new Error("undone"));
+    }
+    await result.catch(() => {});
+    await sell(tx, "last");
+  };
+  const { result } = trial.call((tx) =>
+    Promise.all([ended = branch(tx, loop), failure.promise])
+  );
+  await assert.rejects(result, /undone/);
+  await assert.rejects(async () => await ended);
+}
+
+const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  "a function commits at its isolation level, despite plugins that convert results":
+    {
+      sold: "repeatable read",
+      async run(trial) {
+        const { result } = trial.call(async (tx) => {
+          await tx.run(
+            "insert into sales values (current_setting('transaction_isolation'))",
+          );
+          return { "snake_case": "[1]" };
+        }, { isolation: "repeatable read" });
+        assert.deepEqual(await result, { "snake_case": "[1]" });
+      },
+    },
+  "a branch commits nothing after another one has thrown": {
+    sold: "",
+    run: (trial) => failBeside(trial, (tx, loop) => loop(tx)),
+  },
+  "a branch in a savepoint commits nothing after another one has thrown": {
+    sold: "",
+    run: (trial) => failBeside(trial, (tx, loop) => tx.savepoint(loop)),
+  },
+  "a lazy query commits nothing after the failure": {
+    sold: "",
+    async run(trial) {
+      let lazy: PromiseLike<unknown> | undefined;
+      const { result } = trial.call(async (tx) => {
+        lazy = sell(tx, "lazy");
+        await sell(tx, "a");
+        throw new Error("undone");
+      });
+      await assert.rejects(result, /undone/);
+      await lazy?.then(null, () => {});
+    },
+  },
+  "a statement after the commit is refused": {
+    except: /CLS/,
+    sold: "",
+    async run(trial) {
+      let leaked: Tx | undefined;
+      await trial.call((tx) => void (leaked = tx)).result;
+      await assert.rejects(async () => leaked && await sell(leaked, "late"));
+    },
+  },
+  "a statement that fails after the function has returned prevents its success":
+    {
+      sold: "",
+      async run(trial) {
+        const { result } = trial.call(async (tx) => {
+          await tx.run("select 1");
+          sell(tx, "a").then(() => sell(tx, "a")).then(null, () => {});
+          return "sold";
+        });
+        await assert.rejects(result, /Cannot commit once/);
+      },
+    },
+  "only a savepoint lets a function go on after an error": {
+    sold: "a c",
+    async run(trial) {
+      await trial.call(async (tx) => {
+        await tx.savepoint(async (inner) => void await sell(inner, "a"));
+        await tx.savepoint(async (inner) => {
+          await sell(inner, "b");
+          await sell(inner, "a");
+        }).then(null, () => {});
+        await sell(tx, "c");
+      }).result;
+      const { result } = trial.call(async (tx) => {
+        await sell(tx, "d");
+        await sell(tx, "a").then(null, () => {});
+      });
+      await assert.rejects(result, /use a savepoint/);
+    },
+  },
+  "a function can set a role without rights to devts": {
+    sold: "tenant",
+    async run(trial) {
+      const { result } = trial.call(async (tx) => {
+        await tx.run("set local role tenant");
+        await tx.run("insert into sales values (current_user)");
+        return "sold";
+      });
+      assert.equal(await result.catch(String), "sold");
+    },
+  },
+  "a statement that times out in the database rolls back": {
+    except: /PGlite/,
+    sold: "",
+    run: (trial) =>
+      assert.rejects(
+        trial.call(async (tx) => {
+          await sell(tx, "a");
+          await tx.run("set local statement_timeout = 10");
+          await tx.run(SLEEP);
+        }).result,
+      ),
+  },
+  "a statement that times out in the driver leaves no open transaction": {
+    settings: { max: 1, "query_timeout": 77_777 },
+    except: /PGlite|postgres\.js|Bun/,
+    sold: "b",
+    async run(trial) {
+      // The limit is short only from the sleeping statement on, so that a stall of the machine fails no other one.
+      const { setTimeout: real } = globalThis;
+      try {
+        const { result } = trial.call(async (tx) => {
+          await sell(tx, "a");
+          Reflect.set(
+            globalThis,
+            "setTimeout",
+            (fire: () => void, time: number, ...args: []) =>
+              real(fire, time === 77_777 ? 100 : time, ...args),
+          );
+          await tx.run(SLEEP);
+        });
+        await assert.rejects(result);
+      } finally {
+        globalThis.setTimeout = real;
+      }
+      await until(async () => await trial.open() === 0, 2_000);
+      await sellOnce(trial, "b");
+    },
+  },
+  "an abort ends a function that hangs": {
+    settings: { max: 1 },
+    sold: "a",
+    async run(trial) {
+      const sold = Promise.withResolvers<unknown>();
+      // On PGlite, a cancellation would wait for this transaction.
+      const { lite } = trial.setup;
+      const call = trial.call(
+        (tx) =>
+          sell(tx, "a").then(sold.resolve).then(() => trial.closing.promise),
+        lite ? { runTimeout: 200 } : {},
+      );
+      await (lite
+        ? call.result.catch(() => {})
+        : sold.promise.then(call.abort));
+      await assertFreed(trial, call);
+    },
+  },
+  "an abort ends a statement that hangs in a savepoint": {
+    settings: { max: 1 },
+    except: /PGlite/,
+    sold: "a",
+    async run(trial) {
+      const call = trial.call(async (tx) => {
+        await sell(tx, "a");
+        await tx.savepoint(async (inner) => await inner.run(SLEEP));
+      });
+      await trial.sleeping();
+      await call.abort();
+      await assertFreed(trial, call);
+    },
+  },
+  "an abort frees the locks of a silent connection": {
+    except: /PGlite/,
+    sold: "",
+    async run(trial) {
+      const sold = Promise.withResolvers<unknown>();
+      const call = trial.call((tx) =>
+        sell(tx, "a").then(sold.resolve).then(() => trial.closing.promise)
+      );
+      await sold.promise;
+      trial.address.silence();
+      await call.abort();
+      await until(async () => await trial.open() === 0, 2_000);
+      await assert.rejects(call.result);
+      trial.address.cut();
+    },
+  },
+  "a cut connection frees its locks, and later statements commit nothing": {
+    settings: { max: 1 },
+    except: /PGlite/,
+    sold: "a",
+    async run(trial) {
+      const ended = Promise.withResolvers<unknown>();
+      const call = trial.call(async (tx) => {
+        await sell(tx, "a");
+        await tx.run(SLEEP).then(null, () => trial.sql("select"));
+        await sell(tx, "late").then(ended.resolve, ended.resolve);
+      });
+      await trial.sleeping();
+      trial.address.cut();
+      await ended.promise;
+      await assertFreed(trial, call);
+    },
+  },
+  "an abort interrupts no other transaction": {
+    except: /PGlite/,
+    sold: "",
+    async run(trial) {
+      const calls = [1, 2].map(() => trial.call((tx) => tx.run(SLEEP)));
+      await trial.sleeping(2);
+      for (const [index, call] of calls.entries()) {
+        await call.abort();
+        await assert.rejects(call.result);
+        await until(async () => await trial.open() === 1 - index, 2_000);
+      }
+    },
+  },
+  "conflicts in a statement and at the commit are repeated": {
+    sold: "3",
+    async run(trial) {
+      let tries = 0;
+      await assert.doesNotReject(
+        trial.call(async (tx) => {
+          await sell(tx, `${++tries}`);
+          if (tries === 1) {
+            await tx.run("do 'begin raise deadlock_detected; end'");
+          }
+          if (tries === 2) await sell(tx, "conflict");
+        }).result,
+      );
+    },
+  },
+  "the application does not wait behind a burst": {
+    except: /PGlite/,
+    sold: "",
+    async run(trial) {
+      let begun = 0;
+      const calls = Array.from({ length: 12 }, () =>
+        trial.call(async (tx) => {
+          begun++;
+          await tx.run(
+            "do 'begin while not exists (select from sales) loop perform pg_sleep(0.01); end loop; end'",
+          );
+          if (begun > 5) await until(() => isAnswered, 2_000);
+        }));
+      let isAnswered = false;
+      await trial.sleeping(2);
+      await until(() => trial.unstarted === 0);
+      trial.library.onPool("select 1").then(() => isAnswered = true);
+      // Kysely hides the size of its pool, so its query gets one of the next connections.
+      if (trial.setup.name !== "Kysely") await until(() => isAnswered, 2_000);
+      await trial.sql("insert into sales values ('go')");
+      await Promise.all(calls.map(({ result }) => result));
+      await trial.sql("delete from sales");
+    },
+  },
+};
+
+/** Returns the names of the scenarios that apply to a library. */
+export function scenariosOf(library: string): string[] {
+  return Object.entries(SCENARIOS)
+    .filter(([, { except }]) => !except?.test(library)).map(([name]) => name);
+}
+
+/** Runs the scenario whose name begins with a text, on a new pool. */
+export async function check(trial: Trial, start: string): Promise<void> {
+  const [, scenario] =
+    Object.entries(SCENARIOS).find(([name]) => name.startsWith(start)) ?? [];
+  if (!scenario) throw new Error(`There is no scenario "${start}"`);
+  await trial.reset(scenario.settings);
+  await scenario.run(trial);
+  assert.equal(await trial.sold(), scenario.sold);
+}

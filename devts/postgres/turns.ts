@@ -1,0 +1,141 @@
+/**
+ * Thousands of handlers can call `once` at the same time. In the queue of the application's pool, they would time out,
+ * and its own queries would wait behind them. So they wait here for a **turn**, in order. Each is a running handler, so
+ * the concurrency of the features bounds this queue.
+ */
+import type { Clock } from "@devts/routing";
+import type { Pool } from "./libraries/library.ts";
+import type { Token } from "./tokens.ts";
+
+/** Share of the connections that is left to the application. */
+const SPARE = 0.2;
+/** Number of calls that may wait in a pool whose size is unknown. */
+const MAX_ASKING = 2;
+/** Time without the end of a turn after which the holders may be waiting for a call in this queue, in ms. */
+const STALL = 500;
+
+/** A call that needs a connection. */
+export interface Caller {
+  readonly token: Token;
+  readonly signal: AbortSignal;
+  readonly clock: Pick<Clock, "after">;
+  /** Resolves to true if the database is working for all these transactions. */
+  areBusy(tokens: readonly Token[]): Promise<boolean>;
+}
+
+/** All features and nodes of this process share the turns of a pool. */
+const ALL = new WeakMap<object, Turns>();
+
+/** Returns the turns of a pool. */
+export function turnsAt({ key, size }: Pool): Turns {
+  let turns = ALL.get(key);
+  if (!turns) {
+    const isKnown = Number(size) >= 1 && Number(size) < Infinity;
+    ALL.set(key, turns = new Turns(isKnown ? Number(size) : null));
+  }
+  return turns;
+}
+
+/** The calls that use one pool. */
+export class Turns {
+  /** Number of turns that have ended. */
+  ended = 0;
+  readonly #size: number | null;
+  readonly #waiting = new Map<Caller, () => void>();
+  readonly #holders = new Set<Caller>();
+  /** The holders whose transactions have not begun yet. */
+  readonly #asking = new Set<Caller>();
+  /** The holders at the last stall. Until one of them ends, calls also get the spare connections. */
+  #stalled = new Set<Caller>();
+  #cancelWatch: (() => void) | null = null;
+
+  constructor(size: number | null) {
+    this.#size = size;
+  }
+
+  /** Number of transactions that have a connection. */
+  get running(): number {
+    return this.#holders.size - this.#asking.size;
+  }
+
+  /** Gives a turn to a call, and returns a promise if it has to wait. That rejects if its signal aborts. */
+  take(caller: Caller): Promise<void> | void {
+    const { signal } = caller;
+    signal.throwIfAborted();
+    if (this.#hasRoom) return this.#admit(caller);
+    return new Promise((resolve, reject) => {
+      const abort = (): void => reject(signal.reason);
+      signal.addEventListener("abort", abort);
+      this.#waiting.set(caller, () => {
+        signal.removeEventListener("abort", abort);
+        resolve();
+      });
+      if (!this.#cancelWatch) this.#watch();
+    });
+  }
+
+  /** Notes that a holder has got its connection. */
+  begun(caller: Caller): void {
+    this.#asking.delete(caller);
+    this.#admitWhile(() => this.#hasRoom);
+  }
+
+  /** Ends the turn of a call, or its wait. */
+  leave(caller: Caller): void {
+    this.#waiting.delete(caller);
+    this.#asking.delete(caller);
+    if (this.#stalled.has(caller)) this.#stalled.clear();
+    if (this.#holders.delete(caller)) this.ended++;
+    this.#admitWhile(() => this.#hasRoom);
+  }
+
+  get #hasRoom(): boolean {
+    if (this.#size === null) return this.#asking.size < MAX_ASKING;
+    const limit = Math.max(1, this.#size - Math.ceil(this.#size * SPARE));
+    const { size } = this.#holders;
+    return size < limit || this.#stalled.size > 0 && size < this.#size;
+  }
+
+  #admit(caller: Caller): void {
+    this.#holders.add(caller);
+    this.#asking.add(caller);
+  }
+
+  #admitWhile(hasRoom: () => boolean): void {
+    for (const [caller, wake] of this.#waiting) {
+      if (!hasRoom()) return;
+      this.#waiting.delete(caller);
+      this.#admit(caller);
+      wake();
+    }
+    this.#cancelWatch?.();
+    this.#cancelWatch = null;
+  }
+
+  /** Looks for stalls while calls wait. */
+  #watch(): void {
+    const [first] = this.#waiting.keys();
+    const { ended } = this;
+    const cancel = first?.clock.after(STALL, async () => {
+      if (this.ended === ended) await this.#relieve(first);
+      if (this.#cancelWatch === cancel) this.#watch();
+    });
+    this.#cancelWatch = cancel ?? null;
+  }
+
+  /** Keeps the limits of this queue from causing a deadlock that the pool alone would not have. */
+  async #relieve({ areBusy }: Caller): Promise<void> {
+    const holders = [...this.#holders];
+    if (this.#size === null) {
+      // The connections that were asked for may be silent.
+      if (this.running > 0) return;
+      return this.#admitWhile(() => this.#holders.size === holders.length);
+    }
+    if (holders.length >= this.#size) return;
+    const { ended } = this;
+    const tokens = holders.map(({ token }) => token);
+    if (await areBusy(tokens).catch(() => false) || this.ended > ended) return;
+    this.#stalled = new Set(holders);
+    this.#admitWhile(() => this.#hasRoom);
+  }
+}
