@@ -610,3 +610,27 @@ Deno.test("nor does it warn if Promise.all fails the run, whose retry needs the 
   assertEquals((await orders.get(id))?.state, "failed");
   assertEquals(log.of("warn").filter((one) => /allSettled/.test(one)), []);
 });
+
+Deno.test("a call of an async method is reported, although the function catches its error", async () => {
+  class Slow extends KeyedObject {
+    async take(): Promise<void> {}
+  }
+  const log = new Log();
+  await using node = nodeOf(log);
+  const failures: unknown[] = [];
+  node.onSystem(
+    "failure",
+    ({ kind, id, name }) => void failures.push([kind, id, name]),
+  );
+  const slow = node.use("slow", objects(Slow));
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      step.call("take", slow.get("tea"), "take").catch(() => "sold out")
+    ),
+  );
+  const id = await orders.start();
+  assertEquals(await orders.result(id), "sold out");
+  assertEquals(failures, [["step", id, "take"]]);
+  assertStringIncludes(log.of("warn").join(), "is async");
+});

@@ -6,6 +6,7 @@ import type { Scope } from "@devts/node";
 import {
   describeThrown,
   internalsOf,
+  LogLimiter,
   quoted,
   reasonOf,
   warnOnce,
@@ -14,6 +15,9 @@ import { FailureLog } from "../work/attempts/failure_log.ts";
 import { type ChildRow, titleOfStep } from "./rows.ts";
 import type { RunError } from "./types.ts";
 import { errorOf } from "./values.ts";
+
+/** Number of lines of one kind that name their runs, and the interval of that limit in ms. */
+const LINES = [5, 60_000] as const;
 
 /** Names an attempt of a step. */
 export interface LoggedAttempt {
@@ -29,9 +33,13 @@ export interface LoggedAttempt {
 export class RunLog {
   readonly #scope: Scope;
   readonly #failures: FailureLog;
+  readonly #cancels: LogLimiter;
+  readonly #unread: LogLimiter;
 
   constructor(scope: Scope) {
     this.#scope = scope;
+    this.#cancels = new LogLimiter(scope.clock, ...LINES);
+    this.#unread = new LogLimiter(scope.clock, ...LINES);
     this.#failures = new FailureLog(scope, {
       items: "steps and runs",
       outcome: "have failed or are blocked",
@@ -61,6 +69,18 @@ export class RunLog {
   stepFailed(step: LoggedAttempt, cause: unknown, message: string): void {
     this.#failures.warn("failed", message);
     this.#reportStep(step, cause, true);
+  }
+
+  /** Reports a `step.call` with wrong arguments. The function may take its error for a failure of the child. */
+  childRefused(
+    run: string,
+    { name, key }: Pick<LoggedAttempt, "name" | "key">,
+    cause: unknown,
+  ): void {
+    const message = `${
+      titleOfStep(run, key)
+    } has failed before its child could start: ${reasonOf(cause)}`;
+    this.stepFailed({ run, name, key, attempt: 1 }, cause, message);
   }
 
   childIsBusy(run: string, { kind, name }: ChildRow, why: string): void {
@@ -137,7 +157,26 @@ export class RunLog {
     );
   }
 
+  cancelIgnored(run: string, step: string): void {
+    this.#warn(
+      this.#cancels,
+      `the run ${quoted(run)} goes on with the step ${
+        quoted(step)
+      } although it was cancelled. If that step undoes work, write it with step.shielded. Otherwise, let the function throw the AbortError, which catch or Promise.allSettled may have swallowed`,
+    );
+  }
+
   // Messages
+
+  messagesUnread(run: string, count: number): void {
+    const messages = count === 1 ? "message" : "messages";
+    this.#warn(
+      this.#unread,
+      `the run ${
+        quoted(run)
+      } has ended with ${count} unread ${messages}: get() returns their data in \`unread\`, until \`keep\` is over`,
+    );
+  }
 
   /** Reports a message that a step has taken, and that the function may never see. `what` continues the sentence. */
   messageMissed(run: string, key: string, what: string): void {
@@ -160,5 +199,12 @@ export class RunLog {
         quoted(run)
       } were deleted, as it did not start within \`keep\``,
     );
+  }
+
+  #warn(limiter: LogLimiter, line: string): void {
+    const omitted = limiter.pass();
+    if (omitted === null) return;
+    const more = omitted > 0 ? ` (${omitted} such lines were omitted)` : "";
+    this.#scope.logger.warn(line + more);
   }
 }

@@ -364,6 +364,8 @@ export interface WorkflowCounters extends ObjectCounters {
   readonly expiredMessages: number;
   /** Number of messages that were unread when their run was done or cancelled. */
   readonly unreadMessages: number;
+  /** Number of cancels after which a run has asked for a step that is not shielded. It is optional only so that your tests can omit it. */
+  readonly ignoredCancels?: number;
 }
 
 /**

@@ -31,6 +31,10 @@ export class Advice {
   /** `true` from the turn of a failed step until its children were checked, and until a cancel was reported. */
   #hasNewFailure = false;
   #mayCompensate = false;
+  /** The turn in which the function has learned of the last cancel. */
+  #cancelledIn = 0;
+  /** `true` from that turn until the function asks for a step that is not shielded. */
+  #isCancelled = false;
 
   constructor(context: WorkflowContext, run: string) {
     this.#context = context;
@@ -39,6 +43,11 @@ export class Advice {
 
   /** Notes that the function asks for a step. */
   asked(call: Call): void {
+    if (this.#isCancelled && !call.isShielded) {
+      this.#isCancelled = false;
+      // A step with a row was reported before this replay.
+      if (!call.row) this.#warnOfIgnoredCancel(call);
+    }
     for (const name of messageNamesOf(call)) {
       const older = this.#latest.get(name)?.interest;
       const missed = this.#missed.get(name);
@@ -82,6 +91,11 @@ export class Advice {
   /** Notes the step with whose end a turn begins. */
   settled(call: Call): void {
     const { wrapper, hasLost } = call.interest;
+    // One cancel rejects many steps. Only a step that the function has asked for since shows a further cancel.
+    if (call.row?.isCancelled && call.turn >= this.#cancelledIn) {
+      this.#cancelledIn = call.row.order ?? 0;
+      this.#isCancelled = true;
+    }
     this.#settled = call;
     if (wrapper?.hasLost && !hasLost) this.reached(wrapper);
   }
@@ -155,6 +169,11 @@ export class Advice {
   #warnOnce(habit: string, message: string): void {
     const line = `in the run ${quoted(this.#run)}, ${message}`;
     warnOnce(this.#context.scope, habit, line);
+  }
+
+  #warnOfIgnoredCancel({ name }: Call): void {
+    this.#context.counts.ignoredCancels++;
+    this.#context.log.cancelIgnored(this.#run, name);
   }
 
   #warnOfMissed(name: string, { key }: Call): void {

@@ -174,6 +174,8 @@ export class Children {
       return true;
     } catch (error) {
       this.take(call.key);
+      this.#context.attempts.add("failed", 0);
+      this.#context.log.childRefused(id, call, error);
       this.#journal.end(call, {
         error: storeError(error),
         isQueued: undefined,

@@ -647,3 +647,17 @@ for (const [how, round] of Object.entries(UNRACED)) {
     assertEquals(lab.log.of("warn"), []);
   });
 }
+
+Deno.test("the log names a run that ends with unread messages", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy((step) => step.waitFor("m"));
+  for (const id of ["one", "three", "three", "three"]) await flow.send(id, "m");
+  for (const id of ["one", "three"]) {
+    await flow.result(await flow.start(undefined, { id }));
+  }
+  assertEquals([lab.log.of("warn").length, flow.counters.unreadMessages], [
+    1,
+    2,
+  ]);
+  assertMatch(lab.log.of("warn").join(), /"three" has ended with 2 unread/);
+});

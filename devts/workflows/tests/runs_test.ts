@@ -578,3 +578,26 @@ Deno.test("a cancel that finds no run is a warning if its start could be in an o
   assertEquals(await orders.cancel("second"), false);
   assertMatch(warnings().join(), /await delivered/);
 });
+
+Deno.test("each cancel that a run ignores is reported once, and a shielded compensation is not", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    await Promise.all(["a", "b"].map(async (name) => {
+      do {
+        await step.sleep(name, HOUR).catch(() =>
+          step.shielded.do("undo", () => {})
+        );
+      } while (step.runId === "deaf");
+    }));
+  });
+  for (const id of ["deaf", "tidy"]) await flow.start(undefined, { id });
+  for (const count of [1, 2]) {
+    for (const id of ["deaf", "tidy"]) await flow.cancel(id);
+    await lab.clock.advance(2 * HOUR);
+    const runs = [
+      ...lab.log.of("warn").join().match(/\w+(?=" goes on with)/g) ?? [],
+    ];
+    assertEquals(runs, new Array<string>(count).fill("deaf"));
+    assertEquals(flow.counters.ignoredCancels, count);
+  }
+});
