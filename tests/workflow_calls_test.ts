@@ -634,3 +634,34 @@ Deno.test("a call of an async method is reported, although the function catches 
   assertEquals(failures, [["step", id, "take"]]);
   assertStringIncludes(log.of("warn").join(), "is async");
 });
+
+Deno.test("a child gets its arguments as they were at the call, also if it waits for room", async () => {
+  class Echo extends KeyedObject {
+    echo(page: number[]): number[] {
+      return page;
+    }
+  }
+  using clock = testClock();
+  await using node = nodeOf();
+  const echoes = node.use("echoes", objects(Echo));
+  const queue = node.use("queue", jobs<number[], number[]>({ maxJobs: 1 }));
+  queue.work((page) => page);
+  const child = node.use("child", workflow((_, page: number[]) => page));
+  const pages = node.use(
+    "pages",
+    workflow((step) => {
+      const [page, options] = [[0], { id: "" }];
+      return Promise.all([1, 2, 3].flatMap((n) => {
+        [page[0], options.id] = [n, `child ${n}`];
+        return [
+          step.call("method", echoes.get("a"), "echo", page),
+          step.call("job", queue, page),
+          step.call("run", child, page, options),
+        ];
+      }));
+    }),
+  );
+  const id = await pages.start();
+  await clock.advance(MINUTE);
+  assertEquals((await pages.result(id)).join(""), "111222333");
+});

@@ -133,6 +133,13 @@ export class Advice {
     );
   }
 
+  /** Notes a call for whose arguments there was no room. */
+  notCopied(): void {
+    this.#warnOfHabit(
+      `has open calls with over ${this.#context.rules.maxBytes} bytes of arguments. Further arguments are not copied, so it must not change them after the call`,
+    );
+  }
+
   /** Notes a child that starts although the function has returned. */
   notAwaited({ name, row }: Call): void {
     if (row?.child?.kind === "method") return;

@@ -35,7 +35,8 @@ export type Request =
   | {
     readonly kind: "call";
     readonly to: Addressee;
-    readonly args: readonly unknown[];
+    /** Read them with `argumentsOf`, as they are replaced with copies. */
+    readonly args: unknown[];
     readonly timeout?: number;
   }
   | {

@@ -10,6 +10,7 @@ import { CHILD, type ChildRequest } from "../../work/children.ts";
 import { addressOfRun, type ChildRow, RETRIED, type StepRow } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import { storeError } from "../values.ts";
+import { argumentsOf } from "./call_arguments.ts";
 import type { ChildCall } from "./calls.ts";
 import type { ExecutedRun } from "./executed_run.ts";
 import type { Journal } from "./journal.ts";
@@ -144,14 +145,14 @@ export class Children {
   #start(call: ChildCall): boolean {
     const { name, random, wallClock } = this.#context.scope;
     const { id, origin: { nonce, line }, store, outbox } = this.#run;
-    const { to, args, timeout } = call.request;
+    const { to, timeout } = call.request;
     const token = Math.floor(random() * 2 ** 48).toString(36);
     const noted = roundAfter(call.row) ?? store.get(RETRIED + call.key);
     const round = typeof noted === "string" ? noted : undefined;
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,
-        args,
+        argumentsOf(this.#context.payloads, call),
         uuidOf(`${nonce} ${call.key}`),
         [addressOfRun(name, id), call.key, token],
         round,

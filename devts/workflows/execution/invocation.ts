@@ -15,7 +15,14 @@ import {
   storeValue,
 } from "../values.ts";
 import { type Advice, SUCCESSOR } from "./advice.ts";
-import { type Call, messageNameFor, type Request, stepOf } from "./calls.ts";
+import { ArgumentCopies } from "./call_arguments.ts";
+import {
+  type Call,
+  isChild,
+  messageNameFor,
+  type Request,
+  stepOf,
+} from "./calls.ts";
 import type { ExecutedRun } from "./executed_run.ts";
 import type { Outcome } from "./execution.ts";
 import type { Journal } from "./journal.ts";
@@ -59,6 +66,7 @@ export class Invocation {
   readonly #invoker: Invoker;
   readonly #turns: Turns;
   readonly #races: Races;
+  readonly #copies: ArgumentCopies;
   /** The errors that `cancel` has caused. */
   readonly #cancellations = new WeakSet<object>();
   /** Number of steps that the function has asked for, and of those that it was refused. */
@@ -80,6 +88,7 @@ export class Invocation {
     this.#parts = parts;
     this.#invoker = invoker;
     this.#races = new Races((loser) => advice.reached(loser));
+    this.#copies = new ArgumentCopies(context.payloads, context.rules.maxBytes);
     this.#turns = new Turns(context.scope.clock, {
       // The run goes on, as its function may still await the promise.
       unhandled: (reason) => {
@@ -134,6 +143,7 @@ export class Invocation {
     this.#races.beginTurn(call.interest);
     this.#turn = row.order ?? 0;
     advice.settled(call);
+    if (isChild(call)) this.#copies.delete(call);
     const kept = call.interest.hasLost && keptBy(row);
     if (kept) {
       return readers.keep(call, kept.name, () => this.#resolve(call, row));
@@ -225,6 +235,8 @@ export class Invocation {
     advice.asked(call);
     if (!replay.match(call)) return promise;
     if (isFirst && !row) run.own.follow(turn, call);
+    const mayStart = isChild(call) && row?.order === undefined;
+    if (mayStart && !this.#copies.add(call)) advice.notCopied();
     this.#invoker.asked(call);
     return promise;
   }
