@@ -665,3 +665,31 @@ Deno.test("a child gets its arguments as they were at the call, also if it waits
   await clock.advance(MINUTE);
   assertEquals((await pages.result(id)).join(""), "111222333");
 });
+
+Deno.test("a failed child keeps its step ids at a retry, unless it is gone and starts again", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const ids = new Set<string>();
+  const sales = node.use(
+    "sales",
+    workflow((step) =>
+      step.do("charge", ({ id }) => {
+        ids.add(id);
+        throw new Error("declined");
+      }), { attempts: 1, keepFailed: DAY }),
+  );
+  const orders = node.use(
+    "orders",
+    workflow((step) => step.call("sell", sales, undefined, { id: "a" })),
+  );
+  const id = await orders.start();
+  const sizes = [];
+  for (const fate of ["kept", "removed", "kept", "expired"]) {
+    await clock.advance(fate === "expired" ? 2 * DAY : 0);
+    if (fate === "removed") await sales.remove("a");
+    await orders.retry(id);
+    await causeOf(orders.result(id));
+    sizes.push(ids.size);
+  }
+  assertEquals(sizes, [1, 2, 2, 3]);
+});

@@ -155,7 +155,7 @@ export interface ChildRow extends Child {
   readonly isShielded?: true;
   /** Time of the next start, if the child had no room. */
   readonly retryAt?: number;
-  /** The token of the last start whose child has stopped. The steps of this one need other ids. */
+  /** The token of the last start whose child has stopped or failed: see `roundAfter`. */
   readonly round?: string | undefined;
 }
 

@@ -52,9 +52,12 @@ export function isAwaited(
     !row.child.hasStopped;
 }
 
-/** Returns the round of the next start of a step. */
+/**
+ * Returns the round of the next start of a step. A child that has stopped or failed may have undone its work. If it has
+ * to start afresh, the new round gives its steps other ids, so that they do that work again.
+ */
 export function roundAfter(row: StepRow | null): string | undefined {
-  return row?.child?.hasStopped ? row.child.token : row?.child?.round;
+  return isAwaited(row) ? row.child.round : row?.child?.token;
 }
 
 export class Children {
