@@ -130,6 +130,36 @@ Deno.test("`workflows retry-all` retries each failed run once, over several page
   assertEquals([await countFailed(), attempts], [10, 2 * 520]);
 });
 
+Deno.test("`workflows retry-all` skips a child whose parent may still handle its failure", async () => {
+  await using node = createNode({
+    cluster: "shop",
+    logLevel: "none",
+    storage: memoryStorage(),
+  });
+  const sales = node.use(
+    "sales",
+    workflow(() => Promise.reject(new Error("declined"))),
+  );
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      Promise.allSettled([step.call("sell", sales), step.waitFor("packed")])
+    ),
+  );
+  const join = [
+    "--join",
+    await node.listen("tcp://127.0.0.1:0"),
+    "--cluster",
+    "shop",
+  ];
+  await Promise.all([orders.start(), sales.start()]);
+  await eventually(async () =>
+    (await Array.fromAsync(sales.list("failed"))).length === 2
+  );
+  const { out } = await run("workflows", "retry-all", "sales", ...join);
+  assertEquals(out, 'Retried 1 failed run of "sales".\n');
+});
+
 Deno.test("`workflows patches` says whether a run needs an old branch, also one that has not woken", async () => {
   await using node = createNode({
     cluster: "shop",

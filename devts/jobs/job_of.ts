@@ -2,9 +2,10 @@
 import { decode, type Payloads } from "../work/attempts/payloads.ts";
 import { readResult } from "../work/attempts/results.ts";
 import { errorOf, type RunError } from "../work/attempts/stored_errors.ts";
+import { parentOf } from "../work/children.ts";
 import { JobError } from "./errors.ts";
 import type { FoundJob } from "./messages.ts";
-import { CANCELLED, type JobRow } from "./rows.ts";
+import { CANCELLED, errorTextOf, type JobRow } from "./rows.ts";
 import type { Job } from "./types.ts";
 
 /** Returns a job in the form for applications. */
@@ -12,11 +13,14 @@ export function jobOf<T, R>(
   payloads: Payloads,
   { id, job, state, progress }: FoundJob,
 ): Job<T, R> {
-  const { error, attempts, added, ended, data } = job;
+  const { attempts, added, ended, data, replyTo } = job;
+  const [error, handling] = [errorTextOf(job), handlingOf(job)];
   return {
     id,
     state,
     cancelled: state === "failed" && error === CANCELLED,
+    ...replyTo && { parent: parentOf(replyTo) },
+    ...handling && { handling },
     key: job.key,
     priority: job.priority,
     error,
@@ -32,6 +36,13 @@ export function jobOf<T, R>(
   };
 }
 
+function handlingOf(job: JobRow): Job<never, never>["handling"] {
+  if (job.state !== "failed" || errorTextOf(job) === CANCELLED) {
+    return undefined;
+  }
+  return job.error === CANCELLED ? "handled" : job.awaitsVerdict && "pending";
+}
+
 /** Returns the result of a job, or `null` unless it is done. The application names its type. */
 export function resultOf<R>(payloads: Payloads, { result, notes }: JobRow): R {
   return (result && readResult(payloads, { bytes: result, notes })) as R;
@@ -40,8 +51,9 @@ export function resultOf<R>(payloads: Payloads, { result, notes }: JobRow): R {
 /** Returns the error of a failed job. Its `cause` is a copy of what the handler has thrown. */
 export function failureOf(
   payloads: Payloads,
-  { id, job: { error, ended, thrown } }: FoundJob,
+  { id, job }: FoundJob,
 ): JobError {
+  const [{ ended, thrown }, error] = [job, errorTextOf(job)];
   const options = thrown?.[0] === ended
     ? { cause: errorOf(decode<RunError>(payloads, thrown[1])) }
     : {};

@@ -2,6 +2,9 @@
 import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
 import type { Effects } from "../work/attempts/effect_types.ts";
 import type { PostgresTransaction } from "../postgres/transactions.ts";
+import type { RunParent } from "../work/children.ts";
+
+export type { RunParent };
 
 /** State of a job. A cancelled job is `failed`, with {@linkcode Job.cancelled}. */
 export type JobState = "waiting" | "running" | "done" | "failed";
@@ -254,6 +257,13 @@ export interface Job<T, R> {
   readonly state: JobState;
   /** `true` if the state is `failed` because of `cancel`. `counts` and `list` leave it out of the failed jobs. */
   readonly cancelled: boolean;
+  /** The step of a workflow that has added the job with `step.call`. */
+  readonly parent?: RunParent;
+  /**
+   * Is set for a failed job whose parent has `handled` the failure, or may still do so. `retryAll` skips such a job. A
+   * handled one is counted, listed and kept like a cancelled job.
+   */
+  readonly handling?: "pending" | "handled";
   /** Key of the job, or an empty string. */
   readonly key: string;
   /** Priority of the job. */

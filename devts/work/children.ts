@@ -1,12 +1,48 @@
-/** How a step of a workflow starts, cancels and asks for the job or the run that it awaits. Each request is a durable call. */
-import type { CallAnswer, ReplyTo } from "@devts/node/objects/internal";
+/**
+ * How a step of a workflow starts, cancels and asks for the job or the run that it awaits. Each request is a durable call.
+ *
+ * The failure of a child belongs to its parent. Once the parent has gone on without the result, a retry of the child would
+ * do work that nobody expects. So a failed child waits for the **verdict** of its parent:
+ *
+ * ```text
+ *              the parent asks for a further step, returns or is cancelled
+ *   pending ──────────────────────────────────────────────────────────────► handled
+ *      │                                                                       ▲
+ *      └──────────────────────────────────────► unhandled ─────────────────────┘
+ *         the parent fails too, or is removed              it is retried, and goes on
+ * ```
+ *
+ * Only an unhandled failure is retried in bulk, and a handled one raises no alert. If a parent fails and has a parent
+ * itself, it passes on the verdict that it gets.
+ */
+import {
+  type CallAnswer,
+  partsOf,
+  type ReplyTo,
+} from "@devts/node/objects/internal";
 import type { StoredResult } from "./attempts/results.ts";
 import type { RunError } from "./attempts/stored_errors.ts";
 
 /** The method of a queue or a run that takes a request. */
 export const CHILD = "devts: child";
 
-/** `start` also retries a child that has failed. `ask` is answered only if the child has ended, or is missing. */
+/** The step that awaits a job or a run. */
+export interface RunParent {
+  /** The name of its workflow. */
+  readonly workflow: string;
+  /** Id of its run. */
+  readonly id: string;
+  /** Its name. */
+  readonly step: string;
+}
+
+/** What the parent of a failed child has decided. */
+export type Verdict = "handled" | "unhandled";
+
+/**
+ * `start` also retries a child that has failed. `ask` is answered only if the child has ended, or is missing. A server of
+ * 0.6.0 takes a verdict for an `ask`, which does no harm.
+ */
 export type ChildRequest<Start> =
   & {
     /** The id of the step. A job has the same. */
@@ -17,11 +53,13 @@ export type ChildRequest<Start> =
     | {
       readonly op: "start";
       readonly start: Start;
+      /** `true` if a verdict will follow a failure. A parent on 0.6.0 sends none. */
+      readonly hasVerdict?: true;
       readonly round?: string | undefined;
       /** The id of the step before any restart of its run, or of an ancestor. Without one, it is missing. */
       readonly line?: string | undefined;
     }
-    | { readonly op: "ask" | "cancel" }
+    | { readonly op: "ask" | "cancel" | Verdict }
   );
 
 /** How a method, a job or a run has ended. */
@@ -32,3 +70,13 @@ export type ChildAnswer =
   | { readonly kind: "cancelled" }
   /** It has not started, and the step must try again. In its outbox, the start would hold up all cancels. */
   | { readonly kind: "busy"; readonly why: string };
+
+/** Returns the step that awaits a child, from the address of its run and the name of its row. */
+export function parentOf([address, row]: ReplyTo): RunParent {
+  const [feature, key = ""] = partsOf(address);
+  return {
+    workflow: feature.slice(0, feature.lastIndexOf("/")),
+    id: key.slice(key.indexOf("/") + 1),
+    step: row.slice(row.indexOf("/") + 1).replace(/#1$/, ""),
+  };
+}

@@ -3,14 +3,13 @@ import { alarmIn, LANE, NEVER } from "@devts/node/internal";
 import {
   addressOf,
   type Child,
-  partsOf,
   type ReplyTo,
 } from "@devts/node/objects/internal";
 import type { StoredResult } from "../work/attempts/results.ts";
+import type { Verdict } from "../work/children.ts";
 import type {
   RunError,
   RunFilter,
-  RunParent,
   RunState,
   RunSummary,
   StepRecord,
@@ -87,6 +86,8 @@ export interface Origin {
   readonly parent?:
     | { readonly replyTo: ReplyTo; readonly step: string }
     | undefined;
+  /** What that step makes of a failure: see `../work/children.ts`. Without it, a failure is unhandled. */
+  readonly handling?: RunSummary["handling"] | undefined;
 }
 
 /** The state of a run. */
@@ -102,7 +103,7 @@ export interface Head extends Origin {
   readonly blocked?: number | undefined;
   /** `true` from a `cancel` that is not that of its parent until a `retry`. */
   readonly wasCancelled?: true | undefined;
-  /** `true` if a child run has failed. That may have children of its own left. */
+  /** `true` if a job or a child run has failed. That needs a verdict, and may have children of its own left. */
   readonly hasFailedChild?: true | undefined;
   /** Time at which it asks its children for their answers. Without it, it has none. */
   readonly askAt?: number | undefined;
@@ -153,6 +154,8 @@ export interface ChildRow extends Child {
   readonly hasStopped?: true;
   /** `true` if the `cancel` of the run does not reach it. */
   readonly isShielded?: true;
+  /** The last verdict on its failure. `pending` marks a failure that came during a cancel, and so is not the error of the step. */
+  readonly verdict?: Verdict | "pending";
   /** Time of the next start, if the child had no room. */
   readonly retryAt?: number;
   /** The token of the last start whose child has stopped or failed: see `roundAfter`. */
@@ -256,19 +259,23 @@ export function summaryOf(id: string, head: Head, alarm: number): RunSummary {
   const { state, started, ended = null, error = null } = head;
   const time = alarm % LANE;
   const due = ended !== null || time === NEVER ? null : time;
-  return { id, state, started, ended, due, error };
+  // If 0.6.0 has retried a handled run, and that has failed again, only the lane shows it.
+  const isStale = head.handling === "handled" &&
+    Math.floor(alarm / LANE) === LANES.failed;
+  const handling = state === "failed" && !isStale && head.handling;
+  return { id, state, started, ended, due, error, ...handling && { handling } };
+}
+
+/** Returns the state under which a run is listed and counted. It is also the lane of its alarm. */
+export function listedAs(
+  { state, handling }: Pick<Head, "state" | "handling">,
+): RunState {
+  return state === "failed" && handling === "handled" ? "cancelled" : state;
 }
 
 /** Returns the address of a run, for outboxes. */
 export function addressOfRun(workflow: string, id: string): string {
   return addressOf(`${workflow}/${FEATURE}`, RUN + id);
-}
-
-/** Returns the step that awaits a run, as applications see it. */
-export function parentOf([address, step]: ReplyTo): RunParent {
-  const [feature, key = ""] = partsOf(address);
-  const workflow = feature.slice(0, -FEATURE.length - 1);
-  return { workflow, id: key.slice(RUN.length), step: titleOf(step) };
 }
 
 /** Returns the head of a run that begins. */

@@ -4,8 +4,9 @@ import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
 import type { PostgresTransaction } from "../postgres/transactions.ts";
 import type { RunError } from "../work/attempts/stored_errors.ts";
 import type { IfConverted, Stored } from "../work/attempts/stored_type.ts";
+import type { RunParent } from "../work/children.ts";
 
-export type { RunError, Stored };
+export type { RunError, RunParent, Stored };
 
 /** Options of a step. Those of the workflow are their defaults. */
 export interface StepOptions {
@@ -266,6 +267,11 @@ export interface RunSummary {
   readonly due: number | null;
   /** Why it has failed or is blocked; otherwise `null`. */
   readonly error: RunError | null;
+  /**
+   * Is set for a failed child whose parent has `handled` the failure, or may still do so. Do not retry such a run. `list`
+   * has the handled ones among the cancelled runs.
+   */
+  readonly handling?: "pending" | "handled";
 }
 
 /** What a step awaits. */
@@ -278,16 +284,6 @@ export interface StepChild {
   readonly id: string;
   /** The name of the method. */
   readonly method?: string;
-}
-
-/** The step that awaits a run. */
-export interface RunParent {
-  /** The name of its workflow. */
-  readonly workflow: string;
-  /** Id of its run. */
-  readonly id: string;
-  /** Its name. */
-  readonly step: string;
 }
 
 /** A step in the history of a run. Times are in ms since 1970. */

@@ -50,6 +50,7 @@ export function addresseeOf(
         id: step,
         replyTo,
         start,
+        hasVerdict: true,
         round,
         line,
       } as const;

@@ -9,7 +9,7 @@ import {
   healthOf,
   rangesAt,
 } from "../admin/health.ts";
-import { OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
+import { listedAs, OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
 import type { Listed } from "../run/listing.ts";
 import type { Runner } from "../run/runner.ts";
 import type { RunFilter, RunState, RunSummary } from "../types.ts";
@@ -42,10 +42,10 @@ export class RunIndex {
   /** Iterates over some runs. It reads the head of each, as an index can be outdated. */
   async *list(filter: RunFilter): AsyncGenerator<RunSummary> {
     const now = this.#scope.wallClock();
-    const matches = ({ state, due }: RunSummary): boolean =>
+    const matches = ({ state, due, handling }: RunSummary): boolean =>
       filter === "overdue"
         ? state === "running" && due !== null && due <= now - OVERDUE
-        : state === filter;
+        : listedAs({ state, handling }) === filter;
     for await (const entries of this.#entries(rangeOf(filter, now), true)) {
       for (let at = 0; at < entries.length; at += AT_ONCE) {
         const runs = await Promise.all(

@@ -6,7 +6,7 @@ import type { Scope } from "@devts/node";
 import { Fifo } from "@devts/node/internal";
 import { callItem, type Item } from "@devts/node/objects/internal";
 import { uuidOf } from "../../work/attempts/receipts.ts";
-import { CHILD, type ChildRequest } from "../../work/children.ts";
+import { CHILD, type ChildRequest, type Verdict } from "../../work/children.ts";
 import { addressOfRun, type ChildRow, RETRIED, type StepRow } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import { storeError } from "../values.ts";
@@ -29,13 +29,13 @@ type Run = Pick<
   "id" | "origin" | "store" | "outbox" | "hasChildren"
 >;
 
-/** Returns the item that asks for the answer of a step, or cancels its child. */
+/** Returns the item that asks for the answer of a step, cancels its child, or gives that a verdict. */
 export function requestOf(
   scope: Scope,
   parent: Parent,
   key: string,
   { kind, address, token }: ChildRow,
-  op: "ask" | "cancel",
+  op: "ask" | "cancel" | Verdict,
 ): Item {
   const replyTo = [addressOfRun(scope.name, parent.id), key, token] as const;
   if (kind === "method") return callItem(scope, "", address, "", [], replyTo);

@@ -22,6 +22,8 @@ export interface ExecutedRun {
   readonly outbox: Pick<ObjectContext, "post" | "isOutboxFull">;
   /** Is called when children have started. */
   hasChildren(): void;
+  /** Is called with the row of a failed call after which the function has gone on. */
+  handled(key: string): void;
   /** Resolves once all rows are committed, and to false unless this node still owns the run. */
   confirmed(): Promise<boolean>;
   /** Is called if it does not. */

@@ -301,6 +301,9 @@ export class Execution {
     this.#run.working(this.#attempts.takeProgress());
     // The function may ask for the missing steps once the running ones have ended.
     if (isBlocked) return { name: "pause", until: Infinity };
+    for (const { key } of this.#invocation.takeHandled()) {
+      this.#run.handled(key);
+    }
     if (this.#state.name === "running") {
       this.#advice.checkAbandoned(this.#children);
     }

@@ -69,6 +69,9 @@ export class Invocation {
   readonly #copies: ArgumentCopies;
   /** The errors that `cancel` has caused. */
   readonly #cancellations = new WeakSet<object>();
+  /** The calls whose errors the function has seen: since it last asked for a step, and before that. */
+  readonly #failedCalls: Call[] = [];
+  readonly #handledCalls: Call[] = [];
   /** Number of steps that the function has asked for, and of those that it was refused. */
   #total = 0;
   #refused = 0;
@@ -153,6 +156,7 @@ export class Invocation {
     const error = errorOf(row.error);
     if (row.isCancelled) this.#cancellations.add(error);
     else advice.failed();
+    if (isChild(call)) this.#failedCalls.push(call);
     call.interest.state = "rejected";
     call.reject(error);
   }
@@ -169,6 +173,11 @@ export class Invocation {
         (row.isLost ? this.#hasLostResult : row.order > this.#lastFollowed) ||
       replay.patches.isAfter(key, this.#lastFollowed)
     );
+  }
+
+  /** Returns the failed calls after which the function has asked for another step, each once. */
+  takeHandled(): Call[] {
+    return this.#handledCalls.splice(0);
   }
 
   #resolve(call: Call, row: StepRow): void {
@@ -217,7 +226,12 @@ export class Invocation {
     const { key, row } = replay.next(name);
     const turn = this.#turn;
     const isFirst = this.#lastFollowed < turn;
-    if (!this.#invoker.hasOutcome()) this.#lastFollowed = turn;
+    if (!this.#invoker.hasOutcome()) {
+      this.#lastFollowed = turn;
+      for (const one of this.#failedCalls.splice(0)) {
+        this.#handledCalls.push(one);
+      }
+    }
     // It is a call of the kind of its request.
     const call = {
       name,

@@ -6,9 +6,10 @@ import {
   type ObjectContext,
   type ReplyTo,
 } from "@devts/node/objects/internal";
-import type { ChildAnswer } from "../../work/children.ts";
+import type { ChildAnswer, Verdict } from "../../work/children.ts";
 import {
   type ChildRow,
+  hasFailed,
   HEAD,
   type Head,
   RESULT,
@@ -94,10 +95,12 @@ export class Family {
       const mended = { error: undefined, isRetriable: undefined, ...outcome };
       return isMended ? { ...row, ...mended } : null;
     }
-    if (answer.kind === "failed" && child.kind === "run") {
-      this.#run.update({ hasFailedChild: true });
-    }
-    const stopped = { child: { ...child, hasStopped: true } } as const;
+    const isFailure = answer.kind === "failed" && child.kind !== "method";
+    if (isFailure) this.#run.update({ hasFailedChild: true });
+    const verdict = isFailure && { verdict: "pending" } as const;
+    const stopped = {
+      child: { ...child, ...verdict, hasStopped: true },
+    } as const;
     // It is rejected with the other open steps, once all children have stopped.
     if (outcome.error && this.#head?.isCancelling && !child.isShielded) {
       return { ...row, ...stopped };
@@ -141,7 +144,7 @@ export class Family {
   }
 
   /**
-   * Asks the children whether they have ended, if it is time: a restore or an owner of 0.5.0 can lose an answer. Returns
+   * Asks the children whether they have ended, if it is time: a restore can lose an answer. Returns
    * when to do that next. `open` is the number of steps that await one.
    */
   ask(open: number): number {
@@ -165,6 +168,30 @@ export class Family {
     const next = now + Math.max(firstAsk, Math.min(pause, MAX_PAUSE.run));
     update({ askAt: next });
     return next;
+  }
+
+  /** The verdict that follows from the end of this run; `null` while it goes on, or awaits a verdict itself. */
+  get finalVerdict(): Verdict | null {
+    const { state, ended, handling = "unhandled" } = this.#head ?? {};
+    if (ended === undefined) return null;
+    if (state !== "failed") return "handled";
+    return handling === "pending" ? null : handling;
+  }
+
+  /** Sends a verdict to all failed children that need it. */
+  judgeAll(verdict: Verdict | null): void {
+    const { state, hasFailedChild } = this.#head ?? {};
+    if (!hasFailedChild && state !== "failed") return;
+    for (const key of this.#run.store.names(STEP, {})) this.judge(key, verdict);
+  }
+
+  /** Sends a verdict to the child of a step, if that has failed and needs it. */
+  judge(key: string, verdict: Verdict | null): void {
+    if (!verdict) return;
+    const row = this.#run.store.get<StepRow>(key);
+    if (!row || !needsVerdict(row) || row.child.verdict === verdict) return;
+    this.#run.store.set(key, { ...row, child: { ...row.child, verdict } });
+    this.#request(key, verdict);
   }
 
   /** Cancels the children that are left, as the run has no use for them any more. */
@@ -196,7 +223,7 @@ export class Family {
     }
   }
 
-  #request(key: string, op: "ask" | "cancel"): void {
+  #request(key: string, op: "ask" | "cancel" | Verdict): void {
     const { id, store, object } = this.#run;
     const [nonce, child] = [this.#head?.nonce, store.get<StepRow>(key)?.child];
     if (nonce === undefined || !child) return;
@@ -204,4 +231,15 @@ export class Family {
       requestOf(this.#context.scope, { id, nonce }, key, child, op),
     ]);
   }
+}
+
+function needsVerdict(
+  row: StepRow,
+): row is StepRow & { readonly child: ChildRow } {
+  if (!row.child || row.value) return false;
+  const { kind, verdict, cancelledBy, hasStopped } = row.child;
+  if (kind === "method" || verdict === "handled") return false;
+  // Its compensation may have failed, and the function of this run never sees that error. So somebody must repair it.
+  if (kind === "run" && cancelledBy === "run") return false;
+  return verdict !== undefined || hasFailed(row) && !hasStopped;
 }

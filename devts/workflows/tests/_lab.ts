@@ -1,5 +1,5 @@
 /** One server with a workflow under the test clock, whose code a test can replace. */
-import { createNode, type Node } from "@devts/devts";
+import { type Behaviour, createNode, type Node } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { type TestClock, testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
@@ -45,6 +45,12 @@ export class Lab implements AsyncDisposable {
     const flow = node.use("flow", this.#create<I, R>(run, options, rules));
     await node.start();
     return flow;
+  }
+
+  /** Adds a further feature to the present server. */
+  use<T>(name: string, behaviour: Behaviour<T>): T {
+    if (!this.node) throw new TypeError("Deploy a workflow first");
+    return this.node.use(name, behaviour);
   }
 
   /** Lets time pass in which nothing runs. */

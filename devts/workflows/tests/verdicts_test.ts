@@ -1,0 +1,201 @@
+/** The failure of a child belongs to its parent. */
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { jobsWith } from "../../jobs/jobs.ts";
+import { JobError, type Jobs, jobs } from "../../jobs/mod.ts";
+import { DatabaseCluster, TINY } from "../../jobs/tests/_database_cluster.ts";
+import { type Step, type Workflow, workflow } from "../mod.ts";
+import { testRule } from "./_faults.ts";
+import { DAY, idsOf, Lab } from "./_lab.ts";
+
+interface Shop {
+  readonly flow: Workflow<void, unknown>;
+  readonly payments: Jobs<null, void>;
+  /** Resolves to the `handling` of the run "sale" and of its job. */
+  handlings(): Promise<unknown[]>;
+  readonly job: string;
+}
+
+function decline(): never {
+  throw new Error("declined");
+}
+
+/** Starts the run "order". It awaits the run "sale", which fails with the job that it awaits. */
+async function shopOf(
+  lab: Lab,
+  order: (sale: Promise<unknown>, step: Step) => Promise<unknown>,
+): Promise<Shop> {
+  const flow: Shop["flow"] = await lab.deploy((step): Promise<unknown> =>
+    step.runId === "sale"
+      ? step.call("charge", payments, null)
+      : order(step.call("sell", flow, undefined, { id: "sale" }), step)
+  );
+  const payments = lab.use("payments", jobs<null, void>({ attempts: 1 }));
+  payments.work(decline);
+  await flow.start(undefined, { id: "order" });
+  await lab.clock.advance(0);
+  const job = (await flow.get("sale"))?.steps[0]?.child?.id ?? "";
+  async function handlings(): Promise<unknown[]> {
+    await lab.clock.advance(0);
+    return [await flow.get("sale"), await payments.get(job)].map((one) =>
+      one && one.handling
+    );
+  }
+  return { flow, payments, job, handlings };
+}
+
+function awaitPacking(sale: Promise<unknown>, step: Step): Promise<unknown> {
+  return Promise.allSettled([sale, step.waitFor("packed")]).then(() => {});
+}
+
+testRule(
+  "once a parent goes on, its failed descendants are no dead letters",
+  async (lab) => {
+    const { flow, payments, job, handlings } = await shopOf(
+      lab,
+      (sale, step) => sale.catch(() => step.waitFor("card")),
+    );
+    assertEquals(await handlings(), ["handled", "handled"]);
+    assertEquals(
+      [(await payments.counts()).failed, await payments.retryAll()],
+      [0, 0],
+    );
+    assertEquals(
+      [await idsOf(flow, "failed"), await idsOf(flow, "cancelled")],
+      [[], ["sale"]],
+    );
+    const { state, cancelled, parent, error = "" } = await payments.get(job) ??
+      {};
+    assertEquals([state, cancelled], ["failed", false]);
+    assertEquals(parent, { workflow: "flow", id: "sale", step: "charge" });
+    assertMatch(error, /declined/);
+    await assertRejects(
+      () => payments.result(job),
+      JobError,
+      "declined",
+    );
+    await lab.clock.advance(6 * DAY);
+    assertEquals(await handlings(), ["handled", null]);
+    await lab.clock.advance(DAY);
+    assertEquals(await handlings(), [null, null]);
+  },
+  { file: "execution.ts", code: "this.#run.handled(key);", fault: "" },
+);
+
+testRule("until the parent has decided, retryAll skips them", async (lab) => {
+  const { flow, payments, handlings } = await shopOf(lab, awaitPacking);
+  assertEquals(await handlings(), ["pending", "pending"]);
+  await assertRejects(async () => payments.result(await payments.add(null)));
+  assertEquals([(await payments.counts()).failed, await payments.retryAll()], [
+    2,
+    1,
+  ]);
+  await flow.send("order", "packed");
+  assertEquals(await handlings(), ["handled", "handled"]);
+}, {
+  file: "family.ts",
+  code: '"pending" ? null',
+  fault: '"pending" ? "unhandled"',
+});
+
+Deno.test("they are dead letters if the parent fails too, until its retry goes on", async () => {
+  await using lab = new Lab();
+  let catches = false;
+  const { flow, payments, handlings } = await shopOf(
+    lab,
+    (sale) => catches ? sale.catch(() => {}) : sale,
+  );
+  assertEquals(await idsOf(flow, "failed"), ["order", "sale"]);
+  assertEquals(await payments.retryAll(), 1);
+  assertEquals(await handlings(), [undefined, undefined]);
+  catches = true;
+  await flow.retry("order");
+  assertEquals(await handlings(), ["handled", "handled"]);
+});
+
+Deno.test("so are they if they fail after their parent", async () => {
+  await using lab = new Lab();
+  const { handlings } = await shopOf(
+    lab,
+    (_, step) => step.sleep("check", 0).then(decline),
+  );
+  assertEquals(await handlings(), [undefined, undefined]);
+});
+
+Deno.test("so are they if the parent is removed before it has decided", async () => {
+  await using lab = new Lab();
+  const { flow, handlings } = await shopOf(lab, awaitPacking);
+  await flow.remove("order");
+  assertEquals(await handlings(), [undefined, undefined]);
+});
+
+Deno.test("a handled child can be retried by its id, and its next failure is a dead letter", async () => {
+  await using lab = new Lab();
+  const { flow, payments, job, handlings } = await shopOf(
+    lab,
+    (sale) => sale.catch(() => {}),
+  );
+  assert(await payments.retry(job));
+  assertEquals(await handlings(), ["handled", undefined]);
+  assert(await flow.retry("sale"));
+  assertEquals(await handlings(), [undefined, undefined]);
+  assertEquals(await idsOf(flow, "failed"), ["sale"]);
+});
+
+testRule(
+  "a child whose compensation fails stays a dead letter",
+  async (lab) => {
+    const flow: Shop["flow"] = await lab.deploy(
+      (step): Promise<unknown> =>
+        step.runId === "sale"
+          ? step.waitFor("sent").catch(() =>
+            step.shielded.do("refund", decline)
+          )
+          : step.call("sell", flow, undefined, { id: "sale" }),
+      { attempts: 1 },
+    );
+    const id = await flow.start();
+    await lab.clock.advance(0);
+    await flow.cancel(id);
+    await lab.clock.advance(0);
+    const { state, handling } = await flow.get("sale") ?? {};
+    assertEquals([state, handling], ["failed", undefined]);
+  },
+  { file: "family.ts", code: 'cancelledBy === "run"', fault: "false" },
+);
+
+Deno.test("a long queue takes verdicts for jobs that are not in memory", async () => {
+  const cluster = new DatabaseCluster({ jobsWith, sizes: TINY }, {
+    attempts: 1,
+  });
+  const { clock } = cluster;
+  const { node, queue } = await cluster.startServer();
+  const names = Array.from({ length: 40 }, (_, n) => `${n}`.padEnd(1_000));
+  const orders = node.use(
+    "orders",
+    workflow((step) =>
+      awaitPacking(
+        Promise.allSettled(
+          names.map((name) => step.call("charge", queue, name)),
+        ),
+        step,
+      )
+    ),
+  );
+  const id = await clock.settle(orders.start());
+  await clock.pass(5_000);
+  await clock.settle(queue.add("alone"));
+  queue.work(decline);
+  await clock.pass(15_000);
+  assert(cluster.isLong);
+  assertEquals(await clock.settle(queue.retryAll()), 1);
+  await clock.settle(orders.send(id, "packed"));
+  await clock.pass(5_000);
+  await cluster.failOver();
+  const client = await cluster.startClient();
+  const { failed, cancelled } = await clock.settle(client.stats());
+  assertEquals([failed, cancelled, await clock.settle(client.retryAll())], [
+    1,
+    40,
+    1,
+  ]);
+});
