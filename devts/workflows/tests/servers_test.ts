@@ -497,6 +497,27 @@ Deno.test("a run that executes is due again after the clock was set back", async
   assertEquals(seen, ["a", "b"]);
 });
 
+for (const how of ["close", "drain"] as const) {
+  Deno.test(`after the ${how} of a server whose clock was ahead, its runs go on at once, and sleepers stay unloaded`, async () => {
+    await using site = new Site();
+    async function run(step: Step, n: number): Promise<void> {
+      if (n > 0) await step.sleep("rest", HOUR);
+      for (const name of ["one", "two"]) {
+        await step.do(name, () => site.wait(3_000));
+      }
+    }
+    site.skew = 2 * HOUR;
+    const old = await site.serve("a", run);
+    await site.start(old.flow, 5);
+    await pass(site.clock, 100);
+    await passFor<unknown>(site.clock, old.node[how]());
+    site.skew = 0;
+    const { flow } = await site.serve("b", run);
+    await pass(site.clock, 15_000);
+    assertEquals([flow.counters.doneRuns, flow.counters.loaded], [1, 1]);
+  });
+}
+
 Deno.test("a wait takes a message that was stored while the clock was ahead", async () => {
   await using site = new Site();
   const seen: unknown[] = [];
