@@ -164,6 +164,7 @@ const RULES: Readonly<
     "else this.#giveBack(call, attempt);",
     "",
     /has not ended|has timed out/,
+    "runPauses",
   ],
   "18: before it exits": [
     "reporter.ts",
