@@ -674,3 +674,33 @@ Deno.test("a run that a later version has written is refused, and stays as it is
     );
   }
 });
+
+Deno.test("a call takes effect once through a late retry, if its key has the id of its step after that of another", async () => {
+  class Account extends KeyedObject {
+    debit(cents: number): number {
+      const sum = (this.store.get<number>("sum") ?? 0) + cents;
+      this.store.set("sum", sum);
+      return sum;
+    }
+  }
+  await using site = new Site();
+  const sums: number[] = [];
+  const { node, flow } = await site.serve("a", async (step): Promise<void> => {
+    const other = await step.do("order", ({ id }) => id);
+    await step.do("pay", { attempts: 1 }, async ({ id }) => {
+      const ada = accounts.get("ada", { idempotencyKey: `${other}/${id}` });
+      sums.push(await ada.debit(100));
+      throw new Error("the bank is down");
+    });
+  });
+  const accounts = node.use(
+    "accounts",
+    objects(Account, { storage: site.storage }),
+  );
+  await site.start(flow, 1);
+  await pass(site.clock, HOUR / 2);
+  await passFor(site.clock, accounts.get("ada").debit(1));
+  await passFor(site.clock, flow.retry("0"));
+  await pass(site.clock, 1_000);
+  assertEquals(sums, [100, 100]);
+});
