@@ -114,10 +114,7 @@ export interface Losses {
   readonly count: number;
   /** Time before which the next one does not begin. */
   readonly pausedUntil?: number;
-  /**
-   * The owners whose steps may still run. A server of 0.5.0 repeats all steps, and keeps their `epoch`. It replaces
-   * this row first, so that no later owner waits for them.
-   */
+  /** The owners whose steps may still run. Rows of 0.5.0 lack this. */
   readonly executors?: readonly Executor[];
 }
 
@@ -133,7 +130,7 @@ export interface Executor {
 
 /** An encoded result. */
 export interface StoredValue extends StoredResult {
-  /** `true` if it may have marks. 0.5.0 goes by this, and stores no notes. */
+  /** `true` if it may have marks. Rows of 0.5.0 have only this, and no notes. */
   readonly hasMarks?: true;
 }
 

@@ -14,7 +14,7 @@ const INTERVAL = 250;
 
 /**
  * Name of a row: the worker, the job, and the time at which it was added. The row with the notes of a result has that
- * time inverted, so that 0.5.0 takes it for the result of no job.
+ * time inverted.
  */
 type RowName = readonly [worker: string, id: string, added: number];
 

@@ -142,7 +142,7 @@ export class OpenResults {
     const results = (): readonly Result[] => {
       let left = this.#maxLength;
       return open().filter((outcome) => "result" in outcome)
-        // A node of 0.5.0 would report the result without them.
+        // Other nodes do not keep what a handler has published, and would report its result without that.
         .filter(({ items }) => !items)
         .filter((result) => (left -= sizeOfOutcome(result)) >= -MARGIN);
     };
