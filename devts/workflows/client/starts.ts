@@ -61,6 +61,8 @@ export class Starts implements StartRows {
     if (input.length > this.#payloads.max) {
       throw new RangeError("its input is too long");
     }
+    // This throws for bytes that are no value. SQL can pass any.
+    if ("bytes" in data) this.#payloads.decode(input);
     const { cluster, name } = this.#scope;
     const origin = {
       nonce: typeof nonce === "string" ? nonce : `${cluster} ${name} ${n}`,

@@ -10,6 +10,7 @@ import pg from "pg";
 import { createNode } from "@devts/devts";
 import { backup, restore } from "@devts/devts/backup";
 import { inspect } from "@devts/devts/inspect";
+import { jobs } from "@devts/devts/jobs";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { testClock } from "@devts/devts/testing";
 import { eventually, Log } from "../../../node/tests/_support.ts";
@@ -109,6 +110,23 @@ Deno.test({
   ignore: POSTGRES_BIN === undefined,
 }, async (test) => {
   await using database = await TestDatabase.start();
+
+  await test.step("a start or a job from SQL whose bytes are no value is refused", async () => {
+    await using shop = new Shop(database);
+    const { node, orders } = await shop.serve("worker");
+    const mails = node.use("mails", jobs());
+    for (const queue of ["orders", "mails"]) {
+      const rows = [{ id: "a", bytes: "wQ==", options: {} }];
+      const args = JSON.stringify({ cluster: "shop", queue, rows });
+      await shop.sql(`select devts.add_encoded('${args}')`);
+    }
+    assertEquals([await orders.get("a"), await mails.get("a")], [null, null]);
+    const refused = await shop.sql("select error from devts.outbox");
+    assertEquals(refused.map(({ error }) => /decode/.test(`${error}`)), [
+      true,
+      true,
+    ]);
+  });
 
   await test.step("a run starts at the commit, on a worker, and all calls see it from then on", async () => {
     await using shop = new Shop(database);
