@@ -49,6 +49,21 @@ export const EXCEPTIONS: readonly Exception[] = [
     warning:
       "A tolerance guessed whether a deploy had changed the duration. The step still keeps its first one.",
   },
+  {
+    file: "devts/workflows/tests/patches_test.ts",
+    test: "a time that the function computes from the clock is no change",
+    error: "has ended with 1 unread message",
+    corrected:
+      "A run dropped a message that send() had accepted, and the log said nothing. Now it warns.",
+  },
+  {
+    file: "devts/workflows/tests/steps_test.ts",
+    test:
+      "under the test clock, a random value outside a step is logged, and fails a replay",
+    error: "steps_test.ts:413:",
+    corrected:
+      "The test clock failed a run whose replays all ask for the same steps, and which succeeds in production. Now it only warns.",
+  },
   ...["0.3.0", "0.4.0"].map((release) => ({
     file: "node/objects/old_nodes_test.ts",
     test:

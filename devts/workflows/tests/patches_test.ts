@@ -159,6 +159,7 @@ Deno.test("a time that the function computes from the clock is no change", async
     await step.sleep("rest", Math.max(0, end - Date.now()));
     await step.sleep("from now", new Date(Date.now() + HOUR));
     await step.sleep("odd", Date.now() - end + 1);
+    await step.waitFor("other");
   });
   const id = await flow.start(Date.now() + 2 * HOUR);
   await lab.clock.advance(HOUR);
