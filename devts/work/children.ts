@@ -36,7 +36,7 @@ export interface RunParent {
   readonly step: string;
 }
 
-/** What the parent of a failed child has decided. */
+/** The decision of a parent on the failure of its child. */
 export type Verdict = "handled" | "unhandled";
 
 /**

@@ -86,7 +86,7 @@ export interface Origin {
   readonly parent?:
     | { readonly replyTo: ReplyTo; readonly step: string }
     | undefined;
-  /** What that step makes of a failure: see `../work/children.ts`. Without it, a failure is unhandled. */
+  /** The reaction of that step to a failure: see `../work/children.ts`. Without it, a failure is unhandled. */
   readonly handling?: RunSummary["handling"] | undefined;
 }
 

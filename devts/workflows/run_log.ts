@@ -1,5 +1,5 @@
 /**
- * Tells the log and the `failure` event what has gone wrong in runs and their steps. It decides nothing.
+ * Reports the problems of runs and their steps to the log and the `failure` event. It decides nothing.
  * `execution/advice.ts` has the warnings about likely mistakes in the function of a workflow.
  */
 import type { Scope } from "@devts/node";

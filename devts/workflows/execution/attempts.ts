@@ -65,7 +65,7 @@ export class Attempts {
     return this.#interrupted.size > 0;
   }
 
-  /** Takes a step that an earlier execution has begun, and says what has become of it. */
+  /** Takes a step that an earlier execution has begun, and returns its state. */
   inherit(call: DoCall): "remote" | "interrupted" {
     if (this.#run.remote.has(call.key)) {
       this.#remote.set(call.key, call);
@@ -90,7 +90,7 @@ export class Attempts {
     this.#ready.clear();
   }
 
-  /** Writes the rows of as many ready steps as may run. The caller saves the journal, and then calls `start`. */
+  /** Writes the rows of ready steps, until `concurrency` is reached. The caller saves the journal, and then calls `start`. */
   prepare(): Batch {
     const { concurrency } = this.#context.rules;
     const batch: [DoCall, Attempt][] = [];

@@ -65,7 +65,7 @@ export class ArgumentCopies {
   }
 }
 
-/** Copies a plain object. Anything else stays, so that the check of options sees what it is. */
+/** Copies a plain object. Anything else stays, so that the check of options can refuse it. */
 function shallowCopy(options: object): object {
   const isPlain = Reflect.getPrototypeOf(options) === Object.prototype;
   return isPlain ? { ...options } : options;

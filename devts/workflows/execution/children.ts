@@ -18,7 +18,7 @@ import type { Journal } from "./journal.ts";
 /** Interval at which a run checks whether its full outbox has room for a call, in ms. */
 const OUTBOX_CHECK = 5_000;
 
-/** What names a run for its children. */
+/** The fields that identify a run for its children. */
 export interface Parent {
   readonly id: string;
   readonly nonce: string;

@@ -1,4 +1,4 @@
-/** What an execution needs from the object of its run. Each part of the execution picks the members that it uses. */
+/** The interface between an execution and the object of its run. Each part of the execution picks the members that it uses. */
 import type { KeyStore, ObjectContext } from "@devts/node/objects/internal";
 import type { Published } from "../../work/attempts/published.ts";
 import type { Origin } from "../rows.ts";

@@ -56,7 +56,7 @@ type State =
   | { readonly name: "aborted"; readonly outcome: Outcome };
 
 /**
- * What an execution may do, in any state. It only moves down this list.
+ * The rights of an execution, in any state. Its role only moves down this list.
  *
  * - `owner`: it stores rows, and begins steps.
  * - `detached`: the run has another owner. The running steps go on, and the function sees their ends.
@@ -64,7 +64,7 @@ type State =
  */
 type Role = "owner" | "detached" | "stopped";
 
-/** What follows a round of `advance`. Times are in ms since 1970. */
+/** The result of a round of `advance`. Times are in ms since 1970. */
 type Next =
   /** Something has changed, so another round follows at once. */
   | { readonly name: "again" }
@@ -79,11 +79,11 @@ export interface Outcome {
   readonly state: Exclude<RunState, "running">;
   readonly value?: StoredValue;
   readonly error?: RunError;
-  /** What the function has thrown. */
+  /** The value that the function has thrown. */
   readonly thrown?: unknown;
 }
 
-/** What a replay has got from `step.patched`, without the retired patches. */
+/** The answers that a replay has got from `step.patched`, without the retired patches. */
 export interface Branches {
   readonly answers: readonly (readonly [name: string, isPatched: boolean])[];
   /** `false` if the function has not asked for all steps of the history. */

@@ -26,7 +26,7 @@ let inspected: unknown = null;
 let isRacing = false;
 /** The races of the function whose turn runs. */
 let current: Races | null = null;
-/** Number of promises that have been watched. It tells which of them existed at a use. */
+/** Number of promises that have been watched. It shows which of them existed at a use. */
 let watched = 0;
 
 /** What the function of a run has done with a promise. */

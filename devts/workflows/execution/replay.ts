@@ -19,7 +19,7 @@ export class Replay {
   readonly storedOrder: number;
   /** The rows that the function has not asked for yet. */
   readonly #unasked = new Map<string, StepRow>();
-  /** How often the function has used each name. */
+  /** Number of uses of each name. */
   readonly #counts = new Map<string, number>();
   /** The first step that the function has asked for, and that the history lacks. */
   #firstNew: Call | null = null;

@@ -138,7 +138,7 @@ export class Scheduler {
       advice.cancelled(call);
       journal.end(call, { error: CANCELLED, isCancelled: true });
     }
-    // The shielded steps begin or wait anew.
+    // The shielded steps begin or wait again.
     this.#asked = [...journal.open];
     attempts.clearReady();
     children.clear();

@@ -1,7 +1,7 @@
 /**
  * Gives the function of a run its turns. A **turn** is a task of the event loop that starts the function or settles one
  * step, together with the microtasks that follow. The tasks of one batch follow each other directly, so no other code
- * runs while `isActive` is true. That tells the function from the code inside its steps.
+ * runs while `isActive` is true. That distinguishes the function from the code inside its steps.
  */
 import type { Scope } from "@devts/node";
 import { outsideRequest, TEST_TIME } from "@devts/node/internal";

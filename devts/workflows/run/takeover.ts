@@ -3,7 +3,7 @@
  *
  * - Blocked runs, as other code comes with another process.
  * - Runs that were executing on a server whose clock was ahead. Their alarms say "now" by that clock. Such an alarm is
- *   **marked** by its last digits, so that the index tells it from the end of a sleep. One sleep in a thousand ends at such
+ *   **marked** by its last digits, so that the index distinguishes it from the end of a sleep. One sleep in a thousand ends at such
  *   a time too. Its run is replayed, and sleeps on.
  */
 import type { Scope } from "@devts/node";
