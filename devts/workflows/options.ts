@@ -62,6 +62,12 @@ export const LIMITS: Limits = {
   partitions: 64,
 };
 
+/** Returns true if less than half of the heap is used. */
+export function hasSpareHeap(): boolean {
+  const heap = getHeapStatistics();
+  return heap.used_heap_size < heap.heap_size_limit / 2;
+}
+
 export const STEP_OPTIONS: OptionNames<StepOptions> = {
   attempts: true,
   backoff: true,

@@ -142,6 +142,18 @@ export class RunLog {
     );
   }
 
+  /** Warns if the answer of a child has taken a history beyond half of its limit, or beyond that limit. Sizes are in bytes. */
+  answered(run: string, before: number, after: number, limit: number): void {
+    if (![limit / 2, limit].some((mark) => before <= mark && mark < after)) {
+      return;
+    }
+    this.#scope.logger.warn(
+      `the results of its children have grown the run ${
+        quoted(run)
+      } to ${after} bytes. Above ${limit}, it fails as soon as it starts further work: store large results elsewhere`,
+    );
+  }
+
   /** Reports what a retry does not repair. */
   retried(run: string, note: string): void {
     this.#failures.warn("retried", `the run ${quoted(run)}: ${note}`);

@@ -27,6 +27,7 @@ import {
 import type { OutboxPump } from "../../work/outbox/pump.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
 import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
+import { awaitedDepth } from "../depth.ts";
 import { WorkflowError } from "../errors.ts";
 import { RESULT_OPTIONS, SEND_OPTIONS, START_OPTIONS } from "../options.ts";
 import { FILTERS, RUN } from "../rows.ts";
@@ -159,10 +160,14 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     id: string,
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<R> {
+    const depth = awaitedDepth();
     return this.#call("await", id, [options], async () => {
       const { scope, payloads } = this.#context;
       warnOfUnknown(scope.logger, options, RESULT_OPTIONS);
-      const end = await this.#found(id, () => this.#end(id, options.signal));
+      const end = await this.#found(
+        id,
+        () => this.#end(id, depth, options.signal),
+      );
       // The application names the type of the result.
       if (end?.value) return readValue(payloads, end.value) as R;
       throw this.#errorOf(id, end);
@@ -170,7 +175,11 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
   }
 
   /** Resolves once a run has ended, or to `null` once there is none. */
-  async #end(id: string, signal: AbortSignal | undefined): Promise<RunEvent> {
+  async #end(
+    id: string,
+    depth: number,
+    signal: AbortSignal | undefined,
+  ): Promise<RunEvent> {
     const { scope, runners, timeout } = this.#context;
     signal?.throwIfAborted();
     if (scope.signal.aborted) throw this.#closed();
@@ -195,7 +204,11 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     };
     const abort = (): void => reject(signal?.reason);
     using _watch = watchSourceOf(runners)?.watch(RUN + id, {
-      start: see,
+      start: (state) => {
+        // Each new owner must learn the depth. If this call fails, the watch starts again on the next one.
+        if (depth > 0) runners.get(RUN + id).summary(depth).catch(() => {});
+        see(state);
+      },
       event: see,
       failed: reject,
     });

@@ -8,9 +8,11 @@ import { digestOf, tagOf, uuidOf } from "../../work/attempts/receipts.ts";
 import { retryAfter, verdictOf } from "../../work/attempts/retries.ts";
 import { TimedCall } from "../../work/attempts/timed_call.ts";
 import type { AttemptEnd } from "../../work/attempts/metrics.ts";
+import { awaitingAt } from "../depth.ts";
 import {
   isUnderWay,
   type Origin,
+  RUN,
   type StoredValue,
   titleOfStep,
 } from "../rows.ts";
@@ -110,13 +112,14 @@ export class Attempt {
   }
 
   async run(): Promise<Attempted> {
-    const { scope: { clock }, rules, attempts } = this.#context;
+    const { scope: { clock }, rules, attempts, lanes } = this.#context;
     const { runTimeout = rules.runTimeout } = this.#call.request.options;
     const aborted = { end: "aborted", attempts: this.#before } as const;
     if (this.#isAborted) return aborted;
     const start = clock.now();
     this.#mustRun = false;
     const cancelAbort = this.#earlyAbort && this.#abortLater(this.#earlyAbort);
+    const depth = lanes.memory.depthBelow(RUN + this.#run);
     let attempted: Attempted;
     try {
       const result = await this.#timed.run(
@@ -124,7 +127,7 @@ export class Attempt {
           this.#timed.call(
             this.#context,
             this.#isRepeated,
-            (isAgain) => this.#handle(isAgain),
+            (isAgain) => awaitingAt(depth, () => this.#handle(isAgain)),
           ),
         runTimeout,
       );

@@ -1,8 +1,11 @@
 /** Counts the runs that execute on this node, and warns if they keep all others waiting. */
 import type { Scope } from "@devts/node";
+import { warnEvery } from "@devts/node/internal";
 
 /** Time for which the limit must hold without a change, in ms. */
 const STALLED = 10_000;
+/** Interval of the warning about runs that evict each other, in ms. */
+const CROWDED = 600_000;
 
 export class Saturation {
   readonly #scope: Scope;
@@ -40,6 +43,16 @@ export class Saturation {
           STALLED / 1000
         } s: store large results elsewhere, await other runs with step.call(), or add servers`,
       ));
+  }
+
+  /** Notes that a run which awaits children is evicted for lack of memory. */
+  crowded(): void {
+    warnEvery(
+      this.#scope,
+      CROWDED,
+      "crowded runs",
+      "runs that await children do not fit into memory together, so the answers of their children load and replay them: store large results elsewhere, or add servers",
+    );
   }
 
   /** Notes that a run has ended, or waits. */

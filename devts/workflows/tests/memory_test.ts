@@ -1,12 +1,12 @@
 /** Large runs take bounded memory, and are listed and deleted unread. */
-import { assert, assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
 import { memoryRegisters } from "@devts/node/coordination";
 import { eventually } from "../../../node/tests/_support.ts";
-import { type Step, workflow } from "../mod.ts";
+import { type Step, type Workflow, workflow } from "../mod.ts";
 import { testRule } from "./_faults.ts";
 import { DAY, HOUR, idsOf, Lab } from "./_lab.ts";
 
@@ -60,6 +60,65 @@ testRule("large runs that rest are evicted early", async (lab) => {
   for (let n = 0; n < 20; n++) await flow.get(`${n}`);
   assert(flow.counters.objects <= 3, `${flow.counters.objects} are in memory`);
 }, { file: "workflow.ts", code: "rules.maxMemory,", fault: "Infinity," });
+
+Deno.test("large runs whose steps await each other all end, and few execute at once", async () => {
+  await using lab = new Lab();
+  const gate = Promise.withResolvers<void>();
+  const text = "x".repeat(SIZE);
+  let [running, most] = [0, 0];
+  const flow: Workflow<[number, string], void> = await lab.deploy(
+    (step, [levels]: [number, string]) =>
+      step.do("part", async () => {
+        most = Math.max(most, ++running);
+        await gate.promise;
+        if (levels > 1) await flow.result(await flow.start([levels - 1, text]));
+        running--;
+      }),
+    {},
+    { maxMemory: 3 * SIZE },
+  );
+  for (let n = 0; n < 12; n++) {
+    flow.result(await flow.start([3, text])).catch(() => {});
+  }
+  gate.resolve();
+  await eventually(() => flow.counters.doneRuns === 36);
+  assert(most <= 3 * 3, `${most} have executed at once`);
+});
+
+testRule(
+  "large runs that await children are evicted later, and with a warning",
+  async (lab) => {
+    const flow: Workflow<string, unknown> = await lab.deploy(
+      (step, text: string): Promise<unknown> =>
+        text ? step.call("part", flow, "") : step.waitFor("go"),
+      { idle: HOUR },
+      { maxMemory: SIZE },
+    );
+    for (const warnings of [0, 0, 0, 1]) {
+      await flow.start("x".repeat(SIZE));
+      await lab.clock.advance(0);
+      assertEquals(lab.log.of("warn").length, warnings);
+    }
+    assertEquals(flow.counters.objects, 3 + 4);
+  },
+  { file: "workflow.ts", code: "= hasSpareHeap;", fault: "= () => false;" },
+);
+
+Deno.test("the log warns as the answers of children fill a history", async () => {
+  await using lab = new Lab();
+  const flow: Workflow<boolean, unknown> = await lab.deploy(
+    async (step, isPart: boolean): Promise<unknown> => {
+      if (isPart) return new Uint8Array(SIZE);
+      return (await Promise.all(
+        [1, 2, 3, 4].map(() => step.call("part", flow, true)),
+      )).length;
+    },
+    {},
+    { maxBytes: 3 * SIZE },
+  );
+  assertEquals(await flow.result(await flow.start(false)), 4);
+  assertMatch(lab.log.of("warn").join(), /to 2\d{5} bytes.* to 3\d{5} bytes/);
+});
 
 Deno.test("maxExecuting limits the runs of a server", async () => {
   await using lab = new Lab();
