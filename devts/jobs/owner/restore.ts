@@ -10,9 +10,19 @@ import {
 } from "@devts/node/objects/internal";
 import { propertiesOf } from "@devts/node/internal";
 import { RECEIPT } from "../../work/outbox/receipt.ts";
-import { ABORTED, JOB, PAUSED, REPLACED, SCHEDULE, WORKER } from "../rows.ts";
+import {
+  ABORTED,
+  JOB,
+  PAUSED,
+  REPLACED,
+  RESTORED,
+  SCHEDULE,
+  WORKER,
+  type WorkerName,
+} from "../rows.ts";
 import { type Entry, type Finished, readEntry } from "./entry.ts";
 import { weightOf } from "./limits.ts";
+import { parseWorker } from "./worker_table.ts";
 
 /** Matches the row of a job that a schedule has added. */
 const SCHEDULED = /^job\/(.*)@\d{4}-\d\d-\d\dT[\d:.]+Z$/s;
@@ -31,13 +41,13 @@ function isEmpty(names: readonly string[]): boolean {
 }
 
 function merge(present: Rows, restored: Rows, codec: Codec): Rows {
-  // The workers of the backup are gone, so their jobs wait again. Its outbox is that of another database.
-  const rows = new Map(
-    restored.entries().filter(([name]) =>
-      ![WORKER, ABORTED, REPLACED].some((kind) => name.startsWith(kind)) &&
-      name !== RECEIPT
-    ),
-  );
+  const rows = new Map<string, Uint8Array>();
+  for (const [name, value] of restored) {
+    if (name.startsWith(ABORTED) || name.startsWith(REPLACED)) continue;
+    // The outbox of the backup is that of another database.
+    if (name === RECEIPT) continue;
+    rows.set(name.startsWith(WORKER) ? restoredWorker(name) : name, value);
+  }
   for (const [name, value] of present) {
     if (name === PAUSED || name === RECEIPT) rows.set(name, value);
     else if (name.startsWith(SCHEDULE)) {
@@ -45,6 +55,14 @@ function merge(present: Rows, restored: Rows, codec: Codec): Rows {
     }
   }
   return rows;
+}
+
+/** Renames the row of a worker, which is gone or has other jobs by now. The owner then takes its jobs back, as repeats. */
+function restoredWorker(row: string): string {
+  const [node, process, number] = parseWorker(row.slice(WORKER.length));
+  if (process === RESTORED) return row;
+  const name: WorkerName = [`${node} ${process}`, RESTORED, number];
+  return WORKER + JSON.stringify(name);
 }
 
 /** Returns the application's schedule. If its times are those of the backup, it continues where that stopped. */

@@ -153,6 +153,8 @@ export class GroupRows {
         const entry = window.admit(position, task.time, copyOf(task.record));
         entry.isRevived = isRevived;
         if (lease) leased(entry, lease);
+        // A restore has removed its worker, which may have begun it.
+        else if (state >= 2) this.setTries(position, entry);
       }
     }
     const prefix = prefixOf(PARKED, this.#name);
