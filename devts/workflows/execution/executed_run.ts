@@ -1,11 +1,20 @@
 /** The interface between an execution and the object of its run. Each part of the execution picks the members that it uses. */
 import type { KeyStore, ObjectContext } from "@devts/node/objects/internal";
 import type { Published } from "../../work/attempts/published.ts";
-import type { Origin } from "../rows.ts";
+import type { Origin, StoredValue } from "../rows.ts";
 import type { Inbox } from "../run/inbox.ts";
 import type { OwnSteps } from "../run/own_steps.ts";
 import type { RemoteSteps } from "../run/remote_steps.ts";
-import type { RunError } from "../types.ts";
+import type { RunError, RunState } from "../types.ts";
+
+/** The end of an execution. */
+export interface Outcome {
+  readonly state: Exclude<RunState, "running">;
+  readonly value?: StoredValue;
+  readonly error?: RunError;
+  /** The value that the function has thrown. */
+  readonly thrown?: unknown;
+}
 
 /** The run, as its execution uses it. */
 export interface ExecutedRun {

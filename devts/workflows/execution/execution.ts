@@ -24,14 +24,14 @@
  *
  * `../README.md` names the parts of an execution, and has the reason for each rule.
  */
-import { OVERDUE, type StepRow, type StoredValue } from "../rows.ts";
+import { OVERDUE, type StepRow } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
-import type { RunError, RunState } from "../types.ts";
+import type { RunError } from "../types.ts";
 import { Advice, SUCCESSOR } from "./advice.ts";
 import { Attempts } from "./attempts.ts";
 import { type Call, isChild, isDo } from "./calls.ts";
 import { Children } from "./children.ts";
-import type { ExecutedRun } from "./executed_run.ts";
+import type { ExecutedRun, Outcome } from "./executed_run.ts";
 import { Invocation, ONLY_STEPS } from "./invocation.ts";
 import { Journal } from "./journal.ts";
 import type { KeyedRow } from "./patches.ts";
@@ -73,15 +73,6 @@ type Next =
   /** No step runs, so the run can be evicted until the next event or this time. */
   | { readonly name: "suspend"; readonly until: number }
   | { readonly name: "end"; readonly outcome: Outcome };
-
-/** The end of an execution. */
-export interface Outcome {
-  readonly state: Exclude<RunState, "running">;
-  readonly value?: StoredValue;
-  readonly error?: RunError;
-  /** The value that the function has thrown. */
-  readonly thrown?: unknown;
-}
 
 /** The answers that a replay has got from `step.patched`, without the retired patches. */
 export interface Branches {

@@ -23,8 +23,7 @@ import {
   type Request,
   stepOf,
 } from "./calls.ts";
-import type { ExecutedRun } from "./executed_run.ts";
-import type { Outcome } from "./execution.ts";
+import type { ExecutedRun, Outcome } from "./executed_run.ts";
 import type { Journal } from "./journal.ts";
 import type { KeyedRow } from "./patches.ts";
 import { Races } from "./races.ts";

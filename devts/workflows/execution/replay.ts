@@ -7,7 +7,7 @@ import type { KeyStore } from "@devts/node/objects/internal";
 import { lastOrderOf, STEP, type StepRow, titleOf } from "../rows.ts";
 import type { RunError } from "../types.ts";
 import type { Call } from "./calls.ts";
-import type { Outcome } from "./execution.ts";
+import type { Outcome } from "./executed_run.ts";
 import { type KeyedRow, Patches, type Place } from "./patches.ts";
 
 /** Number of steps that the error of a blocked run names. */
