@@ -199,3 +199,28 @@ Deno.test("three replicas list and expire large runs, and none keeps their rows"
   }
   assertEquals(made, 12);
 });
+
+testRule(
+  "the copies of arguments have a limit, which counts only open calls",
+  async (lab) => {
+    const page = ["x".repeat(SIZE)];
+    const flow: Workflow<string | string[], void> = await lab.deploy(
+      async (step, how: string | string[]): Promise<void> => {
+        if (Array.isArray(how)) return;
+        const calls = [];
+        for (let n = 0; n < 4; n++) {
+          calls.push(step.call("part", flow, page));
+          if (how === "in turn") await Promise.all(calls);
+        }
+        await Promise.all(calls);
+      },
+      {},
+      { maxBytes: 3 * SIZE, maxOpenCalls: 1 },
+    );
+    await flow.result(await flow.start("in turn"));
+    assertEquals(lab.log.of("warn"), []);
+    await flow.result(await flow.start("at once"));
+    assertMatch(lab.log.of("warn").join(), /arguments are not copied/);
+  },
+  { file: "invocation.ts", code: "!this.#copies.add(call)", fault: "false" },
+);

@@ -510,7 +510,7 @@ function twoWaits(
     ask: () => Waiting,
     step: Step,
   ) => Promise<Awaited<Waiting>[]>,
-  expected: readonly number[],
+  expected: number[],
   options: WorkflowOptions = {},
 ): Scenario {
   return async (lab) => {
