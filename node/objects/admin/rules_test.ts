@@ -458,7 +458,7 @@ const RULES: Readonly<
       await assertRejects(
         () => source.run({ kind: "export" }),
         RangeError,
-        "use devts 0.5.0",
+        "too old for the servers",
       );
     },
     fault: { file: "tasks.ts", code: 'name === ""', fault: "false" },

@@ -166,7 +166,7 @@ async function exportPage(
   if (name === "") {
     // The command of 0.4.0 reads no pieces, outboxes or coordinations.
     throw new RangeError(
-      "this version of the command is too old for the servers: use devts 0.5.0 or later",
+      "this version of the command is too old for the servers: use the version that they run",
     );
   }
   const id = `${own.quorum.partition}/${own.quorum.epoch}/${name}`;
