@@ -16,14 +16,19 @@ import { type Step, workflow } from "@devts/devts/workflows";
 import { TestDatabase } from "../devts/postgres/_database.ts";
 import { POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { eventually } from "../node/tests/_support.ts";
-import { CENTURY, databaseWith, RICH, unpack } from "./harness/_stored.ts";
+import {
+  CENTURY,
+  checkLongQueue,
+  databaseWith,
+  range,
+  RICH,
+  unpack,
+} from "./harness/_stored.ts";
 
 const MESSAGES = 3_000;
 /** The consumer has handled the messages before this position, except for the dead letter. */
 const HANDLED = 1_000;
 const DEAD_LETTER = 7;
-/** Number of jobs in the long queue. Each hundredth is ready and has an ordering key; the others are delayed. */
-const REMINDERS = 21_000;
 
 /** What differs between the stored copies. */
 interface Copy {
@@ -36,10 +41,6 @@ interface Copy {
 /** The SQLite file, and its backup. */
 const ALONE: Copy = { cursor: "2990-1cb95ptsoz", hasOutbox: false };
 const DUMP: Copy = { cursor: "2990-20v1jysvdf", hasOutbox: true };
-
-function range(from: number, to: number): number[] {
-  return Array.from({ length: to - from }, (_, n) => from + n);
-}
 
 /** Returns the function of the stored runs. In 0.5.0, the step "fragile" of the run "failed" threw. */
 function flowOf(executed: string[]) {
@@ -132,17 +133,6 @@ async function checkTopic({ orders }: Server, copy: Copy): Promise<void> {
     [DEAD_LETTER, ...range(HANDLED, end)],
   );
   assertEquals(await orders.publish("new"), end);
-}
-
-async function checkLongQueue({ reminders }: Server): Promise<void> {
-  const serial = range(0, REMINDERS / 100).map((n) => n * 100);
-  const { ready, delayed } = await reminders.stats();
-  assertEquals([ready, delayed], [serial.length, REMINDERS - serial.length]);
-  assertEquals((await reminders.get("r20999"))?.data, 20_999);
-  const ran: number[] = [];
-  await using _worker = reminders.work((n) => ran.push(n));
-  await reminders.result(`r${serial.at(-1)}`);
-  assertEquals(ran, serial);
 }
 
 /** An object has published five jobs into a queue with room for two. */

@@ -1,5 +1,6 @@
 /** The data that released versions have stored in `testdata/`. */
 import { assert, assertEquals } from "@std/assert";
+import type { Jobs } from "@devts/devts/jobs";
 import { KeyedObject, type Objects } from "@devts/devts/objects";
 import { Postgres, POSTGRES_BIN } from "./_postgres.ts";
 
@@ -13,6 +14,8 @@ export const RICH = {
   bytes: new Uint8Array([0, 255]),
   none: null,
 };
+/** Number of jobs in the long queue. Each hundredth is ready and has an ordering key; the others are delayed. */
+const REMINDERS = 21_000;
 const KEYS = [
   "lobby",
   "küche ☕",
@@ -84,4 +87,23 @@ export async function checkRooms(
     const lines = [...ROOM.lines, "new"];
     assertEquals(await rooms.get(key).read(), { ...ROOM, lines });
   }));
+}
+
+/** Checks that a long queue has all its jobs, and keeps the order of its key. */
+export async function checkLongQueue(
+  { reminders }: { readonly reminders: Jobs<number, number> },
+): Promise<void> {
+  const serial = range(0, REMINDERS / 100).map((n) => n * 100);
+  const { ready, delayed } = await reminders.stats();
+  assertEquals([ready, delayed], [serial.length, REMINDERS - serial.length]);
+  assertEquals((await reminders.get("r20999"))?.data, 20_999);
+  const ran: number[] = [];
+  await using _worker = reminders.work((n) => ran.push(n));
+  await reminders.result(`r${serial.at(-1)}`);
+  assertEquals(ran, serial);
+}
+
+/** Returns the integers from `from` to before `to`. */
+export function range(from: number, to: number): number[] {
+  return Array.from({ length: to - from }, (_, n) => from + n);
 }
