@@ -26,7 +26,7 @@ import {
   typeParametersOf,
 } from "./shapes.ts";
 
-/** Whether the application gets a value from devts, or hands it to devts. */
+/** The direction of a value: the application receives it from devts, or provides it. */
 type Flow = "received" | "provided";
 /** The same thing in the release, and in this checkout. */
 type Pair<T> = readonly [before: T, after: T];
@@ -195,7 +195,7 @@ export class Comparison {
     const cases = map(types, (type) => type.isUnion() ? type.types : [type]);
     const [lost, gained] = this.#unmatched(cases, flow);
     if ((flow === "received" ? gained : lost).length === 0) return [];
-    // One case has changed, so its members tell more.
+    // One case has changed, so the report can name its member.
     if (lost.length === 1 && gained.length === 1) {
       return zip([lost, gained]).flatMap((pair) => this.#types(at, pair, flow));
     }

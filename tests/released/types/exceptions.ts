@@ -1,7 +1,7 @@
 /**
  * The changes of types that the comparison reports, although all programs of the previous release still compile.
  *
- * For example, it cannot tell whether a rewritten conditional type has the same results. Show that with a program in
+ * For example, it cannot decide whether a rewritten conditional type has the same results. Show that with a program in
  * `tests/_released_types.ts`. An entry that is no longer reported fails the run.
  */
 

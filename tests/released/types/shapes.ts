@@ -21,7 +21,7 @@ export interface Formula {
 export const NAMED: ts.SymbolFlags = ts.SymbolFlags.Interface |
   ts.SymbolFlags.Class | ts.SymbolFlags.TypeAlias;
 
-// The compiler tells its kinds of types apart by flags, and exports no guards for most. Hence the casts in this file.
+// The compiler marks the kind of a type with flags, and exports few guards. So this file casts after it has read them.
 function hasObjectFlag(type: ts.Type, flag: ts.ObjectFlags): boolean {
   return (type.flags & ts.TypeFlags.Object) !== 0 &&
     ((type as ts.ObjectType).objectFlags & flag) !== 0;
