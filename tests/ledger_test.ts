@@ -1,6 +1,6 @@
 /** A ledger of objects, published events and workflows keeps its total through kills, live backups and moves. */
 import { isDeepStrictEqual } from "node:util";
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { propertiesOf } from "@devts/node/internal";
 import {
   PgBouncer,
@@ -11,12 +11,11 @@ import {
 import { eventually } from "../node/tests/_support.ts";
 import { ROOT } from "../tools/members.ts";
 import { CommandProcess } from "./harness/command_process.ts";
-import { checkoutOf } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 
 const PROGRAM = new URL("harness/ledger_program.ts", import.meta.url).pathname;
-const CLI = new URL("../devts/cli/mod.ts", import.meta.url).pathname;
 const RUN = ["run", "-A", "--no-check"];
-const OLD = await checkoutOf("0.5.0");
+const OLD = await checkoutOf(PREVIOUS);
 
 /** A process of the bank. */
 class Server extends CommandProcess {
@@ -46,10 +45,16 @@ class Server extends CommandProcess {
   }
 
   /** Runs the command line, and returns its warnings. */
-  async devts(...args: string[]): Promise<unknown> {
+  devts(...args: string[]): Promise<unknown> {
+    return this.devtsOf(ROOT, ...args);
+  }
+
+  /** Does so with the command line of a checkout. */
+  async devtsOf(root: URL, ...args: string[]): Promise<unknown> {
+    const cli = new URL("devts/cli/mod.ts", root).pathname;
     const join = ["--join", String(await this.ask("address"))];
     const output = await new Deno.Command(Deno.execPath(), {
-      args: [...RUN, CLI, ...args, ...join, "--cluster", "bank", "--json"],
+      args: [...RUN, cli, ...args, ...join, "--cluster", "bank", "--json"],
     }).output();
     const decoder = new TextDecoder();
     assert(output.success, decoder.decode(output.stderr));
@@ -143,25 +148,29 @@ Deno.test({
   }
 });
 
-Deno.test({
-  name:
-    "a backup of a server of 0.5.0 says that it is no snapshot, and restores",
-  ignore: OLD === null,
-}, async () => {
-  await using stack = new AsyncDisposableStack();
-  const folder = await Deno.makeTempDir();
-  stack.defer(() => Deno.remove(folder, { recursive: true }));
-  const file = `${folder}/bank.devts`;
-  const old = stack.use(new Server([`${folder}/old.db`], OLD ?? ROOT));
-  await old.load();
-  await old.ask("stop");
-  const acknowledged = await old.list("started");
-  await old.audit(acknowledged);
-  assertMatch(
-    String(await old.devts("backup", file)),
-    /no snapshot, as the server "\w+" runs a version before 0\.6\.0.*--freeze/,
-  );
-  const server = stack.use(new Server([`${folder}/new.db`]));
-  await server.devts("restore", file);
-  await server.audit(acknowledged);
-});
+for (
+  const [version, from, to] of [[PREVIOUS, OLD, ROOT], [
+    "this version",
+    ROOT,
+    OLD,
+  ]] as const
+) {
+  Deno.test({
+    name:
+      `a live backup of a server of ${version} is a snapshot, which the other release writes and restores`,
+    ignore: OLD === null,
+  }, async () => {
+    assert(from && to);
+    await using stack = new AsyncDisposableStack();
+    const folder = await Deno.makeTempDir();
+    stack.defer(() => Deno.remove(folder, { recursive: true }));
+    const file = `${folder}/bank.devts`;
+    const source = stack.use(new Server([`${folder}/source.db`], from));
+    const acknowledged = await source.load();
+    assertEquals(await source.devtsOf(to, "backup", file), undefined);
+    await source.kill();
+    const target = stack.use(new Server([`${folder}/target.db`], to));
+    await target.devtsOf(to, "restore", file);
+    await target.audit(acknowledged);
+  });
+}

@@ -1,4 +1,4 @@
-/** A server of the previous release has no logs. It keeps those of this one, and readers learn why it cannot answer. */
+/** After a rollback of devts and of the application, a class has no log. The old server keeps the entries, and readers learn why it cannot answer. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Node } from "@devts/devts";
 import {
@@ -7,10 +7,10 @@ import {
   ObjectError,
   objects,
 } from "@devts/devts/objects";
-import { checkoutOf } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 import { joinReleased, serverOf } from "./harness/values_program.ts";
 
-const root = await checkoutOf("0.5.0");
+const root = await checkoutOf(PREVIOUS);
 
 /** The next version of that program's class. */
 class Describer extends LogObject<string> {
@@ -31,7 +31,7 @@ function use(node: Node): LogObjects<Describer> {
 
 Deno.test({
   name:
-    "0.5.0 changes a key with a log and keeps that, and its readers fail loudly",
+    `${PREVIOUS} changes a key with a log and keeps that, and its readers fail loudly`,
   ignore: root === null,
   async fn() {
     assert(root !== null);

@@ -3,12 +3,12 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { BacklogServer } from "./harness/backlog_server.ts";
-import { checkoutOf } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 
 /** Enough for a long queue. */
 const JOBS = 22_000;
 const MEGABYTES = 3;
-const OLD = await checkoutOf("0.5.0");
+const OLD = await checkoutOf(PREVIOUS);
 const version4 = await checkoutOf("0.4.0");
 
 /** Fails unless a server has all data, and the jobs of one moment. */
@@ -49,13 +49,13 @@ Deno.test({
       await assertRestored(target);
     });
 
-    await test.step("into a server of 0.5.0", async () => {
+    await test.step(`into a server of ${PREVIOUS}`, async () => {
       await using target = new BacklogServer(`${folder}/old.db`, old);
       await target.devts(["restore", file]);
       await assertRestored(target);
     });
 
-    await test.step("over a long queue, from the file and with the command of 0.5.0", async () => {
+    await test.step(`over a long queue, from the file and with the command of ${PREVIOUS}`, async () => {
       await source.ask("fill", 1_000);
       await assertRejects(
         () => source.devts(["restore", file]),
@@ -66,7 +66,7 @@ Deno.test({
       await assertRestored(source);
     });
 
-    await test.step("with the jobs in its outbox, by both commands and into a server of 0.5.0", async () => {
+    await test.step(`with the jobs in its outbox, by both commands and into a server of ${PREVIOUS}`, async () => {
       const before = await source.ask("state");
       const [first, last, waiting] = Array.isArray(before) ? before : [];
       // A frozen queue takes no rows.
@@ -110,7 +110,7 @@ Deno.test({
       await assertRejects(
         () => source.devts(args),
         Error,
-        "Upgrade all servers to 0.5.0 first",
+        `Upgrade all servers to ${PREVIOUS} first`,
       );
     }
     const target = stack.use(new BacklogServer(`${folder}/new.db`));
@@ -118,7 +118,7 @@ Deno.test({
     await assertRejects(
       () => target.devts(["backup", file, "--freeze"], old),
       Error,
-      "use devts 0.5.0 or later",
+      "too old for the servers",
     );
     assertEquals([await source.ask("state"), await target.ask("state")], [
       state,

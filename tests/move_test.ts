@@ -20,7 +20,7 @@ import { inParallel } from "@devts/node/internal";
 import { TestDatabase } from "../devts/postgres/_database.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { ObjectsCluster } from "./harness/_objects_cluster.ts";
-import { checkoutOf } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 
 const COUNT = Number(Deno.env.get("KEYS") || 2_000);
 const KEYS = Array.from({ length: COUNT }, (_, n) => `account ${n}`);
@@ -223,7 +223,7 @@ Deno.test({
       await assertRejects(
         () => run(...args),
         Error,
-        'runs on node "caller". Upgrade all servers to 0.5.0 first',
+        `runs on node "caller". Upgrade all servers to ${PREVIOUS} first`,
       );
     }
     assertEquals(await cluster.node("n0").order("add", "one", 1), [1, 1]);

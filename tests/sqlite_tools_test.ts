@@ -5,11 +5,13 @@
 import { DatabaseSync } from "node:sqlite";
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { ROOT } from "../tools/members.ts";
-import { checkoutOf } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 
 const PROGRAM =
   new URL("harness/sqlite_server_program.ts", import.meta.url).pathname;
+/** It knows no lock file, so it can open a file that is in use. */
 const OLD = await checkoutOf("0.5.0");
+const previous = await checkoutOf(PREVIOUS);
 const IN_USE = /^refused: Cannot \w+ \S+: another process has it open/;
 const NOT_OWN = /^refused: Cannot write \S+: another (process|server) has/;
 const PYTHON = new Deno.Command("sh", { args: ["-c", "command -v python3"] })
@@ -229,6 +231,22 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
     assertEquals(await second.ask("set b"), "done");
     assertMatch((await site.start()).state, IN_USE);
     assertEquals(await site.keysAfterCrash(), ["a", "b"]);
+  });
+
+  Deno.test({
+    name: `${name}: a server and one of ${PREVIOUS} respect each other's lock`,
+    ignore: previous === null,
+    async fn() {
+      const old = (): string[] => deno(previous ?? ROOT, "-A");
+      await using site = new Site(runtime);
+      const first = await site.first();
+      assertMatch((await site.start(old)).state, IN_USE);
+      await first.ask("close");
+      const second = await site.start(old);
+      assertMatch((await site.start()).state, IN_USE);
+      assertEquals(await second.ask("set b"), "done");
+      assertEquals(await site.keysAfterCrash(), ["a", "b"]);
+    },
   });
 
   Deno.test({

@@ -1,4 +1,4 @@
-/** A web tier of this version calls a method that its workers of 0.5.0 lack. */
+/** A web tier of this version calls a method that its workers of the previous release lack. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { KeyedObject, ObjectError, objects } from "@devts/devts/objects";
@@ -6,9 +6,9 @@ import { sessions } from "@devts/devts/sessions";
 import { postgres } from "@devts/devts/storage/postgres";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { eventually, Log } from "../node/tests/_support.ts";
-import { checkoutOf } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 
-const root = await checkoutOf("0.5.0");
+const root = await checkoutOf(PREVIOUS);
 /** Enough keys for each worker to own some. */
 const KEYS = Array.from({ length: 40 }, (_, n) => `key${n}`);
 
@@ -18,7 +18,7 @@ class Room extends KeyedObject {
   }
 }
 
-/** Starts a worker of 0.5.0. Disposing drains it. */
+/** Starts a worker of the previous release. Disposing drains it. */
 async function worker(...args: string[]): Promise<AsyncDisposable> {
   assert(root);
   const child = new Deno.Command(Deno.execPath(), {
@@ -42,7 +42,7 @@ async function worker(...args: string[]): Promise<AsyncDisposable> {
 
 Deno.test({
   name:
-    "beside workers of 0.5.0, a missing method fails at once, and waits once one of them has it",
+    `beside workers of ${PREVIOUS}, a missing method fails at once, and waits once one of them has it`,
   ignore: root === null || !POSTGRES_BIN,
   async fn() {
     await using database = await Postgres.start();

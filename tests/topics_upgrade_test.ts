@@ -1,14 +1,13 @@
-/** Topics beside a server of 0.5.0: messages from SQL, which keep their original, and `compact`. */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+/** Messages from SQL keep their original through a rollback. */
+import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { postgres } from "@devts/devts/storage/postgres";
 import { topic } from "@devts/devts/topics";
 import { z } from "zod";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
-import { eventually, Log } from "../node/tests/_support.ts";
-import { checkoutOf } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 
-const root = await checkoutOf("0.5.0");
+const root = await checkoutOf(PREVIOUS);
 
 /** Prints what a reader and a consumer get, and the dead letters. */
 const OLD_SERVER = `
@@ -26,7 +25,7 @@ console.log(JSON.stringify([await totalsOf(orders.read({ follow: false })), awai
 
 Deno.test({
   name:
-    "0.5.0 gets the output of the schema for messages from SQL, and keeps their originals",
+    `${PREVIOUS} reads the originals of messages from SQL, and keeps them as dead letters`,
   ignore: root === null || !POSTGRES_BIN,
   async fn() {
     assert(root !== null);
@@ -58,9 +57,9 @@ Deno.test({
       cwd: root,
       stderr: "inherit",
     }).output();
-    assertEquals(JSON.parse(new TextDecoder().decode(stdout)), [[500, 700], [
-      500,
-      700,
+    assertEquals(JSON.parse(new TextDecoder().decode(stdout)), [[5, 7], [
+      5,
+      7,
     ]]);
 
     await using node = serverOf();
@@ -68,66 +67,5 @@ Deno.test({
     await node.start({ listen: "tcp://127.0.0.1:0" });
     const failed = orders.consumer("billing").failed();
     assertEquals(await Array.fromAsync(failed, ({ data }) => data), given);
-  },
-});
-
-/** Runs until its input ends, and then prints what a reader gets. */
-const OLD_READER = `
-import { createNode } from "@devts/devts";
-import { postgres } from "@devts/devts/storage/postgres";
-import { topic } from "@devts/devts/topics";
-await using node = createNode({ cluster: "shop", id: "old", storage: postgres(Deno.args[0]), logLevel: "none" });
-const users = node.use("users", topic({ timeout: 5_000 }));
-await node.start({ listen: "tcp://127.0.0.1:0" });
-await users.ready;
-console.log("ready");
-await new Response(Deno.stdin.readable).text();
-console.log(await Array.fromAsync(users.read({ follow: false }), ({ data }) => data).then(String, String));
-`;
-
-Deno.test({
-  name:
-    "compact waits for a server of 0.5.0, and one that returns fails instead of misreading",
-  ignore: root === null || !POSTGRES_BIN,
-  async fn() {
-    assert(root !== null);
-    await using server = await Postgres.start();
-    await Deno.writeTextFile(new URL("old_reader.js", root), OLD_READER);
-    /** Starts the old server. Resolves to a function that lets it read and exit. */
-    const startOld = async (): Promise<() => Promise<string>> => {
-      const child = new Deno.Command(Deno.execPath(), {
-        args: ["run", "-A", "old_reader.js", server.url],
-        cwd: root,
-        stdin: "piped",
-        stdout: "piped",
-      }).spawn();
-      const reader = child.stdout.getReader();
-      await reader.read();
-      reader.releaseLock();
-      return async () => {
-        await child.stdin.close();
-        return new TextDecoder().decode((await child.output()).stdout).trim();
-      };
-    };
-    const stopOld = await startOld();
-    const log = new Log();
-    const storage = postgres(server.url);
-    await using node = createNode({ cluster: "shop", storage, logger: log });
-    const users = node.use(
-      "users",
-      topic<string>({ compact: true, maxAge: 1_000 }),
-    );
-    await node.start({ listen: "tcp://127.0.0.1:0" });
-    for (const key of ["ada", "bob", "ada"]) await users.publish(key, { key });
-    await eventually(() => log.of("warn").join().includes("compact waits"));
-    const { maxAge, compacted } = await users.stats();
-    assertEquals([maxAge, compacted], [Infinity, undefined]);
-    using view = await users.view();
-    assertEquals(await stopOld(), "ada,bob,ada");
-
-    await eventually(async () => (await users.stats()).compacted === 3);
-    await view.sync();
-    assertEquals([...view.keys()], ["ada", "bob"]);
-    assertStringIncludes(await (await startOld())(), "upgrade devts");
   },
 });

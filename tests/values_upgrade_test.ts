@@ -2,14 +2,14 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { eventually } from "../node/tests/_support.ts";
-import { checkoutOf } from "./harness/released.ts";
+import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 import {
   joinReleased,
   serverOf,
   useFeatures,
 } from "./harness/values_program.ts";
 
-const root = await checkoutOf("0.5.0");
+const root = await checkoutOf(PREVIOUS);
 
 class Row {
   pdf = Buffer.of(1);
@@ -18,8 +18,7 @@ class Row {
 }
 
 Deno.test({
-  name:
-    "0.5.0 reads converted results and buffers, and runs no method with a skipped argument",
+  name: `${PREVIOUS} reads converted results, buffers and skipped arguments`,
   ignore: root === null,
   async fn() {
     assert(root !== null);
@@ -43,7 +42,7 @@ Deno.test({
     const { describers, queue, runs } = useFeatures(node);
     const describer = describers.get("a");
 
-    const bytes = "Uint8Array(1) [ 1 ]";
+    const bytes = Deno.inspect(Buffer.of(1));
     const read = `[ { pdf: ${bytes}, price: "9.90" } ]`;
     assertEquals(await describer.resultOf("job"), read);
     await runs.send("run", "go");
@@ -54,11 +53,7 @@ Deno.test({
       await queue.result(await queue.add({ pdf: Buffer.of(1) })),
       `{ pdf: ${bytes} }`,
     );
-    await assertRejects(
-      () => describer.describe(undefined, 2),
-      Error,
-      "decode",
-    );
+    assertEquals(await describer.describe(undefined, 2), "[ undefined, 2 ]");
     await assertRejects(() => describer.fail(), Error, "no funds");
   },
 });

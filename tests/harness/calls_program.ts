@@ -1,4 +1,4 @@
-/** A bank that also runs on 0.5.0. As a program, it repeats a call, finishes the waiting job, and exits. */
+/** A bank that also runs on released versions. As a program, it repeats a call, finishes the waiting job, and exits. */
 import { createNode, type Node } from "@devts/devts";
 import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
@@ -34,7 +34,7 @@ if (import.meta.main) {
   await node.start({ listen: "tcp://127.0.0.1:0" });
   await accounts.get("ada", { idempotencyKey }).deposit(1);
   await Promise.all([payouts.add("", { delay: 1e9 }), events.publish("")]);
-  labels.work((text) => `${text} by 0.5.0`);
+  labels.work((text) => `${text} by the old server`);
   await labels.result(label);
   await node.close();
 }

@@ -1,5 +1,3 @@
-// deno-lint-ignore-file no-console -- it answers on stdout
-
 /**
  * A node with objects, a queue, a topic and a workflow on PostgreSQL, for this version and the one before. Its
  * arguments are the URL of the database, a name, and its role: an `owner` has all keys and runs the steps, and a
@@ -7,13 +5,13 @@
  * of `command_process.ts`.
  */
 import process from "node:process";
-import { createInterface } from "node:readline";
 import { createNode, exitOnSignal } from "@devts/devts";
 import { jobs, PermanentError, RetryLater } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { postgres } from "@devts/devts/storage/postgres";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
+import { answerCommands } from "./feature_commands.ts";
 
 const [url = "", name = "", role] = process.argv.slice(2);
 const storage = postgres(url, { callOnly: role === "worker" });
@@ -66,25 +64,5 @@ const FEATURES: Readonly<Record<string, object>> = {
   concert: concerts.get("opera"),
   program: { consumed: () => consumed },
 };
-
-/** Calls a method such as `mails.add`. An iterable result becomes an array. */
-async function call(verb: string, args: readonly unknown[]): Promise<unknown> {
-  const [feature = "", method = ""] = verb.split(".");
-  const target = FEATURES[feature] ?? {};
-  const result: unknown = await Reflect.get(target, method).apply(target, args);
-  return isIterable(result) ? await Array.fromAsync(result) : result;
-}
-
-function isIterable(value: unknown): value is AsyncIterable<unknown> {
-  return typeof value === "object" && value !== null &&
-    Symbol.asyncIterator in value;
-}
-
-for await (const line of createInterface(process.stdin)) {
-  const { id, verb, args } = JSON.parse(line);
-  call(verb, args).then(
-    (value = null) => console.log(JSON.stringify({ id, value })),
-    (error) => console.log(JSON.stringify({ id, error: String(error) })),
-  );
-}
+await answerCommands(FEATURES);
 await node.close();

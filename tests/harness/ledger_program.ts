@@ -62,11 +62,9 @@ events.consume("settle", async ({ id, to, cents }) => {
 await node.start({ listen: "tcp://127.0.0.1:0" });
 
 const started: string[] = [];
-let isLoading = false;
-let loaded: Promise<unknown> = Promise.resolve();
 
 async function load(): Promise<void> {
-  while (isLoading) {
+  for (;;) {
     const n = await numbers.add("transfer", 1) ?? 0;
     const [from = "", to = ""] = [n, 5 * n + 1].map((at) => ACCOUNTS[at % 12]);
     const id = String(n);
@@ -88,13 +86,8 @@ function runs(filter: RunFilter): Promise<string[]> {
 const COMMANDS: Readonly<Record<string, () => unknown>> = {
   address: () => node.addresses[0],
   load() {
-    isLoading = true;
     // A call fails if the other server is killed during it, or if the cluster is frozen.
-    loaded = Promise.allSettled([load(), load()]);
-  },
-  async stop() {
-    isLoading = false;
-    await loaded;
+    Promise.allSettled([load(), load()]);
   },
   started: () => started,
   async audit() {

@@ -2,7 +2,7 @@
 
 /**
  * A server with SQLite, whose new version awaits calls of new features before it is ready. Its argument is the JSON of
- * its {@linkcode Settings}. It takes the commands of `command_process.ts`. The old version also runs on 0.5.0.
+ * its {@linkcode Settings}. It takes the commands of `command_process.ts`. It also runs on the previous release.
  */
 import process from "node:process";
 import { createInterface } from "node:readline";
