@@ -171,7 +171,11 @@ class Run<T> {
     let interrupted: Promise<boolean | null> | undefined;
     for (let round = 1;; round++) {
       const isAnswered = await this.#briefly(answer);
-      if (isAnswered) return true;
+      if (isAnswered) {
+        // An interruption that comes even later finds no token, and does nothing.
+        if (interrupted) await this.#briefly(interrupted, CANCELS * PATIENCE);
+        return true;
+      }
       const isLate = round >= CANCELS;
       // This also frees a connection for the interruption, if the pool or the pooler has no other one.
       if (isLate) begun.destroy?.();

@@ -256,7 +256,7 @@ export class EffectCall {
     try {
       for (let round = 0; admitted < gate.admitted; round++) {
         if (gate.outcome === "rollback") throw endedError();
-        if (round === MAX_STRAGGLING) gate.close("commit");
+        if (round === MAX_STRAGGLING) gate.isFull = true;
         admitted = gate.admitted;
         if (round === 0 && result.bytes.length > 0) {
           id = await sql.store(query, one.id, one.fresh, result, role);

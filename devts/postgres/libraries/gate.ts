@@ -7,12 +7,14 @@
 export class Gate {
   /** Number of statements that it has admitted. */
   admitted = 0;
-  /** `null` while it is open. */
+  /** `true` if it admits nothing more, although the outcome is still open. */
+  isFull = false;
+  /** `null` until it closes. */
   outcome: "commit" | "rollback" | null = null;
 
   /** Returns true if a statement may be sent now. */
   admit(): boolean {
-    if (this.outcome !== null) return false;
+    if (this.outcome !== null || this.isFull) return false;
     this.admitted++;
     return true;
   }

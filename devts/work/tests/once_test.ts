@@ -1008,6 +1008,24 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
   },
 
+  "a branch that never stops does not hold up the commit": {
+    async check(shop) {
+      let ended: Promise<unknown> | undefined;
+      await attempt(shop, HOUR, async (tx) => {
+        await shop.sell(tx, "a");
+        ended = assertRejects(
+          async () => {
+            for (;;) await tx.query("select");
+          },
+          Error,
+          "it has ended",
+        );
+      });
+      await ended;
+      assertEquals(await shop.sold(), "a");
+    },
+  },
+
   "a conflict that never ends fails, with a warning": {
     async check(shop) {
       await assertRejects(
