@@ -40,7 +40,7 @@ export const RETRIED = "retried/";
 export const MESSAGE = "message/";
 export const SENT = "sent/";
 
-/** The lane of alarms for each state. `unstarted` keys have only messages. */
+/** The lane of alarms for each state. `unstarted` keys have only messages. A failed child that its parent has handled is in `cancelled`. */
 export const LANES = {
   running: 0,
   blocked: 1,
@@ -261,13 +261,6 @@ export function summaryOf(id: string, head: Head, alarm: number): RunSummary {
     Math.floor(alarm / LANE) === LANES.failed;
   const handling = state === "failed" && !isStale && head.handling;
   return { id, state, started, ended, due, error, ...handling && { handling } };
-}
-
-/** Returns the state under which a run is listed and counted. It is also the lane of its alarm. */
-export function listedAs(
-  { state, handling }: Pick<Head, "state" | "handling">,
-): RunState {
-  return state === "failed" && handling === "handled" ? "cancelled" : state;
 }
 
 /** Returns the address of a run, for outboxes. */

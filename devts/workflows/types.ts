@@ -269,7 +269,7 @@ export interface RunSummary {
   readonly error: RunError | null;
   /**
    * Is set for a failed child whose parent has `handled` the failure, or may still do so. Do not retry such a run. `list`
-   * has the handled ones among the cancelled runs.
+   * leaves the handled ones out.
    */
   readonly handling?: "pending" | "handled";
 }

@@ -9,7 +9,7 @@ import {
   healthOf,
   rangesAt,
 } from "../admin/health.ts";
-import { listedAs, OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
+import { OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
 import type { Listed } from "../run/listing.ts";
 import type { Runner } from "../run/runner.ts";
 import type { RunFilter, RunState, RunSummary } from "../types.ts";
@@ -45,7 +45,7 @@ export class RunIndex {
     const matches = ({ state, due, handling }: RunSummary): boolean =>
       filter === "overdue"
         ? state === "running" && due !== null && due <= now - OVERDUE
-        : listedAs({ state, handling }) === filter;
+        : state === filter && handling !== "handled";
     for await (const entries of this.#entries(rangeOf(filter, now), true)) {
       for (let at = 0; at < entries.length; at += AT_ONCE) {
         const runs = await Promise.all(

@@ -61,7 +61,7 @@ testRule(
     );
     assertEquals(
       [await idsOf(flow, "failed"), await idsOf(flow, "cancelled")],
-      [[], ["sale"]],
+      [[], []],
     );
     const { state, cancelled, parent, error = "" } = await payments.get(job) ??
       {};
