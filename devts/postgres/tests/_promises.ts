@@ -20,6 +20,8 @@ interface Scenario {
 }
 
 const SLEEP = "do 'begin perform pg_sleep(600); end'";
+const AWAIT_SALE =
+  "do 'begin while not exists (select from sales) loop perform pg_sleep(0.01); end loop; end'";
 
 function sell(tx: Tx, item: string): PromiseLike<unknown> {
   return tx.run(`insert into sales values ('${item}')`);
@@ -255,15 +257,15 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
   "an abort interrupts no other transaction": {
     except: /PGlite/,
-    sold: "",
+    sold: "go",
     async run(trial) {
-      const calls = [1, 2].map(() => trial.call((tx) => tx.run(SLEEP)));
+      const other = trial.call(async (tx) => void await tx.run(AWAIT_SALE));
+      const call = trial.call((tx) => tx.run(SLEEP));
       await trial.sleeping(2);
-      for (const [index, call] of calls.entries()) {
-        await call.abort();
-        await assert.rejects(call.result);
-        await until(async () => await trial.open() === 1 - index, 2_000);
-      }
+      await call.abort();
+      await assert.rejects(call.result);
+      await trial.sql("insert into sales values ('go')");
+      await assert.doesNotReject(other.result);
     },
   },
   "conflicts in a statement and at the commit are repeated": {
@@ -290,7 +292,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
         trial.call(async (tx) => {
           begun++;
           await tx.run(
-            "do 'begin while not exists (select from sales) loop perform pg_sleep(0.01); end loop; end'",
+            AWAIT_SALE,
           );
           if (begun > 5) await until(() => isAnswered, 2_000);
         }));

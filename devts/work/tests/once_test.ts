@@ -864,14 +864,16 @@ const RULES: Readonly<Record<string, Rule>> = {
   "a rebuild waits for the handlers that it aborts": {
     async check(shop) {
       let count = 0;
+      let isRebuilt = false;
       const sales = sellingPlainly(shop, async (signal) => {
         if (count++ > 0) return;
         await eventually(() => signal.aborted);
-        await shop.sql("select pg_sleep(0.3)");
+        await until(() => isRebuilt, 1_000).catch(() => {});
       });
       await sales.publish("a");
       await eventually(() => count === 1);
       await rebuild(shop, sales);
+      isRebuilt = true;
       await caughtUp(sales);
       // If the machine stalls, the rebuild stops waiting, and says so.
       if (shop.log.of("warn").join().includes("have not stopped")) return;
@@ -1082,18 +1084,21 @@ const RULES: Readonly<Record<string, Rule>> = {
         shop.server,
         shop.server.url,
       ).start();
-      const begun = shop.gate();
-      let count = 0;
-      const first = attempt(shop, HOUR, async (tx) => {
-        begun.open();
-        await tx.query("select pg_sleep(1.5)");
-        count = pool.totalCount;
-      }, pool);
-      await begun.passed;
-      await Promise.all([
-        first,
-        attempt(other, HOUR, () => Promise.resolve(), pool),
-      ]);
+      const first = attempt(shop, HOUR, (tx) =>
+        tx.query(
+          `do 'begin while not exists (select from ${shop.name}) loop perform pg_sleep(0.01); end loop; end'`,
+        ), pool);
+      await eventually(async () =>
+        (await shop.sql(
+          "select from pg_stat_activity where wait_event = 'PgSleep'",
+        )).length > 0
+      );
+      const second = attempt(other, HOUR, () => Promise.resolve(), pool);
+      // The queue looks for a stall several times meanwhile.
+      await until(() => pool.totalCount > 1, 1_500).catch(() => {});
+      const count = pool.totalCount;
+      await shop.sell(shop.pool, "go");
+      await Promise.all([first, second]);
       assertEquals(count, 1);
     },
     faults: [["count >= tokens.length", "false", "postgres", "tokens.ts"]],
