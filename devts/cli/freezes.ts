@@ -29,3 +29,13 @@ export async function freezesOf(
     ),
   );
 }
+
+/** @throws {Error} If a feature that a command uses is frozen. */
+export async function checkFreezes(
+  node: Node,
+  isUsed: (feature: string) => boolean,
+): Promise<void> {
+  for (const [name, why] of await freezesOf(node)) {
+    if (isUsed(name)) throw new Error(why);
+  }
+}

@@ -2,6 +2,7 @@
 /** Prints results of commands: tables for people, JSON for scripts, progress for both. */
 import process from "node:process";
 import { printable } from "@devts/node/internal";
+import { type Columns, tableOf } from "../admin/columns.ts";
 
 /** Maximum length of data and errors in a table, in characters. */
 const CELL = 50;
@@ -49,6 +50,14 @@ export function printTable(
     );
     print(cells.join("  ").trimEnd());
   }
+}
+
+/** Prints a table with a row for each item. */
+export function printColumns<T>(
+  items: readonly T[],
+  columns: Columns<T, string>,
+): void {
+  printTable(...tableOf(items, columns, (value) => String(value ?? "")));
 }
 
 /** Prints each field that is not empty after its name. */

@@ -1,22 +1,22 @@
 // deno-lint-ignore-file no-console -- writes for a person
 
 /** The commands `devts topics …`, which show topics and repair their consumers. */
-import type { Scope } from "@devts/node";
 import { printable, quoted } from "@devts/node/internal";
+import { noteOf } from "../admin/columns.ts";
 import { tryOutbox } from "../admin/outbox.ts";
 import { ClusterTopics, type TopicView } from "../admin/topics.ts";
 import { type CommandEvents, READ_WAIT } from "../topics/admin/commands.ts";
 import type { Place } from "../topics/messages.ts";
-import type { ConsumerStats, Message, TopicStats } from "../topics/types.ts";
-import { hintFor } from "./arguments.ts";
+import type { ConsumerStats, Message } from "../topics/types.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { checkAnswered } from "./failure_cause.ts";
-import { freezesOf } from "./freezes.ts";
+import { countOf, type Target, targetOf, withHint } from "./features.ts";
+import { checkFreezes } from "./freezes.ts";
 import {
   cell,
   oneLine,
+  printColumns,
   printJson,
-  printTable,
   report,
   timeOf,
 } from "./output.ts";
@@ -35,13 +35,7 @@ const UNITS: Readonly<Record<string, number>> = {
 const NO_TOPIC =
   "No node reports a topic: check that the application uses topic(), and that this node is no guest";
 
-/** A topic, and a node that has it. */
-interface Target {
-  readonly scope: Scope<CommandEvents>;
-  readonly server: string;
-  readonly topic: string;
-  readonly options: { readonly timeout: number };
-}
+type TopicTarget = Target<CommandEvents, "topic">;
 
 /** The commands for topics. */
 export const TOPIC_COMMANDS: readonly SessionCommand[] = [
@@ -109,7 +103,7 @@ function topicsOf({ node }: Session): ClusterTopics {
 }
 
 async function list(session: Session): Promise<void> {
-  await checkFreezes(session, (name) => name.endsWith("/topic"));
+  await checkFreezes(session.node, (name) => name.endsWith("/topic"));
   const { timeout } = session;
   const topics = topicsOf(session);
   const all = await topics.read(
@@ -127,45 +121,45 @@ async function list(session: Session): Promise<void> {
 }
 
 function printTopics(all: readonly TopicView[]): void {
-  printTable(
-    ["topic", "start", "end", "size", "maxBytes", "maxAge"],
-    all.map(({ name, hasServer, stats }) =>
-      stats
-        ? [
-          ...[name, String(stats.start), String(stats.end)],
-          ...[sizeOf(stats.bytes), sizeOf(stats.maxBytes), ageOf(stats.maxAge)],
-        ]
-        : [name, "", "", "", "", hasServer ? "no answer" : "no server"]
-    ),
+  printColumns(all, {
+    topic: ({ name }) => name,
+    start: ({ stats }) => stats?.start,
+    end: ({ stats }) => stats?.end,
+    size: ({ stats }) => stats && sizeOf(stats.bytes),
+    maxBytes: ({ stats }) => stats && sizeOf(stats.maxBytes),
+    maxAge: ({ hasServer, stats }) =>
+      stats ? ageOf(stats.maxAge) : noteOf(hasServer, stats),
+  });
+  const consumers = all.flatMap(({ name: topic, stats }) =>
+    (stats?.consumers ?? []).map((one) => ({ ...one, topic }))
   );
-  const rows = all.flatMap(({ name: topic, stats }) =>
-    (stats?.consumers ?? []).map((one) => [
-      ...[topic, one.name, String(one.position), String(one.lag)],
-      ...[ageOf(one.oldestWait), sizeOf(one.bytes), String(one.retrying)],
-      ...[String(one.failed), cell(one.error)],
-    ])
-  );
-  if (rows.length === 0) return;
+  if (consumers.length === 0) return;
   console.log("");
-  const heads = ["topic", "consumer", "position", "lag", "oldest", "needs"];
-  printTable([...heads, "retrying", "dead letters", "error"], rows);
+  printColumns(consumers, {
+    topic: (one) => one.topic,
+    consumer: (one) => one.name,
+    position: (one) => one.position,
+    lag: (one) => one.lag,
+    oldest: (one) => ageOf(one.oldestWait),
+    needs: (one) => sizeOf(one.bytes),
+    retrying: (one) => one.retrying,
+    "dead letters": (one) => one.failed,
+    error: (one) => cell(one.error),
+  });
 }
 
 async function tail(session: Session): Promise<void> {
   const [, given] = session.args;
   const place = given === undefined ? null : readPlace(given);
-  const target = await findTopic(session);
-  const { scope, server, topic, options } = target;
-  const { start, end } = await statsOf(target);
+  const { topic, ask } = await findTopic(session);
+  const { start, end } = await ask("stats", {});
   const from = place ?? (end - start > RECENT ? end - RECENT : "start");
-  checkReached(target, from, end);
-  let after = await scope.request(server, "cursor", { topic, from }, options);
-  const timeout = options.timeout + READ_WAIT;
+  checkReached(topic, from, end);
+  let after = await ask("cursor", { from });
+  const timeout = session.timeout + READ_WAIT;
   await printEach(session, async (print) => {
     for (let isWanted = true; isWanted;) {
-      const page = await scope.request(server, "read", { topic, after }, {
-        timeout,
-      });
+      const page = await ask("read", { after }, timeout);
       for (const message of page) {
         const { position, time, key, data } = message;
         const fields = [
@@ -186,10 +180,9 @@ async function tail(session: Session): Promise<void> {
 async function publish(session: Session): Promise<void> {
   const data = await readData(session.args[1]);
   const [key, id] = [session.text("key"), session.text("id")];
-  const given = { ...key && { key }, ...id && { id } };
-  const { scope, server, topic, options } = await findTopic(session);
-  const request = { topic, data, options: given };
-  const position = await scope.request(server, "publish", request, options);
+  const options = { ...key && { key }, ...id && { id } };
+  const { ask } = await findTopic(session);
+  const position = await ask("publish", { data, options });
   if (position < 0) {
     console.error(
       "Warning: no worker runs, so the message waits in the outbox, and has no position yet",
@@ -200,27 +193,14 @@ async function publish(session: Session): Promise<void> {
 
 async function seek(session: Session): Promise<void> {
   const to = readPlace(session.args[2] ?? "");
-  const target = await findTopic(session);
-  const { scope, server, topic, options } = target;
-  const { name: consumer, position: before } = await findConsumer(
+  const { topic, ask, consumer, position: before } = await findConsumer(
     session,
-    target,
   );
-  checkReached(target, to, (await statsOf(target)).end);
+  checkReached(topic, to, (await ask("stats", {})).end);
   // The workers move on at once, so the place is resolved first.
-  const cursor = await scope.request(
-    server,
-    "cursor",
-    { topic, from: to },
-    options,
-  );
+  const cursor = await ask("cursor", { from: to });
   const position = parseInt(cursor);
-  await scope.request(
-    server,
-    "seek",
-    { topic, consumer, to: position },
-    options,
-  );
+  await ask("seek", { consumer, to: position });
   report(
     session,
     { consumer, before, position },
@@ -230,28 +210,22 @@ async function seek(session: Session): Promise<void> {
 
 async function failed(session: Session): Promise<void> {
   const count = session.number("count", 20);
-  const target = await findTopic(session);
-  const { scope, server, topic, options } = target;
-  const { name: consumer, failed: total } = await findConsumer(session, target);
-  const all = await scope.request(
-    server,
-    "failed",
-    { topic, consumer, count },
-    options,
-  );
+  const { ask, consumer, failed: total } = await findConsumer(session);
+  const all = await ask("failed", { consumer, count });
   if (all.length < total) {
     console.error(
       `These are the oldest ${all.length} of ${total} dead letters`,
     );
   }
   if (session.isJson) return printJson(all.map(exported));
-  printTable(
-    ["position", "time", "key", "attempts", "data", "error"],
-    all.map(({ position, time, key, attempts, data, error }) => [
-      ...[String(position), timeOf(time), cell(key), String(attempts)],
-      ...[cell(textOf(data)), cell(error)],
-    ]),
-  );
+  printColumns(all, {
+    position: (one) => one.position,
+    time: (one) => timeOf(one.time),
+    key: (one) => cell(one.key),
+    attempts: (one) => one.attempts,
+    data: (one) => cell(textOf(one.data)),
+    error: (one) => cell(one.error),
+  });
 }
 
 async function change(
@@ -260,15 +234,8 @@ async function change(
 ): Promise<void> {
   const given = positionOf(session.args[2] ?? "all");
   const only: [position?: number] = given === "all" ? [] : [given];
-  const target = await findTopic(session);
-  const { scope, server, topic, options } = target;
-  const { name: consumer } = await findConsumer(session, target);
-  const count = await scope.request(
-    server,
-    method,
-    { topic, consumer, only },
-    options,
-  );
+  const { ask, consumer } = await findConsumer(session);
+  const count = await ask(method, { consumer, only });
   if (count === 0 && given !== "all") {
     throw new Error(printable(
       `${
@@ -277,20 +244,13 @@ async function change(
     ));
   }
   const done = method === "retry" ? "Retried" : "Discarded";
-  report(
-    session,
-    { consumer, [done.toLowerCase()]: count },
-    `${done} ${count} dead ${count === 1 ? "letter" : "letters"} of ${
-      quoted(consumer)
-    }.`,
-  );
+  const text = `${done} ${countOf(count, "dead letter", consumer)}.`;
+  report(session, { consumer, [done.toLowerCase()]: count }, text);
 }
 
 async function remove(session: Session): Promise<void> {
-  const target = await findTopic(session);
-  const { scope, server, topic, options } = target;
-  const { name: consumer, position } = await findConsumer(session, target);
-  await scope.request(server, "remove", { topic, consumer }, options);
+  const { ask, consumer, position } = await findConsumer(session);
+  await ask("remove", { consumer });
   report(
     session,
     { consumer, position, removed: true },
@@ -301,7 +261,7 @@ async function remove(session: Session): Promise<void> {
 }
 
 /** Returns the topic that the first argument names. */
-async function findTopic(session: Session): Promise<Target> {
+async function findTopic(session: Session): Promise<TopicTarget> {
   const { timeout, args: [topic = ""] } = session;
   const topics = topicsOf(session);
   const servers = await topics.servers(timeout);
@@ -311,42 +271,24 @@ async function findTopic(session: Session): Promise<Target> {
       ? missing("topic", topic, [...servers.keys()])
       : new Error(NO_TOPIC);
   }
-  await checkFreezes(session, (name) => name === `${topic}/topic`);
-  return { scope: topics.service.scope, server, topic, options: { timeout } };
+  await checkFreezes(session.node, (name) => name === `${topic}/topic`);
+  return targetOf(topics.service.scope, server, { topic }, timeout);
 }
 
-/** Returns the consumer that the second argument names. A misspelled name must not create one. */
+/** Returns the consumer that the second argument names, with its topic. A misspelled name must not create one. */
 async function findConsumer(
-  { args: [, name = ""] }: Session,
-  target: Target,
-): Promise<ConsumerStats> {
-  const { consumers } = await statsOf(target);
+  session: Session,
+): Promise<TopicTarget & ConsumerStats & { readonly consumer: string }> {
+  const [, name = ""] = session.args;
+  const target = await findTopic(session);
+  const { consumers } = await target.ask("stats", {});
   const found = consumers.find((one) => one.name === name);
-  if (found) return found;
+  if (found) return { ...found, ...target, consumer: name };
   throw missing("consumer", name, consumers.map((one) => one.name));
 }
 
-function statsOf(
-  { scope, server, topic, options }: Target,
-): Promise<TopicStats> {
-  return scope.request(server, "stats", { topic }, options);
-}
-
-async function checkFreezes(
-  { node }: Session,
-  isUsed: (feature: string) => boolean,
-): Promise<void> {
-  for (const [name, why] of await freezesOf(node)) {
-    if (isUsed(name)) throw new Error(why);
-  }
-}
-
 function missing(kind: string, name: string, known: readonly string[]): Error {
-  const hint = hintFor(name, known) ||
-    (known.length > 0
-      ? `: the ${kind}s are ${known.toSorted().join(", ")}`
-      : "");
-  return new Error(printable(`There is no ${kind} ${quoted(name)}${hint}`));
+  return new Error(printable(`There is no ${withHint(kind, name, known)}`));
 }
 
 function readPlace(text: string): Place {
@@ -358,7 +300,7 @@ function readPlace(text: string): Place {
 }
 
 /** Refuses a position that the topic has not reached. The topic itself would suspect a restore. */
-function checkReached({ topic }: Target, place: Place, end: number): void {
+function checkReached(topic: string, place: Place, end: number): void {
   if (typeof place !== "number" || place <= end) return;
   throw new Error(printable(
     `Cannot use position ${place}: ${
