@@ -80,7 +80,7 @@ export interface ClusterView {
 export type ClusterReader = () => Promise<ClusterView>;
 
 /** Asks the other inspected nodes. */
-interface Inspector {
+export interface Inspector {
   readonly read: ClusterReader;
   readonly queues: ClusterQueues;
   readonly topics: ClusterTopics;

@@ -32,12 +32,10 @@ import {
 import { isLeaving } from "../compose/shutdown.ts";
 import { type ConnectionInfo, guardOf } from "./access.ts";
 import { inspectorOf } from "./cluster.ts";
+import { type Action, readingOf, retryOf } from "./feature_routes.ts";
 import { metricsOf } from "./metrics.ts";
 import { pageResponse } from "./page/page.ts";
-import type { ClusterQueues } from "../admin/queues.ts";
 import { jsonValue, rowsOf } from "./rows.ts";
-import type { ClusterTopics } from "../admin/topics.ts";
-import { answerOf } from "./workflow_routes.ts";
 
 export type { ConnectionInfo } from "./access.ts";
 
@@ -90,26 +88,16 @@ export function inspect<E extends object>(
 ): InspectHandler {
   warnOfUnknown(loggerOf(node), options, OPTIONS);
   const refusal = guardOf(options.credential);
-  const { read, queues, topics, workflows } = inspectorOf(node);
+  const inspector = inspectorOf(node);
   return async (request, info = {}) => {
-    const { pathname, searchParams } = new URL(request.url);
+    const url = new URL(request.url);
+    const { pathname, searchParams } = url;
     const [, target] = /\/explain\/([^/]+)$/.exec(pathname) ?? [];
     const route = pathname.slice(pathname.lastIndexOf("/") + 1);
-    const [, queue, job] = /\/retry\/([^/]+)\/([^/]+)$/.exec(pathname) ?? [];
-    if (request.method === "POST" && queue !== undefined && job !== undefined) {
+    const retry = request.method === "POST" && retryOf(inspector, url);
+    if (retry) {
       return await refusal(request, info) ??
-        retryRefusal(request, options, "jobs") ??
-        await retry(queues, queue, job);
-    }
-    if (request.method === "POST" && route === "retry-messages") {
-      return await refusal(request, info) ??
-        retryRefusal(request, options, "messages") ??
-        await retryMessages(topics, searchParams);
-    }
-    if (request.method === "POST" && route === "retry-run") {
-      return await refusal(request, info) ??
-        retryRefusal(request, options, "runs") ??
-        await runs(workflows, route, searchParams);
+        retryRefusal(request, options, retry.items) ?? await respond(retry);
     }
     if (request.method !== "GET" && request.method !== "HEAD") {
       const headers = { allow: "GET, HEAD" };
@@ -135,14 +123,14 @@ export function inspect<E extends object>(
         return await rows(node, searchParams, options);
       case "runs":
       case "run":
-        return await runs(workflows, route, searchParams);
+        return await respond(readingOf(inspector, route, searchParams));
       case "members":
         return json([...node.members.values()]);
       case "topology":
         return json(node.topology());
       case "cluster":
         return json({
-          ...await read(),
+          ...await inspector.read(),
           canRetry: options.credential !== undefined,
         });
       default:
@@ -167,49 +155,13 @@ function retryRefusal(
   );
 }
 
-async function runs(...args: Parameters<typeof answerOf>): Promise<Response> {
-  const isRetry = args[1] === "retry-run";
+async function respond({ attempted, missing, run }: Action): Promise<Response> {
   try {
-    const answer = await answerOf(...args);
-    const missing = `There is no such ${
-      isRetry ? "failed or blocked " : ""
-    }run.\n`;
-    return answer ? json(answer) : text(missing, "text/plain", 404);
+    const answer = await run();
+    if (!answer) return text(missing, "text/plain", 404);
+    return typeof answer === "string" ? text(answer) : json(answer);
   } catch (error) {
-    return failure(isRetry ? "retry the run" : "read the runs", error);
-  }
-}
-
-/** Retries the dead letters of a consumer. */
-async function retryMessages(
-  topics: ClusterTopics,
-  query: URLSearchParams,
-): Promise<Response> {
-  try {
-    const [topic, consumer] = [query.get("topic"), query.get("consumer")];
-    return await topics.retry(topic ?? "", consumer ?? "") > 0
-      ? text("Retried.\n")
-      : text("There are no such dead letters.\n", "text/plain", 404);
-  } catch (error) {
-    return failure("retry the dead letters", error);
-  }
-}
-
-/** Retries a failed job. */
-async function retry(
-  queues: ClusterQueues,
-  queue: string,
-  job: string,
-): Promise<Response> {
-  try {
-    return await queues.retry(
-        decodeURIComponent(queue),
-        decodeURIComponent(job),
-      )
-      ? text("Retried.\n")
-      : text("There is no such failed job.\n", "text/plain", 404);
-  } catch (error) {
-    return failure("retry the job", error);
+    return failure(attempted, error);
   }
 }
 

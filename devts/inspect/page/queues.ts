@@ -1,98 +1,68 @@
+import { noteOf } from "../../admin/columns.ts";
 import type { ClusterView } from "../cluster.ts";
-import type { PageElements, PageNode } from "./elements.ts";
+import type { PageElement } from "./dom.ts";
+import type { PageElements } from "./elements.ts";
+import { outboxProblems, type PageFeatures } from "./features.ts";
 import type { Problem } from "./problems.ts";
 import type { QueueView } from "../../admin/queues.ts";
 
-/**
- * Returns the function that shows queues and failed jobs, and returns the problems with them.
- *
- * @param retry Retries a failed job. Rejects with the reason if that fails.
- */
+/** Returns the function that shows queues and failed jobs, and returns the problems with them. */
 export function pageQueues(
-  { find, make, counted, named, rounded, table, time }: PageElements,
-  now: () => number,
-  retry: (queue: string, job: string) => Promise<unknown>,
+  { find, make, counted, time }: PageElements,
+  features: PageFeatures,
 ): (cluster: ClusterView) => Problem[] {
-  /** Number of finished jobs of each queue at the last view. */
-  const before = new Map<
-    string,
-    { readonly ended: number; readonly at: number }
-  >();
   /** The failed jobs that are shown. While they stay the same, so do their buttons and selected text. */
   let shown = "";
 
-  function rateOf(name: string, ended: number): string {
-    const last = before.get(name);
-    const at = now();
-    before.set(name, { ended, at });
-    if (last === undefined) return "–";
-    return rounded(Math.max(0, ended - last.ended) / ((at - last.at) / 1_000));
-  }
-
-  function rowOf({ name, counts, stats, outbox }: QueueView): PageNode[] {
-    const note = counts === null
-      ? outbox?.isOrphaned ? " no server" : " no answer"
-      : stats?.paused
-      ? " paused"
-      : "";
-    const title = make(
-      "span",
-      "",
-      make("b", "name", name),
-      make("small", "", note),
-    );
-    if (counts === null) return [title, "–", "–", "–", "–", "–", "–"];
-    const { waiting = 0, running = 0, failed = 0, ended = 0 } = counts;
-    const ready = waiting - (stats?.delayed ?? 0);
-    return [
-      title,
-      rounded(Math.max(0, ready)),
-      stats && ready > 0 ? time(stats.oldestWait) : "–",
-      stats ? rounded(stats.delayed) : "–",
-      rounded(running),
-      rounded(failed),
-      rateOf(name, ended),
-    ];
+  function showQueues(queues: readonly QueueView[]): void {
+    const readyOf = ({ counts, stats }: QueueView): number =>
+      Math.max(0, (counts?.["waiting"] ?? 0) - (stats?.delayed ?? 0));
+    features.table("queues", queues, {
+      queue: ({ name, counts, stats, outbox }) =>
+        features.title(
+          name,
+          stats?.paused ? "paused" : noteOf(!outbox?.isOrphaned, counts),
+        ),
+      ready: (one) => one.counts && readyOf(one),
+      oldest: (one) =>
+        one.stats && readyOf(one) > 0 ? time(one.stats.oldestWait) : null,
+      delayed: ({ stats }) => stats?.delayed,
+      running: ({ counts }) => counts && (counts["running"] ?? 0),
+      failed: ({ counts }) => counts && (counts["failed"] ?? 0),
+      "jobs/s": ({ name, counts }) =>
+        counts && features.rate(`queue ${name}`, counts["ended"] ?? 0),
+      ...queues.some(({ outbox }) => outbox) &&
+        { outbox: ({ outbox }) => outbox?.count ?? 0 },
+    });
   }
 
   function showFailed(queues: readonly QueueView[], canRetry: boolean): void {
-    const rows = queues.flatMap(({ name, failed }) =>
-      failed.map(({ id, error }) => {
-        const button = make("button", "", "Retry");
-        button.hidden = !canRetry;
-        button.onclick = () =>
-          retry(name, id).then(
-            () => {
-              button.textContent = "Retried";
-              // It may fail again before the next view.
-              shown = "";
-            },
-            (error) => button.textContent = error.message,
-          );
-        const [message = ""] = error.split("\n");
-        const reason = make("span", "", ...named(message));
-        reason.title = error;
-        return [make("b", "name", name), make("span", "", id), reason, button];
-      })
+    const jobs = queues.flatMap(({ name, failed }) =>
+      failed.map((job) => ({ ...job, name }))
     );
-    table("failed", ["queue", "failed job", "error", ""], rows, "");
+    features.table("failed", jobs, {
+      queue: ({ name }) => make("b", "name", name),
+      "failed job": ({ id }) => make("span", "", id),
+      error: ({ error }) => features.error(error),
+      "": ({ name, id }) =>
+        Object.assign(retryButton(name, id), { hidden: !canRetry }),
+    });
   }
 
-  function outboxProblemsOf({ outbox }: QueueView): Problem[] {
-    const text = outbox?.problem?.replace(/^t/, "T");
-    return text ? [{ isSevere: true, symptom: "delay", parts: [text] }] : [];
+  function retryButton(queue: string, id: string): PageElement {
+    const route = (): string =>
+      `retry/${encodeURIComponent(queue)}/${encodeURIComponent(id)}`;
+    return features.retryButton("Retry", route, (button) => {
+      button.textContent = "Retried";
+      // It may fail again before the next view.
+      shown = "";
+    });
   }
 
   function problemsOf({ name, counts, failed, outbox }: QueueView): Problem[] {
     if (outbox?.isOrphaned) return [];
     const queue = ["The queue ", make("b", "name", name)];
-    if (counts === null) {
-      return [{
-        isSevere: true,
-        symptom: "unavailable",
-        parts: [...queue, " does not answer"],
-      }];
-    }
+    if (counts === null) return [features.noAnswer("queue", name)];
     const { failed: count = 0 } = counts;
     if (count === 0) return [];
     const more = count > failed.length
@@ -104,21 +74,15 @@ export function pageQueues(
 
   return ({ queues = [], canRetry = false }) => {
     find("queues-section").hidden = queues.length === 0;
-    const hasOutbox = queues.some(({ outbox }) => outbox);
-    table(
-      "queues",
-      ["queue", "ready", "oldest", "delayed", "running", "failed", "jobs/s"]
-        .concat(hasOutbox ? "outbox" : []),
-      queues.map((queue) =>
-        rowOf(queue).concat(hasOutbox ? rounded(queue.outbox?.count ?? 0) : [])
-      ),
-      "",
-    );
+    showQueues(queues);
     const failed = JSON.stringify(
       queues.map(({ name, failed }) => [name, failed]),
     );
     if (failed !== shown) showFailed(queues, canRetry);
     shown = failed;
-    return [...queues.flatMap(outboxProblemsOf), ...queues.flatMap(problemsOf)];
+    const inOutbox = queues.flatMap((one) =>
+      outboxProblems(one.outbox?.problem)
+    );
+    return [...inOutbox, ...queues.flatMap(problemsOf)];
   };
 }

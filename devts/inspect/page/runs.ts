@@ -3,6 +3,7 @@ import type { RunView } from "../../workflows/admin/run_view.ts";
 import type { RunParent, RunSummary } from "../../workflows/types.ts";
 import type { PageElement } from "./dom.ts";
 import type { PageElements, PageNode } from "./elements.ts";
+import type { Ask, PageFeatures } from "./features.ts";
 import { duration } from "./time_scale.ts";
 import { timelineOf } from "./timeline.ts";
 
@@ -15,13 +16,11 @@ export interface PageRuns {
   refresh(canRetry: boolean): void;
 }
 
-/** Returns the body of the response to a request. Rejects with the reason if that fails. */
-export type Ask = (
-  route: string,
-  init?: { method: string; headers: Record<string, string> },
-) => Promise<string>;
-
-export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
+export function pageRuns(
+  elements: PageElements,
+  features: PageFeatures,
+  ask: Ask,
+): PageRuns {
   const { find, make, table, counted, named } = elements;
   /** Numbers of the last requests. The answers to earlier ones are ignored. */
   const last = { runs: 0, run: 0 };
@@ -77,15 +76,11 @@ export function pageRuns(elements: PageElements, ask: Ask): PageRuns {
   }
 
   function retryButton(workflow: string, id: string): PageElement {
-    const button = make("button", "", "Retry");
-    // Forms of other sites cannot send this header.
-    const init = { method: "POST", headers: { "x-devts": "retry" } };
-    button.onclick = () =>
-      ask(`retry-run?${new URLSearchParams({ workflow, id })}`, init).then(
-        () => open(workflow, id),
-        (error: Error) => button.textContent = error.message,
-      );
-    return button;
+    return features.retryButton(
+      "Retry",
+      () => `retry-run?${new URLSearchParams({ workflow, id })}`,
+      () => open(workflow, id),
+    );
   }
 
   function parentLine({ workflow, id, step }: RunParent): PageElement {

@@ -138,6 +138,80 @@ export const PAGE_SCRIPT: string = `(() => {
     };
   }
 
+  // devts/admin/columns.ts
+  function tableOf(items, columns, format) {
+    const rows = items.map(
+      (item) => Object.values(columns).map((valueOf) => format(valueOf(item)))
+    );
+    return [Object.keys(columns), rows];
+  }
+  function noteOf(hasServer, figures) {
+    return !hasServer ? "no server" : figures ? "" : "no answer";
+  }
+
+  // devts/inspect/page/features.ts
+  var PageFeatures = class {
+    #elements;
+    #ask;
+    #now;
+    /** The value of each counter at the last view. */
+    #before = /* @__PURE__ */ new Map();
+    constructor(elements, ask, now) {
+      this.#elements = elements;
+      this.#ask = ask;
+      this.#now = now;
+    }
+    /** Fills an element with a row for each item. */
+    table(id, all, columns) {
+      const { rounded, table } = this.#elements;
+      const [heads, rows] = tableOf(
+        all,
+        columns,
+        (value) => typeof value === "number" ? rounded(value) : value ?? "\\u2013"
+      );
+      table(id, heads, rows, "");
+    }
+    /** Returns a name, followed by a note in small letters. */
+    title(name, note) {
+      const { make } = this.#elements;
+      const small = make("small", "", note && \` \${note}\`);
+      return make("span", "", make("b", "name", name), small);
+    }
+    /** Returns the first line of an error. Its tooltip has all lines. */
+    error(title) {
+      const { make, named } = this.#elements;
+      const [message = ""] = title.split("\\n");
+      return Object.assign(make("span", "", ...named(message)), { title });
+    }
+    /** Returns by how much a counter has risen per second since the last call, or \`null\` at the first one. */
+    rate(counter, count) {
+      const [last, at] = [this.#before.get(counter), this.#now()];
+      this.#before.set(counter, { count, at });
+      if (!last) return null;
+      return Math.max(0, count - last.count) / ((at - last.at) / 1e3);
+    }
+    /** Returns a button that posts to a route, and shows the reason if that fails. The route is built at the click, as encoding a name can throw. */
+    retryButton(text, route, onRetried) {
+      const button = this.#elements.make("button", "", text);
+      const init = { method: "POST", headers: { "x-devts": "retry" } };
+      button.onclick = () => this.#ask(route(), init).then(
+        () => onRetried(button),
+        (error) => button.textContent = error.message
+      );
+      return button;
+    }
+    /** Returns the problem that a feature does not answer. */
+    noAnswer(kind, name) {
+      const title = this.#elements.make("b", "name", name);
+      const parts = [\`The \${kind} \`, title, " does not answer"];
+      return { isSevere: true, symptom: "unavailable", parts };
+    }
+  };
+  function outboxProblems(problem) {
+    const text = problem?.replace(/^t/, "T");
+    return text ? [{ isSevere: true, symptom: "delay", parts: [text] }] : [];
+  }
+
   // devts/inspect/page/history.ts
   function pageHistory() {
     let before = /* @__PURE__ */ new Map();
@@ -790,71 +864,46 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page/queues.ts
-  function pageQueues({ find, make, counted, named, rounded, table, time }, now, retry) {
-    const before = /* @__PURE__ */ new Map();
+  function pageQueues({ find, make, counted, time }, features) {
     let shown = "";
-    function rateOf(name, ended) {
-      const last = before.get(name);
-      const at = now();
-      before.set(name, { ended, at });
-      if (last === void 0) return "\\u2013";
-      return rounded(Math.max(0, ended - last.ended) / ((at - last.at) / 1e3));
-    }
-    function rowOf({ name, counts, stats, outbox }) {
-      const note = counts === null ? outbox?.isOrphaned ? " no server" : " no answer" : stats?.paused ? " paused" : "";
-      const title = make(
-        "span",
-        "",
-        make("b", "name", name),
-        make("small", "", note)
-      );
-      if (counts === null) return [title, "\\u2013", "\\u2013", "\\u2013", "\\u2013", "\\u2013", "\\u2013"];
-      const { waiting = 0, running = 0, failed = 0, ended = 0 } = counts;
-      const ready = waiting - (stats?.delayed ?? 0);
-      return [
-        title,
-        rounded(Math.max(0, ready)),
-        stats && ready > 0 ? time(stats.oldestWait) : "\\u2013",
-        stats ? rounded(stats.delayed) : "\\u2013",
-        rounded(running),
-        rounded(failed),
-        rateOf(name, ended)
-      ];
+    function showQueues(queues) {
+      const readyOf = ({ counts, stats }) => Math.max(0, (counts?.["waiting"] ?? 0) - (stats?.delayed ?? 0));
+      features.table("queues", queues, {
+        queue: ({ name, counts, stats, outbox }) => features.title(
+          name,
+          stats?.paused ? "paused" : noteOf(!outbox?.isOrphaned, counts)
+        ),
+        ready: (one) => one.counts && readyOf(one),
+        oldest: (one) => one.stats && readyOf(one) > 0 ? time(one.stats.oldestWait) : null,
+        delayed: ({ stats }) => stats?.delayed,
+        running: ({ counts }) => counts && (counts["running"] ?? 0),
+        failed: ({ counts }) => counts && (counts["failed"] ?? 0),
+        "jobs/s": ({ name, counts }) => counts && features.rate(\`queue \${name}\`, counts["ended"] ?? 0),
+        ...queues.some(({ outbox }) => outbox) && { outbox: ({ outbox }) => outbox?.count ?? 0 }
+      });
     }
     function showFailed(queues, canRetry) {
-      const rows = queues.flatMap(
-        ({ name, failed }) => failed.map(({ id, error }) => {
-          const button = make("button", "", "Retry");
-          button.hidden = !canRetry;
-          button.onclick = () => retry(name, id).then(
-            () => {
-              button.textContent = "Retried";
-              shown = "";
-            },
-            (error2) => button.textContent = error2.message
-          );
-          const [message = ""] = error.split("\\n");
-          const reason = make("span", "", ...named(message));
-          reason.title = error;
-          return [make("b", "name", name), make("span", "", id), reason, button];
-        })
+      const jobs = queues.flatMap(
+        ({ name, failed }) => failed.map((job) => ({ ...job, name }))
       );
-      table("failed", ["queue", "failed job", "error", ""], rows, "");
+      features.table("failed", jobs, {
+        queue: ({ name }) => make("b", "name", name),
+        "failed job": ({ id }) => make("span", "", id),
+        error: ({ error }) => features.error(error),
+        "": ({ name, id }) => Object.assign(retryButton(name, id), { hidden: !canRetry })
+      });
     }
-    function outboxProblemsOf({ outbox }) {
-      const text = outbox?.problem?.replace(/^t/, "T");
-      return text ? [{ isSevere: true, symptom: "delay", parts: [text] }] : [];
+    function retryButton(queue, id) {
+      const route = () => \`retry/\${encodeURIComponent(queue)}/\${encodeURIComponent(id)}\`;
+      return features.retryButton("Retry", route, (button) => {
+        button.textContent = "Retried";
+        shown = "";
+      });
     }
     function problemsOf({ name, counts, failed, outbox }) {
       if (outbox?.isOrphaned) return [];
       const queue = ["The queue ", make("b", "name", name)];
-      if (counts === null) {
-        return [{
-          isSevere: true,
-          symptom: "unavailable",
-          parts: [...queue, " does not answer"]
-        }];
-      }
+      if (counts === null) return [features.noAnswer("queue", name)];
       const { failed: count = 0 } = counts;
       if (count === 0) return [];
       const more = count > failed.length ? \`; \${failed.length} are below, and "devts jobs list \${name} failed" has all\` : "";
@@ -863,21 +912,16 @@ export const PAGE_SCRIPT: string = `(() => {
     }
     return ({ queues = [], canRetry = false }) => {
       find("queues-section").hidden = queues.length === 0;
-      const hasOutbox = queues.some(({ outbox }) => outbox);
-      table(
-        "queues",
-        ["queue", "ready", "oldest", "delayed", "running", "failed", "jobs/s"].concat(hasOutbox ? "outbox" : []),
-        queues.map(
-          (queue) => rowOf(queue).concat(hasOutbox ? rounded(queue.outbox?.count ?? 0) : [])
-        ),
-        ""
-      );
+      showQueues(queues);
       const failed = JSON.stringify(
         queues.map(({ name, failed: failed2 }) => [name, failed2])
       );
       if (failed !== shown) showFailed(queues, canRetry);
       shown = failed;
-      return [...queues.flatMap(outboxProblemsOf), ...queues.flatMap(problemsOf)];
+      const inOutbox = queues.flatMap(
+        (one) => outboxProblems(one.outbox?.problem)
+      );
+      return [...inOutbox, ...queues.flatMap(problemsOf)];
     };
   }
 
@@ -1032,7 +1076,7 @@ export const PAGE_SCRIPT: string = `(() => {
         "span",
         state === "failed" ? "bad" : "",
         ...linkOf(step),
-        ...named(noteOf(step))
+        ...named(noteOf2(step))
       );
       note.title = error?.stack ?? error?.message ?? "";
       const bands = folds.map((fold) => placed("fold", fold));
@@ -1048,7 +1092,7 @@ export const PAGE_SCRIPT: string = `(() => {
       button.onclick = () => open(name, id);
       return [button, ": "];
     }
-    function noteOf(step) {
+    function noteOf2(step) {
       const { kind, state, attempts, due, error, isTimedOut } = step;
       const time = duration(endOf(step) - step.started);
       const left = due === null ? "" : due >= run.now ? \`in \${duration(due - run.now)}\` : \`\${duration(run.now - due)} ago\`;
@@ -1082,7 +1126,7 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page/runs.ts
-  function pageRuns(elements, ask) {
+  function pageRuns(elements, features, ask) {
     const { find, make, table, counted, named } = elements;
     const last = { runs: 0, run: 0 };
     let live = null;
@@ -1126,13 +1170,11 @@ export const PAGE_SCRIPT: string = `(() => {
       if (runs[0]) await open(workflow, runs[0].id);
     }
     function retryButton(workflow, id) {
-      const button = make("button", "", "Retry");
-      const init = { method: "POST", headers: { "x-devts": "retry" } };
-      button.onclick = () => ask(\`retry-run?\${new URLSearchParams({ workflow, id })}\`, init).then(
-        () => open(workflow, id),
-        (error) => button.textContent = error.message
+      return features.retryButton(
+        "Retry",
+        () => \`retry-run?\${new URLSearchParams({ workflow, id })}\`,
+        () => open(workflow, id)
       );
-      return button;
     }
     function parentLine({ workflow, id, step }) {
       const button = make("button", "key", \`\${workflow} / \${id}\`);
@@ -1321,78 +1363,22 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page/topics.ts
-  function pageTopics({ find, make, counted, named, rounded, size, table, time }, now, retry) {
+  function pageTopics({ find, make, counted, size, time }, features) {
     const LATE = 6e5;
-    const before = /* @__PURE__ */ new Map();
     let shown = "";
-    function rateOf(name, end) {
-      const last = before.get(name);
-      const at = now();
-      before.set(name, { end, at });
-      if (last === void 0) return "\\u2013";
-      return rounded(Math.max(0, end - last.end) / ((at - last.at) / 1e3));
-    }
-    function topicRow({ name, hasServer, stats }) {
-      const note = make(
-        "small",
-        "",
-        !hasServer ? " no server" : stats ? "" : " no answer"
-      );
-      const title = make("span", "", make("b", "name", name), note);
-      if (!stats) return [title, "\\u2013", "\\u2013", "\\u2013", "\\u2013"];
-      const { start, end, bytes, maxAge, maxBytes } = stats;
-      return [
-        title,
-        rounded(end - start),
-        \`\${size(bytes)} of \${size(maxBytes)}\`,
-        Number.isFinite(maxAge) ? time(maxAge) : "\\u2013",
-        rateOf(name, end)
-      ];
-    }
-    function consumerRow(topic, one) {
-      const [message = ""] = one.error.split("\\n");
-      const error = make("span", "", ...named(message));
-      error.title = one.error;
-      return [
-        make(
-          "span",
-          "",
-          make("b", "name", one.name),
-          make("small", "", \` of \${topic}\`)
-        ),
-        rounded(one.lag),
-        one.lag > 0 ? time(one.oldestWait) : "\\u2013",
-        rounded(one.retrying),
-        rounded(one.failed),
-        error
-      ];
-    }
-    function retryButton(topic, { name, failed }) {
-      const text = \`Retry \${counted(failed, "dead letter")} of \${name} (\${topic})\`;
-      const button = make("button", "", text);
-      button.onclick = () => retry(topic, name).then(
-        () => {
+    function retryButton({ topic, name, failed }) {
+      return features.retryButton(
+        \`Retry \${counted(failed, "dead letter")} of \${name} (\${topic})\`,
+        () => \`retry-messages?\${new URLSearchParams({ topic, consumer: name })}\`,
+        (button) => {
           button.textContent = "Retried";
           shown = "";
-        },
-        (error) => button.textContent = error.message
+        }
       );
-      return button;
     }
     function problemsOf({ name, hasServer, stats, outboxProblem }) {
-      const topic = make("b", "name", name);
-      if (hasServer && !stats) {
-        return [{
-          isSevere: true,
-          symptom: "unavailable",
-          parts: ["The topic ", topic, " does not answer"]
-        }];
-      }
-      const problems = outboxProblem ? [{
-        isSevere: true,
-        symptom: "delay",
-        parts: [outboxProblem.replace(/^t/, "T")]
-      }] : [];
+      if (hasServer && !stats) return [features.noAnswer("topic", name)];
+      const problems = outboxProblems(outboxProblem);
       if (!stats) return problems;
       for (const one of stats.consumers) {
         const add = (isSevere, text) => problems.push({
@@ -1424,25 +1410,30 @@ export const PAGE_SCRIPT: string = `(() => {
     }
     return ({ topics = [], canRetry = false }) => {
       find("topics-section").hidden = topics.length === 0;
-      const heads = ["topic", "messages", "size", "kept for", "messages/s"];
-      table("topics", heads, topics.map(topicRow), "");
+      features.table("topics", topics, {
+        topic: ({ name, hasServer, stats }) => features.title(name, noteOf(hasServer, stats)),
+        messages: ({ stats }) => stats && stats.end - stats.start,
+        size: ({ stats }) => stats && \`\${size(stats.bytes)} of \${size(stats.maxBytes)}\`,
+        "kept for": ({ stats }) => stats && Number.isFinite(stats.maxAge) ? time(stats.maxAge) : null,
+        "messages/s": ({ name, stats }) => stats && features.rate(\`topic \${name}\`, stats.end)
+      });
       const consumers = topics.flatMap(
-        ({ name, stats }) => (stats?.consumers ?? []).map((one) => [name, one])
+        ({ name: topic, stats }) => (stats?.consumers ?? []).map((one) => ({ ...one, topic }))
       );
-      table(
-        "consumers",
-        ["consumer", "lag", "oldest", "retrying", "dead letters", "last error"],
-        consumers.map((pair) => consumerRow(...pair)),
-        ""
-      );
-      const dead = consumers.filter(([, { failed }]) => canRetry && failed > 0);
+      features.table("consumers", consumers, {
+        consumer: (one) => features.title(one.name, \`of \${one.topic}\`),
+        lag: (one) => one.lag,
+        oldest: (one) => one.lag > 0 ? time(one.oldestWait) : null,
+        retrying: (one) => one.retrying,
+        "dead letters": (one) => one.failed,
+        "last error": (one) => features.error(one.error)
+      });
+      const dead = consumers.filter(({ failed }) => canRetry && failed > 0);
       const counts = JSON.stringify(
-        dead.map(([topic, { name, failed }]) => [topic, name, failed])
+        dead.map(({ topic, name, failed }) => [topic, name, failed])
       );
       if (counts !== shown) {
-        find("dead-letters").replaceChildren(
-          ...dead.map((pair) => retryButton(...pair))
-        );
+        find("dead-letters").replaceChildren(...dead.map(retryButton));
       }
       shown = counts;
       return topics.flatMap(problemsOf);
@@ -1564,7 +1555,7 @@ export const PAGE_SCRIPT: string = `(() => {
   }
 
   // devts/inspect/page/workflows.ts
-  function pageWorkflows({ find, make, counted, rounded, table, time }, runs) {
+  function pageWorkflows({ find, make, counted, rounded, table, time }, features, runs) {
     const STUCK = ["blocked", "failed", "overdue"];
     const shown = { table: "", names: "" };
     let hasListed = false;
@@ -1577,7 +1568,6 @@ export const PAGE_SCRIPT: string = `(() => {
       return button;
     }
     function rowOf({ name, hasServer, health }) {
-      const note = !hasServer ? " no server" : health ? "" : " no answer";
       const counts = STUCK.map((state) => {
         const count = health?.[state] ?? 0;
         const text = health ? rounded(count) : "\\u2013";
@@ -1585,29 +1575,25 @@ export const PAGE_SCRIPT: string = `(() => {
       });
       const others = ["running", "done", "cancelled"].map((state) => link(name, state, state));
       return [
-        make("span", "", make("b", "name", name), make("small", "", note)),
+        features.title(name, noteOf(hasServer, health)),
         ...counts,
         make("span", "owners", ...others)
       ];
     }
     function problemsOf({ name, hasServer, health }) {
-      const problem = (isSevere, ...parts) => ({
-        isSevere,
-        parts: ["The workflow ", make("b", "name", name), ...parts]
-      });
-      if (!health) {
-        return [{ ...problem(true, " does not answer"), symptom: "unavailable" }];
-      }
+      if (!health) return [features.noAnswer("workflow", name)];
       const advice = {
         blocked: ": its code no longer matches the stored steps. Roll the deploy back, or fix it",
         failed: "",
         overdue: \`, for up to \${time(health.delay)}: \${hasServer ? "start servers that execute runs, or add some" : "no server has it"}\`
       };
       return STUCK.filter((state) => health[state] > 0).map((state) => ({
-        ...problem(
-          state !== "failed",
+        isSevere: state !== "failed",
+        parts: [
+          "The workflow ",
+          make("b", "name", name),
           \` has \${counted(health[state], \`\${state} run\`)}\${advice[state]}\`
-        ),
+        ],
         ...state === "overdue" && { symptom: "delay" }
       }));
     }
@@ -1648,13 +1634,7 @@ export const PAGE_SCRIPT: string = `(() => {
         if (state && !hasListed) runs.list(name, state);
         hasListed ||= state !== void 0;
       }
-      const inOutbox = workflows.flatMap(
-        ({ outbox }) => outbox ? [{
-          isSevere: true,
-          symptom: "delay",
-          parts: [outbox.replace(/^t/, "T")]
-        }] : []
-      );
+      const inOutbox = workflows.flatMap(({ outbox }) => outboxProblems(outbox));
       return [...inOutbox, ...workflows.flatMap(problemsOf)];
     };
   }
@@ -1666,29 +1646,14 @@ export const PAGE_SCRIPT: string = `(() => {
     const elements = pageElements(document2, base);
     const { find, make, nodeName, rounded, size } = elements;
     const history = pageHistory();
-    const problems = pageProblems(
-      elements,
-      () => window2.performance.now()
-    );
+    const elapsed = () => window2.performance.now();
+    const problems = pageProblems(elements, elapsed);
     const tables = pageTables(elements, history);
-    const showQueues = pageQueues(
-      elements,
-      () => window2.performance.now(),
-      (queue, job) => {
-        const names = [queue, job].map(encodeURIComponent).join("/");
-        const headers = { "x-devts": "retry" };
-        return ask(\`retry/\${names}\`, { method: "POST", headers });
-      }
-    );
-    const showTopics = pageTopics(
-      elements,
-      () => window2.performance.now(),
-      (topic, consumer) => ask(\`retry-messages?\${new URLSearchParams({ topic, consumer })}\`, {
-        method: "POST",
-        headers: { "x-devts": "retry" }
-      })
-    );
-    const showWorkflows = pageWorkflows(elements, pageRuns(elements, ask));
+    const features = new PageFeatures(elements, ask, elapsed);
+    const showQueues = pageQueues(elements, features);
+    const showTopics = pageTopics(elements, features);
+    const runs = pageRuns(elements, features, ask);
+    const showWorkflows = pageWorkflows(elements, features, runs);
     const showObjects = pageObjects(
       elements,
       pageRows(

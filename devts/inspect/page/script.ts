@@ -5,6 +5,7 @@
 import type { ClusterView } from "../cluster.ts";
 import type { PageDocument } from "./dom.ts";
 import { pageElements } from "./elements.ts";
+import { PageFeatures } from "./features.ts";
 import { pageHistory } from "./history.ts";
 import { type LinksWindow, pageLinks } from "./links.ts";
 import { pageNodes } from "./nodes.ts";
@@ -46,31 +47,14 @@ export function runPage(
   const elements = pageElements(document, base);
   const { find, make, nodeName, rounded, size } = elements;
   const history = pageHistory();
-  const problems = pageProblems(
-    elements,
-    () => window.performance.now(),
-  );
+  const elapsed = (): number => window.performance.now();
+  const problems = pageProblems(elements, elapsed);
   const tables = pageTables(elements, history);
-  const showQueues = pageQueues(
-    elements,
-    () => window.performance.now(),
-    (queue, job) => {
-      const names = [queue, job].map(encodeURIComponent).join("/");
-      // Forms of other sites cannot send this header.
-      const headers = { "x-devts": "retry" };
-      return ask(`retry/${names}`, { method: "POST", headers });
-    },
-  );
-  const showTopics = pageTopics(
-    elements,
-    () => window.performance.now(),
-    (topic, consumer) =>
-      ask(`retry-messages?${new URLSearchParams({ topic, consumer })}`, {
-        method: "POST",
-        headers: { "x-devts": "retry" },
-      }),
-  );
-  const showWorkflows = pageWorkflows(elements, pageRuns(elements, ask));
+  const features = new PageFeatures(elements, ask, elapsed);
+  const showQueues = pageQueues(elements, features);
+  const showTopics = pageTopics(elements, features);
+  const runs = pageRuns(elements, features, ask);
+  const showWorkflows = pageWorkflows(elements, features, runs);
   const showObjects = pageObjects(
     elements,
     pageRows(

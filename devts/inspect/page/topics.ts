@@ -1,112 +1,40 @@
+import { noteOf } from "../../admin/columns.ts";
 import type { ConsumerStats } from "../../topics/types.ts";
 import type { ClusterView } from "../cluster.ts";
 import type { PageElements, PageNode } from "./elements.ts";
+import { outboxProblems, type PageFeatures } from "./features.ts";
 import type { Problem } from "./problems.ts";
 import type { TopicView } from "../../admin/topics.ts";
 
-/**
- * Returns the function that shows topics and consumers, and returns the problems with them.
- *
- * @param retry Retries the dead letters of a consumer. Rejects with the reason if that fails.
- */
+/** Returns the function that shows topics and consumers, and returns the problems with them. */
 export function pageTopics(
-  { find, make, counted, named, rounded, size, table, time }: PageElements,
-  now: () => number,
-  retry: (topic: string, consumer: string) => Promise<unknown>,
+  { find, make, counted, size, time }: PageElements,
+  features: PageFeatures,
 ): (cluster: ClusterView) => Problem[] {
   /** Age of its oldest message from which a consumer is a problem, in ms. */
   const LATE = 600_000;
-  /** The end of each topic at the last view. */
-  const before = new Map<
-    string,
-    { readonly end: number; readonly at: number }
-  >();
   /** The consumers with dead letters that are shown. While they stay the same, so do their buttons. */
   let shown = "";
 
-  function rateOf(name: string, end: number): string {
-    const last = before.get(name);
-    const at = now();
-    before.set(name, { end, at });
-    if (last === undefined) return "–";
-    return rounded(Math.max(0, end - last.end) / ((at - last.at) / 1_000));
-  }
-
-  function topicRow({ name, hasServer, stats }: TopicView): PageNode[] {
-    const note = make(
-      "small",
-      "",
-      !hasServer ? " no server" : stats ? "" : " no answer",
-    );
-    const title = make("span", "", make("b", "name", name), note);
-    if (!stats) return [title, "–", "–", "–", "–"];
-    const { start, end, bytes, maxAge, maxBytes } = stats;
-    return [
-      title,
-      rounded(end - start),
-      `${size(bytes)} of ${size(maxBytes)}`,
-      Number.isFinite(maxAge) ? time(maxAge) : "–",
-      rateOf(name, end),
-    ];
-  }
-
-  function consumerRow(topic: string, one: ConsumerStats): PageNode[] {
-    const [message = ""] = one.error.split("\n");
-    const error = make("span", "", ...named(message));
-    error.title = one.error;
-    return [
-      make(
-        "span",
-        "",
-        make("b", "name", one.name),
-        make("small", "", ` of ${topic}`),
-      ),
-      rounded(one.lag),
-      one.lag > 0 ? time(one.oldestWait) : "–",
-      rounded(one.retrying),
-      rounded(one.failed),
-      error,
-    ];
-  }
-
   function retryButton(
-    topic: string,
-    { name, failed }: ConsumerStats,
+    { topic, name, failed }: ConsumerStats & { readonly topic: string },
   ): PageNode {
-    const text = `Retry ${
-      counted(failed, "dead letter")
-    } of ${name} (${topic})`;
-    const button = make("button", "", text);
-    button.onclick = () =>
-      retry(topic, name).then(
-        () => {
-          button.textContent = "Retried";
-          // They may fail again before the next view.
-          shown = "";
-        },
-        (error) => button.textContent = error.message,
-      );
-    return button;
+    return features.retryButton(
+      `Retry ${counted(failed, "dead letter")} of ${name} (${topic})`,
+      () => `retry-messages?${new URLSearchParams({ topic, consumer: name })}`,
+      (button) => {
+        button.textContent = "Retried";
+        // They may fail again before the next view.
+        shown = "";
+      },
+    );
   }
 
   function problemsOf(
     { name, hasServer, stats, outboxProblem }: TopicView,
   ): Problem[] {
-    const topic = make("b", "name", name);
-    if (hasServer && !stats) {
-      return [{
-        isSevere: true,
-        symptom: "unavailable",
-        parts: ["The topic ", topic, " does not answer"],
-      }];
-    }
-    const problems: Problem[] = outboxProblem
-      ? [{
-        isSevere: true,
-        symptom: "delay",
-        parts: [outboxProblem.replace(/^t/, "T")],
-      }]
-      : [];
+    if (hasServer && !stats) return [features.noAnswer("topic", name)];
+    const problems = outboxProblems(outboxProblem);
     if (!stats) return problems;
     for (const one of stats.consumers) {
       const add = (isSevere: boolean, text: string): unknown =>
@@ -142,25 +70,34 @@ export function pageTopics(
 
   return ({ topics = [], canRetry = false }) => {
     find("topics-section").hidden = topics.length === 0;
-    const heads = ["topic", "messages", "size", "kept for", "messages/s"];
-    table("topics", heads, topics.map(topicRow), "");
-    const consumers = topics.flatMap(({ name, stats }) =>
-      (stats?.consumers ?? []).map((one) => [name, one] as const)
+    features.table("topics", topics, {
+      topic: ({ name, hasServer, stats }) =>
+        features.title(name, noteOf(hasServer, stats)),
+      messages: ({ stats }) => stats && stats.end - stats.start,
+      size: ({ stats }) =>
+        stats && `${size(stats.bytes)} of ${size(stats.maxBytes)}`,
+      "kept for": ({ stats }) =>
+        stats && Number.isFinite(stats.maxAge) ? time(stats.maxAge) : null,
+      "messages/s": ({ name, stats }) =>
+        stats && features.rate(`topic ${name}`, stats.end),
+    });
+    const consumers = topics.flatMap(({ name: topic, stats }) =>
+      (stats?.consumers ?? []).map((one) => ({ ...one, topic }))
     );
-    table(
-      "consumers",
-      ["consumer", "lag", "oldest", "retrying", "dead letters", "last error"],
-      consumers.map((pair) => consumerRow(...pair)),
-      "",
-    );
-    const dead = consumers.filter(([, { failed }]) => canRetry && failed > 0);
+    features.table("consumers", consumers, {
+      consumer: (one) => features.title(one.name, `of ${one.topic}`),
+      lag: (one) => one.lag,
+      oldest: (one) => one.lag > 0 ? time(one.oldestWait) : null,
+      retrying: (one) => one.retrying,
+      "dead letters": (one) => one.failed,
+      "last error": (one) => features.error(one.error),
+    });
+    const dead = consumers.filter(({ failed }) => canRetry && failed > 0);
     const counts = JSON.stringify(
-      dead.map(([topic, { name, failed }]) => [topic, name, failed]),
+      dead.map(({ topic, name, failed }) => [topic, name, failed]),
     );
     if (counts !== shown) {
-      find("dead-letters").replaceChildren(
-        ...dead.map((pair) => retryButton(...pair)),
-      );
+      find("dead-letters").replaceChildren(...dead.map(retryButton));
     }
     shown = counts;
     return topics.flatMap(problemsOf);

@@ -1,5 +1,7 @@
+import { noteOf } from "../../admin/columns.ts";
 import type { ClusterView } from "../cluster.ts";
 import type { PageElements, PageNode } from "./elements.ts";
+import { outboxProblems, type PageFeatures } from "./features.ts";
 import type { Problem } from "./problems.ts";
 import type { PageRuns } from "./runs.ts";
 import type { WorkflowView } from "../../admin/workflows.ts";
@@ -7,6 +9,7 @@ import type { WorkflowView } from "../../admin/workflows.ts";
 /** Returns the function that shows workflows, and returns the problems with them. */
 export function pageWorkflows(
   { find, make, counted, rounded, table, time }: PageElements,
+  features: PageFeatures,
   runs: PageRuns,
 ): (cluster: ClusterView) => Problem[] {
   const STUCK = ["blocked", "failed", "overdue"] as const;
@@ -24,7 +27,6 @@ export function pageWorkflows(
   }
 
   function rowOf({ name, hasServer, health }: WorkflowView): PageNode[] {
-    const note = !hasServer ? " no server" : health ? "" : " no answer";
     const counts = STUCK.map((state) => {
       const count = health?.[state] ?? 0;
       const text = health ? rounded(count) : "–";
@@ -33,20 +35,14 @@ export function pageWorkflows(
     const others = ["running", "done", "cancelled"]
       .map((state) => link(name, state, state));
     return [
-      make("span", "", make("b", "name", name), make("small", "", note)),
+      features.title(name, noteOf(hasServer, health)),
       ...counts,
       make("span", "owners", ...others),
     ];
   }
 
   function problemsOf({ name, hasServer, health }: WorkflowView): Problem[] {
-    const problem = (isSevere: boolean, ...parts: PageNode[]): Problem => ({
-      isSevere,
-      parts: ["The workflow ", make("b", "name", name), ...parts],
-    });
-    if (!health) {
-      return [{ ...problem(true, " does not answer"), symptom: "unavailable" }];
-    }
+    if (!health) return [features.noAnswer("workflow", name)];
     const advice = {
       blocked:
         ": its code no longer matches the stored steps. Roll the deploy back, or fix it",
@@ -58,10 +54,12 @@ export function pageWorkflows(
       }`,
     };
     return STUCK.filter((state) => health[state] > 0).map((state) => ({
-      ...problem(
-        state !== "failed",
+      isSevere: state !== "failed",
+      parts: [
+        "The workflow ",
+        make("b", "name", name),
         ` has ${counted(health[state], `${state} run`)}${advice[state]}`,
-      ),
+      ],
       ...state === "overdue" && { symptom: "delay" },
     }));
   }
@@ -107,15 +105,7 @@ export function pageWorkflows(
       if (state && !hasListed) runs.list(name, state);
       hasListed ||= state !== undefined;
     }
-    const inOutbox = workflows.flatMap(({ outbox }): Problem[] =>
-      outbox
-        ? [{
-          isSevere: true,
-          symptom: "delay",
-          parts: [outbox.replace(/^t/, "T")],
-        }]
-        : []
-    );
+    const inOutbox = workflows.flatMap(({ outbox }) => outboxProblems(outbox));
     return [...inOutbox, ...workflows.flatMap(problemsOf)];
   };
 }
