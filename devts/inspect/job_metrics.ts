@@ -43,9 +43,13 @@ export async function jobMetrics(
     gauge(
       "jobs",
       "Jobs by state, in the queues that this node owns.",
-      owned.flatMap(([queue, stats]) =>
-        STATES.map((state): Sample => [{ queue, state }, stats[state]])
-      ),
+      owned.flatMap(([queue, stats]) => {
+        // A failure that a workflow has handled must raise no alert.
+        const { handled = 0 } = stats;
+        const counts = { ...stats, handled, failed: stats.failed - handled };
+        const states = handled > 0 ? [...STATES, "handled" as const] : STATES;
+        return states.map((state): Sample => [{ queue, state }, counts[state]]);
+      }),
     ),
     gauge(
       "jobs_oldest_wait_seconds",

@@ -5,7 +5,7 @@ import { errorOf, type RunError } from "../work/attempts/stored_errors.ts";
 import { parentOf } from "../work/children.ts";
 import { JobError } from "./errors.ts";
 import type { FoundJob } from "./messages.ts";
-import { CANCELLED, errorTextOf, type JobRow } from "./rows.ts";
+import { CANCELLED, handlingOf, type JobRow } from "./rows.ts";
 import type { Job } from "./types.ts";
 
 /** Returns a job in the form for applications. */
@@ -13,8 +13,8 @@ export function jobOf<T, R>(
   payloads: Payloads,
   { id, job, state, progress }: FoundJob,
 ): Job<T, R> {
-  const { attempts, added, ended, data, replyTo } = job;
-  const [error, handling] = [errorTextOf(job), handlingOf(job)];
+  const { error, attempts, added, ended, data, replyTo } = job;
+  const handling = handlingOf(job);
   return {
     id,
     state,
@@ -36,13 +36,6 @@ export function jobOf<T, R>(
   };
 }
 
-function handlingOf(job: JobRow): Job<never, never>["handling"] {
-  if (job.state !== "failed" || errorTextOf(job) === CANCELLED) {
-    return undefined;
-  }
-  return job.error === CANCELLED ? "handled" : job.awaitsVerdict && "pending";
-}
-
 /** Returns the result of a job, or `null` unless it is done. The application names its type. */
 export function resultOf<R>(payloads: Payloads, { result, notes }: JobRow): R {
   return (result && readResult(payloads, { bytes: result, notes })) as R;
@@ -51,9 +44,8 @@ export function resultOf<R>(payloads: Payloads, { result, notes }: JobRow): R {
 /** Returns the error of a failed job. Its `cause` is a copy of what the handler has thrown. */
 export function failureOf(
   payloads: Payloads,
-  { id, job }: FoundJob,
+  { id, job: { error, ended, thrown } }: FoundJob,
 ): JobError {
-  const [{ ended, thrown }, error] = [job, errorTextOf(job)];
   const options = thrown?.[0] === ended
     ? { cause: errorOf(decode<RunError>(payloads, thrown[1])) }
     : {};

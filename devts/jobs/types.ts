@@ -261,7 +261,7 @@ export interface Job<T, R> {
   readonly parent?: RunParent;
   /**
    * Is set for a failed job whose parent has `handled` the failure, or may still do so. `retryAll` skips such a job. A
-   * handled one is counted, listed and kept like a cancelled job.
+   * handled one raises no alert.
    */
   readonly handling?: "pending" | "handled";
   /** Key of the job, or an empty string. */
@@ -292,6 +292,8 @@ export interface Job<T, R> {
 
 /** The number of jobs with each status, and further figures for monitoring. */
 export interface QueueStats extends Readonly<Record<JobStatus, number>> {
+  /** Number of the failed jobs that a workflow has handled. It is missing if there are none. */
+  readonly handled?: number;
   /** `true` while the queue is paused. */
   readonly paused: boolean;
   /** Time for which the oldest ready job has been ready, in ms; 0 if there is none. */

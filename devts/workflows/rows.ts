@@ -40,7 +40,7 @@ export const RETRIED = "retried/";
 export const MESSAGE = "message/";
 export const SENT = "sent/";
 
-/** The lane of alarms for each state. `unstarted` keys have only messages. A failed child that its parent has handled is in `cancelled`. */
+/** The lane of alarms for each state. `unstarted` keys have only messages. */
 export const LANES = {
   running: 0,
   blocked: 1,
@@ -49,6 +49,12 @@ export const LANES = {
   done: 4,
   unstarted: 5,
 } as const satisfies Record<RunState | "unstarted", number>;
+
+/**
+ * The lane of the failed children that their parents have handled. Alerts count the lane `failed`, and 0.6.0 would not
+ * read a further one, so they share the lane that has no other runs.
+ */
+export const HANDLED = "unstarted";
 
 /** Age from which the alarm of a running run is overdue, in ms. One that executes renews it sooner. */
 export const OVERDUE = 60_000;
@@ -67,7 +73,10 @@ export const FILTERS: readonly RunFilter[] = [
 export type Range = readonly [from: number, until: number];
 
 /** Returns the range of the alarms of some runs. */
-export function rangeOf(filter: RunFilter, now: number): Range {
+export function rangeOf(
+  filter: RunFilter | typeof HANDLED,
+  now: number,
+): Range {
   if (filter === "overdue") return [0, alarmIn(LANES.running, now - OVERDUE)];
   return [LANES[filter] * LANE, alarmIn(LANES[filter], NEVER)];
 }

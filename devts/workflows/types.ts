@@ -268,8 +268,8 @@ export interface RunSummary {
   /** Why it has failed or is blocked; otherwise `null`. */
   readonly error: RunError | null;
   /**
-   * Is set for a failed child whose parent has `handled` the failure, or may still do so. Do not retry such a run. `list`
-   * leaves the handled ones out.
+   * Is set for a failed child whose parent has `handled` the failure, or may still do so. Do not retry such a run. A
+   * handled one raises no alert.
    */
   readonly handling?: "pending" | "handled";
 }

@@ -5,11 +5,13 @@ import type { AnyQueue } from "./registry.ts";
 export const MAX_FAILED = 10;
 /** Maximum length of their errors, in characters. */
 export const MAX_ERROR = 1_000;
+/** Maximum number of handled jobs that are read to find them. */
+const MAX_SKIPPED = 100;
 
 /** The state of a queue. */
 export interface QueueSummary {
   /**
-   * Number of jobs that are `waiting`, `running`, `done` and `failed`, without cancelled ones. `ended` is the
+   * Number of jobs that are `waiting`, `running`, `done` and `failed`, without cancelled and handled ones. `ended` is the
    * number that have finished since the queue was loaded.
    */
   readonly counts: { readonly [state: string]: number };
@@ -31,11 +33,16 @@ export async function summarize(queue: AnyQueue): Promise<QueueSummary> {
     queue.stats(),
   ]);
   const failed: QueueSummary["failed"][number][] = [];
-  if (states["failed"]) {
-    const options = { newestFirst: true, limit: MAX_FAILED };
-    for await (const { id, error } of queue.list("failed", options)) {
+  const { handled = 0 } = stats;
+  const count = Math.max(0, (states["failed"] ?? 0) - handled);
+  if (count > 0) {
+    const limit = MAX_FAILED + Math.min(handled, MAX_SKIPPED);
+    const jobs = queue.list("failed", { newestFirst: true, limit });
+    for await (const { id, error, handling } of jobs) {
+      if (handling === "handled") continue;
       failed.push({ id, error: error.slice(0, MAX_ERROR) });
+      if (failed.length === MAX_FAILED) break;
     }
   }
-  return { counts: { ...states, ended }, stats, failed };
+  return { counts: { ...states, failed: count, ended }, stats, failed };
 }

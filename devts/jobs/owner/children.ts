@@ -9,7 +9,7 @@ import {
 import type { RunError } from "../../work/attempts/stored_errors.ts";
 import type { ChildAnswer, ChildRequest } from "../../work/children.ts";
 import type { NewJob } from "../messages.ts";
-import { CANCELLED, errorTextOf, type JobRow } from "../rows.ts";
+import { CANCELLED, type JobRow } from "../rows.ts";
 
 /** Returns the jobs that a delivery of requests touches. */
 export function childrenIn(
@@ -26,10 +26,8 @@ export function childrenIn(
 /** Returns the answer of a job that has finished. */
 export function answerOf(
   codec: Codec,
-  job: JobRow,
+  { result: bytes, notes, error: message, thrown, ended }: JobRow,
 ): ChildAnswer {
-  const { result: bytes, notes, thrown, ended } = job;
-  const message = errorTextOf(job);
   if (bytes) return { kind: "done", value: { bytes, notes } };
   if (message === CANCELLED) return { kind: "cancelled" };
   // A worker has encoded it.

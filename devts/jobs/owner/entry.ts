@@ -1,7 +1,7 @@
 /** What the owner of a queue keeps of a job besides its row. */
 import type { Codec } from "@devts/protocol";
 import { SUSPECT } from "../../work/attempts/losses.ts";
-import { CANCELLED, type JobRow } from "../rows.ts";
+import { CANCELLED, handlingOf, type JobRow } from "../rows.ts";
 import type { JobStatus } from "../types.ts";
 
 /** The statuses of jobs that have finished. */
@@ -29,6 +29,8 @@ export interface Entry
   readonly isRetry: boolean;
   /** `true` if it may be the job that crashes its workers. */
   readonly isSuspect: boolean;
+  /** `true` if it has failed, and its parent has handled that. */
+  readonly isHandled: boolean;
   /** `gone` once the job has changed, or has left memory. Orders drop such entries lazily. */
   status: JobStatus | "gone";
   place: Place;
@@ -73,6 +75,7 @@ export function entryOf(id: string, job: JobRow, length: number): Entry {
     isRetry: job.attempts > 0 || job.started !== undefined,
     // 0.5.0 stores no start at a loss, so such a job would not keep its place in its key.
     isSuspect: job.losses >= SUSPECT && job.started !== undefined,
+    isHandled: handlingOf(job) === "handled",
     status: place === "blocked" ? "ready" : place,
     place,
     storedPlace: place,

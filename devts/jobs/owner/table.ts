@@ -79,6 +79,8 @@ export class JobTable {
     failed: 0,
     cancelled: 0,
   };
+  /** Number of handled jobs in memory. */
+  #handled = 0;
   #last = 0;
   /** The latest time of day since the last step back, in ms since 1970. */
   #time = 0;
@@ -121,6 +123,13 @@ export class JobTable {
   /** Number of jobs in each status, including cold ones. */
   get counts(): Readonly<Record<JobStatus, number>> {
     return this.#counts;
+  }
+
+  /** Number of failed jobs that their parents have handled, including cold ones as of the last step. */
+  get handled(): number {
+    return this.indexes && this.#store.cold?.isPartial
+      ? this.indexes.handled
+      : this.#handled;
   }
 
   /** Number of jobs that have not finished. */
@@ -426,12 +435,14 @@ export class JobTable {
     const { id, key, status, ended } = entry;
     if (key !== "" && ended === 0) this.keys.count(entry, 1, isCold);
     this.entries.set(id, entry);
+    if (entry.isHandled) this.#handled++;
     if (status !== "gone") this.#lists[status].add(entry);
   }
 
   #unlist(entry: Entry, isCold: boolean): void {
     const { key, status, ended } = entry;
     if (key !== "" && ended === 0) this.keys.count(entry, -1, isCold);
+    if (entry.isHandled) this.#handled--;
     if (status !== "gone") this.#lists[status].remove(entry);
   }
 

@@ -9,7 +9,7 @@ import {
   healthOf,
   rangesAt,
 } from "../admin/health.ts";
-import { OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
+import { HANDLED, OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
 import type { Listed } from "../run/listing.ts";
 import type { Runner } from "../run/runner.ts";
 import type { RunFilter, RunState, RunSummary } from "../types.ts";
@@ -42,11 +42,26 @@ export class RunIndex {
   /** Iterates over some runs. It reads the head of each, as an index can be outdated. */
   async *list(filter: RunFilter): AsyncGenerator<RunSummary> {
     const now = this.#scope.wallClock();
-    const matches = ({ state, due, handling }: RunSummary): boolean =>
+    const matches = ({ state, due }: RunSummary): boolean =>
       filter === "overdue"
         ? state === "running" && due !== null && due <= now - OVERDUE
-        : state === filter && handling !== "handled";
-    for await (const entries of this.#entries(rangeOf(filter, now), true)) {
+        : state === filter;
+    if (filter !== "failed") {
+      return yield* this.#list(rangeOf(filter, now), matches);
+    }
+    // A run that is handled meanwhile is in both lanes.
+    const seen = new Set<string>();
+    const isNew = (run: RunSummary): boolean =>
+      matches(run) && seen.size < seen.add(run.id).size;
+    yield* this.#list(rangeOf(filter, now), isNew);
+    yield* this.#list(rangeOf(HANDLED, now), isNew);
+  }
+
+  async *#list(
+    range: Range,
+    matches: (run: RunSummary) => boolean,
+  ): AsyncGenerator<RunSummary> {
+    for await (const entries of this.#entries(range, true)) {
       for (let at = 0; at < entries.length; at += AT_ONCE) {
         const runs = await Promise.all(
           entries.slice(at, at + AT_ONCE)

@@ -1,7 +1,7 @@
 /** Lets the owner delete a large run whose retention is over without reading its history. */
 import { propertiesOf } from "@devts/node/internal";
 import type { Expiry } from "@devts/node/objects/internal";
-import { HEAD, LANES, VERSION } from "../rows.ts";
+import { HANDLED, HEAD, LANES, VERSION } from "../rows.ts";
 import type { StartRows } from "./context.ts";
 
 export function expiryOf(
@@ -9,7 +9,7 @@ export function expiryOf(
   signal: AbortSignal,
 ): Expiry {
   return {
-    lanes: [LANES.done, LANES.cancelled, LANES.failed],
+    lanes: [LANES.done, LANES.cancelled, LANES.failed, LANES[HANDLED]],
     row: HEAD,
     async prepare(head) {
       const { version, ended, outbox, askAt, hasFailedChild } = propertiesOf(

@@ -1,7 +1,13 @@
 /** The failure of a child belongs to its parent. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { inspect } from "@devts/devts/inspect";
 import { jobsWith } from "../../jobs/jobs.ts";
 import { JobError, type Jobs, jobs } from "../../jobs/mod.ts";
+import {
+  handledOf,
+  TOTALS,
+  totalsOf,
+} from "../../jobs/owner/long/index_rows.ts";
 import { DatabaseCluster, TINY } from "../../jobs/tests/_database_cluster.ts";
 import { type Step, type Workflow, workflow } from "../mod.ts";
 import { testRule } from "./_faults.ts";
@@ -55,14 +61,9 @@ testRule(
       (sale, step) => sale.catch(() => step.waitFor("card")),
     );
     assertEquals(await handlings(), ["handled", "handled"]);
-    assertEquals(
-      [(await payments.counts()).failed, await payments.retryAll()],
-      [0, 0],
-    );
-    assertEquals(
-      [await idsOf(flow, "failed"), await idsOf(flow, "cancelled")],
-      [[], []],
-    );
+    const { failed, handled } = await payments.stats();
+    assertEquals([failed, handled, await payments.retryAll()], [1, 1, 0]);
+    assertEquals(await idsOf(flow, "failed"), ["sale"]);
     const { state, cancelled, parent, error = "" } = await payments.get(job) ??
       {};
     assertEquals([state, cancelled], ["failed", false]);
@@ -74,8 +75,8 @@ testRule(
       "declined",
     );
     await lab.clock.advance(6 * DAY);
-    assertEquals(await handlings(), ["handled", null]);
-    await lab.clock.advance(DAY);
+    assertEquals(await handlings(), ["handled", "handled"]);
+    await lab.clock.advance(2 * DAY);
     assertEquals(await handlings(), [null, null]);
   },
   { file: "execution.ts", code: "this.#run.handled(key);", fault: "" },
@@ -168,7 +169,7 @@ Deno.test("a long queue takes verdicts for jobs that are not in memory", async (
     attempts: 1,
   });
   const { clock } = cluster;
-  const { node, queue } = await cluster.startServer();
+  const { node, queue, codec } = await cluster.startServer();
   const names = Array.from({ length: 40 }, (_, n) => `${n}`.padEnd(1_000));
   const orders = node.use(
     "orders",
@@ -192,10 +193,28 @@ Deno.test("a long queue takes verdicts for jobs that are not in memory", async (
   await clock.pass(5_000);
   await cluster.failOver();
   const client = await cluster.startClient();
-  const { failed, cancelled } = await clock.settle(client.stats());
-  assertEquals([failed, cancelled, await clock.settle(client.retryAll())], [
-    1,
-    40,
-    1,
-  ]);
+  const { failed, handled } = await clock.settle(client.stats());
+  assertEquals([failed, handled], [41, 40]);
+  // An owner of 0.6.0 changes the totals, but not this number.
+  const totals = totalsOf(cluster.stored().rows.get(TOTALS), codec);
+  assert(totals);
+  const later = [totals, { ...totals, failed: 1 }, { ...totals, last: 999 }];
+  assertEquals(later.map(handledOf), [40, 0, 0]);
+  assertEquals(await clock.settle(client.retryAll()), 1);
+  await clock.settle(client.removeAll("failed"));
+  assertEquals((await clock.settle(client.stats())).handled, undefined);
+});
+
+Deno.test("the metrics that alerts use leave out handled children", async () => {
+  await using lab = new Lab();
+  await shopOf(lab, (sale) => sale.catch(() => {}));
+  assert(lab.node);
+  const response = await inspect(lab.node)(
+    new Request("http://localhost/metrics"),
+    { remoteAddr: { hostname: "127.0.0.1" } },
+  );
+  const text = await response.text();
+  assertMatch(text, /^devts_jobs\{.*"failed"\} 0$/m);
+  assertMatch(text, /^devts_jobs\{.*"handled"\} 1$/m);
+  assertMatch(text, /^devts_workflow_runs\{.*"failed"\} 0$/m);
 });

@@ -77,24 +77,6 @@ export const CORRECTIONS: readonly Correction[] = [
   },
   {
     wrong:
-      "A child whose failure its parent had handled was listed as a dead letter, which invited a retry.",
-    example: { ...HANDLED_JOB, script: [START] },
-    covers({ subject, released, ours }, program) {
-      const isChild = subject === "allJobs(queue)" && calls(program, "job") ||
-        subject === "allRuns(children)" && calls(program, "child");
-      // Only work that other work has started has a dot in its name.
-      const moved = (text: string): string =>
-        text.replace(/failed: \d+, /, "").replace(
-          /(name: "\w+\.(?:(?!list: ).)*list: )"failed"/g,
-          '$1"cancelled"',
-        );
-      return isChild && moved(released) === moved(ours) &&
-        ours.split('list: "failed"').length <
-          released.split('list: "failed"').length;
-    },
-  },
-  {
-    wrong:
       "retryAll() ran a job again whose failure its parent had already got, and so charged a rejected order.",
     example: { ...HANDLED_JOB, script: [START, "queue.retryAll()"] },
     covers: ({ line, subject, released, ours }, program) =>

@@ -48,6 +48,17 @@ export interface Totals extends Record<Place, number> {
   /** The name after which key rows still await a review, as those options or the clock have changed; `null` if none do. */
   unreviewed: string | null;
   bytes: JobBytes;
+  /**
+   * Number of the failed jobs that are handled, with the values of `failed` and `last` for which it holds. An owner of
+   * 0.6.0 does not update it. It then starts at 0 again, as too high a number would hide failures from the alerts.
+   */
+  handled?: readonly [count: number, failed: number, last: number] | undefined;
+}
+
+/** Returns the number of handled jobs, or 0 if that is outdated. */
+export function handledOf(totals: Totals): number {
+  const [count = 0, failed, last] = totals.handled ?? [];
+  return failed === totals.failed && last === totals.last ? count : 0;
 }
 
 /** Reads the row {@linkcode TOTALS}, if there is one. */

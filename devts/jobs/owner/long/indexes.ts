@@ -13,6 +13,7 @@ import {
 } from "../entry.ts";
 import type { Key, KeyRow } from "../key.ts";
 import {
+  handledOf,
   indexRowsOf,
   KEY,
   nameAt,
@@ -46,6 +47,8 @@ export interface IndexesContext {
 /** The stored indexes. Their rows stay out of memory: the entry of a job tells which ones it has. */
 export class Indexes {
   readonly totals: Totals;
+  /** Number of handled jobs: see {@linkcode Totals.handled}. */
+  handled: number;
   readonly #store: KeyStore;
   readonly #cold: ColdRows;
   readonly #codec: Codec;
@@ -65,6 +68,7 @@ export class Indexes {
     const keyRules = [perKey, ratePerKey?.limit, ratePerKey?.window].join();
     this.totals = { ...stored ?? EMPTY, keyRules };
     this.totals.bytes = { ...this.totals.bytes };
+    this.handled = handledOf(this.totals);
     this.#store = store;
     this.#cold = cold;
     this.#codec = codec;
@@ -143,6 +147,9 @@ export class Indexes {
     }
     if (!this.#isChanged) return;
     this.#isChanged = false;
+    this.totals.handled = this.handled > 0
+      ? [this.handled, this.totals.failed, latest.last]
+      : undefined;
     this.#store.set(TOTALS, Object.assign(this.totals, latest));
   }
 
@@ -162,6 +169,7 @@ export class Indexes {
     this.#isChanged = true;
     this.totals.bytes[groupOf(place)] += entry.indexedSize;
     this.totals[place]++;
+    if (entry.isHandled) this.handled++;
   }
 
   #remove(entry: Entry): void {
@@ -173,6 +181,7 @@ export class Indexes {
     entry.indexedSize = 0;
     this.#isChanged = true;
     this.totals[entry.storedPlace]--;
+    if (entry.isHandled && this.handled > 0) this.handled--;
   }
 }
 
