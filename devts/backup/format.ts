@@ -39,7 +39,7 @@ const CHECKSUM = 4;
 
 /** What a backup says about itself at its start. */
 export interface Header {
-  /** Tells this backup from all others. */
+  /** Unique id of this backup. */
   readonly id: string;
   readonly cluster: string;
   /** Time at which it began, in ms since 1970. */

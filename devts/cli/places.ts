@@ -26,7 +26,7 @@ const TIME =
 const ZONE =
   /^(?:Z|UTC|GMT|(?:UTC|GMT)?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?(?: UTC)?)$/i;
 
-/** What a place depends on besides its text. */
+/** The clock, time zone and log with which a place in a topic is parsed. */
 export interface Surroundings {
   /** Unix time in ms. */
   readonly now: number;

@@ -153,7 +153,7 @@ export interface ProgressRow {
 /** What a `call` has started. */
 export interface ChildRow extends Child {
   readonly address: string;
-  /** Tells its answer from that to an earlier start. */
+  /** Identifies this start of the child, so that an answer to an earlier start is recognized. */
   readonly token: string;
   readonly cancelledBy?: "run" | "timeout";
   /** `true` if it was cancelled, or has ended without a result while the run cancels. */

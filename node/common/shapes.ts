@@ -5,7 +5,7 @@
 
 /** Returns true if a value is well-formed. */
 export type Check = (value: unknown) => boolean;
-/** A check that also tells the compiler. */
+/** A check that also narrows the type. */
 export type Guard<T> = (value: unknown) => value is T;
 
 /** Returns a check of an object. The compiler demands a check for each field. Further fields pass, as later releases add some. */

@@ -1,7 +1,7 @@
 import { isOfProgram, shortenCauses, stackOf } from "./call_sites.ts";
 
 /**
- * Reports that a program has made a text of a promise, instead of awaiting it.
+ * Reports that an application has converted a promise to a string, instead of awaiting it.
  *
  * @param where The text, and what it has in the place of the result.
  * @param calledAt The line of the call, or `null` if it is unknown.
@@ -24,7 +24,7 @@ export class WatchedPromise<T> extends Promise<T> {
   /** Rises by 1 with each `await` or `then`. `finally` and `Promise.all` add more. */
   uses = 0;
 
-  /** Reports that the program has made a text of the promise. `null` if only devts has the promise. */
+  /** Reports that the application has converted the promise to a string. `null` if only devts has the promise. */
   reportText: ReportText | null = null;
 
   /** The line of the program that made the call, or `null` if it is unknown. */

@@ -32,7 +32,7 @@ interface Followed {
   isAsked: boolean;
   /** When it was last seen overdue with an open connection, in ms. */
   connectedAt: number;
-  /** What its addresses have shown since its last heartbeat. */
+  /** The result of dialling its addresses since its last heartbeat. */
   port: "unknown" | "dialled" | "closed";
 }
 

@@ -39,7 +39,7 @@ const CLAIM_ID = 36;
 /** Begins the key of the row that has the claim of the last process that exited with a table open. */
 const EXIT = "exit of ";
 
-/** What changes if a file is replaced or written. */
+/** The attributes that change if a file is replaced or written. */
 interface Stamp {
   readonly ino: number;
   readonly size: number;
@@ -81,7 +81,7 @@ export class FileOwner {
   #checkpointAt = performance.now();
   /** `true` if a hidden log has a page that the file lacks, so that no tool can delete it without changing the file. */
   #isMarked = true;
-  /** What the file has in place of the claim, until that is committed. */
+  /** The previous claim in the file, until the new one is committed. */
   #former: string | null = null;
   /** The keys of the rows that have the claim of the previous process. */
   #exitedWith: readonly unknown[] = [];

@@ -34,7 +34,7 @@ export interface Entry
   /** `gone` once the job has changed, or has left memory. Orders drop such entries lazily. */
   status: JobStatus | "gone";
   place: Place;
-  /** The place that its row tells. */
+  /** The place according to its stored row. */
   storedPlace: Place;
   /** The size with which the stored indexes count the job, at `storedPlace`; 0 if they lack it. */
   indexedSize: number;
@@ -97,7 +97,7 @@ function placeOf({ state, due, error, promoted, blocked }: JobRow): Place {
   return blocked ? "blocked" : "ready";
 }
 
-/** Returns the row of a job that tells a place. Without a place, it tells only what its state and time do. */
+/** Returns the row of a job with the flags that record `place`. Without a place, it clears those flags. */
 export function atPlace(job: JobRow, place?: Place): JobRow {
   const isPromoted = job.due > 0 && (place === "ready" || place === "blocked");
   const promoted = isPromoted ? job.due : undefined;

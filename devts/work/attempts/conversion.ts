@@ -14,7 +14,7 @@ import {
 } from "@devts/node/internal";
 import { storeError } from "./stored_errors.ts";
 
-/** What a part of the data lacks. */
+/** Facts about a part of a result that its plain data does not carry. */
 export interface Note {
   readonly isBuffer?: true;
   /** It has the field of a mark by chance. */
@@ -55,7 +55,7 @@ export class Conversion {
   #readsGetters: boolean;
   /** Each object is visited once, as the paths through objects that refer to each other are countless. */
   readonly #seen = new Map<object, unknown>();
-  /** Whether the codec encodes the instances of a class. One of the application may know further classes. */
+  /** For each class, `true` if the codec encodes its instances. A custom codec may know more than the default. */
   readonly #isKnown = new Map<unknown, boolean>();
 
   /**

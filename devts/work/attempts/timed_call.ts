@@ -41,7 +41,7 @@ export class TimedCall {
 
   /**
    * Returns true if the handler has read its signal, and that has aborted. What it returns may then be incomplete: the
-   * streams of many libraries end without an error. With `doneOnReturn`, it vouches for its work by returning a value.
+   * streams of many libraries end without an error. With `doneOnReturn`, any result but `undefined` counts as complete.
    */
   isCutShort(result: unknown, doneOnReturn: boolean): boolean {
     if (doneOnReturn && result !== undefined) return false;

@@ -1,6 +1,9 @@
 /**
- * Decides when a run goes on, waits and ends. An execution is a cache: the next one replays the history to the same
- * point. It alternates between turns of the function, and the steps that the function has asked for.
+ * Decides when a run goes on, waits and ends. An execution is one call of the workflow's function, in memory. It can be
+ * dropped, as the next one replays the history to the same point.
+ *
+ * It alternates between turns and rounds. A **turn** starts the function or settles one of its steps, and lets it run until
+ * it waits again. A **round** begins the steps that it has asked for. A step is **open** from that request until it ends.
  *
  * ```text
  *        first turn            returns                  no `do` is open
@@ -17,10 +20,11 @@
  *   interrupted. Open sleeps, waits and children do not delay its end.
  * - `cancel` does not end a run. It rejects the open steps, and the function decides what follows.
  * - While the history has a step that the function has not asked for, the run neither begins a step nor ends. It is
- *   **blocked**, and a later execution tries again.
+ *   **blocked**: only this execution ends, and a later one tries again.
  *
- * `../run/runner.ts` stores the outcome. It ends a run by itself in three cases: the run has lost ten servers, a detached
- * execution reports that its function has returned, or a stopped one reports a mistake.
+ * `../run/runner.ts` stores the outcome. It ends a run by itself in three cases: ten servers were lost before its
+ * interrupted steps ended, a detached execution reports that its function has returned, or a stopped one reports a
+ * mistake. {@linkcode Role} defines these two.
  *
  * `../README.md` names the parts of an execution, and has the reason for each rule.
  */
@@ -42,7 +46,7 @@ import { Waits } from "./waits.ts";
 
 /** Longest time between two calls of {@linkcode ExecutedRun.working}, in ms. */
 const RENEWAL = OVERDUE / 6;
-/** Interval at which a run that starts no steps checks whether it stays after all, in ms. */
+/** Interval at which a run that is leaving this server checks whether it stays after all, in ms. */
 const LEAVING_CHECK = 1_000;
 
 type State =
@@ -136,7 +140,7 @@ export class Execution {
     return this.#outcome?.state === "failed";
   }
 
-  /** The highest `order` so far. */
+  /** The highest `order` so far. That field numbers the steps as they end. */
   get lastOrder(): number {
     return this.#journal.lastOrder;
   }

@@ -30,7 +30,7 @@ export interface AttemptReport {
   readonly next?: readonly [key: string, row: StepRow] | undefined;
   /** The patches that it has taken on the way. Without them, the owner would take `next` for a step of the old branch. */
   readonly patches?: readonly KeyedRow[] | undefined;
-  /** What that code has returned instead, with no work left. */
+  /** The result of the run, if its function has returned after this step, with no work left. */
   readonly result?: StoredValue | undefined;
   /** Why the executor has aborted it without an outcome. */
   readonly abandoned?: RepeatReason | undefined;

@@ -34,7 +34,7 @@ export type FunctionIn<T, Path extends string = "", Levels = [1, 1, 1, 1]> =
 /**
  * The type of data, or a string for the compiler to report if the data cannot be sent.
  *
- * @typeParam What What the text calls the data.
+ * @typeParam What The name of the data in that string.
  */
 export type Sendable<T, What extends string> = [FunctionIn<T>] extends [never]
   ? T

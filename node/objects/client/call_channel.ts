@@ -203,7 +203,7 @@ export class CallChannel {
       writeTableNumber(writer, this.#context.table.number);
     }
     writeCaller(writer, caller);
-    // Where there were several, others follow in this turn. A single one leaves at once.
+    // If the last batch had several calls, wait for more in this turn. Otherwise, send at once.
     const isBusy = outbox.count > 1;
     outbox.count = 1;
     if (isBusy) this.#context.scope.clock.soon(outbox.flush);

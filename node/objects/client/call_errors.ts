@@ -11,7 +11,7 @@ import {
 import { describeFreeze, type Freeze } from "../placement/freeze.ts";
 import { nodeOf, type PartitionEntry } from "../placement/table.ts";
 
-/** Why nobody answers if this node knows no more. */
+/** The default explanation for a call that gets no answer. */
 export const NO_SERVER =
   "no server is known that stores them; check that enough of them run with a `storage`";
 

@@ -45,7 +45,7 @@ export class MissingMethods {
   readonly #started: number;
   /** When a server last left the cluster, in ms. */
   #leftAt = -Infinity;
-  /** Whether each server lacks a method. The class and the table bound their number. */
+  /** For each server and method, `true` if the server lacks it. The size is at most servers times methods. */
   readonly #findings = new Map<string, Promise<boolean>>();
 
   constructor(context: MissingMethodsContext) {

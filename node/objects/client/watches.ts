@@ -123,7 +123,7 @@ interface ReceivedEvents {
   stamp?: number | null;
 }
 
-/** What a node has sent to one that is no member. */
+/** The count of sent events for a node that is not a member. */
 const NOTHING: SentEvents = { session: 0, count: 0 };
 
 /** The nodes that watch a key of this node. */

@@ -285,7 +285,7 @@ function isBefore(
 ): boolean {
   if (agreed === null || agreed.id !== known?.id) return false;
   if (agreed.number !== known.number) return agreed.number < known.number;
-  // Since the loss, they may have made as many other changes. Released nodes pass on only a part of a table.
+  // After a loss, other changes can lead to the same number. Released nodes pass on only a part of a table.
   const essence = ({ hosts, partitions }: ObjectTable): string =>
     JSON.stringify([
       hosts,

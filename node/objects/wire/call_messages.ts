@@ -73,7 +73,7 @@ export interface MethodError {
   readonly details?: ErrorDetails;
 }
 
-/** What else a caller may decide by. It is checked when it is used. */
+/** Further properties of an error that a caller may test. They are validated when they are used. */
 export interface ErrorDetails {
   /** Name of the class, if the error has none of its own. */
   readonly name?: unknown;

@@ -156,7 +156,7 @@ export class Indexes {
   #add(entry: Entry): void {
     const { id, place } = entry;
     const bytes = place !== entry.storedPlace && this.#store.bytesOf(JOB + id);
-    // A job that is read by its id must tell which index rows it has.
+    // The row records the place, so that a job that is read by its id can find its index rows.
     if (bytes) {
       this.#store.set(JOB + id, atPlace(decodeJob(this.#codec, bytes), place));
     }
