@@ -1,4 +1,5 @@
 /** Programs that compile with the types of released versions. Only the compiler checks them. */
+import type { Step } from "@devts/devts/workflows";
 import type { Node } from "@devts/node";
 
 /** Events of data that a generic program does not know. */
@@ -53,4 +54,16 @@ export async function methods(node: Node<Shop>): Promise<void> {
   await node.deliver("pay", new Money(3));
   const sum: Money = await node.request("b", "pay", new Money(3));
   sum.plus(sum);
+}
+
+interface Dates {
+  readonly plain: Date;
+  readonly frozen: Omit<Date, `set${string}`>;
+}
+
+export function dates(
+  step: Step,
+  load: () => Dates & { link: URL },
+): Promise<Dates & { link: string }> {
+  return step.do("load", load);
 }

@@ -18,9 +18,13 @@ Deno.test({
       await readTree(ROOT),
     );
     const problems = [
-      ...breaks.filter((line) => !(line in HARMLESS)),
-      ...Object.keys(HARMLESS).filter((line) => !breaks.includes(line))
-        .map((line) => `Remove this needless exception: ${line}`),
+      ...breaks.filter((line) =>
+        !HARMLESS.some(({ lines }) => lines.test(line))
+      ),
+      ...HARMLESS.filter(({ lines }) =>
+        !breaks.some((line) => lines.test(line))
+      )
+        .map(({ lines }) => `Remove this needless exception: ${lines}`),
     ];
     assert(
       problems.length === 0,
@@ -77,7 +81,7 @@ const PLANTED: readonly (readonly [source: string, ...breaks: string[]])[] = [
   ["export type X = Required<{ a: 1; «|b?: 1» }>", "X.b: is new and required"],
   ["export type X = [1«|, 2»]", "X: was [1], and is now [1, 2]"],
   ["export type X<T> = T extends 1 ? { «|a: 1» } : 0", "X.a: is new and required"],
-  ["export type X<T> = T extends «1|2» ? 1 : 0", "X: was T extends 1 ? 1 : 0, and is now T extends 2 ? 1 : 0"],
+  ["export type X<T> = T extends «1|2» ? 1 : 0", "X (operand): was 1, and is now 2"],
   ["export type X<T> = { [K in keyof T]: 1 «| | 2» }", "X: can now be 2"],
   ["interface XHidden { «|a: 1» }; export function X(): Promise<XHidden[]>", "XHidden.a: is new and required"],
   ["interface XBox<T> { a: T }; export const X: XBox<1 «| | 2»>", "X.a: can now be 2"],

@@ -184,11 +184,14 @@ export class Comparison {
     const [before, after] = map(types, (one) => formulaOf(this.#checker, one));
     if (!before || before.kind !== after?.kind) return undefined;
     if (before.operands.length !== after.operands.length) return undefined;
-    const isSameCondition = zip([before.operands, after.operands])
-      .every((pair) => this.#bothWays(at, pair).length === 0);
-    if (!isSameCondition) return this.#changed(at, types);
-    return zip([before.results, after.results])
-      .flatMap((pair) => this.#types(at, pair, flow));
+    return [
+      ...zip([before.operands, after.operands]).flatMap((pair) =>
+        this.#bothWays(`${at} (operand)`, pair)
+      ),
+      ...zip([before.results, after.results]).flatMap((pair) =>
+        this.#types(at, pair, flow)
+      ),
+    ];
   }
 
   #unions(at: string, types: Pair<ts.Type>, flow: Flow): string[] {

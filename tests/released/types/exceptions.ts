@@ -1,9 +1,22 @@
 /**
- * The changes of types that the comparison reports, although all programs of the previous release still compile.
+ * The changes of types that the comparison reports, although all correct programs of the previous release still compile.
  *
  * For example, it cannot decide whether a rewritten conditional type has the same results. Show that with a program in
  * `tests/_released_types.ts`. An entry that is no longer reported fails the run.
  */
 
-/** The reason why each change is harmless, by the whole line that reports it. */
-export const HARMLESS: Readonly<Record<string, string>> = {};
+/** A change that breaks no correct program. */
+export interface Harmless {
+  /** Matches the lines that report it, and no others. */
+  readonly lines: RegExp;
+  readonly reason: string;
+}
+
+/** All such changes. */
+export const HARMLESS: readonly Harmless[] = [
+  {
+    lines: /^HasJson \(operand\)\.set\w+: is gone$/,
+    reason:
+      "A date whose type hides its setters got the type string in the result of a step, although it stays a date.",
+  },
+];
