@@ -278,6 +278,19 @@ Deno.test("users of each form have an id of their own", () => {
   assertEquals(callerOf(definition, { id: new URL("a:b") }).id, '"a:b"');
 });
 
+Deno.test("an empty user is served, and reported once", async () => {
+  const errors: unknown[] = [];
+  const api = gateway({
+    authorize: () => ({}),
+    onError: (error) => void errors.push(error),
+  });
+  for (const _ of [1, 2]) {
+    assertEquals((await api(new Request("http://a/openapi.json"))).status, 200);
+  }
+  assertEquals(errors.length, 1);
+  assertMatch(String(errors[0]), /anonymous user/);
+});
+
 Deno.test("users that cannot be told apart are refused, with the remedy", async () => {
   class Private {
     readonly role = "customer";
