@@ -84,7 +84,7 @@ export const ALLOWED: readonly Allowed[] = [
     "`exitOnSignal` stops web servers that nobody has passed to it. Alternative: its option `stopServers`.",
   ],
   [
-    "devts/postgres/pool_guard.ts",
+    "devts/postgres/once/pool_guard.ts",
     "patch",
     1,
     "`once` refuses statements on the pool, and no library has a hook for that.",

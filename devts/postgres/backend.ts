@@ -15,7 +15,7 @@ import { type Admission, OTHERS } from "./admission.ts";
 import type { Call } from "./call.ts";
 import { call, Database } from "./database.ts";
 import type { Driver } from "./driver.ts";
-import { PostgresEffects } from "./effects.ts";
+import { PostgresEffects } from "./once/effects.ts";
 import { featureOf } from "./feature_names.ts";
 import { PostgresOutbox } from "./outbox.ts";
 import { Partitions } from "./partitions.ts";

@@ -30,7 +30,7 @@ import {
 import { warningsOf } from "./parameters.ts";
 import { OwnPool } from "./pool.ts";
 import { checkSchemaName, DEFAULT_SCHEMA } from "./schema.ts";
-import { HOUR } from "./sweeper.ts";
+import { HOUR } from "./once/sweeper.ts";
 import { parseUrl } from "./url.ts";
 
 export type { PostgresClient, QueryClient, UnsafeClient } from "./driver.ts";

@@ -43,7 +43,7 @@ export interface Pool {
   readonly size?: unknown;
 }
 
-/** The method through which a library gets a connection. `../pool_guard.ts` wraps it. */
+/** The method through which a library gets a connection. `../once/pool_guard.ts` wraps it. */
 export interface PoolMethod {
   readonly owner: unknown;
   readonly name: string;

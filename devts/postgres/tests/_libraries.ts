@@ -18,7 +18,7 @@ import pg from "pg";
 import postgresJs from "postgres";
 import { Sequelize, type Transaction as SequelizeTx } from "sequelize";
 import type { Once, OnceOptions } from "../../jobs/mod.ts";
-import type { TransactionOf } from "../begin.ts";
+import type { TransactionOf } from "../once/begin.ts";
 
 /** A transaction, or a savepoint. */
 export interface Tx {

@@ -19,7 +19,7 @@ import {
   POSTGRES_BIN,
   sql,
 } from "../_server.ts";
-import * as begin from "../begin.ts";
+import * as begin from "../once/begin.ts";
 import { isClient } from "../driver.ts";
 import { at, invoke } from "../libraries/library.ts";
 import { postgres, type PostgresTransaction } from "../mod.ts";

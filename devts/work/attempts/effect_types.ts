@@ -1,6 +1,6 @@
 /** The public types of what the handlers of jobs, messages and steps have in common. */
 import type { Publisher } from "@devts/node/objects/internal";
-import type { TransactionOf } from "../../postgres/begin.ts";
+import type { TransactionOf } from "../../postgres/once/begin.ts";
 import type { Stored } from "./stored_type.ts";
 
 /**

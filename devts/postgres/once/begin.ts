@@ -9,10 +9,10 @@ import {
   outsideSections,
   propertiesOf,
 } from "@devts/node/internal";
-import { codeOf } from "./failures.ts";
-import type { Begun, Library } from "./libraries/library.ts";
+import { codeOf } from "../failures.ts";
+import type { Begun, Library } from "../libraries/library.ts";
 import { withoutPool } from "./pool_guard.ts";
-import { libraryOf } from "./transactions.ts";
+import { libraryOf } from "../transactions.ts";
 
 /** Time for which a connection may be busy before its statement is cancelled, in ms. */
 const PATIENCE = 200;

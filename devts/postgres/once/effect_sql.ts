@@ -1,6 +1,6 @@
 /** The statements that call the function `effect` of the schema. */
 import { type EffectResult, propertiesOf } from "@devts/node/internal";
-import type { Begun, Query } from "./libraries/library.ts";
+import type { Begun, Query } from "../libraries/library.ts";
 import { arrayOf } from "./receipt_ids.ts";
 import {
   array,
@@ -10,7 +10,7 @@ import {
   type Shape,
   string,
   tuple,
-} from "./results.ts";
+} from "../results.ts";
 import type { Token } from "./tokens.ts";
 
 /** Rows of the table `effects`. */

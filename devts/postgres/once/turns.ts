@@ -4,7 +4,7 @@
  * the concurrency of the features bounds this queue.
  */
 import type { Clock } from "@devts/routing";
-import type { Pool } from "./libraries/library.ts";
+import type { Pool } from "../libraries/library.ts";
 import type { Token } from "./tokens.ts";
 
 /** Share of the connections that is left to the application. */

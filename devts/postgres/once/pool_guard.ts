@@ -9,7 +9,7 @@ import {
   type Properties,
   propertiesOf,
 } from "@devts/node/internal";
-import type { PoolMethod } from "./libraries/library.ts";
+import type { PoolMethod } from "../libraries/library.ts";
 
 /** The objects with a wrapped method. */
 const guarded = new WeakSet<object>();

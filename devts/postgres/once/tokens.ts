@@ -6,11 +6,11 @@
  */
 import { type BackendContext, propertiesOf } from "@devts/node/internal";
 import type { Interruption } from "./begin.ts";
-import type { Database } from "./database.ts";
+import type { Database } from "../database.ts";
 import { warnOfInterruption } from "./effect_warnings.ts";
-import { codeOf } from "./failures.ts";
-import { array, boolean, integer, string } from "./results.ts";
-import { libraryOf } from "./transactions.ts";
+import { codeOf } from "../failures.ts";
+import { array, boolean, integer, string } from "../results.ts";
+import { libraryOf } from "../transactions.ts";
 
 /** The key of the lock. Its upper 32 bits are the same in all attempts of a job or a step, and the others are random. */
 export type Token = bigint;

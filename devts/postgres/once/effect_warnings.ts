@@ -1,6 +1,6 @@
 /** Warnings about the transactions of `once`. Each warning appears at most once a minute. */
 import { type BackendContext, warnEvery } from "@devts/node/internal";
-import { messageOf } from "./failures.ts";
+import { messageOf } from "../failures.ts";
 
 /** Wait for a connection after which the log warns, in ms. */
 export const SLOW_BEGIN = 20_000;

@@ -1,4 +1,4 @@
-/** The table `effects`: runs the transactions of `once`. `../work/attempts/README.md` has the protocol. */
+/** The table `effects`: runs the transactions of `once`. `../../work/attempts/README.md` has the protocol. */
 import {
   type AreOpen,
   type BackendContext,
@@ -8,14 +8,14 @@ import {
   propertiesOf,
   type ReceiptPage,
 } from "@devts/node/internal";
-import { call, type Database } from "./database.ts";
+import { call, type Database } from "../database.ts";
 import { type CallContext, EffectCall } from "./effect_call.ts";
 import { EffectSql, lockOf, textOf } from "./effect_sql.ts";
-import { codeOf } from "./failures.ts";
-import { boolean, integer, nullable, string, tuple } from "./results.ts";
+import { codeOf } from "../failures.ts";
+import { boolean, integer, nullable, string, tuple } from "../results.ts";
 import { Sweeper } from "./sweeper.ts";
 import { Tokens } from "./tokens.ts";
-import { LIBRARIES, transactionOf } from "./transactions.ts";
+import { LIBRARIES, transactionOf } from "../transactions.ts";
 
 const TALLY = tuple(integer, integer);
 const PAGE = tuple(TALLY, TALLY, nullable(string));

@@ -6,9 +6,9 @@ import {
   reasonOf,
   setBounded,
 } from "@devts/node/internal";
-import { call, type Database } from "./database.ts";
+import { call, type Database } from "../database.ts";
 import { arrayOf, subjectOf } from "./receipt_ids.ts";
-import { array, bytes, integer, string, tuple } from "./results.ts";
+import { array, bytes, integer, string, tuple } from "../results.ts";
 
 /** The unit of the ages of receipts, and the shortest time for which they stay, in ms. */
 export const HOUR = 3_600_000;

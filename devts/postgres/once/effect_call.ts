@@ -1,4 +1,4 @@
-/** Runs the transactions of one call of `once`, until one commits or the call fails. `../work/attempts/README.md` has the rules. */
+/** Runs the transactions of one call of `once`, until one commits or the call fails. `../../work/attempts/README.md` has the rules. */
 import {
   type BackendContext,
   type EffectAnswer,
@@ -8,8 +8,8 @@ import {
 } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
 import { inTransaction, stateOf } from "./begin.ts";
-import { isConflict, pauseAfterConflict } from "./conflicts.ts";
-import { call, type Database } from "./database.ts";
+import { isConflict, pauseAfterConflict } from "../conflicts.ts";
+import { call, type Database } from "../database.ts";
 import {
   type EffectSql,
   RECEIPTS,
@@ -23,12 +23,12 @@ import {
   warnOfInherited,
   warnOfPool,
 } from "./effect_warnings.ts";
-import { endedError } from "./libraries/gate.ts";
-import type { Begun, Library } from "./libraries/library.ts";
+import { endedError } from "../libraries/gate.ts";
+import type { Begun, Library } from "../libraries/library.ts";
 import { arrayOf, idOf, packName } from "./receipt_ids.ts";
-import { nullable } from "./results.ts";
+import { nullable } from "../results.ts";
 import { newToken, type Token, type Tokens } from "./tokens.ts";
-import { libraryOf, noPool, WRAPPER } from "./transactions.ts";
+import { libraryOf, noPool, WRAPPER } from "../transactions.ts";
 import { type Caller, type Turns, turnsAt } from "./turns.ts";
 
 const FOUND = nullable(RECEIPTS);
