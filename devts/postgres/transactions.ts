@@ -1,8 +1,8 @@
 /** Finds the adapter for a pool, an ORM or a transaction of the application. */
 import { propertiesOf } from "@devts/node/internal";
 import type { PostgresClient } from "./driver.ts";
+import { codeOf } from "./failures.ts";
 import { DRIZZLE } from "./libraries/drizzle.ts";
-import { Gate } from "./libraries/gate.ts";
 import { KNEX } from "./libraries/knex.ts";
 import { KYSELY } from "./libraries/kysely.ts";
 import {
@@ -10,6 +10,7 @@ import {
   invoke,
   type Library,
   type Transaction,
+  ungated,
 } from "./libraries/library.ts";
 import { PG } from "./libraries/pg.ts";
 import { PGLITE } from "./libraries/pglite.ts";
@@ -44,10 +45,7 @@ export const LIBRARIES =
 
 const ADAPTERS = [PRISMA, DRIZZLE, KYSELY, KNEX, SEQUELIZE, SQL, PG, PGLITE];
 
-/**
- * The adapter of any other object with `query(text, values)` or `transaction(work)`. It cannot know how such a
- * transaction sends statements, so none passes the gate.
- */
+/** The adapter of any other object with `query(text, values)` or `transaction(work)`. */
 export const WRAPPER: Library = {
   owns: () => true,
   transactionOf: (value) =>
@@ -61,7 +59,7 @@ export const WRAPPER: Library = {
     invoke(database, "transaction", async (given: unknown) => {
       const transaction = transactionOf(given);
       if (!transaction) throw noPool();
-      await body({ given, gate: new Gate(), query: transaction.query });
+      await body(ungated(given, transaction.query));
     }),
   unwrap: (error) => DRIZZLE.unwrap?.(error) ?? SEQUELIZE.unwrap?.(error),
 };
@@ -74,6 +72,11 @@ export function libraryOf(value: unknown): Library {
 /** Returns the transaction that a value stands for, or `null`. */
 export function transactionOf(value: unknown): Transaction | null {
   return libraryOf(value).transactionOf(propertiesOf(value));
+}
+
+/** Returns the code of an error of a library: the SQLSTATE, if the database has sent it. */
+export function stateOf(library: Library, error: unknown): string {
+  return codeOf(library.unwrap?.(propertiesOf(error)) ?? error);
 }
 
 /** Returns the error for a database with which `once` cannot begin a transaction. */

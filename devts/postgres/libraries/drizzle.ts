@@ -1,6 +1,5 @@
 /** The adapter of Drizzle, which has the habits of its driver. */
 import { type Properties, propertiesOf } from "@devts/node/internal";
-import { Gate } from "./gate.ts";
 import {
   at,
   type Body,
@@ -9,6 +8,7 @@ import {
   type Library,
   type Query,
   queryOf,
+  ungated,
 } from "./library.ts";
 import { borrow, HeldConnection, isPgPool, PG } from "./pg.ts";
 import { dropBrokenConnections } from "./pg_pool.ts";
@@ -86,7 +86,7 @@ async function transact(database: Properties, body: Body): Promise<void> {
         // A wrapper such as `withReplicas` has taken the connection from the pool itself.
         held = new HeldConnection(client);
         await run(held.begun(held.client));
-      } else await body({ given, gate: new Gate(), query: queryIn(given) });
+      } else await body(ungated(given, queryIn(given)));
     });
   } finally {
     await held?.release();

@@ -11,6 +11,7 @@ export class Gate {
   isFull = false;
   /** `null` until it closes. */
   outcome: "commit" | "rollback" | null = null;
+  #onRollback: Set<() => void> | null = null;
 
   /** Returns true if a statement may be sent now. */
   admit(): boolean {
@@ -21,11 +22,53 @@ export class Gate {
 
   /** Sends a statement if it may be sent, and otherwise rejects. */
   pass(send: () => unknown): unknown {
-    return this.admit() ? send() : Promise.reject(endedError());
+    return this.admit() ? send() : this.refuse();
   }
 
   close(outcome: "commit" | "rollback"): void {
-    this.outcome ??= outcome;
+    if (this.outcome !== null) return;
+    this.outcome = outcome;
+    if (outcome === "rollback") this.#onRollback?.forEach((call) => call());
+  }
+
+  /** Returns the result of a statement that was not admitted. */
+  refuse(): Promise<never> {
+    return this.handledAfterRollback(Promise.reject(endedError()));
+  }
+
+  /** Keeps a statement from ending the process if the rollback fails it before the function awaits it. */
+  handledAfterRollback<T>(statement: Promise<T>): Promise<T> {
+    const result: Promise<T> = statement.catch((error) => {
+      if (this.outcome === "rollback") result.catch(() => {});
+      throw error;
+    });
+    return result;
+  }
+
+  /** Calls back once the outcome is a rollback. Returns a function that removes the callback. */
+  onRollback(callback: () => void): () => void {
+    if (this.outcome === "rollback") callback();
+    else (this.#onRollback ??= new Set()).add(callback);
+    return () => this.#onRollback?.delete(callback);
+  }
+
+  /** Reads a cursor, and closes it before the rollback. An open one blocks its connection, and cannot be cancelled. */
+  async *read(
+    cursor: unknown,
+    closed = (): void => {},
+  ): AsyncGenerator<unknown> {
+    // A generator puts off its `return` until the current read has ended.
+    const rows = (async function* () {
+      // Any other value throws here, as it would in the function.
+      yield* cursor as AsyncIterable<unknown>;
+    })();
+    const forget = this.onRollback(() => rows.return().then(closed, closed));
+    try {
+      yield* rows;
+    } finally {
+      forget();
+    }
+    if (this.outcome === "rollback") throw endedError();
   }
 }
 

@@ -7,8 +7,8 @@ import {
   type Library,
   type Query,
   queryOf,
+  ungated,
 } from "./library.ts";
-import { Gate } from "./gate.ts";
 import { HeldConnection, PG } from "./pg.ts";
 
 export const KNEX: Library = {
@@ -34,12 +34,13 @@ export const KNEX: Library = {
       connection,
       (mustClose) => mustClose ? close().then(release, release) : release(),
     );
-    const run = (given: Properties): Promise<void> =>
-      body(
-        held
-          ? held.begun(given)
-          : { given, gate: new Gate(), query: queryIn(given) },
-      );
+    const run = async (given: Properties): Promise<void> => {
+      const used = await invoke(at(given, "client"), "acquireConnection");
+      if (held && used === held.client) return await body(held.begun(given));
+      // A wrapper of the application has dropped the option `connection`, or the driver is not pg.
+      if (held) await held.release();
+      await body(ungated(given, queryIn(given)));
+    };
     try {
       await invoke(database, "transaction", run, {
         connection: held ? held.client : connection,

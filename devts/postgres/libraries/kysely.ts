@@ -1,7 +1,14 @@
 /** The adapter of Kysely, which hides its pool and its connections. */
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import { Gate } from "./gate.ts";
-import { has, invoke, type Library, type Query, queryOf } from "./library.ts";
+import {
+  has,
+  invoke,
+  type Library,
+  type Query,
+  queryOf,
+  standIn,
+} from "./library.ts";
 
 export const KYSELY: Library = {
   owns: (value) => has(value, "executeQuery") && "isTransaction" in value,
@@ -23,7 +30,8 @@ export const KYSELY: Library = {
     return invoke(builder, "execute", (transaction: Properties) => {
       const gate = new Gate();
       const given = gated(transaction, gate);
-      return body({ given, gate, query: queryIn(transaction) });
+      const query = queryIn(transaction);
+      return body({ given, gate, query, mayCrashIfTerminated: true });
     });
   },
 };
@@ -49,12 +57,22 @@ function queryIn(value: Properties): Query {
 function gated(transaction: Properties, gate: Gate): unknown {
   const executor = executorOf(transaction);
   const provideConnection = (
-    use: (connection: unknown) => unknown,
+    use: (connection: unknown) => Promise<unknown>,
     ...options: unknown[]
   ): unknown => {
+    // A stream holds the connection until the function has read it, or the gate has closed it.
+    const lend = (connection: Properties): Promise<unknown> =>
+      new Promise((release, reject) => {
+        const streamQuery = (...args: unknown[]): unknown =>
+          gate.read(
+            invoke(connection, "streamQuery", ...args),
+            () => release(null),
+          );
+        use(standIn(connection, { streamQuery })).then(release, reject);
+      });
     // The gate may close while the statement waits for earlier ones.
-    const useIfOpen = (connection: unknown): unknown =>
-      gate.pass(() => use(connection));
+    const useIfOpen = (connection: Properties): unknown =>
+      gate.pass(() => lend(connection));
     return gate.pass(() =>
       invoke(executor, "provideConnection", useIfOpen, ...options)
     );

@@ -1,6 +1,6 @@
 /** The interface between devts and a driver or an ORM. An adapter recognizes its library by its methods, so devts depends on none. */
 import { type Properties, propertiesOf } from "@devts/node/internal";
-import type { Gate } from "./gate.ts";
+import { Gate } from "./gate.ts";
 
 /** Runs a statement with its parameters, and resolves to its rows. */
 export type Query = (
@@ -20,12 +20,16 @@ export interface Begun {
   /** The transaction that the function of the application gets. Its statements pass `gate`. */
   readonly given: unknown;
   readonly gate: Gate;
+  /** `true` if they do not pass it, so that an abort has to wait for the function. */
+  readonly isUngated?: boolean;
+  /** `true` if the connection is hidden, and may lack the error listener without which pg ends the process. */
+  readonly mayCrashIfTerminated?: boolean;
   /** Runs the statements of devts, which do not pass the gate. */
   readonly query: Query;
   /** `true` if a statement costs less without parameters, as the driver prepares none. */
   readonly prefersLiterals?: boolean;
   /** Sends a statement behind all earlier ones, and leaves the transaction open. The default is `select 1`. */
-  drain?(): Promise<unknown>;
+  probe?(): Promise<unknown>;
   /** Returns true if the driver knows that the transaction is open, and that all its statements have succeeded. */
   isIntact?(): boolean;
   /** Closes the connection, so that its pool replaces it. */
@@ -66,6 +70,12 @@ export interface Library {
   transact(database: Properties, body: Body): unknown;
   /** Returns the error of the driver, if the library has wrapped it. */
   unwrap?(error: Properties): unknown;
+}
+
+/** Adapts a transaction of which devts does not know how it sends statements. */
+export function ungated(given: unknown, query: Query): Begun {
+  const gate = new Gate();
+  return { given, query, gate, isUngated: true, mayCrashIfTerminated: true };
 }
 
 /** Returns true if an object has all these methods. */

@@ -1,5 +1,5 @@
 /** The adapter of pg. Those of Drizzle, Knex and Sequelize use its connections, too. */
-import { type Properties, propertiesOf } from "@devts/node/internal";
+import { isPromise, type Properties, propertiesOf } from "@devts/node/internal";
 import { endedError, Gate } from "./gate.ts";
 import {
   at,
@@ -78,7 +78,7 @@ export class HeldConnection {
       query,
       prefersLiterals: true,
       // An empty statement causes no error, even in a transaction that has failed.
-      drain: () => query(";"),
+      probe: () => query(";"),
       isIntact: () =>
         client.readyForQuery === true &&
         invoke(client, "getTransactionStatus") === "T",
@@ -116,7 +116,10 @@ export class HeldConnection {
 
   #query(args: unknown[]): unknown {
     const gate = this.#gate;
-    if (gate.admit()) return invoke(this.#client, "query", ...args);
+    if (gate.admit()) {
+      const result = invoke(this.#client, "query", ...args);
+      return isPromise(result) ? gate.handledAfterRollback(result) : result;
+    }
     const config = propertiesOf(args[0]);
     // A cursor or a stream has no promise that could reject.
     if (has(config, "submit")) throw endedError();
@@ -124,7 +127,7 @@ export class HeldConnection {
     const text = String(config.text ?? args[0]).toLowerCase().replace(/;$/, "");
     const answer = text === "rollback" || text === gate.outcome
       ? this.end(text)
-      : Promise.reject(endedError());
+      : gate.refuse();
     const callback = args.at(-1);
     if (typeof callback !== "function") return answer;
     answer.then((result) => callback(null, result), (error) => callback(error));

@@ -35,6 +35,6 @@ export function begunIn(transaction: Properties): Begun {
     gate,
     query: queryBy(transaction, "query"),
     // No second connection could interrupt a statement, and the rollback has no time limit.
-    drain: () => Promise.resolve(),
+    probe: () => Promise.resolve(),
   };
 }

@@ -54,9 +54,9 @@ export const PRISMA: Library = {
         },
       });
       // Prisma skips a statement, and resolves, if an earlier one of the same turn has failed.
-      const drain = (): Promise<unknown> =>
+      const probe = (): Promise<unknown> =>
         query(FAIL).then(() => Promise.reject(endedError()));
-      return body({ given, gate, query, drain });
+      return body({ given, gate, query, probe });
     }),
   unwrap(error) {
     // This is Prisma's code for a serialization failure or a deadlock.

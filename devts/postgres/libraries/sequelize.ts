@@ -1,6 +1,14 @@
 /** The adapter of Sequelize, which itself closes a connection whose `commit` or `rollback` fails. */
 import { type Properties, propertiesOf } from "@devts/node/internal";
-import { at, has, invoke, type Library, queryOf, standIn } from "./library.ts";
+import {
+  at,
+  type Begun,
+  has,
+  invoke,
+  type Library,
+  queryOf,
+  standIn,
+} from "./library.ts";
 import { HeldConnection } from "./pg.ts";
 
 export const SEQUELIZE: Library = {
@@ -42,8 +50,10 @@ export const SEQUELIZE: Library = {
           return invoke(transaction, name);
         });
       // A savepoint takes the connection of its parent, and does not notice the end of that parent.
-      const begun = held.begun(standIn(transaction, {
+      const begun: Begun = held.begun(standIn(transaction, {
         connection: held.client,
+        afterCommit: (hook: (transaction: unknown) => unknown) =>
+          invoke(transaction, "afterCommit", hook && (() => hook(begun.given))),
         commit: ending("commit"),
         rollback: ending("rollback"),
       }));

@@ -108,8 +108,15 @@ function gatedQuery(query: unknown, gate: Gate): unknown {
     get(target, name, proxy): unknown {
       const value: unknown = Reflect.get(target, name);
       if (typeof value !== "function" || name === "constructor") return value;
-      if (STREAMING.includes(name)) return value;
       return (...args: unknown[]): unknown => {
+        if (STREAMING.includes(name)) {
+          return gatedStream(
+            name,
+            (all) => value.apply(proxy, all),
+            args,
+            gate,
+          );
+        }
         if (SENDING.includes(name) && !(isSent ||= gate.admit())) {
           if (!AWAITING.includes(name)) throw endedError();
           const refusal = propertiesOf(Promise.reject(endedError()));
@@ -120,6 +127,35 @@ function gatedQuery(query: unknown, gate: Gate): unknown {
       };
     },
   });
+}
+
+/** Opens a cursor or a `copy` that ends before the rollback. postgres.js ends the process if one outlives its backend. */
+function gatedStream(
+  method: unknown,
+  open: (args: unknown[]) => unknown,
+  args: unknown[],
+  gate: Gate,
+): unknown {
+  if (method === "readable") return open(args);
+  if (method === "writable") {
+    return Promise.resolve(open(args)).then(propertiesOf).then((stream) => {
+      invoke(
+        stream,
+        "once",
+        "close",
+        gate.onRollback(() => invoke(stream, "destroy")),
+      );
+      return stream;
+    });
+  }
+  const onRows = args.at(-1);
+  if (typeof onRows !== "function") return gate.read(open(args));
+  return open(args.with(-1, (rows: unknown) => {
+    const { promise, resolve, reject } = Promise.withResolvers();
+    Promise.resolve(onRows(rows)).then(resolve, reject)
+      .finally(gate.onRollback(() => reject(endedError())));
+    return gate.handledAfterRollback(promise);
+  }));
 }
 
 /** The library never learns that a callback has ended behind a closed gate, as it would send `rollback to`. */

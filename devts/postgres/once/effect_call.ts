@@ -7,7 +7,7 @@ import {
   propertiesOf,
 } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
-import { inTransaction, stateOf } from "./begin.ts";
+import { inTransaction } from "./begin.ts";
 import { isConflict, pauseAfterConflict } from "../conflicts.ts";
 import { call, type Database } from "../database.ts";
 import {
@@ -21,6 +21,7 @@ import {
   warnOfBegin,
   warnOfConflicts,
   warnOfInherited,
+  warnOfLocks,
   warnOfPool,
 } from "./effect_warnings.ts";
 import { endedError } from "../libraries/gate.ts";
@@ -28,7 +29,7 @@ import type { Begun, Library } from "../libraries/library.ts";
 import { arrayOf, idOf, packName } from "./receipt_ids.ts";
 import { nullable } from "../results.ts";
 import { newToken, type Token, type Tokens } from "./tokens.ts";
-import { libraryOf, noPool, WRAPPER } from "../transactions.ts";
+import { libraryOf, noPool, stateOf, WRAPPER } from "../transactions.ts";
 import { type Caller, type Turns, turnsAt } from "./turns.ts";
 
 const FOUND = nullable(RECEIPTS);
@@ -140,7 +141,7 @@ export class EffectCall {
     const { node, tokens, counters } = this.#context;
     const { database } = this.#request;
     const turns = this.#turns;
-    const endWait = this.#beginWait();
+    const endWait = this.#beginWait(one);
     try {
       await turns.take(one);
       return await inTransaction(node, {
@@ -151,10 +152,17 @@ export class EffectCall {
           turns.begun(one);
           return this.#work(one, begun);
         },
-        interrupt: async (how) => {
-          const wasAlive = await tokens.interrupt(one.token, how, database);
-          if (wasAlive) counters.onceInterruptions++;
-          return wasAlive;
+        interrupt: async (how, { mayCrashIfTerminated }) => {
+          const isSpared = how === "terminate" && mayCrashIfTerminated;
+          const backend = await tokens.interrupt(
+            one.token,
+            isSpared ? "cancel" : how,
+            database,
+          );
+          if (backend === "gone") return backend;
+          counters.onceInterruptions++;
+          if (isSpared) warnOfLocks(node);
+          return backend;
         },
       });
     } finally {
@@ -164,16 +172,16 @@ export class EffectCall {
   }
 
   /** Accounts for the wait for a connection, until the result is called. */
-  #beginWait(): () => void {
+  #beginWait(one: Try): () => void {
     const { node, counters } = this.#context;
     const turns = this.#turns;
-    let [since, seen] = [node.clock.now(), turns.ended];
+    let [since, seen] = [node.clock.now(), turns.moves];
     let isOver = false;
-    // Only a queue that moves is an excuse. At a pool that is stuck, the attempt times out.
+    // At a pool that is full and stuck, the attempt times out.
     const takeExcused = (): number => {
-      if (isOver || turns.ended === seen) return 0;
+      if (isOver || turns.moves === seen && !turns.holdsBack(one)) return 0;
       const time = node.clock.now() - since;
-      [since, seen] = [since + time, turns.ended];
+      [since, seen] = [since + time, turns.moves];
       return time;
     };
     const endExcuse = this.#request.waiting?.(takeExcused);

@@ -54,3 +54,11 @@ export function warnOfInterruption(node: BackendContext, error: unknown): void {
     }. Grant pg_signal_backend to the role of postgres(), or set a statement_timeout`,
   );
 }
+
+export function warnOfLocks(node: BackendContext): void {
+  warn(
+    node,
+    "locks",
+    "once() cannot cancel a transaction that has failed, so its locks stay until its connection answers, or is idle for the lease. With this library, terminating the connection could end the process",
+  );
+}

@@ -5,15 +5,19 @@
  * holder in `pg_locks` until the transaction ends or fails.
  */
 import { type BackendContext, propertiesOf } from "@devts/node/internal";
-import type { Interruption } from "./begin.ts";
 import type { Database } from "../database.ts";
 import { warnOfInterruption } from "./effect_warnings.ts";
 import { codeOf } from "../failures.ts";
-import { array, boolean, integer, string } from "../results.ts";
+import { array, integer, string } from "../results.ts";
 import { libraryOf } from "../transactions.ts";
 
 /** The key of the lock. Its upper 32 bits are the same in all attempts of a job or a step, and the others are random. */
 export type Token = bigint;
+
+/** The ways to interrupt a backend: end its statement, or its connection. */
+export type Interruption = "cancel" | "terminate";
+/** Whether an interruption has found the holder of its token. */
+export type Backend = "alive" | "gone";
 
 /** Returns a token for the work with this receipt. */
 export function newToken(receipt: string, random: () => number): Token {
@@ -36,16 +40,18 @@ export class Tokens {
     this.#context = context;
   }
 
-  /** Interrupts the holder of a token, which is a connection of `pool`. Resolves to false if there is none. */
+  /** Interrupts the holder of a token, which is a connection of `pool`. */
   async interrupt(
     token: Token,
     how: Interruption,
     pool: unknown,
-  ): Promise<boolean> {
+  ): Promise<Backend> {
     const holder = `from pg_locks where ${LOCKS} and ${KEY} = ${token}`;
     const statement = `select count(pg_${how}_backend(pid))::text ${holder}`;
+    const find = async (count: string): Promise<Backend> =>
+      await this.#database.read(count, integer) > 0 ? "alive" : "gone";
     try {
-      return await this.#database.read(statement, integer) > 0;
+      return await find(statement);
     } catch (error) {
       const isDenied = codeOf(propertiesOf(error).cause) === "42501";
       if (!isDenied && !this.#context.signal.aborted) throw error;
@@ -59,10 +65,7 @@ export class Tokens {
     } catch (error) {
       warnOfInterruption(this.#context, error);
     }
-    return await this.#database.read(
-      `select exists (select ${holder})::text`,
-      boolean,
-    );
+    return await find(`select count(*)::text ${holder}`);
   }
 
   /** Resolves to true while another attempt of the same work has an open transaction. */

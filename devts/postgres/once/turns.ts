@@ -38,8 +38,8 @@ export function turnsAt({ key, size }: Pool): Turns {
 
 /** The calls that use one pool. */
 export class Turns {
-  /** Number of turns that have ended. */
-  ended = 0;
+  /** Number of times that the queue has moved: a turn has ended, or calls have got the spare connections. */
+  moves = 0;
   readonly #size: number | null;
   readonly #waiting = new Map<Caller, () => void>();
   readonly #holders = new Set<Caller>();
@@ -56,6 +56,11 @@ export class Turns {
   /** Number of transactions that have a connection. */
   get running(): number {
     return this.#holders.size - this.#asking.size;
+  }
+
+  /** Returns true if a call waits only because the spare connections are left to the application. */
+  holdsBack(caller: Caller): boolean {
+    return this.#waiting.has(caller) && this.#holders.size < (this.#size ?? 0);
   }
 
   /** Gives a turn to a call, and returns a promise if it has to wait. That rejects if its signal aborts. */
@@ -85,7 +90,7 @@ export class Turns {
     this.#waiting.delete(caller);
     this.#asking.delete(caller);
     if (this.#stalled.has(caller)) this.#stalled.clear();
-    if (this.#holders.delete(caller)) this.ended++;
+    if (this.#holders.delete(caller)) this.moves++;
     this.#admitWhile(() => this.#hasRoom);
   }
 
@@ -115,9 +120,9 @@ export class Turns {
   /** Looks for stalls while calls wait. */
   #watch(): void {
     const [first] = this.#waiting.keys();
-    const { ended } = this;
+    const { moves } = this;
     const cancel = first?.clock.after(STALL, async () => {
-      if (this.ended === ended) await this.#relieve(first);
+      if (this.moves === moves) await this.#relieve(first);
       if (this.#cancelWatch === cancel) this.#watch();
     });
     this.#cancelWatch = cancel ?? null;
@@ -132,9 +137,10 @@ export class Turns {
       return this.#admitWhile(() => this.#holders.size === holders.length);
     }
     if (holders.length >= this.#size) return;
-    const { ended } = this;
+    const { moves } = this;
     const tokens = holders.map(({ token }) => token);
-    if (await areBusy(tokens).catch(() => false) || this.ended > ended) return;
+    if (await areBusy(tokens).catch(() => false) || this.moves > moves) return;
+    this.moves++;
     this.#stalled = new Set(holders);
     this.#admitWhile(() => this.#hasRoom);
   }

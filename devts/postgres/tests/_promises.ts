@@ -223,7 +223,8 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     },
   },
   "an abort frees the locks of a silent connection": {
-    except: /PGlite/,
+    // Only a termination frees them, and that could end a process with Kysely: see `libraries_test.ts`.
+    except: /PGlite|Kysely/,
     sold: "",
     async run(trial) {
       const sold = Promise.withResolvers<unknown>();

@@ -153,12 +153,20 @@ export class Trial {
     work: (tx: Tx) => unknown,
     { runTimeout, ...options }: OnceOptions & { runTimeout?: number } = {},
   ): Call {
+    return this.job(
+      (once) => this.library.transact(once, work, options),
+      runTimeout,
+    );
+  }
+
+  /** Runs a handler that calls `once` with any database. */
+  job(handler: (once: Once) => unknown, runTimeout?: number): Call {
     const { promise: result, resolve } = Promise.withResolvers<unknown>();
     let signal: AbortSignal | undefined;
     const count = this.#handlers.push((once, given) => {
       signal = given;
       this.unstarted--;
-      resolve(this.library.transact(once, work, options));
+      resolve(handler(once));
       return result;
     });
     this.unstarted++;

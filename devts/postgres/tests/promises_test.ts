@@ -61,8 +61,8 @@ const FAULTS: readonly (readonly [
     "Drizzle on pg",
     "a branch commits",
     "gate.ts",
-    "this.outcome !== null",
-    "false",
+    "this.outcome !== null ||",
+    "",
   ],
   [
     "postgres.js",
@@ -82,9 +82,9 @@ const FAULTS: readonly (readonly [
   [
     "Kysely",
     "a statement that times out in the driver",
-    "begin.ts",
-    "this.#drain(begun)",
-    "true",
+    "drain.ts",
+    "await nextTurn(clock);",
+    'return "drained";',
   ],
   [
     "Knex",
@@ -103,7 +103,7 @@ const FAULTS: readonly (readonly [
   [
     "postgres.js",
     "an abort frees the locks",
-    "begin.ts",
+    "drain.ts",
     'isLate ? "terminate" : "cancel"',
     '"cancel"',
   ],
@@ -159,7 +159,7 @@ function inTransaction<T>(
   work: begin.Plan<T>["work"],
 ): Promise<T> {
   const { signal } = new AbortController();
-  const interrupt = (): Promise<boolean> => Promise.resolve(false);
+  const interrupt = (): Promise<"gone"> => Promise.resolve("gone");
   return begin.inTransaction({ clock: systemClock(), signal }, {
     database,
     signal,

@@ -1170,6 +1170,30 @@ const RULES: Readonly<Record<string, Rule>> = {
     faults: [["excused > 0", "false", "jobs", "timed_call.ts"]],
   },
 
+  "the wait beside a spare connection does not count towards runTimeout": {
+    async check(shop) {
+      const pool = shop.poolWith({ max: 2 });
+      const options = { ...PATIENT, attempts: 1, runTimeout: 77_777 };
+      const queue = shop.node.use("sales", shop.parts.jobs<string>(options));
+      queue.work((item, { once }) => once(pool, (tx) => shop.sell(tx, item)));
+      const begun = shop.gate();
+      const long = attempt(shop, HOUR, (tx) => {
+        begun.open();
+        return tx.query(
+          `do 'begin while not exists (select from ${shop.name}) loop perform pg_sleep(0.01); end loop; end'`,
+        );
+      }, pool);
+      await begun.passed;
+      const short = await queue.add("short");
+      await eventually(() => shop.backend.effects!.counters.onceWaiting === 1);
+      shop.hurryAfter(77_777);
+      await shop.sell(shop.pool, "go");
+      await Promise.allSettled([queue.result(short), long]);
+      assertEquals(await shop.sold(), "go short");
+    },
+    faults: [["!turns.holdsBack(one)", "true", "postgres", "effect_call.ts"]],
+  },
+
   "a transaction in another database is refused": {
     async check(shop) {
       await shop.sql(`create database ${shop.name}`);

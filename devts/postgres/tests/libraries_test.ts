@@ -1,0 +1,173 @@
+/** Runs `once` with streams, hooks and wrappers of single libraries. The application adds no error listeners. */
+import { pipeline } from "node:stream/promises";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import knex, { type Knex } from "knex";
+import { Kysely, PostgresDialect, sql as raw } from "kysely";
+import pg from "pg";
+import Cursor from "pg-cursor";
+import postgresJs from "postgres";
+import { Sequelize } from "sequelize";
+import { Postgres, POSTGRES_BIN } from "../_server.ts";
+import type { TransactionOf } from "../once/begin.ts";
+import { LIBRARIES } from "./_libraries.ts";
+import { type Call, Trial, until } from "./_trial.ts";
+
+const SELL = "insert into sales values ('a')";
+const ROWS = "select generate_series(1, 9)";
+
+/** Aborts a function at its pause, and resumes it after the rollback. It must then fail, and its backend must live. */
+async function abortAtPause<D>(
+  trial: Trial,
+  database: D,
+  work: (tx: TransactionOf<D>, pause: () => Promise<void>) => Promise<unknown>,
+): Promise<void> {
+  const paused = Promise.withResolvers<void>();
+  const resumed = Promise.withResolvers<void>();
+  let ended: Promise<unknown> | undefined;
+  const pause = (): Promise<void> => (paused.resolve(), resumed.promise);
+  const call = trial.job((once) =>
+    once(database, (tx) => ended = work(tx, pause))
+  );
+  await paused.promise;
+  const [holder] = await trial.sql(
+    "select pid from pg_locks where relation = 'sales'::regclass",
+  );
+  await call.abort();
+  await assertRejects(() => call.result);
+  await until(
+    () => trial.open(`pid = ${holder?.pid} and state = 'idle'`),
+    2_000,
+  ).finally(resumed.resolve);
+  await assertRejects(async () => await ended);
+  assertEquals(await trial.sold(), "");
+}
+
+Deno.test({
+  name: "once with the features of single libraries",
+  ignore: !POSTGRES_BIN,
+  async fn(test) {
+    await using server = await Postgres.start();
+    await using stack = new AsyncDisposableStack();
+    const { url } = server;
+    const newPool = (): pg.Pool =>
+      stack.adopt(new pg.Pool({ connectionString: url }), (one) => one.end());
+    const sql = stack.adopt(
+      postgresJs(url),
+      (one) => one.end({ timeout: 0.1 }),
+    );
+    const kysely = new Kysely<{ sales: { item: string } }>({
+      dialect: new PostgresDialect({ pool: newPool(), cursor: Cursor }),
+    });
+    const trial = await Trial.start({ name: "pg", connect: LIBRARIES.pg, url });
+    stack.defer(() => trial.close());
+
+    await test.step("an abort closes a stream of Kysely", () =>
+      abortAtPause(trial, kysely, async (tx, pause) => {
+        await raw.raw(SELL).execute(tx);
+        for await (const _ of tx.selectFrom("sales").selectAll().stream(1)) {
+          await pause();
+        }
+      }));
+
+    await test.step("an abort closes a cursor or a copy of postgres.js", async () => {
+      await abortAtPause(trial, sql, async (tx, pause) => {
+        await tx.unsafe(SELL);
+        for await (const _ of tx.unsafe(ROWS).cursor()) await pause();
+      });
+      await abortAtPause(trial, sql, async (tx, pause) => {
+        await tx.unsafe(SELL);
+        await tx.unsafe(ROWS).cursor(pause);
+      });
+      await abortAtPause(trial, sql, async (tx, pause) => {
+        const stream = await tx`copy sales from stdin`.writable();
+        stream.write("a\n");
+        await pause();
+        await pipeline(["b\n"], stream);
+      });
+    });
+
+    await test.step("an abort leaves no unhandled rejection of pg", () =>
+      abortAtPause(trial, newPool(), async (tx, pause) => {
+        await tx.query(SELL);
+        const cancelled = tx.query("select pg_sleep(600)");
+        await pause();
+        const refused = tx.query(ROWS);
+        await cancelled;
+        await refused;
+      }));
+
+    await test.step("an abort terminates no backend of Kysely, and warns", async () => {
+      const call = trial.job((once) =>
+        once(kysely, (tx) =>
+          raw`do 'begin loop begin
+          while not exists (select from sales) loop perform pg_sleep(0.1); end loop; return;
+        exception when query_canceled then null; end; end loop; end'`.execute(
+            tx,
+          ))
+      );
+      await trial.sleeping();
+      await call.abort();
+      await until(() => trial.warnings.join().includes("cannot cancel"));
+      await trial.sql(SELL);
+      await assertRejects(() => call.result);
+      assertEquals(await trial.sold(), "a");
+      await trial.reset();
+    });
+
+    await test.step("an abort waits for a function whose statements pass no gate", async () => {
+      const pool = newPool();
+      const wrapper = {
+        async transaction(work: (tx: pg.PoolClient) => unknown): Promise<void> {
+          const client = await pool.connect();
+          await client.query("begin");
+          try {
+            await work(client);
+          } finally {
+            await client.query("rollback");
+            client.release();
+          }
+        },
+      };
+      const ended = Promise.withResolvers<void>();
+      const call: Call = trial.job((once) =>
+        once(wrapper, async (tx) => {
+          await call.abort();
+          // A rollback that does not wait would come between these.
+          for (let n = 0; n < 20; n++) await tx.query(ROWS);
+          await tx.query(SELL).finally(ended.resolve);
+        })
+      );
+      await assertRejects(() => call.result);
+      await ended.promise;
+      assertEquals(await trial.sold(), "");
+    });
+
+    await test.step("a wrapper of Knex may drop the options of transaction()", async () => {
+      const db = stack.adopt(
+        knex({ client: "pg", connection: url }),
+        (one) => one.destroy(),
+      );
+      const wrapper: Knex = Object.create(db, {
+        transaction: {
+          value: (work: () => Promise<void>) => db.transaction(work),
+        },
+      });
+      await trial.job((once) =>
+        once(wrapper, async (tx) => void await tx.raw(SELL))
+      ).result;
+      assertEquals(await trial.sold(), "a");
+    });
+
+    await test.step("afterCommit of Sequelize gets the transaction of the function", async () => {
+      const db = stack.adopt(
+        new Sequelize(url, { logging: false, dialectModule: pg }),
+        (one) => one.close(),
+      );
+      let isSame = false;
+      await trial.job((once) =>
+        once(db, (tx) => tx.afterCommit((one) => void (isSame = one === tx)))
+      ).result;
+      assert(isSame);
+    });
+  },
+});
