@@ -8,6 +8,7 @@ import {
   invoke,
   type Library,
   queryBy,
+  queryOf,
   standIn,
 } from "./library.ts";
 import { dropBrokenConnections } from "./pg_pool.ts";
@@ -52,6 +53,8 @@ export class HeldConnection {
   readonly #client: Properties;
   readonly #giveBack: (mustClose: boolean) => unknown;
   #state: "open" | "ended" | "released" = "open";
+  /** A `begin` that is the first statement waits for the next one, which saves a round trip. */
+  #begin: "expected" | "deferred" | "past" = "expected";
 
   constructor(
     client: Properties,
@@ -68,10 +71,7 @@ export class HeldConnection {
 
   /** Returns the transaction whose function gets `given`. */
   begun(given: unknown): Begun {
-    const client = this.#client;
-    const send = queryBy(client, "query");
-    const query: Begun["query"] = (...args) =>
-      this.#state === "open" ? send(...args) : Promise.reject(endedError());
+    const query = queryOf((text, values) => this.#sendOwn(text, values));
     return {
       given,
       gate: this.#gate,
@@ -79,9 +79,7 @@ export class HeldConnection {
       prefersLiterals: true,
       // An empty statement causes no error, even in a transaction that has failed.
       probe: () => query(";"),
-      isIntact: () =>
-        client.readyForQuery === true &&
-        invoke(client, "getTransactionStatus") === "T",
+      isIntact: () => this.#isReadyWith("T"),
       destroy: () => this.#leave(),
     };
   }
@@ -114,10 +112,48 @@ export class HeldConnection {
     this.#giveBack(mustClose);
   }
 
+  /** Sends a statement of devts. */
+  async #sendOwn(text: string, values: string[]): Promise<unknown> {
+    if (this.#state !== "open") throw endedError();
+    if (this.#begin !== "deferred" || values.length > 0) {
+      return await this.#send([text, values]);
+    }
+    this.#begin = "past";
+    return propertiesOf(await this.#send([`begin; ${text}`]))[1];
+  }
+
+  #send(args: unknown[]): unknown {
+    if (this.#begin === "deferred") {
+      // If this fails, so does the statement behind it.
+      invoke(this.#client, "query", "begin", () => {});
+    }
+    this.#begin = "past";
+    return invoke(this.#client, "query", ...args);
+  }
+
+  /** An application may have replaced `query`, and look for `begin`: for example, to turn it into a savepoint in tests. */
+  #mayDefer([statement]: unknown[]): boolean {
+    return this.#begin === "expected" &&
+      (propertiesOf(statement).text ?? statement) === "begin" &&
+      !Object.hasOwn(this.#client, "query") &&
+      this.#isReadyWith("I");
+  }
+
+  /** Returns true if no statement is under way, and the connection is in a transaction ("T") or in none ("I"). */
+  #isReadyWith(status: "I" | "T"): boolean {
+    return this.#client.readyForQuery === true &&
+      invoke(this.#client, "getTransactionStatus") === status;
+  }
+
+  /** Sends a statement of the application or its ORM. */
   #query(args: unknown[]): unknown {
     const gate = this.#gate;
+    if (this.#mayDefer(args)) {
+      this.#begin = "deferred";
+      return Promise.resolve({ rows: [] });
+    }
     if (gate.admit()) {
-      const result = invoke(this.#client, "query", ...args);
+      const result = this.#send(args);
       return isPromise(result) ? gate.handledAfterRollback(result) : result;
     }
     const config = propertiesOf(args[0]);

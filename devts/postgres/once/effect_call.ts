@@ -142,6 +142,10 @@ export class EffectCall {
     const { database } = this.#request;
     const turns = this.#turns;
     const endWait = this.#beginWait(one);
+    // `begin` may travel with the claim, and wait in a pooler.
+    const cancelWarning = node.clock.after(SLOW_BEGIN, () => {
+      if (one.id === "") warnOfPool(node);
+    });
     try {
       await turns.take(one);
       return await inTransaction(node, {
@@ -167,6 +171,7 @@ export class EffectCall {
       });
     } finally {
       endWait();
+      cancelWarning();
       turns.leave(one);
     }
   }
@@ -185,14 +190,12 @@ export class EffectCall {
       return time;
     };
     const endExcuse = this.#request.waiting?.(takeExcused);
-    const cancelWarning = node.clock.after(SLOW_BEGIN, () => warnOfPool(node));
     counters.onceWaiting++;
     return () => {
       if (isOver) return;
       endExcuse?.();
       isOver = true;
       counters.onceWaiting--;
-      cancelWarning();
     };
   }
 

@@ -15,7 +15,7 @@ export function warnOfPool(node: BackendContext): void {
     "pool",
     `once() has waited ${
       SLOW_BEGIN / 1_000
-    } s for the application's pool to begin a transaction. If the database answers, all connections of that pool are in use: enlarge it, or find the code that does not release them`,
+    } s for the application's pool to begin a transaction. If the database answers, and no earlier attempt still has its transaction open, all connections of that pool are in use: enlarge it, or find the code that does not release them`,
   );
 }
 

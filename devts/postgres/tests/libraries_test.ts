@@ -1,6 +1,7 @@
 /** Runs `once` with streams, hooks and wrappers of single libraries. The application adds no error listeners. */
 import { pipeline } from "node:stream/promises";
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { drizzle } from "drizzle-orm/node-postgres";
 import knex, { type Knex } from "knex";
 import { Kysely, PostgresDialect, sql as raw } from "kysely";
 import pg from "pg";
@@ -140,6 +141,37 @@ Deno.test({
       await assertRejects(() => call.result);
       await ended.promise;
       assertEquals(await trial.sold(), "");
+    });
+
+    await test.step("begin shares the round trip of the claim, unless the application has replaced query()", async () => {
+      const pool = newPool();
+      const client = await pool.connect();
+      let trips = 0;
+      assert(client instanceof pg.Client);
+      client.connection.on("readyForQuery", () => trips++);
+      client.release();
+      await trial.job((once) => once(drizzle(pool), () => {})).result;
+      assertEquals(trips, 2);
+      client.query = client.query.bind(client);
+      await trial.job((once) => once(drizzle(pool), () => {})).result;
+      assertEquals(trips, 2 + 3);
+    });
+
+    await test.step("a statement of a wrapper before the claim is in the transaction", async () => {
+      const db = drizzle(newPool());
+      const { transaction } = db;
+      Object.assign(db, {
+        transaction(this: typeof db, work: (tx: unknown) => Promise<void>) {
+          return transaction.call(this, async (tx) => {
+            await tx.execute("set local app.tenant = 'ada'");
+            await work(tx);
+          });
+        },
+      });
+      const { result } = trial.job((once) =>
+        once(db, async (tx) => (await tx.execute("show app.tenant")).rows)
+      );
+      assertEquals(await result, [{ "app.tenant": "ada" }]);
     });
 
     await test.step("a wrapper of Knex may drop the options of transaction()", async () => {
