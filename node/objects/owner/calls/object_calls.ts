@@ -322,6 +322,7 @@ export class ObjectCalls {
       );
     } finally {
       commits.isInCall = isNested;
+      call.hasReturned = !isThenable(value);
     }
     if (isThenable(value)) return this.#await(call, value, emitted);
     const result = this.#returned(call, value, this.#object.store.undo.serial);

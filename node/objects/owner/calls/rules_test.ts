@@ -72,6 +72,10 @@ async function busyShow({ KeyedObject, objects }: Parts) {
     book(name: string): Promise<number> {
       return this.exclusive(() => booked.push(name));
     }
+    bookInBackground(name: string): void {
+      this.book(name).catch(() => {});
+      if (name === "throws") throw new Error(name);
+    }
     /** Books, and does what its argument names. */
     async bookWith(what: string): Promise<unknown> {
       if (what === "a row") this.write();
@@ -153,6 +157,21 @@ rule(
     assertEquals(busy.booked, ["no wait", ...all]);
   },
 );
+
+rule("work that a synchronous method has left in exclusive() has no timeout", {
+  file: "object_calls.ts",
+  code: "call.hasReturned = !isThenable(value);",
+  fault: "",
+}, async (parts) => {
+  await using busy = await busyShow(parts);
+  const all = ["returns", "throws"];
+  await busy.clock.settle(
+    Promise.allSettled(all.map((name) => busy.show().bookInBackground(name))),
+  );
+  await busy.clock.pass(2_000);
+  await busy.open();
+  assertEquals(busy.booked, all);
+});
 
 rule(
   "a retry with an idempotency key joins its waiting call, or runs in place of a dropped one",
