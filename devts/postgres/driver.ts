@@ -1,5 +1,6 @@
 /** One way to send a statement through any driver. Arguments and results are strings, which all treat alike. */
 import { propertiesOf } from "@devts/node/internal";
+import { queryBy } from "./libraries/library.ts";
 import type { Session } from "./session.ts";
 import { isSqlPool, TwinPool } from "./twin_pool.ts";
 import { isPgPool, UserPool } from "./user_pool.ts";
@@ -63,28 +64,17 @@ export function isClient(value: unknown): value is PostgresClient {
   );
 }
 
-/** Runs a statement, and returns its rows. */
-export async function rowsOf(
-  client: PostgresClient,
-  text: string,
-  values: string[],
-): Promise<readonly unknown[]> {
-  const result = "unsafe" in client
-    ? await client.unsafe(text, values)
-    : await client.query(text, values);
-  const rows: unknown = Array.isArray(result)
-    ? result
-    : propertiesOf(result).rows;
-  return Array.isArray(rows) ? rows : [];
-}
-
 /** Uses the connections of the application, which also closes them. */
 export function clientDriver(client: PostgresClient): Driver {
   if (isPgPool(client)) return new UserPool(client);
   if (isSqlPool(client)) return new TwinPool(client);
+  const query = queryBy(
+    propertiesOf(client),
+    "unsafe" in client ? "unsafe" : "query",
+  );
   return {
     title: "PostgreSQL",
-    query: (text, values) => rowsOf(client, text, values),
+    query: (text, values) => query(text, ...values),
     close: () => Promise.resolve(),
   };
 }
