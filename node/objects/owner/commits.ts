@@ -22,6 +22,8 @@
  * | has written its result                    | at the commit, which only an owner can get | `whenCommitted` |
  * | has written nothing, but may have waited  | at the commit, and under a valid lease     | `whenCurrent`   |
  *
+ * `calls/object_calls.ts` chooses the row. `store/undo_log.ts` explains when a method is parked or unseen.
+ *
  * If a change is lost, the reply is `"moved"`, and the caller retries at the next owner. An event needs only the commit.
  * So does a call or an item that the object sends, which waits for `committed()`.
  */
@@ -102,7 +104,7 @@ export class Commits {
     );
   }
 
-  /** Returns a reply once the last write is committed, and no other node can be the owner. */
+  /** Returns a reply once the last write is committed, and no other node can be the owner. Flush first if it may show unwritten changes. */
   whenCurrent(reply: Reply): Reply | Promise<Reply> {
     const { quorum } = this.#context;
     if (this.#object.replicas.isCommitted && quorum.hasLease()) return reply;
@@ -167,7 +169,10 @@ export class Commits {
     return await this.whenCurrent("late") === "late";
   }
 
-  /** Waits for the commit, but resolves early if only this partition lacks a majority. */
+  /**
+   * Waits for the commit, but resolves early if only this partition lacks a majority. No reply uses this. It holds back
+   * calls that may or may not come from this object: see `calls/outgoing_calls.ts`.
+   */
   committedUnlessCutOff(): Promise<void> {
     const { clock, quorum } = this.#context;
     return new Promise((resolve) => {
