@@ -7,7 +7,7 @@ import { propertiesOf } from "@devts/node/internal";
 import { eventually } from "../node/tests/_support.ts";
 import { ROOT } from "../tools/members.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./harness/_postgres.ts";
-import { FeatureProcess } from "./harness/feature_process.ts";
+import { FeatureProcess } from "./harness/_feature_process.ts";
 import { checkoutOf, PREVIOUS } from "./harness/released.ts";
 
 const PROGRAM = new URL("harness/effects_program.ts", import.meta.url);
