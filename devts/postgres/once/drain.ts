@@ -12,7 +12,7 @@ import type { Backend, Interruption } from "./tokens.ts";
 const PATIENCE = 200;
 /** Number of such waits after which the backend is terminated. A stall of this process counts as one. */
 const CANCELS = 5;
-/** Length of the waits after twice as many, in ms. */
+/** Length of each wait after the first `2 * CANCELS`, in ms. */
 const LONG_PATIENCE = 2_000;
 
 /** Resolves to `"drained"` once the database has answered all statements, and to `"lost"` if it never will. */
