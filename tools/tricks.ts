@@ -9,6 +9,7 @@
  * - `outgoing_calls.ts` attributes a call to the method of the same microtask, as async context is slow in Node.js 22.
  * - `watched_promise.ts` notices an `await` by a getter, to report failures that nobody awaits.
  * - `pg_pool.ts` removes broken connections from a pool of pg by private methods, as Drizzle never releases them.
+ * - `libraries/pg.ts` recognizes the `begin`, `commit` and `rollback` of an ORM by their text, as no ORM announces them.
  * - `jobs/rows.ts` marks a cancelled job by the text of its error, which is a stored format.
  *
  * @module

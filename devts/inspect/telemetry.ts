@@ -234,9 +234,10 @@ export function telemetry(api: TelemetryApi): Middleware {
     }
     try {
       const result = api.context.with(context, () => promised(run()));
-      if (isPromise(result)) result.then(settle, fail);
-      // It is no promise, so `await` would return it unchanged.
-      else settle(result as Awaited<T>);
+      // The compiler cannot see that a generic value is what `await` returns, or a promise of that.
+      const outcome = result as Awaited<T> | Promise<Awaited<T>>;
+      if (isPromise<Awaited<T>>(outcome)) outcome.then(settle, fail);
+      else settle(outcome);
       return result;
     } catch (error) {
       fail(error);

@@ -1,6 +1,6 @@
 // deno-lint-ignore-file no-console -- it answers on stdout
 
-/** Lets a test call the features of a program in another process. `feature_process.ts` is the side of the test. */
+/** Lets a test call the features of a program in another process. `_feature_process.ts` is the side of the test. */
 import process from "node:process";
 import { createInterface } from "node:readline";
 

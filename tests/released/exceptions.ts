@@ -64,6 +64,21 @@ export const EXCEPTIONS: readonly Exception[] = [
     corrected:
       "The test clock failed a run whose replays all ask for the same steps, and which succeeds in production. Now it only warns.",
   },
+  {
+    file: "devts/work/tests/results_test.ts",
+    test:
+      "what a plain object hides is neither read nor stored, except the id of a request",
+    error: "Expected function to throw",
+    corrected:
+      "Reading a hidden property of a plain result with a default failed runs that 0.5.0 had finished. It is undefined again, with a warning.",
+  },
+  {
+    file: "devts/gateway/gateway_test.ts",
+    test: "users that cannot be told apart are refused, with the remedy",
+    error: "user 0",
+    corrected:
+      "A public gateway of 0.4.0, whose user is {}, answered every request with status 500. It serves them again, and reports that once.",
+  },
   ...["0.3.0", "0.4.0"].map((release) => ({
     file: "node/objects/old_nodes_test.ts",
     test:
