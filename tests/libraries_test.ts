@@ -159,7 +159,7 @@ const SERVICES: Libraries = {
         [() => stripe.subscriptions.create({ customer: "cus_1" }), {
           id: "sub_1",
           "items.data.0.price.unit_amount_decimal": "990.5",
-          lastResponse: OMITTED,
+          lastResponse: undefined,
         }],
         [() => stripe.paymentIntents.create({ amount: 1, currency: "eur" }), {
           name: "StripeCardError",

@@ -315,7 +315,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
     {
       file: "group_rows.ts",
       code: "if (lease) leased(entry, lease);",
-      fault: "",
+      fault: "if (lease) {}",
     },
   ],
   "17: a report lists all that its worker holds": [
