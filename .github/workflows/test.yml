@@ -23,6 +23,7 @@ jobs:
           - slow:2/4
           - slow:3/4
           - slow:4/4
+          - simulated
           - released
           - postgres13 runtimes
           - jsr
