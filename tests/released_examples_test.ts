@@ -31,15 +31,42 @@ const CONFIG = "examples/deno.json";
 const SKIPPED = /^(?:_.*|demo)_test\.ts$/;
 /** Time limit of each test of a release, in ms. Early releases set none, so a hang would not name its test. */
 const LIMIT = 300_000;
+/** Matches a program on a page. */
+const PROGRAM = /^```ts\n.*?^```/gms;
 
-for (const version of VERSIONS) {
+/** The programs that already run as those of this checkout, or of a later release. */
+const covered = new Set<string>();
+for (const page of await pagesOf(ROOT)) {
+  const text = await Deno.readTextFile(page);
+  for (const [program] of text.matchAll(PROGRAM)) covered.add(program);
+}
+
+for (const version of VERSIONS.toReversed()) {
   const root = await checkoutOf(version, ...PATHS);
+  if (root !== null) await dropCoveredPrograms(root);
   Deno.test({
     name: `examples and pages of version ${version} work with this one`,
     ignore: root === null,
     timeout: 3 * LIMIT,
     fn: () => run(new URL(root ?? ""), REWORDED.get(version) ?? []),
   });
+}
+
+async function pagesOf(root: URL): Promise<URL[]> {
+  const docs = filesUnder(new URL("docs/", root), ".md");
+  return [new URL("README.md", root), ...await Array.fromAsync(docs)];
+}
+
+/** Turns the covered programs on the pages of a release into plain text, and adds the others to `covered`. */
+async function dropCoveredPrograms(root: URL): Promise<void> {
+  for (const page of await pagesOf(root)) {
+    const text = (await Deno.readTextFile(page)).replace(PROGRAM, (program) => {
+      if (covered.has(program)) return program.replace("```ts", "```text");
+      covered.add(program);
+      return program;
+    });
+    await Deno.writeTextFile(page, text);
+  }
 }
 
 /** Runs the tests of the examples in a folder, and the programs on the pages. */
@@ -58,7 +85,15 @@ async function run(
   const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
   const limits = "--preload=./tools/_time_limits.ts";
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["test", ...flags, limits, "README.md", "docs/", ...tests],
+    args: [
+      "test",
+      ...flags,
+      limits,
+      "--permit-no-files",
+      "README.md",
+      "docs/",
+      ...tests,
+    ],
     cwd: root,
     env: { NO_COLOR: "1", TEST_TIMEOUT: `${LIMIT}` },
     stderr: "null",
