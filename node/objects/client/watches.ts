@@ -67,6 +67,8 @@ import {
 
 /** Time in which an owner must answer, in ms. */
 const TIMEOUT = 5_000;
+/** Time limit of a request for a state after the previous one was slow, in ms. Otherwise, no answer of a slow owner would count. */
+const LONG_TIMEOUT = 20_000;
 /** Pause before an owner is asked again, in ms. */
 const RETRY = 100;
 /** Pause before the next attempt if `onWatch` has thrown, or its result is too long, in ms. */
@@ -483,10 +485,12 @@ export class Watches {
     const { clock, signal } = this.#context.scope;
     // Watchers of this moment share one question.
     await Promise.resolve();
+    let timeout = TIMEOUT;
     while (this.#watches.get(key) === watch && !signal.aborted) {
       const waiting = [...watch.waiting];
       if (waiting.length === 0) break;
-      const answer = await this.#ask(key).catch(() => null);
+      const deadline = clock.now() + TIMEOUT;
+      const answer = await this.#ask(key, timeout).catch(() => null);
       const state = answer && this.#isCurrent(key, answer) ? answer : null;
       if (state) {
         outsideRequest(() => this.#started(key, watch, waiting, state));
@@ -494,6 +498,7 @@ export class Watches {
       if (!state || watch.isFailing) {
         await pause(clock, state ? RETRY_STATE : RETRY, signal);
       }
+      timeout = clock.now() > deadline ? LONG_TIMEOUT : TIMEOUT;
     }
     watch.isAsking = false;
     watch.early = [];
@@ -545,7 +550,7 @@ export class Watches {
     }
   }
 
-  async #ask(key: string): Promise<WatchedState | null> {
+  async #ask(key: string, timeout: number): Promise<WatchedState | null> {
     const { table, owners, scope } = this.#context;
     const entry = this.#entryOf(key);
     if (!entry || entry.owner === "") return null;
@@ -561,7 +566,7 @@ export class Watches {
         partition,
         this.#kinds.watch,
         (to) => writeWatch(to, question),
-        TIMEOUT,
+        timeout,
       );
       if (reader === null) return null;
       answer = readWatched(reader);

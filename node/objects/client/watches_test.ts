@@ -256,6 +256,23 @@ Deno.test("a watcher begins again if an event is lost while the state is on its 
   assertEquals(seen, ["state waved"]);
 });
 
+Deno.test("a watcher begins although each answer of the owner takes 6 s or more", async () => {
+  const cluster = await Cluster.start();
+  const { clock } = cluster.network;
+  await clock.settle(cluster.say("."));
+  cluster.delay = 6_000;
+  const said = [cluster.say(".")];
+  const { seen } = cluster.visit("visitor");
+  while (said.length < 60 && seen.length === 0) {
+    said.push(cluster.say("."));
+    await clock.pass(1_000);
+  }
+  assertLess(said.length, 30, "seconds until it has the state");
+  await clock.settle(Promise.all(said));
+  await clock.pass(100);
+  assertEquals(seen.join(""), `state ${".".repeat(1 + said.length)}`);
+});
+
 Deno.test("an owner forgets a watcher that leaves while its key is loaded", async () => {
   const cluster = await Cluster.start();
   const visit = cluster.visit("owner");
