@@ -70,7 +70,7 @@ export const EXCEPTIONS: readonly Exception[] = [
       "what a plain object hides is neither read nor stored, except the id of a request",
     error: "Expected function to throw",
     corrected:
-      "Reading a hidden property of a plain result with a default failed runs that 0.5.0 had finished. It is undefined again, with a warning.",
+      "`result.hidden ?? fallback` threw in runs that 0.5.0 had finished. The property is undefined again, with a warning.",
   },
   {
     file: "devts/gateway/gateway_test.ts",

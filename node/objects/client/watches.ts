@@ -67,7 +67,7 @@ import {
 
 /** Time in which an owner must answer, in ms. */
 const TIMEOUT = 5_000;
-/** Time limit of a request for a state after the previous one was slow, in ms. Otherwise, no answer of a slow owner would count. */
+/** Time limit of a request for a state after the previous one was slow, in ms. Late answers are discarded, so a slow owner needs it. */
 const LONG_TIMEOUT = 20_000;
 /** Pause before an owner is asked again, in ms. */
 const RETRY = 100;
