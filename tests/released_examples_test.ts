@@ -1,7 +1,12 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
 import { assert, assertEquals } from "@std/assert";
 import { filesUnder, ROOT } from "../tools/members.ts";
-import { checkoutOf, type Release, VERSIONS } from "./harness/released.ts";
+import {
+  checkoutOf,
+  PREVIOUS,
+  type Release,
+  VERSIONS,
+} from "./harness/released.ts";
 
 /** Messages in the tests of released versions that have another wording today. */
 const REWORDED: ReadonlyMap<Release, readonly [string, string][]> = new Map([
@@ -48,7 +53,7 @@ for (const version of VERSIONS.toReversed()) {
     name: `examples and pages of version ${version} work with this one`,
     ignore: root === null,
     timeout: 3 * LIMIT,
-    fn: () => run(new URL(root ?? ""), REWORDED.get(version) ?? []),
+    fn: () => run(new URL(root ?? ""), version),
   });
 }
 
@@ -72,8 +77,9 @@ async function dropCoveredPrograms(root: URL): Promise<void> {
 /** Runs the tests of the examples in a folder, and the programs on the pages. */
 async function run(
   root: URL,
-  texts: readonly [string, string][],
+  version: Release,
 ): Promise<void> {
+  const texts = REWORDED.get(version) ?? [];
   await copyPackages(root);
   for (const file of [CONFIG, "examples/deno.lock"]) {
     await Deno.copyFile(new URL(file, ROOT), new URL(file, root));
@@ -83,13 +89,14 @@ async function run(
     await replaceIn(new URL(test, root), [...texts, ...RACES.get(test) ?? []]);
   }
   const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
+  // All its programs may still be ours, unchanged.
+  if (version === PREVIOUS) flags.push("--permit-no-files");
   const limits = "--preload=./tools/_time_limits.ts";
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
     args: [
       "test",
       ...flags,
       limits,
-      "--permit-no-files",
       "README.md",
       "docs/",
       ...tests,
