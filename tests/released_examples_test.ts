@@ -75,10 +75,7 @@ async function dropCoveredPrograms(root: URL): Promise<void> {
 }
 
 /** Runs the tests of the examples in a folder, and the programs on the pages. */
-async function run(
-  root: URL,
-  version: Release,
-): Promise<void> {
+async function run(root: URL, version: Release): Promise<void> {
   const texts = REWORDED.get(version) ?? [];
   await copyPackages(root);
   for (const file of [CONFIG, "examples/deno.lock"]) {
@@ -93,14 +90,7 @@ async function run(
   if (version === PREVIOUS) flags.push("--permit-no-files");
   const limits = "--preload=./tools/_time_limits.ts";
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-    args: [
-      "test",
-      ...flags,
-      limits,
-      "README.md",
-      "docs/",
-      ...tests,
-    ],
+    args: ["test", ...flags, limits, "README.md", "docs/", ...tests],
     cwd: root,
     env: { NO_COLOR: "1", TEST_TIMEOUT: `${LIMIT}` },
     stderr: "null",

@@ -20,7 +20,7 @@ export type Exception =
   & (
     /** The wrong result that was corrected. Users can see the change, so the manual must name it too. */
     | { readonly corrected: string }
-    /** What the test depends on that no application can. */
+    /** The internal detail on which the test depends. No application can depend on it. */
     | { readonly internal: string }
     /** The warning that is no longer logged, and why. No result of a program has changed. */
     | { readonly warning: string }

@@ -103,7 +103,7 @@ export interface WatchHandler<S, E> {
   event(event: E): void;
 }
 
-/** What {@linkcode Watches} needs. */
+/** The dependencies of {@linkcode Watches}. */
 export interface WatchesContext {
   readonly scope: Scope<ExchangeEvents>;
   readonly exchange: Exchange;

@@ -68,7 +68,7 @@ class Cluster {
     return this.network.machines.find((one) => one.id === id) ?? fail();
   }
 
-  /** Lets an application watch a room. Returns what it gets. */
+  /** Lets an application watch a room. Returns the states and events that it receives. */
   visit(
     id: string,
     key = "lobby",
