@@ -15,6 +15,7 @@ import { eventually, Log } from "../../node/tests/_support.ts";
 import { run } from "../cli/_run.ts";
 import { JobError, type Jobs, jobs, type JobsOptions } from "../jobs/mod.ts";
 import { TestDatabase } from "./_database.ts";
+import { operationsIn } from "./_operations.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
 import { FUNCTIONS } from "./migrations/001_functions.ts";
 import { TABLES } from "./migrations/001_tables.ts";
@@ -52,10 +53,12 @@ class Shop extends AsyncDisposableStack {
 
   async serve(options: JobsOptions = {}, callOnly = false) {
     const query = async (text: string, values: string[]): Promise<unknown> => {
-      const [operation = ""] = values;
-      this.operations.push(operation);
-      if (this.failing.has(operation)) throw new Error("it is down");
-      if (operation === "take_outbox" && this.batchTime > 0) {
+      const names = operationsIn(values).map(([name]) => name);
+      this.operations.push(...names);
+      if (names.some((name) => this.failing.has(name))) {
+        throw new Error("it is down");
+      }
+      if (names.includes("take_outbox") && this.batchTime > 0) {
         await new Promise((resolve) => setTimeout(resolve, this.batchTime));
       }
       const result = await this.pool.query(text, values);

@@ -79,6 +79,15 @@ export const EXCEPTIONS: readonly Exception[] = [
     corrected:
       "A public gateway of 0.4.0, whose user is {}, answered every request with status 500. It serves them again, and reports that once.",
   },
+  {
+    file: "devts/postgres/outbox_test.ts",
+    test:
+      "the outbox > a call waits while the outbox cannot be read, and then says why",
+    error: "It never holds: ()=>shop.operations",
+    isOccasional: true,
+    internal:
+      "It fails a statement by its name, and misses it if that shares a statement with the renewal of a lease. Our version of the test sees both.",
+  },
   ...["0.3.0", "0.4.0"].map((release) => ({
     file: "node/objects/old_nodes_test.ts",
     test:

@@ -16,6 +16,7 @@ import { testClock } from "@devts/devts/testing";
 import { eventually, Log } from "../../../node/tests/_support.ts";
 import { run } from "../../cli/_run.ts";
 import { TestDatabase } from "../../postgres/_database.ts";
+import { operationsIn } from "../../postgres/_operations.ts";
 import { POSTGRES_BIN } from "../../postgres/_server.ts";
 import { postgres } from "../../postgres/mod.ts";
 import { type Step, workflow, WorkflowError } from "../mod.ts";
@@ -31,7 +32,7 @@ class Shop extends AsyncDisposableStack {
   readonly seen: string[] = [];
   /** Length of all that the servers have read. */
   read = 0;
-  /** Is called before each statement of a server. It can delay that, or throw. */
+  /** Is called before each operation of a server. It can delay that, or throw. */
   before: (server: string, operation: string, args: string) => unknown =
     () => {};
 
@@ -62,7 +63,7 @@ class Shop extends AsyncDisposableStack {
       text: string,
       values: string[] = [],
     ): Promise<unknown> => {
-      await this.before(id, values[0] ?? "", values[1] ?? "");
+      for (const one of operationsIn(values)) await this.before(id, ...one);
       const result = await this.pool.query(text, values);
       this.read += JSON.stringify(result.rows ?? []).length;
       return result;
@@ -190,7 +191,7 @@ Deno.test({
     await orders.result(await orders.start("warm-up"));
     let writes = 0;
     shop.before = (_, operation, args) =>
-      (operation === "write" || args.includes('["write"')) &&
+      operation === "write" &&
       args.includes('run/r"') && writes++;
     await orders.start("one", { id: "r" });
     await orders.result("r");
