@@ -15,25 +15,20 @@ export class WatchedPromise<T> extends Promise<T> {
     // a method `then` of this class, which `await` would call in a later step.
     Object.defineProperty(this.prototype, "constructor", {
       get(this: WatchedPromise<unknown>): PromiseConstructor {
-        this.uses++;
+        this.isAwaited = true;
         return Promise;
       },
     });
   }
 
-  /** Rises by 1 with each `await` or `then`. `finally` and `Promise.all` add more. */
-  uses = 0;
+  /** `true` once the program awaits the promise, or handles its result in another way. */
+  isAwaited = false;
 
   /** Reports that the application has converted the promise to a string. `null` if only devts has the promise. */
   reportText: ReportText | null = null;
 
   /** The line of the program that made the call, or `null` if it is unknown. */
   calledAt: string | null = null;
-
-  /** `true` once the program awaits the promise, or handles its result in another way. */
-  get isAwaited(): boolean {
-    return this.uses > 0;
-  }
 
   /** Returns what JSON has for any promise. */
   toJSON(): object {
@@ -50,16 +45,16 @@ export class WatchedPromise<T> extends Promise<T> {
 
   /** Calls a function once the promise has settled. That does not count as awaiting it. */
   onSettled(settled: () => void): void {
-    const { uses } = this;
+    const { isAwaited } = this;
     this.then(settled, settled);
-    this.uses = uses;
+    this.isAwaited = isAwaited;
   }
 
   /** Calls a function if the promise rejects. That does not count as awaiting it. */
   onRejection(rejected: (reason: unknown) => void): void {
-    const { uses } = this;
+    const { isAwaited } = this;
     this.then(undefined, rejected);
-    this.uses = uses;
+    this.isAwaited = isAwaited;
   }
 }
 

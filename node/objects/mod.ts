@@ -8,7 +8,11 @@ export type { CallOptions } from "./client/calls.ts";
 export type { KeySize, ObjectCounters } from "./api/counters.ts";
 export * from "./api/errors.ts";
 export { type RowRange, type Store } from "./owner/store/key_store.ts";
-export { KeyedObject, type ObjectClass } from "./api/keyed_object.ts";
+export {
+  type ExclusiveOptions,
+  KeyedObject,
+  type ObjectClass,
+} from "./api/keyed_object.ts";
 export {
   type RemovalProgress,
   removeServer,

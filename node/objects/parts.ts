@@ -225,6 +225,7 @@ function callerParts(shared: SharedParts): CallerParts {
   const isOwnClass = isBuiltIn || shared.hidesKeys;
   const calls = new Calls({
     ...shared,
+    isOwnClass,
     tracer,
     runner: new CallRunner({ title, owned, tracer }),
     missing: new MissingMethods({ scope, table, title, isOwnClass }),

@@ -958,7 +958,7 @@ export class StreamEnd implements Stream, MessageTarget {
   /** Rejects a call, as the stream has failed. That is one warning if the program does not notice it. */
   #reject(call: OpenCall<void>, error: unknown): void {
     const { promise } = call;
-    if (this.#isNoticed) promise.uses++;
+    if (this.#isNoticed) promise.isAwaited = true;
     this.#isNoticed = true;
     this.#owner.fail(call, error);
   }

@@ -6,7 +6,7 @@ export interface ObjectCounters {
   readonly retries: number;
   /** Number of calls of this node that were refused with the reason `full`. */
   readonly refusedCalls: number;
-  /** Number of calls that this node did not begin as their owner, as they had timed out while they waited. */
+  /** Number of calls that this node did not begin as their owner, as their callers had given up while they waited. */
   readonly expiredCalls?: number;
   /** Number of calls of this node that have no answer now. */
   readonly waitingCalls: number;

@@ -6,6 +6,15 @@ import type { AbstractPublisher, Publisher } from "../outbox/types.ts";
 import type { Store } from "../owner/store/key_store.ts";
 import type { Segments } from "../owner/store/segments.ts";
 
+/** Options of {@linkcode KeyedObject.exclusive}. */
+export interface ExclusiveOptions {
+  /**
+   * If `true`, the work does not begin once the caller of the method has timed out or aborted, and `exclusive` rejects
+   * with a `TimeoutError`. If `false`, it always runs. By default it runs, and the log warns.
+   */
+  readonly dropIfAbandoned?: boolean;
+}
+
 /** Keeps the ids of requests through an outage: see `placement/uptime.ts`. */
 export interface Grace {
   /**
@@ -35,7 +44,10 @@ export interface ObjectContext {
   /** Time for which the object stays in memory beyond `idle`, in ms. */
   linger: number;
   setAlarm(at: number | null): void;
-  exclusive<T>(work: () => T | Promise<T>): Promise<T>;
+  exclusive<T>(
+    work: () => T | Promise<T>,
+    options?: ExclusiveOptions,
+  ): Promise<T>;
   readonly segments: Segments;
   readonly grace?: Grace | undefined;
   /** The log, if the class has one. */
@@ -165,17 +177,24 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
    * between. Do not await it inside `work`: each would wait for the other. The inner one rejects after the
    * `timeout` of `objects()`, unless a callback of other code calls it, such as of a connection pool.
    * Then only the log says so.
-   *
-   * If a call begins with this method and times out before its turn, `work` does not run, and the promise rejects.
    */
-  exclusive<T>(work: () => T | Promise<T>): Promise<T> {
+  exclusive<T>(
+    work: () => T | Promise<T>,
+    options?: ExclusiveOptions,
+  ): Promise<T> {
     if (typeof work !== "function") {
       const error = new TypeError(
         "Cannot run exclusive work: pass a function, such as `() => this.save()`",
       );
       throw atCall(error, this.exclusive);
     }
-    return this.#context.exclusive(work);
+    if (typeof (options?.dropIfAbandoned ?? false) !== "boolean") {
+      const error = new TypeError(
+        "Cannot run exclusive work: dropIfAbandoned must be true or false",
+      );
+      throw atCall(error, this.exclusive);
+    }
+    return this.#context.exclusive(work, options);
   }
 
   /** Is called at the time of the alarm, at least once, and never while an earlier call runs. If it fails, it is retried. */

@@ -16,6 +16,7 @@ import { type Needed, withoutIt } from "../../behaviours/rollout.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import type { DatabaseConnection } from "../../database/connection.ts";
 import {
+  ABORT_METHOD,
   KEYED_METHOD,
   type Refused,
   type Reply,
@@ -112,6 +113,8 @@ export interface CallsContext {
   readonly counters: ObjectCounts;
   /** Name of the class. */
   readonly title: string;
+  /** `true` for a class of devts. */
+  readonly isOwnClass: boolean;
   readonly nameOf: NameOf;
   readonly maxArguments: number;
   readonly timeout: number;
@@ -619,9 +622,25 @@ export class Calls implements CallTarget {
 
   /** Ends the wait for a call if a signal aborts. */
   #follow(signal: AbortSignal, call: OpenCall): void {
-    const abort = (): void => this.#reject(call, signal.reason);
+    const abort = (): void => {
+      this.#reject(call, signal.reason);
+      this.#reportAbort(call);
+    };
     signal.addEventListener("abort", abort);
     call.forget = () => signal.removeEventListener("abort", abort);
+  }
+
+  /** Lets the owner drop the work of an aborted call. If it misses this, it waits for the timeout of the call. */
+  #reportAbort({ node, key, number }: OpenCall): void {
+    const { isOwnClass, owned, scope } = this.#context;
+    if (isOwnClass || node === "") return;
+    const partition = this.#partitionOf(key);
+    const caller = this.#caller;
+    const id = { caller, number, lowest: number, received: NONE, timeout: 0 };
+    if (node === scope.id) return void owned.get(partition)?.abort(key, id);
+    const args = this.#encoder.encodeList([]);
+    const notice = { partition, epoch: 0, key, method: ABORT_METHOD, args, id };
+    this.#channel.send(node, this.#open.nextId(), notice);
   }
 
   /** Ends calls whose time is over, and asks owners that do not answer whether they run. */

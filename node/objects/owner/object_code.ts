@@ -2,12 +2,17 @@
  * Runs the code of a class for one object: its constructor, its methods and its hooks. Code of the application runs
  * under the undo log, and the calls that it makes wait for its commits.
  */
+import {
+  type OptionNames,
+  warnOfUnknown,
+} from "../../behaviours/option_names.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { propertiesOf } from "../../common/properties.ts";
 import { describeThrown } from "../../errors.ts";
 import {
   createObject,
+  type ExclusiveOptions,
   type KeyedObject,
   type ObjectClass,
   type ObjectContext,
@@ -18,7 +23,16 @@ import type { IncomingCall } from "./calls/incoming_call.ts";
 import { errorOf, withoutLines } from "./calls/method_errors.ts";
 import type { OutgoingCalls } from "./calls/outgoing_calls.ts";
 import { explainFrozen, type KeyStore } from "./store/key_store.ts";
-import { reportFailure, type WarningContext, watchHook } from "./warnings.ts";
+import {
+  reportFailure,
+  type WarningContext,
+  warnOfLateWork,
+  watchHook,
+} from "./warnings.ts";
+
+const EXCLUSIVE_OPTIONS: OptionNames<ExclusiveOptions> = {
+  dropIfAbandoned: true,
+};
 
 /** The hooks that may await. */
 type Hook = "onAlarm" | "onIdle";
@@ -133,12 +147,24 @@ export class ObjectCode {
     if (--this.#running === 0) this.#object.outgoing.returned();
   }
 
-  exclusive<T>(work: () => T | Promise<T>): Promise<T> {
-    this.#exclusive ??= new ExclusiveQueue(this.#context, this.#object.title);
+  exclusive<T>(
+    work: () => T | Promise<T>,
+    options?: ExclusiveOptions,
+  ): Promise<T> {
+    const context = this.#context;
+    warnOfUnknown(context.scope.logger, options, EXCLUSIVE_OPTIONS);
+    this.#exclusive ??= new ExclusiveQueue(context, this.#object.title);
     const { call, isBeforeAwait } = this.#object.outgoing;
     if (call) call.exclusiveWorks++;
-    // A method that has awaited may have had an effect elsewhere, which this work is to record.
-    return this.#exclusive.add(work, isBeforeAwait ? call : undefined);
+    // Only the application knows whether it needs the work: that may reset a field, which devts cannot see.
+    const drops = options?.dropIfAbandoned;
+    return this.#exclusive.add(work, () => {
+      if (!call?.isAbandoned(context.clock.now())) return true;
+      if (drops) call.isDropped = true;
+      // After an `await`, the work may record an effect elsewhere, so dropping it would be bad advice.
+      else if (drops !== false && isBeforeAwait) warnOfLateWork(context, call);
+      return !drops;
+    });
   }
 
   /** Returns the result of `onWatch`, or throws the error for the watcher. */

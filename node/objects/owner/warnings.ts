@@ -134,6 +134,18 @@ export function reportFailure(
   });
 }
 
+/** Warns that work begins for a caller that has given up. After a burst, later calls time out behind such work. */
+export function warnOfLateWork(
+  { scope, Class }: WarningContext,
+  { method }: IncomingCall,
+): void {
+  warnOnce(
+    scope,
+    `late ${method}`,
+    `exclusive() in ${method}() of ${Class.name} runs although its caller has given up, and later calls wait behind it; pass { dropIfAbandoned: true } to skip such work, or false if it must run`,
+  );
+}
+
 /** Counts and logs a call that does not begin. It is no failure for the error tracker, as its caller has got one. */
 export function reportExpiredCall(
   { Class, clock, counters, nameOf, scope: { logger } }: WarningContext,
@@ -149,7 +161,7 @@ export function reportExpiredCall(
     `expired ${waitedFor}`,
     `a call of ${Class.name} ${
       quoted(nameOf(key))
-    } is dropped, as it timed out while it waited for ${waitedFor}; expiredCalls counts such calls`,
+    } is dropped, as its caller gave up while it waited for ${waitedFor}; expiredCalls counts such calls`,
   );
 }
 

@@ -107,6 +107,12 @@ export interface SentCall {
  */
 export const TRACE_METHOD = "\0trace";
 
+/**
+ * The method of a call that tells the owner that the caller has aborted the call with the same number. Like a carrier, it
+ * has the epoch 0, and nobody waits for its reply.
+ */
+export const ABORT_METHOD = "\0abort";
+
 /** Marks a call as that of a handler if `line` is a string. A line that is unfit for a log is left out. */
 export function withHandler(id: CallId, line: unknown): SentId {
   if (typeof line !== "string") return id;

@@ -86,25 +86,6 @@ export const CORRECTIONS: readonly Correction[] = [
           Number(released.slice("gets ".length))
         : /^job \w+\./.test(subject) && ours === "nothing"),
   },
-  {
-    wrong:
-      "A call that waited in exclusive() still ran after it had timed out.",
-    example: {
-      asyncMethod: [
-        "await this.exclusive(async () => { note('exclusive'); await sleep(3_500); });",
-      ],
-      script: [
-        'things.get("a").slowly({ name: "n1" })',
-        'things.get("a", { timeout: 500 }).slowly({ name: "n2" })',
-      ],
-    },
-    covers: ({ subject, released, ours }, { script = [] }) =>
-      released === 'notes ["exclusive"]' && ours === "nothing" &&
-      script.some((line) =>
-        line.includes("timeout") &&
-        line.includes(`"${subject.replace("method ", "")}"`)
-      ),
-  },
 ];
 
 /** Returns the line of the parent at which a subject such as `parent n1 at 7` is, or an empty string. */

@@ -1,6 +1,7 @@
 /** Hands the calls that reach this node to the partitions that it owns, within the traces of their callers. */
 import { MAX_TRACE, type Tracer } from "../../../common/tracer.ts";
 import {
+  ABORT_METHOD,
   KEYED_METHOD,
   type ReceivedCall,
   type Reply,
@@ -36,6 +37,7 @@ export class CallRunner {
     now: number,
   ): Reply | Promise<Reply> {
     const own = this.#context.owned.get(partition);
+    if (method === ABORT_METHOD) own?.abort(key, id);
     if (own?.quorum.epoch !== epoch) return "moved";
     return own.call(key, id, method, args, now);
   }

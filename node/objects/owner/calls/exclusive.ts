@@ -6,8 +6,6 @@ import { type CallSite, see } from "../../../common/call_sites.ts";
 import type { WatchedPromise } from "../../../common/watched_promise.ts";
 import { internalsOf } from "../../../behaviours/scope_internals.ts";
 import { TimeoutError } from "../../api/errors.ts";
-import { atEndOfTask } from "../store/pauses.ts";
-import type { IncomingCall } from "./incoming_call.ts";
 
 /** Time after which work that waits for the same other one is a warning, in ms. */
 const LONG = 1_000;
@@ -31,8 +29,7 @@ interface Waiting {
   readonly since: number;
   /** The line of its call, until a warning has named it. */
   calledAt: string | null;
-  /** The call that began with this work, and has done nothing but wait for it. */
-  incoming?: IncomingCall;
+  mayBegin(): boolean;
   run(): Promise<void>;
   reject(error: Error): void;
 }
@@ -68,8 +65,11 @@ export class ExclusiveQueue {
     );
   }
 
-  /** Runs work after all that was added before. `incoming` is the call that begins with it, if any. */
-  add<T>(work: () => T | Promise<T>, incoming?: IncomingCall): Promise<T> {
+  /** Runs work after all that was added before. If `mayBegin` returns false at its turn, it rejects instead. */
+  add<T>(
+    work: () => T | Promise<T>,
+    mayBegin = (): boolean => true,
+  ): Promise<T> {
     const { clock, scope } = this.#context;
     callers ??= asyncStore();
     const id = ++lastId;
@@ -98,23 +98,16 @@ export class ExclusiveQueue {
     promise.onRejection(() => {});
     const since = clock.now();
     const caller = callers ? callers.getStore() ?? 0 : null;
-    const waiting: Waiting = {
+    this.#waiting.add({
       id,
       caller,
       result: promise,
       since,
       calledAt,
+      mayBegin,
       run,
       reject,
-    };
-    this.#waiting.add(waiting);
-    if (incoming && !isFirst) {
-      incoming.deadline(since);
-      // A method that has not awaited the work by then does something else meanwhile.
-      atEndOfTask(clock, () => {
-        if (promise.isAwaited) waiting.incoming = incoming;
-      });
-    }
+    });
     if (isFirst) this.#runAll();
     else this.#checkLater();
     return promise;
@@ -125,25 +118,19 @@ export class ExclusiveQueue {
     for (const next of this.#waiting) {
       this.#waiting.delete(next);
       this.#begunAt = this.#context.clock.now();
-      if (this.#dropIfExpired(next, this.#begunAt)) continue;
       this.#current = next.id;
-      await next.run();
+      if (next.mayBegin()) await next.run();
+      else next.reject(this.#dropped());
     }
     this.#begunAt = -1;
     this.#cancelCheck?.();
     this.#cancelCheck = null;
   }
 
-  /** Rejects work whose call has timed out. Otherwise, later calls would time out behind it. */
-  #dropIfExpired({ incoming, result, reject }: Waiting, now: number): boolean {
-    // Other code that uses the promise may still need the work, or may not handle a rejection.
-    if (result.uses > 1 || !incoming?.dropIfExpired(now)) return false;
-    reject(
-      new TimeoutError(
-        `exclusive() of ${this.#title} did not begin: its call timed out before its turn`,
-      ),
+  #dropped(): TimeoutError {
+    return new TimeoutError(
+      `exclusive() of ${this.#title} did not begin: it has dropIfAbandoned, and its caller has given up`,
     );
-    return true;
   }
 
   /** The object was evicted. Its work goes on, and has no time limit. */

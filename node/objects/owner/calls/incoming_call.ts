@@ -19,12 +19,15 @@ export class IncomingCall {
   hasReturned = false;
   /** `true` if its work in `exclusive` was dropped. */
   isDropped = false;
-  readonly #timeout: number;
+  /** The id that its latest caller has sent, and the time at which that caller gives up, in ms. */
+  #sent: SentId;
   #deadline: number | undefined;
+  /** The time by which the earlier callers with its idempotency key have given up, in ms. */
+  #earlierDeadline: number | undefined;
 
   /** `deadline` is missing unless the call has already waited. */
   constructor(id: SentId, method: string, deadline?: number) {
-    this.#timeout = id.timeout;
+    this.#sent = id;
     this.#deadline = deadline;
     this.id = id;
     this.method = method;
@@ -38,18 +41,34 @@ export class IncomingCall {
 
   /** Returns the time at which its caller gives up, in ms. Call it when a wait begins: other calls never read the clock. */
   deadline(now: number): number {
-    return this.#deadline ??= now + this.#timeout;
+    return this.#deadline ??= now + this.#sent.timeout;
   }
 
   /** Notes that the caller of a retry now waits for this call, too. */
   join(retry: IncomingCall, now: number): void {
-    this.#deadline = Math.max(this.deadline(now), retry.deadline(now));
+    if (!this.#isSentAs(retry.#sent)) {
+      this.#earlierDeadline = this.#lastDeadline(now);
+    }
+    this.#sent = retry.#sent;
+    this.#deadline = retry.deadline(now);
   }
 
-  /** Drops its work in `exclusive`, if all its callers have given up and that leaves nothing half done. */
-  dropIfExpired(now: number): boolean {
-    const hasBegun = this.hasEffects || this.hasReturned;
-    return this.isDropped = !hasBegun && now > this.deadline(now);
+  /** Notes that a caller has aborted its call, which may be this one. */
+  abort(id: SentId): void {
+    if (this.#isSentAs(id)) this.#deadline = -Infinity;
+  }
+
+  /** Returns true if its method still runs, although all its callers have given up. */
+  isAbandoned(now: number): boolean {
+    return !this.hasReturned && now > this.#lastDeadline(now);
+  }
+
+  #lastDeadline(now: number): number {
+    return Math.max(this.deadline(now), this.#earlierDeadline ?? -Infinity);
+  }
+
+  #isSentAs({ caller, number }: SentId): boolean {
+    return number === this.#sent.number && caller === this.#sent.caller;
   }
 
   noteChange(undo: UndoLog): void {

@@ -146,6 +146,12 @@ export class ObjectCalls {
     return this.#admit(new IncomingCall(id, method, deadline), args);
   }
 
+  /** Notes that the caller of a running call has aborted it. */
+  abort(id: CallId): void {
+    // A call with an idempotency key is listed under that key.
+    for (const { call } of this.#running?.values() ?? []) call.abort(id);
+  }
+
   /**
    * Returns what a new watcher gets first, and calls `register` at that moment. That function returns false if the
    * watcher has left.
@@ -345,6 +351,7 @@ export class ObjectCalls {
     const { serial } = undo;
     if (commits.hasUnwritten) commits.flushLater();
     const { promise: reply, resolve, reject } = Promise.withResolvers<Reply>();
+    call.deadline(this.#context.clock.now());
     const running = { call, reply, isMarked: false };
     const name = nameOf(call.id);
     (this.#running ??= new Map()).set(name, running);

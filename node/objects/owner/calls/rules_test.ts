@@ -16,6 +16,7 @@ import { pass } from "../../../tests/_support.ts";
 import { virtualWorld } from "../../../tests/_world.ts";
 import {
   type CallOptions,
+  type ExclusiveOptions,
   KeyedObject,
   type Objects,
   objects,
@@ -54,14 +55,17 @@ function rule(
 }
 
 /** Returns a show whose `exclusive` is taken until `open`. Its calls time out after a second. */
-async function busyShow({ KeyedObject, objects }: Parts) {
+async function busyShow(
+  { KeyedObject, objects }: Parts,
+  options: ExclusiveOptions = { dropIfAbandoned: true },
+) {
   const world = virtualWorld();
   const { clock } = world;
   const { node, log } = world.add("a");
   const gate = Promise.withResolvers<void>();
   const booked: string[] = [];
   const sleep = (): Promise<void> =>
-    new Promise((resolve) => clock.after(10, resolve));
+    new Promise((resolve) => clock.after(900, resolve));
   class Show extends KeyedObject {
     block(): void {
       this.exclusive(() => gate.promise);
@@ -70,7 +74,7 @@ async function busyShow({ KeyedObject, objects }: Parts) {
       this.store.append("", 1);
     }
     book(name: string): Promise<number> {
-      return this.exclusive(() => booked.push(name));
+      return this.exclusive(() => booked.push(name), options);
     }
     bookInBackground(name: string): void {
       this.book(name).catch(() => {});
@@ -85,8 +89,6 @@ async function busyShow({ KeyedObject, objects }: Parts) {
       if (what === "other work") this.exclusive(() => {});
       if (what === "an earlier await") await sleep();
       const booking = this.book(what);
-      if (what === "a later await") await sleep();
-      if (what === "a second reader") booking.then(() => {});
       if (what === "no wait") return void booking.catch(() => {});
       return await booking;
     }
@@ -105,6 +107,16 @@ async function busyShow({ KeyedObject, objects }: Parts) {
       shows.get("show", { timeout: 1_000, ...options }),
     timesOut: (call: Promise<unknown>) =>
       assertRejects(() => clock.settle(call), TimeoutError),
+    /** Books, and aborts that call while it waits. */
+    async aborts(name: string, options?: CallOptions): Promise<void> {
+      const controller = new AbortController();
+      const { signal } = controller;
+      const call = shows.get("show", { ...options, signal }).book(name);
+      await clock.pass(10);
+      controller.abort();
+      await assertRejects(() => call, DOMException, "aborted");
+      await clock.pass(1);
+    },
     open(): Promise<unknown> {
       gate.resolve();
       return clock.pass(500);
@@ -113,13 +125,13 @@ async function busyShow({ KeyedObject, objects }: Parts) {
   };
 }
 
-rule("a call that times out before its turn in exclusive() does not begin", {
+rule("dropIfAbandoned skips the work of a call that has timed out", {
   file: "object_calls.ts",
   code: "this.#results.abandon(call.id, now);",
   fault: "",
 }, async (parts) => {
   await using busy = await busyShow(parts);
-  await busy.timesOut(busy.show().bookWith("nothing"));
+  await busy.timesOut(busy.show().bookWith("an earlier await"));
   // This caller has not yet noticed that its time is over, and retries.
   const last = busy.show({ timeout: 1 }).book("last").catch((error) => error);
   const patient = busy.show({ timeout: 5_000 }).book("patient");
@@ -132,45 +144,115 @@ rule("a call that times out before its turn in exclusive() does not begin", {
   assertStringIncludes(busy.log.of("warn").join(), "waited for exclusive()");
 });
 
-rule(
-  "a call that has done more than wait for exclusive() goes on after its timeout",
-  {
-    file: "incoming_call.ts",
-    code: "!hasBegun && ",
-    fault: "",
-  },
-  async (parts) => {
-    await using busy = await busyShow(parts);
-    const all = [
-      "a row",
-      "an event",
-      "an alarm",
-      "a call",
-      "other work",
-      "an earlier await",
-      "a later await",
-      "a second reader",
-    ];
-    await busy.clock.settle(busy.show().bookWith("no wait"));
-    for (const what of all) await busy.timesOut(busy.show().bookWith(what));
+rule("without dropIfAbandoned, work runs however late it is", {
+  file: "object_code.ts",
+  code: "options?.dropIfAbandoned",
+  fault: "true",
+}, async (parts) => {
+  for (
+    const [options, warnings] of [[{}, 1], [
+      { dropIfAbandoned: false },
+      0,
+    ]] as const
+  ) {
+    await using busy = await busyShow(parts, options);
+    await busy.timesOut(busy.show().book("timed out"));
+    await busy.aborts("aborted");
     await busy.open();
-    assertEquals(busy.booked, ["no wait", ...all]);
-  },
-);
+    assertEquals(busy.booked, ["timed out", "aborted"]);
+    const lines = busy.log.of("warn").filter((line) =>
+      line.includes("dropIfAbandoned")
+    );
+    assertEquals(lines.length, warnings);
+  }
+});
 
-rule("work that a synchronous method has left in exclusive() has no timeout", {
+rule("a dropped call that has had an effect does not run again", {
+  file: "object_calls.ts",
+  code: "!call.hasEffects",
+  fault: "true",
+}, async (parts) => {
+  await using busy = await busyShow(parts);
+  const all = ["a row", "an event", "an alarm", "a call", "other work"];
+  const book = (what: string): Promise<unknown> =>
+    busy.show({ idempotencyKey: what }).bookWith(what);
+  for (const what of all) await busy.timesOut(book(what));
+  await busy.clock.pass(1);
+  // This write marks all of them.
+  await busy.clock.settle(busy.show().write());
+  await busy.open();
+  await busy.clock.settle(Promise.allSettled(all.map(book)));
+  assertEquals(busy.booked, []);
+});
+
+rule("an abort drops the work of a call, unless another caller waits for it", {
+  file: "incoming_call.ts",
+  code: "this.#earlierDeadline ?? ",
+  fault: "",
+}, async (parts) => {
+  await using busy = await busyShow(parts);
+  const shared = busy.show({ idempotencyKey: "k" }).book("shared").catch(
+    String,
+  );
+  await busy.aborts("plain");
+  await busy.aborts("keyed", { idempotencyKey: "other" });
+  await busy.aborts("shared", { idempotencyKey: "k" });
+  await busy.open();
+  assertEquals([await shared, busy.booked], [1, ["shared"]]);
+  assertEquals(busy.shows.counters.expiredCalls, 2);
+});
+
+Deno.test("an abort reaches the owner from each server", async () => {
+  const servers = new Servers();
+  const gate = Promise.withResolvers<void>();
+  class Slow extends Book {
+    async writeInTurn(line: number): Promise<void> {
+      await this.exclusive(async () => {
+        await gate.promise;
+        this.write(line);
+      }, { dropIfAbandoned: true });
+    }
+  }
+  const all = new Set<Objects<Slow>>();
+  servers.create = (options) => (scope) => {
+    const books = internalObjects(Slow, options, { partitions: 1 })(scope);
+    all.add(books);
+    return books;
+  };
+  await servers.start(...VOTERS);
+  const write = (line: number, options?: CallOptions): Promise<unknown> =>
+    Promise.allSettled(
+      [...all].map((books) => books.get("book", options).writeInTurn(line)),
+    );
+  const patient = write(1);
+  await servers.pass(3_000);
+  const controller = new AbortController();
+  write(2, { signal: controller.signal });
+  controller.abort();
+  await servers.pass(100);
+  gate.resolve();
+  await servers.settle(patient);
+  const { books } = servers.get("a");
+  assertEquals(await servers.settle(books.get("book").lines()), [1, 1, 1]);
+});
+
+rule("work that a method has left in exclusive() has no timeout", {
   file: "object_calls.ts",
   code: "call.hasReturned = !isThenable(value);",
   fault: "",
 }, async (parts) => {
   await using busy = await busyShow(parts);
   const all = ["returns", "throws"];
-  await busy.clock.settle(
-    Promise.allSettled(all.map((name) => busy.show().bookInBackground(name))),
-  );
+  // These calls wait until their object is loaded, so each gets a deadline.
+  const show = busy.shows.get("cold", { timeout: 1_000 });
+  await busy.clock.settle(Promise.allSettled([
+    show.block(),
+    ...all.map((name) => show.bookInBackground(name)),
+    show.bookWith("no wait"),
+  ]));
   await busy.clock.pass(2_000);
   await busy.open();
-  assertEquals(busy.booked, all);
+  assertEquals(busy.booked, [...all, "no wait"]);
 });
 
 rule(
