@@ -9,7 +9,7 @@ export type { KeySize, ObjectCounters } from "./api/counters.ts";
 export * from "./api/errors.ts";
 export { type RowRange, type Store } from "./owner/store/key_store.ts";
 export {
-  type ExclusiveOptions,
+  type ExclusiveWork,
   KeyedObject,
   type ObjectClass,
 } from "./api/keyed_object.ts";

@@ -6,13 +6,15 @@ import type { AbstractPublisher, Publisher } from "../outbox/types.ts";
 import type { Store } from "../owner/store/key_store.ts";
 import type { Segments } from "../owner/store/segments.ts";
 
-/** Options of {@linkcode KeyedObject.exclusive}. */
-export interface ExclusiveOptions {
+/** Work for {@linkcode KeyedObject.exclusive} that says whether it is still needed once its caller has given up. */
+export interface ExclusiveWork<T> {
+  /** The function to run. */
+  readonly work: () => T | Promise<T>;
   /**
-   * If `true`, the work does not begin once the caller of the method has timed out or aborted, and `exclusive` rejects
-   * with a `TimeoutError`. If `false`, it always runs. By default it runs, and the log warns.
+   * If `true`, the work does not begin once the call has timed out or was aborted, and `exclusive` rejects with a
+   * `TimeoutError`. That applies only if the method has done nothing else. If `false`, late work runs without a warning.
    */
-  readonly dropIfAbandoned?: boolean;
+  readonly dropIfAbandoned: boolean;
 }
 
 /** Keeps the ids of requests through an outage: see `placement/uptime.ts`. */
@@ -44,10 +46,7 @@ export interface ObjectContext {
   /** Time for which the object stays in memory beyond `idle`, in ms. */
   linger: number;
   setAlarm(at: number | null): void;
-  exclusive<T>(
-    work: () => T | Promise<T>,
-    options?: ExclusiveOptions,
-  ): Promise<T>;
+  exclusive<T>(work: (() => T | Promise<T>) | ExclusiveWork<T>): Promise<T>;
   readonly segments: Segments;
   readonly grace?: Grace | undefined;
   /** The log, if the class has one. */
@@ -178,23 +177,21 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
    * `timeout` of `objects()`, unless a callback of other code calls it, such as of a connection pool.
    * Then only the log says so.
    */
-  exclusive<T>(
-    work: () => T | Promise<T>,
-    options?: ExclusiveOptions,
-  ): Promise<T> {
-    if (typeof work !== "function") {
+  exclusive<T>(work: (() => T | Promise<T>) | ExclusiveWork<T>): Promise<T> {
+    if (typeof work === "function") return this.#context.exclusive(work);
+    if (typeof work?.work !== "function") {
       const error = new TypeError(
         "Cannot run exclusive work: pass a function, such as `() => this.save()`",
       );
       throw atCall(error, this.exclusive);
     }
-    if (typeof (options?.dropIfAbandoned ?? false) !== "boolean") {
+    if (typeof work.dropIfAbandoned !== "boolean") {
       const error = new TypeError(
         "Cannot run exclusive work: dropIfAbandoned must be true or false",
       );
       throw atCall(error, this.exclusive);
     }
-    return this.#context.exclusive(work, options);
+    return this.#context.exclusive(work);
   }
 
   /** Is called at the time of the alarm, at least once, and never while an earlier call runs. If it fails, it is retried. */

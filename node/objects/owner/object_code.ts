@@ -12,7 +12,7 @@ import { propertiesOf } from "../../common/properties.ts";
 import { describeThrown } from "../../errors.ts";
 import {
   createObject,
-  type ExclusiveOptions,
+  type ExclusiveWork,
   type KeyedObject,
   type ObjectClass,
   type ObjectContext,
@@ -30,7 +30,8 @@ import {
   watchHook,
 } from "./warnings.ts";
 
-const EXCLUSIVE_OPTIONS: OptionNames<ExclusiveOptions> = {
+const EXCLUSIVE_OPTIONS: OptionNames<ExclusiveWork<unknown>> = {
+  work: true,
   dropIfAbandoned: true,
 };
 
@@ -147,24 +148,41 @@ export class ObjectCode {
     if (--this.#running === 0) this.#object.outgoing.returned();
   }
 
-  exclusive<T>(
-    work: () => T | Promise<T>,
-    options?: ExclusiveOptions,
-  ): Promise<T> {
+  exclusive<T>(work: (() => T | Promise<T>) | ExclusiveWork<T>): Promise<T> {
+    this.#exclusive ??= new ExclusiveQueue(this.#context, this.#object.title);
+    if (typeof work === "function") {
+      return this.#exclusive.add(work, this.#turnCheck());
+    }
+    warnOfUnknown(this.#context.scope.logger, work, EXCLUSIVE_OPTIONS);
+    return this.#exclusive.add(
+      work.work,
+      this.#turnCheck(work.dropIfAbandoned),
+    );
+  }
+
+  /**
+   * Returns the function that says, at its turn, whether exclusive work of the running call begins. Only the application
+   * can allow a drop: the work may have to reset a field, which devts cannot see.
+   */
+  #turnCheck(mayDrop?: boolean): (() => boolean) | undefined {
     const context = this.#context;
-    warnOfUnknown(context.scope.logger, options, EXCLUSIVE_OPTIONS);
-    this.#exclusive ??= new ExclusiveQueue(context, this.#object.title);
     const { call, isBeforeAwait } = this.#object.outgoing;
-    if (call) call.exclusiveWorks++;
-    // Only the application knows whether it needs the work: that may reset a field, which devts cannot see.
-    const drops = options?.dropIfAbandoned;
-    return this.#exclusive.add(work, () => {
-      if (!call?.isAbandoned(context.clock.now())) return true;
-      if (drops) call.isDropped = true;
-      // After an `await`, the work may record an effect elsewhere, so dropping it would be bad advice.
-      else if (drops !== false && isBeforeAwait) warnOfLateWork(context, call);
-      return !drops;
-    });
+    if (!call) return undefined;
+    call.exclusiveWorks++;
+    call.deadline(context.clock.now());
+    return () => {
+      if (mayDrop === false || !call.isAbandoned(context.clock.now())) {
+        return true;
+      }
+      // A method that has awaited may have had an effect elsewhere, which this work is to record.
+      const hasBegun = !isBeforeAwait || call.hasEffects;
+      if (mayDrop && !hasBegun) {
+        call.isDropped = true;
+        return false;
+      }
+      if (mayDrop || !hasBegun) warnOfLateWork(context, call, hasBegun);
+      return true;
+    };
   }
 
   /** Returns the result of `onWatch`, or throws the error for the watcher. */

@@ -138,11 +138,15 @@ export function reportFailure(
 export function warnOfLateWork(
   { scope, Class }: WarningContext,
   { method }: IncomingCall,
+  hasBegun: boolean,
 ): void {
+  const advice = hasBegun
+    ? "dropIfAbandoned applies only if the method does nothing else, so move its awaits and changes into the work"
+    : "pass { work, dropIfAbandoned: true } to skip such work, or false to keep it without this warning";
   warnOnce(
     scope,
     `late ${method}`,
-    `exclusive() in ${method}() of ${Class.name} runs although its caller has given up, and later calls wait behind it; pass { dropIfAbandoned: true } to skip such work, or false if it must run`,
+    `exclusive() in ${method}() of ${Class.name} runs although its caller has given up, and later calls wait behind it; ${advice}`,
   );
 }
 

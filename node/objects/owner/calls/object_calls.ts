@@ -351,7 +351,6 @@ export class ObjectCalls {
     const { serial } = undo;
     if (commits.hasUnwritten) commits.flushLater();
     const { promise: reply, resolve, reject } = Promise.withResolvers<Reply>();
-    call.deadline(this.#context.clock.now());
     const running = { call, reply, isMarked: false };
     const name = nameOf(call.id);
     (this.#running ??= new Map()).set(name, running);

@@ -16,7 +16,6 @@ import { pass } from "../../../tests/_support.ts";
 import { virtualWorld } from "../../../tests/_world.ts";
 import {
   type CallOptions,
-  type ExclusiveOptions,
   KeyedObject,
   type Objects,
   objects,
@@ -57,7 +56,7 @@ function rule(
 /** Returns a show whose `exclusive` is taken until `open`. Its calls time out after a second. */
 async function busyShow(
   { KeyedObject, objects }: Parts,
-  options: ExclusiveOptions = { dropIfAbandoned: true },
+  dropIfAbandoned: boolean | null = true,
 ) {
   const world = virtualWorld();
   const { clock } = world;
@@ -65,7 +64,7 @@ async function busyShow(
   const gate = Promise.withResolvers<void>();
   const booked: string[] = [];
   const sleep = (): Promise<void> =>
-    new Promise((resolve) => clock.after(900, resolve));
+    new Promise((resolve) => clock.after(10, resolve));
   class Show extends KeyedObject {
     block(): void {
       this.exclusive(() => gate.promise);
@@ -74,7 +73,10 @@ async function busyShow(
       this.store.append("", 1);
     }
     book(name: string): Promise<number> {
-      return this.exclusive(() => booked.push(name), options);
+      const work = (): number => booked.push(name);
+      return this.exclusive(
+        dropIfAbandoned === null ? work : { work, dropIfAbandoned },
+      );
     }
     bookInBackground(name: string): void {
       this.book(name).catch(() => {});
@@ -131,7 +133,7 @@ rule("dropIfAbandoned skips the work of a call that has timed out", {
   fault: "",
 }, async (parts) => {
   await using busy = await busyShow(parts);
-  await busy.timesOut(busy.show().bookWith("an earlier await"));
+  await busy.timesOut(busy.show().bookWith("nothing"));
   // This caller has not yet noticed that its time is over, and retries.
   const last = busy.show({ timeout: 1 }).book("last").catch((error) => error);
   const patient = busy.show({ timeout: 5_000 }).book("patient");
@@ -146,16 +148,11 @@ rule("dropIfAbandoned skips the work of a call that has timed out", {
 
 rule("without dropIfAbandoned, work runs however late it is", {
   file: "object_code.ts",
-  code: "options?.dropIfAbandoned",
-  fault: "true",
+  code: "this.#turnCheck()",
+  fault: "this.#turnCheck(true)",
 }, async (parts) => {
-  for (
-    const [options, warnings] of [[{}, 1], [
-      { dropIfAbandoned: false },
-      0,
-    ]] as const
-  ) {
-    await using busy = await busyShow(parts, options);
+  for (const [option, warnings] of [[null, 1], [false, 0]] as const) {
+    await using busy = await busyShow(parts, option);
     await busy.timesOut(busy.show().book("timed out"));
     await busy.aborts("aborted");
     await busy.open();
@@ -167,22 +164,25 @@ rule("without dropIfAbandoned, work runs however late it is", {
   }
 });
 
-rule("a dropped call that has had an effect does not run again", {
-  file: "object_calls.ts",
-  code: "!call.hasEffects",
-  fault: "true",
+rule("a call that has done more than wait goes on despite dropIfAbandoned", {
+  file: "object_code.ts",
+  code: "mayDrop && !hasBegun",
+  fault: "mayDrop",
 }, async (parts) => {
   await using busy = await busyShow(parts);
-  const all = ["a row", "an event", "an alarm", "a call", "other work"];
-  const book = (what: string): Promise<unknown> =>
-    busy.show({ idempotencyKey: what }).bookWith(what);
-  for (const what of all) await busy.timesOut(book(what));
-  await busy.clock.pass(1);
-  // This write marks all of them.
-  await busy.clock.settle(busy.show().write());
+  const all = [
+    "a row",
+    "an event",
+    "an alarm",
+    "a call",
+    "other work",
+    "an earlier await",
+  ];
+  for (const what of all) await busy.timesOut(busy.show().bookWith(what));
+  await busy.clock.pass(100);
   await busy.open();
-  await busy.clock.settle(Promise.allSettled(all.map(book)));
-  assertEquals(busy.booked, []);
+  assertEquals(busy.booked, all);
+  assertStringIncludes(busy.log.of("warn").join(), "does nothing else");
 });
 
 rule("an abort drops the work of a call, unless another caller waits for it", {
@@ -207,10 +207,13 @@ Deno.test("an abort reaches the owner from each server", async () => {
   const gate = Promise.withResolvers<void>();
   class Slow extends Book {
     async writeInTurn(line: number): Promise<void> {
-      await this.exclusive(async () => {
-        await gate.promise;
-        this.write(line);
-      }, { dropIfAbandoned: true });
+      await this.exclusive({
+        work: async () => {
+          await gate.promise;
+          this.write(line);
+        },
+        dropIfAbandoned: true,
+      });
     }
   }
   const all = new Set<Objects<Slow>>();
@@ -243,10 +246,8 @@ rule("work that a method has left in exclusive() has no timeout", {
 }, async (parts) => {
   await using busy = await busyShow(parts);
   const all = ["returns", "throws"];
-  // These calls wait until their object is loaded, so each gets a deadline.
-  const show = busy.shows.get("cold", { timeout: 1_000 });
+  const show = busy.show();
   await busy.clock.settle(Promise.allSettled([
-    show.block(),
     ...all.map((name) => show.bookInBackground(name)),
     show.bookWith("no wait"),
   ]));
