@@ -1,4 +1,5 @@
 /** Programs that compile with the types of released versions. Only the compiler checks them. */
+import { KeyedObject } from "@devts/devts/objects";
 import type { Step } from "@devts/devts/workflows";
 import type { Node } from "@devts/node";
 
@@ -66,4 +67,19 @@ export function dates(
   load: () => Dates & { link: URL },
 ): Promise<Dates & { link: string }> {
   return step.do("load", load);
+}
+
+/** Overrides `exclusive`, with a parameter of its own. */
+export class Labelled extends KeyedObject {
+  override exclusive<T>(work: () => T | Promise<T>, label = ""): Promise<T> {
+    this.store.set("label", label);
+    return super.exclusive(work);
+  }
+}
+
+/** Passes `exclusive` as a callback. */
+export class Serial extends KeyedObject {
+  all(): Promise<number[]> {
+    return Promise.all([() => 1, () => 2].map(this.exclusive, this));
+  }
 }

@@ -19,4 +19,10 @@ export const HARMLESS: readonly Harmless[] = [
     reason:
       "A date whose type hides its setters got the type string in the result of a step, although it stays a date.",
   },
+  {
+    lines:
+      /^(?:Keyed|Log)Object\.exclusive\(work\): can now be ExclusiveWork<T>$/,
+    reason:
+      "An override that takes only a function still compiles, and devts never calls it.",
+  },
 ];
