@@ -98,6 +98,7 @@ export class Database {
   /** The features with registers. A loss voids their versions, even if it has left no row of them. */
   readonly features = new Set<string>();
   readonly subscribe: Subscribe | undefined;
+  readonly openSpare: Driver["openSpare"];
   readonly #driver: Driver;
   readonly #schema: string;
   readonly #context: Context;
@@ -117,6 +118,7 @@ export class Database {
   constructor(driver: Driver, schema: string, context: Context) {
     this.title = driver.title;
     this.subscribe = driver.subscribe;
+    this.openSpare = driver.openSpare?.bind(driver);
     this.#driver = driver;
     this.#schema = schema;
     this.#context = context;

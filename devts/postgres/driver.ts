@@ -49,6 +49,8 @@ export interface Driver {
   reconnect?(): void;
   /** Resolves to a connection that nothing else uses; `null` if the driver has none to spare. */
   reserve?(signal: AbortSignal): Promise<Session | null>;
+  /** Opens a connection beside the pool of the application, which may be full; `null` if it cannot. */
+  openSpare?(): Promise<Session | null>;
   /** Resolves to true if its connections are known to pass a pooler or a proxy. */
   isProxied?(signal: AbortSignal): Promise<boolean>;
   /** Missing if the driver cannot listen. */

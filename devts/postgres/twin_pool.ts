@@ -80,6 +80,10 @@ export class TwinPool {
     return isProxiedResult(await this.query(ENDS, [], signal));
   }
 
+  openSpare(): Promise<Session | null> {
+    return this.reserve();
+  }
+
   async reserve(): Promise<Session | null> {
     // Both libraries allow transactions in a pool with one connection. They must not replace that by its age.
     const options = {

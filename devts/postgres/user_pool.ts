@@ -1,5 +1,6 @@
 /** A pool of `pg` that the application has passed. Its `query` would keep a silent connection indefinitely. */
 import { outsideSections, propertiesOf } from "@devts/node/internal";
+import { invoke, queryBy } from "./libraries/library.ts";
 import { ENDS, isProxiedClient } from "./proxies.ts";
 import type { Session } from "./session.ts";
 
@@ -89,6 +90,23 @@ export class UserPool {
       query: async (text, values) => (await client.query(text, values)).rows,
       end: () => Promise.resolve(destroy(client)),
     };
+  }
+
+  async openSpare(): Promise<Session | null> {
+    const { Client, options } = propertiesOf(this.#pool);
+    if (typeof Client !== "function") return null;
+    const client = propertiesOf(Reflect.construct(Client, [options]));
+    const end = (): Promise<void> =>
+      Promise.resolve(invoke(client, "end")).then(ignore, ignore);
+    invoke(client, "on", "error", ignore);
+    try {
+      await invoke(client, "connect");
+    } catch (error) {
+      end();
+      throw error;
+    }
+    const query = queryBy(client, "query");
+    return { query: (text, values) => query(text, ...values), end };
   }
 
   reconnect(): void {

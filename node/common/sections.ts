@@ -9,22 +9,30 @@ interface Section {
   /** `null` once it has ended. */
   mark: object | null;
   readonly outer: Section | undefined;
+  /** Identifies all code that the section has started, also after its end. */
+  readonly origin: object | undefined;
 }
 
 /** Marks the handler of a job, a message or a step, which may run again. */
 export const HANDLER: object = {};
 
 const sections = asyncStore<Section | undefined>();
-/** Number of sections that have not ended. */
+/** Number of sections that have not ended, and of origins that are kept. */
 let open = 0;
+let kept: FinalizationRegistry<null> | undefined;
+
+function release(): void {
+  if (--open === 0 && IS_CONTEXT_SLOW) sections?.disable();
+}
 
 /** Runs `work` as a section, and returns its result. */
-export function inSection<T>(mark: object, work: () => T): T {
+export function inSection<T>(mark: object, work: () => T, origin?: object): T {
   if (!sections) return work();
-  const section: Section = { mark, outer: sections.getStore() };
+  const outer = sections.getStore();
+  const section: Section = { mark, outer, origin: origin ?? outer?.origin };
   const end = (): void => {
     section.mark = null;
-    if (--open === 0 && IS_CONTEXT_SLOW) sections.disable();
+    release();
   };
   let result: T | undefined;
   open++;
@@ -43,6 +51,18 @@ export function isInSection(mark: object): boolean {
   let section = open > 0 ? sections?.getStore() : undefined;
   while (section && section.mark !== mark) section = section.outer;
   return section !== undefined;
+}
+
+/** Returns the origin of the section that has started the running code. After its end, that needs `keepOrigin`. */
+export function originOfSection(): object | undefined {
+  return sections?.getStore()?.origin;
+}
+
+/** Keeps the async context enabled for as long as code with this origin can run. */
+export function keepOrigin(origin: object): void {
+  if (!IS_CONTEXT_SLOW) return;
+  open++;
+  (kept ??= new FinalizationRegistry(release)).register(origin, null);
 }
 
 /** Runs work that a section may cause, but that is no part of it. */

@@ -45,6 +45,8 @@ export interface EffectRequest {
   /** Of a consumer: rises with each seek, and is odd after a rebuild. */
   readonly round?: number | undefined;
   readonly isolation?: Isolation | undefined;
+  /** The pool behind a database that hides it. */
+  readonly pool?: unknown;
   /** Time without a statement after which the database ends the transaction, in ms. */
   readonly idleTimeout: number;
   /** Does the work of the pieces that have no receipt. It is not called if there are none. */

@@ -11,6 +11,8 @@ export class Gate {
   isFull = false;
   /** `null` until it closes. */
   outcome: "commit" | "rollback" | null = null;
+  /** Is called at the rollback, and for each refusal. */
+  onAbandoned: (() => void) | null = null;
   #onRollback: Set<() => void> | null = null;
 
   /** Returns true if a statement may be sent now. */
@@ -28,11 +30,14 @@ export class Gate {
   close(outcome: "commit" | "rollback"): void {
     if (this.outcome !== null) return;
     this.outcome = outcome;
-    if (outcome === "rollback") this.#onRollback?.forEach((call) => call());
+    if (outcome === "commit") return;
+    this.onAbandoned?.();
+    this.#onRollback?.forEach((call) => call());
   }
 
   /** Returns the result of a statement that was not admitted. */
   refuse(): Promise<never> {
+    this.onAbandoned?.();
     return this.handledAfterRollback(Promise.reject(endedError()));
   }
 
@@ -72,9 +77,12 @@ export class Gate {
   }
 }
 
+/** The error of a statement that comes too late. */
+export class EndedError extends Error {}
+
 /** Returns the error of a statement that comes too late. */
 export function endedError(): Error {
-  return new Error(
+  return new EndedError(
     "Cannot use the transaction of once(): it has ended. Await each statement inside once()",
   );
 }

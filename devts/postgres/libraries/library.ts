@@ -2,6 +2,10 @@
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import { Gate } from "./gate.ts";
 
+/** Fails a transaction. The database frees its locks, and refuses its statements until the rollback. */
+export const FAIL =
+  "do 'begin raise ''once() rolls this transaction back''; end'";
+
 /** Runs a statement with its parameters, and resolves to its rows. */
 export type Query = (
   text: string,
@@ -20,7 +24,7 @@ export interface Begun {
   /** The transaction that the function of the application gets. Its statements pass `gate`. */
   readonly given: unknown;
   readonly gate: Gate;
-  /** `true` if they do not pass it, so that an abort has to wait for the function. */
+  /** `true` if they do not pass it, so that the rollback has to wait for the function. */
   readonly isUngated?: boolean;
   /** `true` if the connection is hidden, and may lack the error listener without which pg ends the process. */
   readonly mayCrashIfTerminated?: boolean;

@@ -7,6 +7,7 @@ import {
   has,
   invoke,
   type Library,
+  type Pool,
   queryBy,
   queryOf,
   standIn,
@@ -37,6 +38,22 @@ export const PG: Library = {
 /** Returns true for a pool of pg. */
 export function isPgPool(value: Properties): boolean {
   return typeof value.totalCount === "number";
+}
+
+/**
+ * Prepares the option `pool` of `once`, so that the end of a connection does not end the process.
+ *
+ * @throws {TypeError} If it is no pool of pg.
+ */
+export function adoptPool(value: unknown): Pool {
+  const pool = PG.poolOf(propertiesOf(value));
+  if (!pool) {
+    throw new TypeError(
+      "Cannot run once(): the option pool must be the pool of pg that its database uses",
+    );
+  }
+  dropBrokenConnections(propertiesOf(value));
+  return pool;
 }
 
 /** Takes a connection from a pool of pg. */

@@ -119,7 +119,7 @@ function gatedQuery(query: unknown, gate: Gate): unknown {
         }
         if (SENDING.includes(name) && !(isSent ||= gate.admit())) {
           if (!AWAITING.includes(name)) throw endedError();
-          const refusal = propertiesOf(Promise.reject(endedError()));
+          const refusal = propertiesOf(gate.refuse());
           return invoke(refusal, String(name), ...args);
         }
         const result: unknown = value.apply(target, args);

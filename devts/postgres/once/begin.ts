@@ -8,7 +8,7 @@ import {
   outsideSections,
   propertiesOf,
 } from "@devts/node/internal";
-import type { Begun, Library } from "../libraries/library.ts";
+import { type Begun, FAIL, type Library } from "../libraries/library.ts";
 import { libraryOf } from "../transactions.ts";
 import { drain } from "./drain.ts";
 import { withoutPool } from "./pool_guard.ts";
@@ -58,6 +58,8 @@ export interface Plan<T> {
   work(begun: Begun): Promise<T>;
   /** Interrupts the backend of this transaction from another connection. */
   interrupt(how: Interruption, begun: Begun): Promise<Backend>;
+  /** Is called if the rollback is overdue, and devts cannot close the connection. */
+  stuck?(begun: Begun): void;
 }
 
 /** Runs work in a new transaction, and commits unless it throws or is aborted. */
@@ -120,29 +122,42 @@ class Run<T> {
     if (this.#isOver) throw new Error("Cannot run once(): it has failed");
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     this.#fail = (reason) => {
-      // The function would go on after the rollback, and its statements would commit by themselves.
-      if (begun.isUngated) return;
+      // The wrapper has given its connection up, so a probe could fail the transaction of its next user.
+      if (begun.isUngated && !signal.aborted) return;
       begun.gate.close("rollback");
       if (begun.gate.outcome === "rollback") reject(reason);
     };
     const method = this.#library.poolMethod?.(propertiesOf(database));
-    withoutPool(method, () => work(begun)).then(resolve, reject);
+    const working = withoutPool(
+      method,
+      begun.gate,
+      () =>
+        work(begun).then(resolve, (error) => {
+          // The section is still open here, so its other branches keep their async context.
+          begun.gate.close("rollback");
+          reject(error);
+        }),
+    );
     try {
       this.#done = { value: await promise };
       begun.gate.close("commit");
     } catch (error) {
-      begun.gate.close("rollback");
       this.#limitRollback(begun, error);
+      // Without a gate, only the database can refuse the statements of a function that still runs.
+      const probe = (): Promise<unknown> =>
+        begun.query(signal.aborted && !this.#isOver ? FAIL : "select 1");
       const connection = await outsideSections(() =>
         drain(
           this.#context,
           this.#library,
-          begun,
+          begun.isUngated ? { ...begun, probe } : begun,
           (how) => interrupt(how, begun),
         )
       );
       // The rollback will fail, and some libraries would report that instead.
       if (connection === "lost") this.#givenUp.reject(error);
+      // After the rollback, those statements would commit by themselves.
+      if (begun.isUngated) await working;
       throw error;
     }
   }
@@ -151,6 +166,7 @@ class Run<T> {
     if (this.#isOver) return;
     this.#cancelLimit = this.#context.clock.after(ROLLBACK_TIME, () => {
       begun.destroy?.();
+      if (!begun.destroy) this.#plan.stuck?.(begun);
       this.#givenUp.reject(error);
     });
   }

@@ -7,6 +7,7 @@ import {
   propertiesOf,
 } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
+import { abandon } from "./abandoned.ts";
 import { inTransaction } from "./begin.ts";
 import { isConflict, pauseAfterConflict } from "../conflicts.ts";
 import { call, type Database } from "../database.ts";
@@ -23,9 +24,13 @@ import {
   warnOfInherited,
   warnOfLocks,
   warnOfPool,
+  warnOfSilence,
+  warnOfSize,
+  warnOfWrapper,
 } from "./effect_warnings.ts";
 import { endedError } from "../libraries/gate.ts";
 import type { Begun, Library } from "../libraries/library.ts";
+import { adoptPool } from "../libraries/pg.ts";
 import { arrayOf, idOf, packName } from "./receipt_ids.ts";
 import { nullable } from "../results.ts";
 import { newToken, type Token, type Tokens } from "./tokens.ts";
@@ -110,7 +115,9 @@ export class EffectCall {
     this.#library = libraryOf(database);
     const pool = this.#library.poolOf(propertiesOf(database));
     if (!pool) throw noPool();
-    this.#turns = turnsAt(pool);
+    this.#turns = turnsAt(
+      request.pool === undefined ? pool : adoptPool(request.pool),
+    );
     this.#all = pieces.map((piece) => idOf(source, piece));
     this.#ids = [...new Set(this.#all)];
   }
@@ -123,6 +130,7 @@ export class EffectCall {
         signal: this.#signal,
         clock,
         areBusy: (all) => tokens.areBusy(all),
+        crowded: () => warnOfSize(this.#context.node),
         phase: "waiting",
         instance: 0,
         id: "",
@@ -139,7 +147,7 @@ export class EffectCall {
 
   async #transact(one: Try): Promise<EffectResult> {
     const { node, tokens, counters } = this.#context;
-    const { database } = this.#request;
+    const { database, pool } = this.#request;
     const turns = this.#turns;
     const endWait = this.#beginWait(one);
     // `begin` may travel with the claim, and wait in a pooler.
@@ -156,8 +164,10 @@ export class EffectCall {
           turns.begun(one);
           return this.#work(one, begun);
         },
+        stuck: ({ isUngated }) =>
+          isUngated ? warnOfWrapper(node) : warnOfSilence(node),
         interrupt: async (how, { mayCrashIfTerminated }) => {
-          const isSpared = how === "terminate" && mayCrashIfTerminated;
+          const isSpared = how === "terminate" && mayCrashIfTerminated && !pool;
           const backend = await tokens.interrupt(
             one.token,
             isSpared ? "cancel" : how,
@@ -213,10 +223,14 @@ export class EffectCall {
     one.phase = "working";
     const left = new Set(one.fresh);
     const isNew = this.#all.map((id) => left.delete(id));
-    const result = await request.work(begun.given, isNew);
+    const { gate } = begun;
+    const working = request.work(begun.given, isNew);
+    gate.onAbandoned = () =>
+      abandon(this.#context.node, this.#library, gate, working);
+    const result = await working;
     await this.#finish(one, begun, result, role);
     request.committing();
-    begun.gate.close("commit");
+    gate.close("commit");
     one.phase = "committing";
     return result;
   }

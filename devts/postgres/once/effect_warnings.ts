@@ -59,6 +59,52 @@ export function warnOfLocks(node: BackendContext): void {
   warn(
     node,
     "locks",
-    "once() cannot cancel a transaction that has failed, so its locks stay until its connection answers, or is idle for the lease. With this library, terminating the connection could end the process",
+    "once() cannot cancel a transaction that has failed, so its locks stay until its connection answers, or is idle for the lease. With this library, terminating the connection could end the process. To allow that, pass its pool of pg: once(db, work, { pool })",
+  );
+}
+
+export function warnOfSize(node: BackendContext): void {
+  warn(
+    node,
+    "size",
+    "once() cannot see the size of the application's pool, so its calls may use all connections, and delay other queries. Pass the pool of pg, as in once(db, work, { pool }), or lower the concurrency",
+  );
+}
+
+export function warnOfSilence(node: BackendContext): void {
+  warn(
+    node,
+    "silence",
+    "once() cannot close a connection that does not answer its rollback, as the library hides it. It keeps its place in the pool until it answers, or TCP gives up. Check the network, and enable TCP keepalive in the driver",
+  );
+}
+
+export function warnOfWrapper(node: BackendContext): void {
+  warn(
+    node,
+    "wrapper",
+    "once() cannot release the connection of a wrapper until its function and its statements have ended. Pass the pool or the ORM itself, or end the function when its signal aborts",
+  );
+}
+
+export function warnOfSpare(node: BackendContext, error: unknown): void {
+  warn(
+    node,
+    "spare",
+    `once() cannot interrupt a transaction that has failed, as the pool of postgres() does not answer, and a connection beside it has failed: ${
+      messageOf(error)
+    }. Enlarge that pool, or give postgres() a URL`,
+  );
+}
+
+/** This also appears after the node has closed, as nothing else reports the rejection. */
+export function warnOfRejection(node: BackendContext, reason: unknown): void {
+  warnEvery(
+    node,
+    60_000,
+    "once rejection",
+    `once() has ended its transaction, and ignores a rejection that nothing has awaited yet: ${
+      JSON.stringify(messageOf(reason))
+    }`,
   );
 }

@@ -14,13 +14,14 @@ import type { PoolMethod } from "../libraries/library.ts";
 /** The objects with a wrapped method. */
 const guarded = new WeakSet<object>();
 
-/** Runs work during which its own statements on the pool throw. Those of other code do not. */
+/** Runs work as a section, during which its own statements on the pool throw. Those of other code do not. */
 export function withoutPool<T>(
   method: PoolMethod | undefined,
+  origin: object,
   work: () => Promise<T>,
 ): Promise<T> {
   const owner = method && guard(method);
-  return owner ? inSection(method.pool ?? owner, work) : work();
+  return inSection(owner ? method.pool ?? owner : origin, work, origin);
 }
 
 /** Wraps a method, and returns its object; `null` if that lacks the method. */

@@ -9,6 +9,7 @@ import type { Database } from "../database.ts";
 import { warnOfInterruption } from "./effect_warnings.ts";
 import { codeOf } from "../failures.ts";
 import { array, integer, string } from "../results.ts";
+import { Spare } from "./spare.ts";
 import { libraryOf } from "../transactions.ts";
 
 /** The key of the lock. Its upper 32 bits are the same in all attempts of a job or a step, and the others are random. */
@@ -33,11 +34,13 @@ const LOCKS = "locktype = 'advisory' and objsubid = 1 and mode = 'ShareLock'";
 export class Tokens {
   readonly #database: Database;
   readonly #context: BackendContext;
+  readonly #spare: Spare;
   #held: Promise<readonly Token[]> | null = null;
 
   constructor(database: Database, context: BackendContext) {
     this.#database = database;
     this.#context = context;
+    this.#spare = new Spare(database, context);
   }
 
   /** Interrupts the holder of a token, which is a connection of `pool`. */
@@ -49,7 +52,7 @@ export class Tokens {
     const holder = `from pg_locks where ${LOCKS} and ${KEY} = ${token}`;
     const statement = `select count(pg_${how}_backend(pid))::text ${holder}`;
     const find = async (count: string): Promise<Backend> =>
-      await this.#database.read(count, integer) > 0 ? "alive" : "gone";
+      await this.#spare.count(count) > 0 ? "alive" : "gone";
     try {
       return await find(statement);
     } catch (error) {

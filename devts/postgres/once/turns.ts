@@ -21,6 +21,8 @@ export interface Caller {
   readonly clock: Pick<Clock, "after">;
   /** Resolves to true if the database is working for all these transactions. */
   areBusy(tokens: readonly Token[]): Promise<boolean>;
+  /** Is called while it waits for a pool of unknown size, whose connections other calls may have used up. */
+  crowded(): void;
 }
 
 /** All features and nodes of this process share the turns of a pool. */
@@ -122,6 +124,7 @@ export class Turns {
     const [first] = this.#waiting.keys();
     const { moves } = this;
     const cancel = first?.clock.after(STALL, async () => {
+      if (this.#size === null && this.running > 0) first.crowded();
       if (this.moves === moves) await this.#relieve(first);
       if (this.#cancelWatch === cancel) this.#watch();
     });

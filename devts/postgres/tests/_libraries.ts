@@ -145,6 +145,25 @@ function drizzleOnPg(settings: Settings, hasReplica: boolean): Connected {
   );
 }
 
+function kyselyOn(pool: pg.Pool, own: OnceOptions): Connected {
+  type Tables = { users: { name: string } };
+  const db = new Kysely<Tables>({
+    dialect: new PostgresDialect({ pool }),
+    plugins: [new CamelCasePlugin(), new ParseJSONResultsPlugin()],
+  });
+  const library = connected(
+    db,
+    (tx, text) =>
+      typed<KyselyTx<Tables>>()(tx).executeQuery(CompiledQuery.raw(text)),
+    () => db.destroy(),
+  );
+  return {
+    ...library,
+    transact: (once, work, options) =>
+      library.transact(once, work, { ...options, ...own }),
+  };
+}
+
 function sequelizeOf(
   { connectionString, max, connectionTimeoutMillis, ...dialectOptions }:
     Settings,
@@ -179,20 +198,8 @@ export const LIBRARIES = {
     );
   },
   "Kysely"(settings) {
-    type Tables = { users: { name: string } };
-    const pool = new pg.Pool(settings).on("error", () => {});
-    // Kysely hides its connections, so only the application can do this.
-    pool.on("connect", (client) => client.on("error", () => {}));
-    const db = new Kysely<Tables>({
-      dialect: new PostgresDialect({ pool }),
-      plugins: [new CamelCasePlugin(), new ParseJSONResultsPlugin()],
-    });
-    return connected(
-      db,
-      (tx, text) =>
-        typed<KyselyTx<Tables>>()(tx).executeQuery(CompiledQuery.raw(text)),
-      () => db.destroy(),
-    );
+    const pool = new pg.Pool(settings);
+    return kyselyOn(pool, { pool });
   },
   "Knex"({ max, connectionTimeoutMillis = 60_000, ...connection }) {
     const db = knex({
@@ -224,6 +231,12 @@ export const LIBRARIES = {
 /** Setups in which statements take another way to their connection. */
 export const VARIANTS = {
   "Drizzle with replicas": (settings) => drizzleOnPg(settings, true),
+  "Kysely without its pool"(settings) {
+    const pool = new pg.Pool(settings).on("error", () => {});
+    // Kysely hides its connections, so only the application can do this.
+    pool.on("connect", (client) => client.on("error", () => {}));
+    return kyselyOn(pool, {});
+  },
   "Sequelize with CLS"(settings) {
     const store = new AsyncLocalStorage<Map<string, unknown>>();
     Sequelize.useCLS({

@@ -5,8 +5,10 @@
  * 2. No connection returns to its pool with an open transaction. `Trial.sold` checks that after each scenario.
  * 3. An abort frees its locks and its connection within 2 s.
  * 4. Conflicts and bursts use no attempt.
+ * 5. A rollback does not end the process, whenever the function awaits its statements. Its `finally` blocks run.
  */
 import assert from "node:assert/strict";
+import process from "node:process";
 import type { Settings, Tx } from "./_libraries.ts";
 import { type Call, type Trial, until } from "./_trial.ts";
 
@@ -14,11 +16,14 @@ interface Scenario {
   readonly settings?: Partial<Settings>;
   /** Matches the libraries to which it does not apply. PGlite has one connection, and no network. */
   readonly except?: RegExp;
+  /** Matches the libraries to which it applies. The default is all. */
+  readonly only?: RegExp;
   /** The items that must be committed afterwards. */
   readonly sold: string;
   run(trial: Trial): Promise<void>;
 }
 
+const HIDDEN = /without its pool/;
 const SLEEP = "do 'begin perform pg_sleep(600); end'";
 const AWAIT_SALE =
   "do 'begin while not exists (select from sales) loop perform pg_sleep(0.01); end loop; end'";
@@ -65,6 +70,42 @@ async function failBeside(
   );
   await assert.rejects(result, /undone/);
   await assert.rejects(async () => await ended);
+}
+
+/** Lets a call fail while nothing awaits its statements and its helper. Checks that each of them then rejects. */
+async function failUnawaited(
+  trial: Trial,
+  how: "abort" | "throw",
+): Promise<void> {
+  const other = Promise.withResolvers<void>();
+  const started: PromiseLike<unknown>[] = [];
+  let isCleanedUp = false;
+  const helper = async (tx: Tx): Promise<void> => {
+    try {
+      await call.result.catch(() => {});
+      await sell(tx, "late");
+    } catch {
+      throw new Error("an error of the application");
+    } finally {
+      await trial.sql("select");
+      isCleanedUp = true;
+    }
+  };
+  const { lite } = trial.setup;
+  const call: Call = trial.call(async (tx) => {
+    // In Bun, the promise of `Promise.all` has no async context.
+    started.push(how === "abort" ? Promise.all([helper(tx)]) : helper(tx));
+    if (!lite) started.push(tx.run(SLEEP).then(() => {}));
+    await other.promise;
+  });
+  await (lite ? until(() => started.length) : trial.sleeping());
+  if (how === "abort") await call.abort();
+  else other.reject(new Error("undone"));
+  await until(() => isCleanedUp);
+  // The runtime reports the rejections meanwhile.
+  await trial.sql("select");
+  other.resolve();
+  for (const one of started) await assert.rejects(async () => await one);
 }
 
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -222,23 +263,28 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       await assertFreed(trial, call);
     },
   },
-  "an abort frees the locks of a silent connection": {
-    // Only a termination frees them, and that could end a process with Kysely: see `libraries_test.ts`.
-    except: /PGlite|Kysely/,
-    sold: "",
-    async run(trial) {
-      const sold = Promise.withResolvers<unknown>();
-      const call = trial.call((tx) =>
-        sell(tx, "a").then(sold.resolve).then(() => trial.closing.promise)
-      );
-      await sold.promise;
-      trial.address.silence();
-      await call.abort();
-      await until(async () => await trial.open() === 0, 2_000);
-      await assert.rejects(call.result);
-      trial.address.cut();
+  "an abort frees the locks of a silent connection, or warns that the pool is hidden":
+    {
+      except: /PGlite/,
+      sold: "",
+      async run(trial) {
+        const sold = Promise.withResolvers<unknown>();
+        const call = trial.call((tx) =>
+          sell(tx, "a").then(sold.resolve).then(() => trial.closing.promise)
+        );
+        await sold.promise;
+        trial.address.silence();
+        await call.abort();
+        // Only a termination frees them, and that could end the process if the pool is hidden.
+        if (HIDDEN.test(trial.setup.name)) {
+          await until(() =>
+            /cannot cancel.*{ pool }/.test(trial.warnings.join("\n"))
+          );
+        } else await until(async () => await trial.open() === 0, 2_000);
+        await assert.rejects(call.result);
+        trial.address.cut();
+      },
     },
-  },
   "a cut connection frees its locks, and later statements commit nothing": {
     settings: { max: 1 },
     except: /PGlite/,
@@ -254,6 +300,26 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       trial.address.cut();
       await ended.promise;
       await assertFreed(trial, call);
+    },
+  },
+  "an abort does not end the process by statements that are awaited later": {
+    except: /PGlite/,
+    sold: "",
+    run: (trial) => failUnawaited(trial, "abort"),
+  },
+  "a failure hides such rejections from a listener that would exit": {
+    sold: "",
+    async run(trial) {
+      const heard: unknown[] = [];
+      const hear = (reason: unknown): void => void heard.push(reason);
+      // In Bun, a listener hears all rejections.
+      if (!process.versions["bun"]) process.on("unhandledRejection", hear);
+      await failUnawaited(trial, "throw").finally(() =>
+        process.off("unhandledRejection", hear)
+      );
+      assert.deepEqual(heard, []);
+      assert(!process.listeners("unhandledRejection").includes(hear));
+      assert.match(trial.warnings.join(), /ignores a rejection/);
     },
   },
   "an abort interrupts no other transaction": {
@@ -284,25 +350,46 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       );
     },
   },
+  "a hidden pool warns of a burst, and gives the application one of the next connections":
+    {
+      only: HIDDEN,
+      sold: "go",
+      async run(trial) {
+        let begun = 0;
+        let isAnswered = false;
+        const calls = Array.from(
+          { length: 12 },
+          () =>
+            trial.call(async (tx) => {
+              const place = ++begun;
+              await tx.run(AWAIT_SALE);
+              if (place > 5) await until(() => isAnswered, 2_000);
+            }),
+        );
+        await trial.sleeping(3);
+        await until(() => trial.unstarted === 0);
+        trial.library.onPool("select 1").then(() => isAnswered = true);
+        await until(
+          () => trial.warnings.join().includes("cannot see the size"),
+          2_000,
+        );
+        await trial.sql("insert into sales values ('go')");
+        await Promise.all(calls.map(({ result }) => result));
+      },
+    },
   "the application does not wait behind a burst": {
-    except: /PGlite/,
+    except: /PGlite|without its pool/,
     sold: "",
     async run(trial) {
-      let begun = 0;
-      const calls = Array.from({ length: 12 }, () =>
-        trial.call(async (tx) => {
-          begun++;
-          await tx.run(
-            AWAIT_SALE,
-          );
-          if (begun > 5) await until(() => isAnswered, 2_000);
-        }));
+      const calls = Array.from(
+        { length: 12 },
+        () => trial.call(async (tx) => void await tx.run(AWAIT_SALE)),
+      );
       let isAnswered = false;
       await trial.sleeping(2);
       await until(() => trial.unstarted === 0);
       trial.library.onPool("select 1").then(() => isAnswered = true);
-      // Kysely hides the size of its pool, so its query gets one of the next connections.
-      if (trial.setup.name !== "Kysely") await until(() => isAnswered, 2_000);
+      await until(() => isAnswered, 2_000);
       await trial.sql("insert into sales values ('go')");
       await Promise.all(calls.map(({ result }) => result));
       await trial.sql("delete from sales");
@@ -313,7 +400,9 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
 /** Returns the names of the scenarios that apply to a library. */
 export function scenariosOf(library: string): string[] {
   return Object.entries(SCENARIOS)
-    .filter(([, { except }]) => !except?.test(library)).map(([name]) => name);
+    .filter(([, { except, only = /./ }]) =>
+      only.test(library) && !except?.test(library)
+    ).map(([name]) => name);
 }
 
 /** Runs the scenario whose name begins with a text, on a new pool. */

@@ -1,4 +1,5 @@
 /** Runs `once` with streams, hooks and wrappers of single libraries. The application adds no error listeners. */
+import process from "node:process";
 import { pipeline } from "node:stream/promises";
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { drizzle } from "drizzle-orm/node-postgres";
@@ -10,10 +11,12 @@ import postgresJs from "postgres";
 import { Sequelize } from "sequelize";
 import { Postgres, POSTGRES_BIN } from "../_server.ts";
 import type { TransactionOf } from "../once/begin.ts";
+import { postgres } from "../mod.ts";
 import { LIBRARIES } from "./_libraries.ts";
-import { type Call, Trial, until } from "./_trial.ts";
+import { Trial, until } from "./_trial.ts";
 
 const SELL = "insert into sales values ('a')";
+const SLEEP = "select pg_sleep(600)";
 const ROWS = "select generate_series(1, 9)";
 
 /** Aborts a function at its pause, and resumes it after the rollback. It must then fail, and its backend must live. */
@@ -62,6 +65,21 @@ Deno.test({
     const trial = await Trial.start({ name: "pg", connect: LIBRARIES.pg, url });
     stack.defer(() => trial.close());
 
+    await test.step("a commit adds no listener, and a statement after it does not end the process", async () => {
+      const resumed = Promise.withResolvers<void>();
+      const before = process.listenerCount("unhandledRejection");
+      let late: Promise<unknown> | undefined;
+      await trial.job((once) =>
+        once(drizzle(newPool()), (tx) => {
+          late = resumed.promise.then(() => tx.execute(SELL));
+        })
+      ).result;
+      assertEquals(process.listenerCount("unhandledRejection"), before);
+      resumed.resolve();
+      assertEquals(await trial.sold(), "");
+      await assertRejects(async () => await late);
+    });
+
     await test.step("an abort closes a stream of Kysely", () =>
       abortAtPause(trial, kysely, async (tx, pause) => {
         await raw.raw(SELL).execute(tx);
@@ -90,7 +108,7 @@ Deno.test({
     await test.step("an abort leaves no unhandled rejection of pg", () =>
       abortAtPause(trial, newPool(), async (tx, pause) => {
         await tx.query(SELL);
-        const cancelled = tx.query("select pg_sleep(600)");
+        const cancelled = tx.query(SLEEP);
         await pause();
         const refused = tx.query(ROWS);
         await cancelled;
@@ -115,8 +133,11 @@ Deno.test({
       await trial.reset();
     });
 
-    await test.step("an abort waits for a function whose statements pass no gate", async () => {
-      const pool = newPool();
+    await test.step("an abort frees the locks of a wrapper, whose rollback waits for the function", async () => {
+      const pool = stack.adopt(
+        new pg.Pool({ connectionString: trial.address.url }),
+        (one) => one.end(),
+      );
       const wrapper = {
         async transaction(work: (tx: pg.PoolClient) => unknown): Promise<void> {
           const client = await pool.connect();
@@ -124,23 +145,78 @@ Deno.test({
           try {
             await work(client);
           } finally {
-            await client.query("rollback");
-            client.release();
+            await client.query("rollback").finally(() => client.release());
           }
         },
       };
-      const ended = Promise.withResolvers<void>();
-      const call: Call = trial.job((once) =>
-        once(wrapper, async (tx) => {
-          await call.abort();
-          // A rollback that does not wait would come between these.
-          for (let n = 0; n < 20; n++) await tx.query(ROWS);
-          await tx.query(SELL).finally(ended.resolve);
-        })
+      const isLocked = (): Promise<number> =>
+        trial.open(
+          "pid in (select pid from pg_locks where relation = 'sales'::regclass)",
+        );
+      for (const isSilent of [false, true]) {
+        const resumed = Promise.withResolvers<void>();
+        const late = Promise.withResolvers<unknown>();
+        let isSold = false;
+        const call = trial.job((once) =>
+          once(wrapper, async (tx) => {
+            await tx.query(SELL);
+            isSold = true;
+            await resumed.promise;
+            late.resolve(tx.query(SELL));
+          }, isSilent ? { pool } : {})
+        );
+        await until(() => isSold);
+        if (isSilent) trial.address.silence();
+        await call.abort();
+        await until(async () => !await isLocked(), 2_000);
+        await assertRejects(() => call.result);
+        if (isSilent) trial.address.cut();
+        resumed.resolve();
+        await assertRejects(() => late.promise);
+        assertEquals(await trial.sold(), "");
+      }
+      assert(trial.warnings.join().includes("connection of a wrapper"));
+    });
+
+    await test.step("the option pool takes only a pool of pg", async () => {
+      const call = trial.job((once) =>
+        // @ts-expect-error It is no pool.
+        once(kysely, () => {}, { pool: kysely })
       );
-      await assertRejects(() => call.result);
-      await ended.promise;
-      assertEquals(await trial.sold(), "");
+      await assertRejects(() => call.result, TypeError, "the option pool");
+    });
+
+    await test.step("a failure interrupts the only connection of a pool that the storage shares", async () => {
+      async function check<D>(
+        client: pg.Pool | postgresJs.Sql,
+        database: D,
+        sleep: (tx: TransactionOf<D>) => unknown,
+      ): Promise<void> {
+        const shared = await Trial.start({
+          ...trial.setup,
+          postgres: () => postgres(client),
+        });
+        try {
+          const { result } = shared.job((once) =>
+            once(database, async (tx) => {
+              // Nothing handles this statement. In postgres.js, its rejection has no async context.
+              sleep(tx);
+              await trial.sleeping();
+              throw new Error("undone");
+            })
+          );
+          await assertRejects(() => result, Error, "undone");
+          assertEquals(await trial.sold(), "");
+        } finally {
+          await shared.close();
+          await client.end();
+        }
+      }
+      const pool = new pg.Pool({ connectionString: url, max: 1 });
+      const db = new Kysely({ dialect: new PostgresDialect({ pool }) });
+      await check(pool, db, (tx) => raw.raw(SLEEP).execute(tx));
+      const single = postgresJs(url, { max: 1 });
+      await check(single, single, (tx) => tx.unsafe(SLEEP).execute());
     });
 
     await test.step("begin shares the round trip of the claim, unless the application has replaced query()", async () => {

@@ -49,9 +49,11 @@ const LIBRARIES = {
   },
 } satisfies Record<string, Connect>;
 
+const ALL = { ...LIBRARIES, ...VARIANTS };
+
 /** Planted faults, each with a library and a scenario that must find it. */
 const FAULTS: readonly (readonly [
-  library: keyof typeof LIBRARIES,
+  library: keyof typeof ALL,
   scenario: string,
   file: string,
   code: string,
@@ -138,9 +140,23 @@ const FAULTS: readonly (readonly [
   [
     "Kysely",
     "the application does not wait",
+    "effect_call.ts",
+    "request.pool === undefined",
+    "(adoptPool(request.pool), true)",
+  ],
+  [
+    "Kysely without its pool",
+    "a hidden pool",
     "turns.ts",
     "MAX_ASKING = 2",
     "MAX_ASKING = 99",
+  ],
+  [
+    "Drizzle on pg",
+    "a failure hides",
+    "abandoned.ts",
+    "guardRejections(reportOf);",
+    "",
   ],
 ];
 
@@ -181,7 +197,7 @@ for (const isPooled of [false, true]) {
     async fn(test) {
       await using server = await Postgres.start();
       await using pooler = isPooled ? await PgBouncer.start(server) : null;
-      const all = { ...LIBRARIES, ...!isPooled && VARIANTS };
+      const all = isPooled ? LIBRARIES : ALL;
       for (const [name, connect] of Object.entries(all)) {
         await checkAll(test, {
           name,
@@ -223,7 +239,7 @@ Deno.test({
         const faulty = mutant.postgres as typeof postgres;
         const trial = await Trial.start({
           name,
-          connect: LIBRARIES[name],
+          connect: ALL[name],
           url: server.url,
           postgres: faulty,
         });

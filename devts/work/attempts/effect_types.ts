@@ -18,6 +18,13 @@ export interface OnceOptions {
    * @default {that of the connection}
    */
   readonly isolation?: "read committed" | "repeatable read" | "serializable";
+  /**
+   * The pool of `pg` behind a database that hides it, such as Kysely. With it, `once` leaves connections to your other
+   * queries, and can terminate a connection that does not answer.
+   *
+   * @default {the pool that the database reveals}
+   */
+  readonly pool?: { readonly totalCount: number };
 }
 
 /**

@@ -4,9 +4,13 @@
  * runs while `isActive` is true. That distinguishes the function from the code inside its steps.
  */
 import type { Scope } from "@devts/node";
-import { outsideRequest, TEST_TIME } from "@devts/node/internal";
+import {
+  endTurns,
+  guardTurn,
+  outsideRequest,
+  TEST_TIME,
+} from "@devts/node/internal";
 import { unwatchRaces } from "./races.ts";
-import { endTurns, guardTurn } from "./rejections.ts";
 
 /** Maximum number of turns in a batch. Then other work of the process gets its chance. */
 const MAX_TURNS = 100;

@@ -1,0 +1,122 @@
+/**
+ * Keeps two kinds of unhandled rejections from ending the process. All others are handled as they are without devts.
+ *
+ * - A replay would repeat those of a workflow's function on each next server. Node.js and Deno report rejections after
+ *   each task, so those of a turn are its own. Bun reports them after a whole batch of tasks. There, the async context
+ *   tells whose they are.
+ * - A rollback of `once` causes others. They can come at any later time, so the listener then stays between turns.
+ */
+
+const EVENT = "unhandledRejection";
+/** Marks the listener. It is global, as bundlers may load two copies of devts. */
+const OURS = Symbol.for("devts.rejections");
+/** Marks a listener of the application that hears no recognized rejections. */
+const FILTERED = Symbol.for("devts.rejections.filtered");
+
+/** Receives the reason of an unhandled rejection. */
+export type Report = (reason: unknown) => void;
+
+/** Returns the receiver of a rejection that it recognizes. It runs in the async context of that rejection. */
+export type Recognize = (reason: unknown) => Report | undefined;
+type Listener = ((...args: unknown[]) => void) & { listener?: unknown };
+
+const { process } = globalThis;
+const contexts = process?.versions?.["bun"]
+  ? new (process.getBuiltinModule("node:async_hooks").AsyncLocalStorage)<
+    Report
+  >()
+  : null;
+
+/** The function for the turn that runs. */
+let current: Report | undefined;
+/** The listeners of the application, which may exit, and so rest during turns; `null` between turns. */
+let resting: Listener[] | null = null;
+const recognizers = new Set<Recognize>();
+let turns = 0;
+let isWatching = false;
+
+const listener = Object.assign((reason: unknown): void => {
+  const report = (contexts ? contexts.getStore() : current) ?? reportOf(reason);
+  if (report) return report(reason);
+  if (process.listeners(EVENT).some((one) => !(OURS in one))) return;
+  // Any listener turns the default of the runtime off.
+  recognizers.clear();
+  stopListening();
+  process.off(EVENT, listener);
+  Promise.reject(reason);
+}, { [OURS]: true });
+
+/** Runs a turn, which must be the start of a task. `report` gets the rejections that its microtasks leave unhandled. */
+export function guardTurn(report: Report, turn: () => void): void {
+  current = report;
+  turns++;
+  if (!resting && typeof process?.prependListener === "function") listen();
+  if (contexts) contexts.run(report, turn);
+  else turn();
+}
+
+/** Ends the guard. Call it in the task that directly follows the last turn. */
+export function endTurns(): void {
+  current = undefined;
+  if (!contexts) stopListening();
+}
+
+/** From now on, the rejections that a function recognizes go to their receiver, and not to the application. */
+export function guardRejections(recognize: Recognize): void {
+  if (typeof process?.prependListener !== "function") return;
+  recognizers.add(recognize);
+  if (resting) return void (resting = resting.map(filtered));
+  for (const one of takeListeners()) process.on(EVENT, filtered(one));
+  process.prependListener(EVENT, listener);
+}
+
+function reportOf(reason: unknown): Report | undefined {
+  for (const recognize of recognizers) {
+    const report = recognize(reason);
+    if (report) return report;
+  }
+}
+
+/** Wraps a listener as `process.once` does: by the property `listener`, the application can still find and remove it. */
+function filtered(one: Listener): Listener {
+  if (OURS in one || FILTERED in one) return one;
+  const wrapper = Object.assign((...args: unknown[]): void => {
+    if (reportOf(args[0])) return;
+    if (one.listener) process.off(EVENT, wrapper);
+    one.apply(process, args);
+  }, { listener: one.listener ?? one, [FILTERED]: true });
+  return wrapper;
+}
+
+/** Removes our listener. Except in Bun, it also removes all others, and returns them. */
+function takeListeners(): Listener[] {
+  process.off(EVENT, listener);
+  // These are the listeners of this event.
+  const all = contexts ? [] : process.rawListeners(EVENT) as Listener[];
+  for (const one of all) process.off(EVENT, one);
+  return all;
+}
+
+function listen(): void {
+  resting = takeListeners();
+  process.prependListener(EVENT, listener);
+  if (!isWatching) stopWhenQuiet();
+}
+
+/** Stops after a round of the event loop without turns: in Bun, or if a simulated crash has skipped `endTurns`. */
+function stopWhenQuiet(): void {
+  const before = turns;
+  isWatching = true;
+  setImmediate(() => {
+    isWatching = false;
+    if (resting && turns !== before) stopWhenQuiet();
+    else stopListening();
+  });
+}
+
+function stopListening(): void {
+  if (!resting) return;
+  if (recognizers.size === 0) process.off(EVENT, listener);
+  for (const one of resting) process.on(EVENT, one);
+  resting = null;
+}

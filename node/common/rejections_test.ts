@@ -1,0 +1,36 @@
+import { assertEquals } from "@std/assert";
+
+/** Rejects with "ours" and "foreign" twice, after a turn, in a new process. Resolves to its exit code and its output. */
+async function run(setup: string): Promise<[number, string]> {
+  const program = `
+    import { endTurns, guardRejections, guardTurn } from "${
+    import.meta.resolve("./rejections.ts")
+  }";
+    const hear = (reason) => console.log("heard", reason);
+    ${setup};
+    guardRejections((reason) => reason === "ours" ? console.log : undefined);
+    guardTurn(() => {}, endTurns);
+    for (const reason of ["ours", "foreign", "ours", "foreign"]) {
+      Promise.reject(reason);
+      await new Promise((resolve) => setTimeout(resolve));
+    }`;
+  const { code, stdout } = await new Deno.Command(Deno.execPath(), {
+    args: ["eval", program],
+  }).output();
+  return [code, new TextDecoder().decode(stdout).trim().replaceAll("\n", ", ")];
+}
+
+Deno.test("a rejection that is not recognized still ends the process", async () => {
+  assertEquals(await run(""), [1, "ours"]);
+});
+
+Deno.test("a listener of the application hears only the rejections that are not recognized", async () => {
+  assertEquals(await run('process.on("unhandledRejection", hear)'), [
+    0,
+    "ours, heard foreign, ours, heard foreign",
+  ]);
+  assertEquals(await run('process.once("unhandledRejection", hear)'), [
+    1,
+    "ours, heard foreign, ours",
+  ]);
+});
