@@ -10,7 +10,6 @@
  * - `watched_promise.ts` notices an `await` by a getter, to report failures that nobody awaits.
  * - `pg_pool.ts` removes broken connections from a pool of pg by private methods, as Drizzle never releases them.
  * - `libraries/pg.ts` recognizes the `begin`, `commit` and `rollback` of an ORM by their text, as no ORM announces them.
- * - `once/abandoned.ts` attributes a rejection without an async context to a recent rollback, as it would end the process.
  * - `jobs/rows.ts` marks a cancelled job by the text of its error, which is a stored format.
  *
  * @module
@@ -77,7 +76,7 @@ export const ALLOWED: readonly Allowed[] = [
     "node/common/rejections.ts",
     "patch",
     1,
-    "An unhandled rejection in a workflow would end each server that replays the run, and a rollback of `once` rejects statements that nothing awaits yet.",
+    "An unhandled rejection in a workflow would end each server that replays the run. `once` shares its listener, for the statements that a rollback rejects.",
   ],
   [
     "devts/compose/web_servers.ts",

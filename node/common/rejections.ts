@@ -10,15 +10,12 @@
 const EVENT = "unhandledRejection";
 /** Marks the listener. It is global, as bundlers may load two copies of devts. */
 const OURS = Symbol.for("devts.rejections");
-/** Marks a listener of the application that hears no recognized rejections. */
-const FILTERED = Symbol.for("devts.rejections.filtered");
 
 /** Receives the reason of an unhandled rejection. */
 export type Report = (reason: unknown) => void;
 
 /** Returns the receiver of a rejection that it recognizes. It runs in the async context of that rejection. */
 export type Recognize = (reason: unknown) => Report | undefined;
-type Listener = ((...args: unknown[]) => void) & { listener?: unknown };
 
 const { process } = globalThis;
 const contexts = process?.versions?.["bun"]
@@ -30,7 +27,7 @@ const contexts = process?.versions?.["bun"]
 /** The function for the turn that runs. */
 let current: Report | undefined;
 /** The listeners of the application, which may exit, and so rest during turns; `null` between turns. */
-let resting: Listener[] | null = null;
+let resting: Report[] | null = null;
 const recognizers = new Set<Recognize>();
 let turns = 0;
 let isWatching = false;
@@ -61,12 +58,11 @@ export function endTurns(): void {
   if (!contexts) stopListening();
 }
 
-/** From now on, the rejections that a function recognizes go to their receiver, and not to the application. */
+/** From now on, the rejections that a function recognizes go to their receiver. Listeners of the application still hear them. */
 export function guardRejections(recognize: Recognize): void {
   if (typeof process?.prependListener !== "function") return;
   recognizers.add(recognize);
-  if (resting) return void (resting = resting.map(filtered));
-  for (const one of takeListeners()) process.on(EVENT, filtered(one));
+  process.off(EVENT, listener);
   process.prependListener(EVENT, listener);
 }
 
@@ -77,28 +73,11 @@ function reportOf(reason: unknown): Report | undefined {
   }
 }
 
-/** Wraps a listener as `process.once` does: by the property `listener`, the application can still find and remove it. */
-function filtered(one: Listener): Listener {
-  if (OURS in one || FILTERED in one) return one;
-  const wrapper = Object.assign((...args: unknown[]): void => {
-    if (reportOf(args[0])) return;
-    if (one.listener) process.off(EVENT, wrapper);
-    one.apply(process, args);
-  }, { listener: one.listener ?? one, [FILTERED]: true });
-  return wrapper;
-}
-
-/** Removes our listener. Except in Bun, it also removes all others, and returns them. */
-function takeListeners(): Listener[] {
+function listen(): void {
   process.off(EVENT, listener);
   // These are the listeners of this event.
-  const all = contexts ? [] : process.rawListeners(EVENT) as Listener[];
-  for (const one of all) process.off(EVENT, one);
-  return all;
-}
-
-function listen(): void {
-  resting = takeListeners();
+  resting = contexts ? [] : process.rawListeners(EVENT) as Report[];
+  for (const one of resting) process.off(EVENT, one);
   process.prependListener(EVENT, listener);
   if (!isWatching) stopWhenQuiet();
 }

@@ -24,13 +24,9 @@ Deno.test("a rejection that is not recognized still ends the process", async () 
   assertEquals(await run(""), [1, "ours"]);
 });
 
-Deno.test("a listener of the application hears only the rejections that are not recognized", async () => {
+Deno.test("a listener of the application still hears all rejections", async () => {
   assertEquals(await run('process.on("unhandledRejection", hear)'), [
     0,
-    "ours, heard foreign, ours, heard foreign",
-  ]);
-  assertEquals(await run('process.once("unhandledRejection", hear)'), [
-    1,
-    "ours, heard foreign, ours",
+    "ours, heard ours, heard foreign, ours, heard ours, heard foreign",
   ]);
 });

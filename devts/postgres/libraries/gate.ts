@@ -2,6 +2,16 @@
  * A branch of the function of `once` can outlive that function. Its statements would follow the commit or the rollback,
  * and then commit by themselves, or in the transaction of the connection's next user.
  */
+import { propertiesOf } from "@devts/node/internal";
+
+/** The errors of statements that have failed behind a closed gate. */
+const gates = new WeakMap<object, Gate>();
+
+/** Returns the gate of such an error, or of an error of an ORM that has it as its cause. */
+export function gateOf(thrown: unknown): Gate | undefined {
+  if (!(thrown instanceof Error)) return undefined;
+  return gates.get(thrown) ?? gates.get(propertiesOf(thrown.cause));
+}
 
 /** Admits the statements of one function until the outcome of its transaction is decided. */
 export class Gate {
@@ -41,9 +51,15 @@ export class Gate {
     return this.handledAfterRollback(Promise.reject(endedError()));
   }
 
+  /** Notes the error of a statement, for {@linkcode gateOf}. */
+  noteFailure(error: unknown): void {
+    if (this.outcome !== null && error instanceof Error) gates.set(error, this);
+  }
+
   /** Keeps a statement from ending the process if the rollback fails it before the function awaits it. */
   handledAfterRollback<T>(statement: Promise<T>): Promise<T> {
     const result: Promise<T> = statement.catch((error) => {
+      this.noteFailure(error);
       if (this.outcome === "rollback") result.catch(() => {});
       throw error;
     });
@@ -77,12 +93,9 @@ export class Gate {
   }
 }
 
-/** The error of a statement that comes too late. */
-export class EndedError extends Error {}
-
 /** Returns the error of a statement that comes too late. */
 export function endedError(): Error {
-  return new EndedError(
+  return new Error(
     "Cannot use the transaction of once(): it has ended. Await each statement inside once()",
   );
 }

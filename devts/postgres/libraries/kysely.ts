@@ -72,7 +72,7 @@ function gated(transaction: Properties, gate: Gate): unknown {
       });
     // The gate may close while the statement waits for earlier ones.
     const useIfOpen = (connection: Properties): unknown =>
-      gate.pass(() => lend(connection));
+      gate.pass(() => gate.handledAfterRollback(lend(connection)));
     return gate.pass(() =>
       invoke(executor, "provideConnection", useIfOpen, ...options)
     );

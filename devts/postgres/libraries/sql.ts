@@ -123,6 +123,15 @@ function gatedQuery(query: unknown, gate: Gate): unknown {
           return invoke(refusal, String(name), ...args);
         }
         const result: unknown = value.apply(target, args);
+        if (SENDING.includes(name)) {
+          // A failure that the function ignores still fails its transaction.
+          invoke(
+            target,
+            "then",
+            undefined,
+            (error: unknown) => gate.noteFailure(error),
+          );
+        }
         return result === target ? proxy : result;
       };
     },

@@ -224,10 +224,8 @@ export class EffectCall {
     const left = new Set(one.fresh);
     const isNew = this.#all.map((id) => left.delete(id));
     const { gate } = begun;
-    const working = request.work(begun.given, isNew);
-    gate.onAbandoned = () =>
-      abandon(this.#context.node, this.#library, gate, working);
-    const result = await working;
+    gate.onAbandoned = () => abandon(this.#context.node, gate);
+    const result = await request.work(begun.given, isNew);
     await this.#finish(one, begun, result, role);
     request.committing();
     gate.close("commit");

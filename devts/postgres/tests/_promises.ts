@@ -84,8 +84,8 @@ async function failUnawaited(
     try {
       await call.result.catch(() => {});
       await sell(tx, "late");
-    } catch {
-      throw new Error("an error of the application");
+    } catch (cause) {
+      throw new Error("an error of the application", { cause });
     } finally {
       await trial.sql("select");
       isCleanedUp = true;
@@ -307,21 +307,20 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     sold: "",
     run: (trial) => failUnawaited(trial, "abort"),
   },
-  "a failure hides such rejections from a listener that would exit": {
-    sold: "",
-    async run(trial) {
-      const heard: unknown[] = [];
-      const hear = (reason: unknown): void => void heard.push(reason);
-      // In Bun, a listener hears all rejections.
-      if (!process.versions["bun"]) process.on("unhandledRejection", hear);
-      await failUnawaited(trial, "throw").finally(() =>
-        process.off("unhandledRejection", hear)
-      );
-      assert.deepEqual(heard, []);
-      assert(!process.listeners("unhandledRejection").includes(hear));
-      assert.match(trial.warnings.join(), /ignores a rejection/);
+  "a failure logs such rejections, and a listener of the application hears them":
+    {
+      sold: "",
+      async run(trial) {
+        const heard: unknown[] = [];
+        const hear = (reason: unknown): void => void heard.push(reason);
+        process.on("unhandledRejection", hear);
+        await failUnawaited(trial, "throw").finally(() =>
+          process.off("unhandledRejection", hear)
+        );
+        assert.match(heard.join(), /an error of the application/);
+        assert.match(trial.warnings.join(), /ignores a rejection/);
+      },
     },
-  },
   "an abort interrupts no other transaction": {
     except: /PGlite/,
     sold: "go",

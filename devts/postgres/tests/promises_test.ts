@@ -153,7 +153,7 @@ const FAULTS: readonly (readonly [
   ],
   [
     "Drizzle on pg",
-    "a failure hides",
+    "a failure logs",
     "abandoned.ts",
     "guardRejections(reportOf);",
     "",
