@@ -95,7 +95,14 @@ export class UserPool {
   async openSpare(): Promise<Session | null> {
     const { Client, options } = propertiesOf(this.#pool);
     if (typeof Client !== "function") return null;
-    const client = propertiesOf(Reflect.construct(Client, [options]));
+    const shared = propertiesOf(options);
+    // The password is not enumerable. Without a time limit, a silent handshake would keep the process alive.
+    const own = {
+      ...shared,
+      password: shared.password,
+      connectionTimeoutMillis: 5_000,
+    };
+    const client = propertiesOf(Reflect.construct(Client, [own]));
     const end = (): Promise<void> =>
       Promise.resolve(invoke(client, "end")).then(ignore, ignore);
     invoke(client, "on", "error", ignore);

@@ -37,10 +37,13 @@ const listener = Object.assign((reason: unknown): void => {
   if (report) return report(reason);
   if (process.listeners(EVENT).some((one) => !(OURS in one))) return;
   // Any listener turns the default of the runtime off.
-  recognizers.clear();
   stopListening();
   process.off(EVENT, listener);
   Promise.reject(reason);
+  // A listener for `uncaughtException` may keep the process alive.
+  if (recognizers.size > 0) {
+    process.once("uncaughtExceptionMonitor", guardAgain);
+  }
 }, { [OURS]: true });
 
 /** Runs a turn, which must be the start of a task. `report` gets the rejections that its microtasks leave unhandled. */
@@ -64,6 +67,10 @@ export function guardRejections(recognize: Recognize): void {
   recognizers.add(recognize);
   process.off(EVENT, listener);
   process.prependListener(EVENT, listener);
+}
+
+function guardAgain(): void {
+  recognizers.forEach(guardRejections);
 }
 
 function reportOf(reason: unknown): Report | undefined {

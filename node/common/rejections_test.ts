@@ -12,7 +12,7 @@ async function run(setup: string): Promise<[number, string]> {
     guardTurn(() => {}, endTurns);
     for (const reason of ["ours", "foreign", "ours", "foreign"]) {
       Promise.reject(reason);
-      await new Promise((resolve) => setTimeout(resolve));
+      await new Promise((resolve) => setTimeout(() => setImmediate(resolve)));
     }`;
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
     args: ["eval", program],
@@ -29,4 +29,14 @@ Deno.test("a listener of the application still hears all rejections", async () =
     0,
     "ours, heard ours, heard foreign, ours, heard ours, heard foreign",
   ]);
+});
+
+Deno.test("the guard goes on if the process survives another rejection", async () => {
+  assertEquals(
+    await run('process.on("uncaughtException", () => hear("an error"))'),
+    [
+      0,
+      "ours, heard an error, ours, heard an error",
+    ],
+  );
 });

@@ -2,10 +2,6 @@
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import { Gate } from "./gate.ts";
 
-/** Fails a transaction. The database frees its locks, and refuses its statements until the rollback. */
-export const FAIL =
-  "do 'begin raise ''once() rolls this transaction back''; end'";
-
 /** Runs a statement with its parameters, and resolves to its rows. */
 export type Query = (
   text: string,

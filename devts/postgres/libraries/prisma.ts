@@ -3,7 +3,6 @@ import { type Properties, propertiesOf } from "@devts/node/internal";
 import { endedError, Gate } from "./gate.ts";
 import {
   at,
-  FAIL,
   has,
   invoke,
   type Library,
@@ -11,6 +10,11 @@ import {
   queryOf,
 } from "./library.ts";
 
+/**
+ * An operation with several statements, such as a nested write, would continue after the rollback. After this error,
+ * the database refuses its next statement, which ends it.
+ */
+const FAIL = "do 'begin raise ''once() rolls this transaction back''; end'";
 /** The default size of a pool of pg. */
 const PG_SIZE = 10;
 
@@ -49,7 +53,6 @@ export const PRISMA: Library = {
           return Reflect.get(target, name);
         },
       });
-      // An operation with several statements, such as a nested write, would continue after the rollback.
       // Prisma skips a statement, and resolves, if an earlier one of the same turn has failed.
       const probe = (): Promise<unknown> =>
         query(FAIL).then(() => Promise.reject(endedError()));

@@ -8,11 +8,16 @@ import {
   outsideSections,
   propertiesOf,
 } from "@devts/node/internal";
-import { type Begun, FAIL, type Library } from "../libraries/library.ts";
+import type { Begun, Library } from "../libraries/library.ts";
 import { libraryOf } from "../transactions.ts";
 import { drain } from "./drain.ts";
 import { withoutPool } from "./pool_guard.ts";
-import type { Backend, Interruption } from "./tokens.ts";
+import {
+  type Backend,
+  failureSql,
+  type Interruption,
+  type Token,
+} from "./tokens.ts";
 
 /** Time after a failure at which the caller stops waiting for the rollback, in ms. */
 const ROLLBACK_TIME = 2_000;
@@ -53,6 +58,7 @@ export type TransactionOf<Database> =
 /** One transaction to run. */
 export interface Plan<T> {
   readonly database: unknown;
+  readonly token: Token;
   /** Rolls the transaction back, unless `work` has resolved. */
   readonly signal: AbortSignal;
   work(begun: Begun): Promise<T>;
@@ -122,7 +128,7 @@ class Run<T> {
     if (this.#isOver) throw new Error("Cannot run once(): it has failed");
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     this.#fail = (reason) => {
-      // The wrapper has given its connection up, so a probe could fail the transaction of its next user.
+      // The wrapper has given its connection up, so there is nothing to drain.
       if (begun.isUngated && !signal.aborted) return;
       begun.gate.close("rollback");
       if (begun.gate.outcome === "rollback") reject(reason);
@@ -145,7 +151,7 @@ class Run<T> {
       this.#limitRollback(begun, error);
       // Without a gate, only the database can refuse the statements of a function that still runs.
       const probe = (): Promise<unknown> =>
-        begun.query(signal.aborted && !this.#isOver ? FAIL : "select 1");
+        begun.query(signal.aborted ? failureSql(this.#plan.token) : "select 1");
       const connection = await outsideSections(() =>
         drain(
           this.#context,

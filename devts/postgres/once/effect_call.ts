@@ -158,6 +158,7 @@ export class EffectCall {
       await turns.take(one);
       return await inTransaction(node, {
         database,
+        token: one.token,
         signal: this.#signal,
         work: (begun) => {
           endWait();

@@ -97,13 +97,10 @@ export function warnOfSpare(node: BackendContext, error: unknown): void {
   );
 }
 
-/** This also appears after the node has closed, as nothing else reports the rejection. */
+/** Logs each one, also after the node has closed, as nothing else reports it. */
 export function warnOfRejection(node: BackendContext, reason: unknown): void {
-  warnEvery(
-    node,
-    60_000,
-    "once rejection",
-    `once() has ended its transaction, and ignores a rejection that nothing has awaited yet: ${
+  node.logger.warn(
+    `once() has ended its transaction, and ignores a rejection of code that its function has started: ${
       JSON.stringify(messageOf(reason))
     }`,
   );

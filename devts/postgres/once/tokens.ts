@@ -30,6 +30,16 @@ export function newToken(receipt: string, random: () => number): Token {
 const KEY = "(classid::bigint << 32 | objid::bigint)";
 const LOCKS = "locktype = 'advisory' and objsubid = 1 and mode = 'ShareLock'";
 
+/**
+ * Returns a statement that fails the transaction with this token. The database frees its locks, and refuses its statements
+ * until the rollback. A wrapper may have released the connection already, so it leaves any other transaction alone.
+ */
+export function failureSql(token: Token): string {
+  return `do $$ begin
+    if exists (select from pg_locks where pid = pg_backend_pid() and ${LOCKS} and ${KEY} = ${token})
+    then raise 'once() rolls this transaction back'; end if; end $$`;
+}
+
 /** Looks tokens up, on the connections of the storage. */
 export class Tokens {
   readonly #database: Database;

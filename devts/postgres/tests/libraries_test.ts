@@ -9,6 +9,7 @@ import pg from "pg";
 import Cursor from "pg-cursor";
 import postgresJs from "postgres";
 import { Sequelize } from "sequelize";
+import { DatabaseAddress } from "../_proxy.ts";
 import { Postgres, POSTGRES_BIN } from "../_server.ts";
 import type { TransactionOf } from "../once/begin.ts";
 import { postgres } from "../mod.ts";
@@ -134,8 +135,10 @@ Deno.test({
     });
 
     await test.step("an abort frees the locks of a wrapper, whose rollback waits for the function", async () => {
+      // The address of the trial has idle connections, which a cut would end too.
+      const address = stack.use(await DatabaseAddress.of(server));
       const pool = stack.adopt(
-        new pg.Pool({ connectionString: trial.address.url }),
+        new pg.Pool({ connectionString: address.url }),
         (one) => one.end(),
       );
       const wrapper = {
@@ -166,16 +169,42 @@ Deno.test({
           }, isSilent ? { pool } : {})
         );
         await until(() => isSold);
-        if (isSilent) trial.address.silence();
+        if (isSilent) address.silence();
         await call.abort();
         await until(async () => !await isLocked(), 2_000);
         await assertRejects(() => call.result);
-        if (isSilent) trial.address.cut();
+        if (isSilent) address.cut();
         resumed.resolve();
         await assertRejects(() => late.promise);
         assertEquals(await trial.sold(), "");
       }
       assert(trial.warnings.join().includes("connection of a wrapper"));
+    });
+
+    await test.step("an abort spares the next transaction on a connection that a wrapper has given up", async () => {
+      const client = await newPool().connect();
+      const begun = Promise.withResolvers<void>();
+      const resumed = Promise.withResolvers<void>();
+      const wrapper = {
+        async transaction(work: (tx: pg.PoolClient) => unknown): Promise<void> {
+          await client.query("begin");
+          await work(client);
+        },
+      };
+      const call = trial.job((once) =>
+        once(wrapper, () => {
+          begun.resolve();
+          return resumed.promise;
+        })
+      );
+      await begun.promise;
+      await client.query(`rollback; begin; ${SELL}`);
+      await call.abort();
+      await assertRejects(() => call.result);
+      resumed.resolve();
+      await client.query("commit").finally(() => client.release());
+      assertEquals(await trial.sold(), "a");
+      await trial.reset();
     });
 
     await test.step("the option pool takes only a pool of pg", async () => {
