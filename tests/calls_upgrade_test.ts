@@ -4,12 +4,12 @@ import { testClock } from "@devts/devts/testing";
 import { type Workflow, workflow } from "@devts/devts/workflows";
 import { eventually } from "../node/tests/_support.ts";
 import { bankOf } from "./harness/calls_program.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM = new URL("./harness/calls_program.ts", import.meta.url);
 
 for (const version of ["0.5.0", PREVIOUS] as const) {
-  const root = await checkoutOf(version);
+  const root = await sharedCheckoutOf(version);
   Deno.test({
     name:
       `through a rollback to ${version}, calls arrive once, a held result counts, and a step gets the answer of its job`,

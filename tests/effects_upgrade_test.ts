@@ -8,10 +8,10 @@ import { eventually } from "../node/tests/_support.ts";
 import { ROOT } from "../tools/members.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./harness/_postgres.ts";
 import { FeatureProcess } from "./harness/_feature_process.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM = new URL("harness/effects_program.ts", import.meta.url);
-const previous = await checkoutOf(PREVIOUS);
+const previous = await sharedCheckoutOf(PREVIOUS);
 const ROOTS = { old: previous ?? ROOT, new: ROOT };
 /** The kinds of work that insert a fee for each order. */
 const KINDS = ["step", "job", "child", "message"];

@@ -11,11 +11,11 @@ import {
 import { eventually } from "../node/tests/_support.ts";
 import { ROOT } from "../tools/members.ts";
 import { CommandProcess } from "./harness/command_process.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM = new URL("harness/ledger_program.ts", import.meta.url).pathname;
 const RUN = ["run", "-A", "--no-check"];
-const OLD = await checkoutOf(PREVIOUS);
+const OLD = await sharedCheckoutOf(PREVIOUS);
 
 /** A process of the bank. */
 class Server extends CommandProcess {

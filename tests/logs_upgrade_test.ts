@@ -7,10 +7,10 @@ import {
   ObjectError,
   objects,
 } from "@devts/devts/objects";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 import { joinReleased, serverOf } from "./harness/values_program.ts";
 
-const root = await checkoutOf(PREVIOUS);
+const root = await sharedCheckoutOf(PREVIOUS);
 
 /** The next version of that program's class. */
 class Describer extends LogObject<string> {

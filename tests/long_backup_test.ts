@@ -3,13 +3,13 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { BacklogServer } from "./harness/backlog_server.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 /** Enough for a long queue. */
 const JOBS = 22_000;
 const MEGABYTES = 3;
-const OLD = await checkoutOf(PREVIOUS);
-const version4 = await checkoutOf("0.4.0");
+const OLD = await sharedCheckoutOf(PREVIOUS);
+const version4 = await sharedCheckoutOf("0.4.0");
 
 /** Fails unless a server has all data, and the jobs of one moment. */
 async function assertRestored(server: BacklogServer): Promise<void> {

@@ -20,13 +20,13 @@ import { inParallel } from "@devts/node/internal";
 import { TestDatabase } from "../devts/postgres/_database.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { ObjectsCluster } from "./harness/_objects_cluster.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const COUNT = Number(Deno.env.get("KEYS") || 2_000);
 const KEYS = Array.from({ length: COUNT }, (_, n) => `account ${n}`);
 const JOBS = KEYS.slice(0, COUNT / 10);
 const CLI = new URL("../devts/cli/mod.ts", import.meta.url).href;
-const version3 = await checkoutOf("0.3.0");
+const version3 = await sharedCheckoutOf("0.3.0");
 
 class Account extends KeyedObject {
   /** Returns the token of the owner. */

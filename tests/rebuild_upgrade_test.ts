@@ -4,10 +4,10 @@ import pg from "pg";
 import { eventually } from "../node/tests/_support.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./harness/_postgres.ts";
 import { start } from "./harness/rebuild_program.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM = new URL("./harness/rebuild_program.ts", import.meta.url);
-const root = await checkoutOf(PREVIOUS);
+const root = await sharedCheckoutOf(PREVIOUS);
 
 for (
   const [oldRole, newRole] of [["owner", "worker"], [

@@ -1,12 +1,12 @@
 /** What an application can call, implement, wrap, extend or switch over in the previous release still compiles. */
 import { assert, assertArrayIncludes, assertEquals } from "@std/assert";
 import { ROOT } from "../tools/members.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 import { readTree } from "./released/forwarding.ts";
 import { breaksOfTypes, type Sources } from "./released/types/breaks.ts";
 import { HARMLESS } from "./released/types/exceptions.ts";
 
-const previous = await checkoutOf(PREVIOUS);
+const previous = await sharedCheckoutOf(PREVIOUS);
 
 Deno.test({
   name: `programs for the types of ${PREVIOUS} compile with this version`,
@@ -41,8 +41,8 @@ Deno.test({
   ignore: previous === null,
   async fn() {
     const [older, newer] = [
-      await checkoutOf("0.5.0"),
-      await checkoutOf("0.6.0"),
+      await sharedCheckoutOf("0.5.0"),
+      await sharedCheckoutOf("0.6.0"),
     ];
     assert(older !== null && newer !== null);
     assertArrayIncludes(

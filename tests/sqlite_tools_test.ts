@@ -5,13 +5,13 @@
 import { DatabaseSync } from "node:sqlite";
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { ROOT } from "../tools/members.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM =
   new URL("harness/sqlite_server_program.ts", import.meta.url).pathname;
 /** It knows no lock file, so it can open a file that is in use. */
-const OLD = await checkoutOf("0.5.0");
-const previous = await checkoutOf(PREVIOUS);
+const OLD = await sharedCheckoutOf("0.5.0");
+const previous = await sharedCheckoutOf(PREVIOUS);
 const IN_USE = /^refused: Cannot \w+ \S+: another process has it open/;
 const NOT_OWN = /^refused: Cannot write \S+: another (process|server) has/;
 const PYTHON = new Deno.Command("sh", { args: ["-c", "command -v python3"] })

@@ -6,9 +6,9 @@ import { sessions } from "@devts/devts/sessions";
 import { postgres } from "@devts/devts/storage/postgres";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { eventually, Log } from "../node/tests/_support.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
-const root = await checkoutOf(PREVIOUS);
+const root = await sharedCheckoutOf(PREVIOUS);
 /** Enough keys for each worker to own some. */
 const KEYS = Array.from({ length: 40 }, (_, n) => `key${n}`);
 

@@ -2,14 +2,14 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { eventually } from "../node/tests/_support.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 import {
   joinReleased,
   serverOf,
   useFeatures,
 } from "./harness/values_program.ts";
 
-const root = await checkoutOf(PREVIOUS);
+const root = await sharedCheckoutOf(PREVIOUS);
 
 class Row {
   pdf = Buffer.of(1);

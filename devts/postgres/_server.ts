@@ -1,5 +1,6 @@
 /** PostgreSQL and PgBouncer as child processes on free ports. Tests that need them are skipped if they are not installed. */
 import pg from "pg";
+import { fixture } from "../../tools/_fixtures.ts";
 import { freePort } from "../../tools/_ports.ts";
 
 /** Time in which a server must accept connections, in ms. */
@@ -121,8 +122,31 @@ export class Postgres extends Service {
   #stopped: number | null = null;
 
   static async start(settings: Record<string, string> = {}): Promise<Postgres> {
-    const server = new Postgres(await Service.makeFolder());
-    const { folder } = server;
+    // `initdb` takes a second of CPU time, and a copy of its files much less.
+    const template = await fixture("postgres", Postgres.#initialize);
+    const server = new Postgres(
+      await (template === null
+        ? Postgres.#initialize()
+        : Postgres.#copyFiles(template)),
+    );
+    server.settings = settings;
+    await server.restart();
+    return server;
+  }
+
+  /** Returns a new folder with the data of a template, and the same owner. */
+  static async #copyFiles(template: string): Promise<string> {
+    const folder = await Service.makeFolder();
+    const { success, stderr } = await new Deno.Command("cp", {
+      args: ["-Rp", `${template}/data`, folder],
+    }).output();
+    if (!success) throw new Error(new TextDecoder().decode(stderr));
+    return folder;
+  }
+
+  /** Returns a new folder with the data of an empty server. */
+  static async #initialize(): Promise<string> {
+    const folder = await Service.makeFolder();
     await Deno.writeTextFile(`${folder}/password`, PASSWORD);
     const { success, stderr } = await new Deno.Command(
       `${POSTGRES_BIN}/initdb`,
@@ -145,9 +169,7 @@ export class Postgres extends Service {
       },
     ).output();
     if (!success) throw new Error(new TextDecoder().decode(stderr));
-    server.settings = settings;
-    await server.restart();
-    return server;
+    return folder;
   }
 
   /** Runs a client program such as `pg_dump` in the folder of the server. */
