@@ -68,6 +68,8 @@ for (const runtime of runtimes) {
         const { success, stderr } = await new Deno.Command(runtime, {
           args: [file],
           cwd: folder,
+          // Node.js would compile the package again for each program.
+          env: { NODE_COMPILE_CACHE: `${folder}/compile_cache` },
           stdout: "null",
           signal: AbortSignal.timeout(LIMIT),
         }).output();

@@ -1,4 +1,4 @@
-/** Builds folders that many test files read, such as an empty database, once for a run. */
+/** Builds folders that several test files read, such as an empty database, once for a run. */
 
 /** Names the folder with the fixtures of a run. `deno task test` creates and removes it. */
 export const FIXTURES = "TEST_FIXTURES";
