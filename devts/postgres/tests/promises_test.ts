@@ -178,6 +178,7 @@ function inTransaction<T>(
   const interrupt = (): Promise<"gone"> => Promise.resolve("gone");
   return begin.inTransaction({ clock: systemClock(), signal }, {
     database,
+    token: 0n,
     signal,
     work,
     interrupt,
