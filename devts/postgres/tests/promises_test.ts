@@ -113,8 +113,8 @@ const FAULTS: readonly (readonly [
     "pg",
     "an abort interrupts no other",
     "tokens.ts",
-    " and ${KEY} = ${token}",
-    "",
+    " and ${KEY} = ${token}`",
+    "`",
   ],
   [
     "pg",
