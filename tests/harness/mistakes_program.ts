@@ -219,12 +219,13 @@ await fails(async () => await desk.refuse()); // says: refuse() threw an object:
 two.use("rooms", objects(Sale, calls)).get("lobby").sell(); // says: give the two classes different names
 two.use("agreed", coordination({ registers: memoryRegisters() })); // says: on servers, pass `voters`
 const mails = one.use("mails", jobs<unknown>(around));
+// Only the first calls of a queue get a line, and those of its background checks count too.
+mails.add(() => 1); // says: the call was not awaited
 await fails(() => void jobs({ ...around, concurrency: 0 })); // says: must be a number from 1
 await fails(() => void mails.work(untyped([]))); // says: pass a function that processes one
 await mails.add(1, untyped({ dely: 5_000 })); // says: write `delay`
 await fails(async () => await mails.result("none")); // says: There is no job
 await fails(async () => await mails.add(() => 1)); // says: leave it out
-mails.add(() => 1); // says: the call was not awaited
 await mails.schedule("night", "0 2 * * *");
 await mails.schedule("night", "0 2 * * *", untyped({ timezone: "UTC" })); // says: write `timeZone`
 const all = one.use("sessions", sessions(around));
