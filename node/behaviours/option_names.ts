@@ -7,6 +7,7 @@ import { isMisspelling } from "../interest/misspelling.ts";
 import { CallSite, see } from "../common/call_sites.ts";
 import { quoted } from "../common/options.ts";
 import type { Logger } from "../types.ts";
+import { isDefined } from "./defined.ts";
 
 /** The names of all options of a function. Those of the type are complete. */
 export type OptionNames<T> = Readonly<Record<keyof T, unknown>>;
@@ -41,6 +42,25 @@ export function optionsError<T>(
   return atCall(error, method);
 }
 
+/** @throws {TypeError} If an option does not exist. `what` starts the message. */
+export function checkOptionNames(
+  what: string,
+  options: unknown,
+  names: Readonly<Record<string, unknown>>,
+): void {
+  if (options === undefined) return;
+  if (typeof options !== "object" || options === null) {
+    throw optionsError(null, checkOptionNames, options, names);
+  }
+  for (const name in options) {
+    if (Object.hasOwn(names, name)) continue;
+    const { text, isMisspelled } = adviceOn(name, options, names);
+    if (isMisspelled || isLiteral(options)) {
+      throw new TypeError(`${what}: ${text}`);
+    }
+  }
+}
+
 /** Names that each node or behaviour has already reported, by the options of the function. */
 const reported = new WeakMap<object, WeakMap<Logger, Set<string>>>();
 /** Maximum number of names that are reported for a function. */
@@ -49,6 +69,8 @@ const MAX_REPORTED = 100;
 /**
  * Logs a warning, with the line of the program that calls devts now, for each option that has no effect.
  * It logs a name once: the program may make the call in a loop.
+ *
+ * @throws {TypeError} In place of the warning, if the logger is that of a defined feature.
  */
 export function warnOfUnknown(
   logger: Logger,
@@ -56,6 +78,9 @@ export function warnOfUnknown(
   names: Readonly<Record<string, unknown>>,
 ): void {
   if (options === undefined || options === null) return;
+  if (isDefined(logger)) {
+    return checkOptionNames("Cannot use these options", options, names);
+  }
   if (typeof options !== "object") {
     if (!isFirst(logger, names, typeof options)) return;
     const all = Object.keys(names).join(", ");

@@ -60,6 +60,11 @@ export class UndoLog {
     return this.#depth > 0;
   }
 
+  /** Number of changes and effects that can still be undone. */
+  get size(): number {
+    return this.#steps.length + this.#effects.length;
+  }
+
   get isInTransaction(): boolean {
     return this.#transactions > 0;
   }

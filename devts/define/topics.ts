@@ -1,0 +1,122 @@
+/** `define.topic`, and the consumers of a topic. */
+import { BATCH_OPTIONS, CONSUME_OPTIONS, OPTIONS } from "../topics/options.ts";
+import { topic } from "../topics/topic.ts";
+import type {
+  BatchContext,
+  BatchIdentity,
+  BatchOptions,
+  ConsumedMessage,
+  ConsumeOptions,
+  Consumer,
+  MessageContext,
+  MessageIdentity,
+  PublishOptions,
+  Topic,
+  TopicOptions,
+} from "../topics/types.ts";
+import type { BatchOnce } from "../work/attempts/effect_types.ts";
+import { withContext } from "./context.ts";
+import { checkCode, checkDefinition, definitionOf } from "./definition.ts";
+import type { DefinedContext, Definition, Use, WithData } from "./types.ts";
+
+/** The result of `define.topic`. Consumers get a `T`, and publishers pass an `I`. */
+export interface TopicDefinition<T, I = T>
+  extends Definition<Topic<T, I>, unknown> {
+  /** The signature of `publish` for it. */
+  readonly "~publish": Use<WithData<I, Omit<PublishOptions, "expect">>, void>;
+  /** The data that its consumers get. */
+  readonly "~message": T;
+}
+
+/** Returns the topic of a consumer. It is a function, because the file of the topic may load later. */
+export type TopicOfConsumer<T> = () => Definition & { readonly "~message": T };
+
+/** The second argument of the handler of a defined consumer. */
+export type DefinedMessageContext<Env = unknown> =
+  & MessageContext
+  & MessageIdentity
+  & DefinedContext<Env>;
+
+/** The second argument of the handler of a defined consumer of batches. */
+export type DefinedBatchContext<T, Env = unknown> =
+  & BatchContext
+  & BatchIdentity
+  & DefinedContext<Env, BatchOnce<ConsumedMessage<T>>>;
+
+/** The part of `define` for topics. */
+export interface DefineTopics<Env> {
+  /** Defines a compacted topic. It keeps the latest message of each key, and `undefined` deletes a key. */
+  topic<T, I = T>(
+    name: string,
+    options: TopicOptions<T, I> & { readonly compact: true },
+  ): TopicDefinition<T | undefined, I | undefined>;
+  /** Defines a topic. */
+  topic<T, I = T>(
+    name: string,
+    options?: TopicOptions<T, I>,
+  ): TopicDefinition<T, I>;
+  /** Defines a consumer of a topic. By default, it retries a message until its handler succeeds. */
+  consumer<T>(
+    name: string,
+    topic: TopicOfConsumer<T>,
+    handler: (data: T, context: DefinedMessageContext<Env>) => unknown,
+    options?: ConsumeOptions,
+  ): Definition<Consumer<T>, Env>;
+  /** Defines a consumer whose handler gets several messages at once. It retries in the same way. */
+  batchConsumer<T>(
+    name: string,
+    topic: TopicOfConsumer<T>,
+    handler: (
+      messages: ConsumedMessage<T>[],
+      context: DefinedBatchContext<T, Env>,
+    ) => unknown,
+    options?: BatchOptions,
+  ): Definition<Consumer<T>, Env>;
+}
+
+export const defineTopics: DefineTopics<unknown> = {
+  topic<T, I>(
+    name: string,
+    options?: TopicOptions<T, I>,
+  ): TopicDefinition<T, I> {
+    checkDefinition(name, options, OPTIONS);
+    const feature = topic(options);
+    return definitionOf({
+      name,
+      use: (mount) => mount.use(name, feature),
+      data: ["publish"],
+    });
+  },
+  consumer: (...args) => consumerOf("consume", ...args),
+  batchConsumer: (...args) => consumerOf("consumeBatches", ...args),
+};
+
+function consumerOf<T, Data, Context>(
+  method: "consume" | "consumeBatches",
+  name: string,
+  topic: TopicOfConsumer<T>,
+  handler: (data: Data, context: Context) => unknown,
+  options: BatchOptions = {},
+): Definition<Consumer<T>, unknown> {
+  checkCode(name, topic, "`() => topic`");
+  checkCode(name, handler, "its handler");
+  checkDefinition(
+    name,
+    options,
+    method === "consume" ? CONSUME_OPTIONS : BATCH_OPTIONS,
+  );
+  const { attempts = Infinity } = options;
+  return definitionOf({
+    name,
+    use: (mount) => (mount.direct(topic()) as Topic<T>).consumer(name),
+    work: (mount) =>
+      (mount.direct(topic()) as Topic<T>)[method](
+        name,
+        (data: unknown, context: object) =>
+          // The method decides whether this is one message or a batch.
+          withContext(mount, context, (own: Context) =>
+            handler(data as Data, own)),
+        { ...options, attempts },
+      ),
+  });
+}
