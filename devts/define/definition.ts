@@ -1,6 +1,11 @@
 /** What stands behind a definition. Applications see only its `name` and `at`. */
 import type { Behaviour } from "@devts/node";
-import { checkOptionNames, propertiesOf, quoted } from "@devts/node/internal";
+import {
+  checkOptionNames,
+  type ErrorClasses,
+  propertiesOf,
+  quoted,
+} from "@devts/node/internal";
 import type { Definition } from "./types.ts";
 
 /** A function that takes definitions. */
@@ -18,7 +23,7 @@ export type MethodCall<Handle> = (
 /** One call of `mount`, as its definitions see it. */
 export interface Mount {
   readonly env: unknown;
-  /** Adds a feature to the node. It throws for unknown options, unless `isDefined` is false. */
+  /** Adds a feature to the node. Unless `isDefined` is false, it refuses unknown options, and its errors keep their classes. */
   use<Handle>(
     name: string,
     feature: Behaviour<Handle>,
@@ -35,6 +40,10 @@ export interface Parts<Handle = unknown> {
   use(mount: Mount): Handle;
   /** Starts its handler. */
   work?(mount: Mount, handle: Handle): void;
+  /** Returns the topic, if this is a consumer. */
+  readonly topic?: () => unknown;
+  /** The classes, if this is a definition of errors. */
+  readonly errors?: ErrorClasses;
   /** The verbs that take the definition itself, with data and options. */
   readonly data?: readonly Verb[];
   /** The verbs that take `at(key)`. */

@@ -1,5 +1,11 @@
 /** `define.topic`, and the consumers of a topic. */
-import { BATCH_OPTIONS, CONSUME_OPTIONS, OPTIONS } from "../topics/options.ts";
+import { propertiesOf } from "@devts/node/internal";
+import {
+  BATCH_OPTIONS,
+  CONSUME_OPTIONS,
+  OPTIONS,
+  workerRulesOf,
+} from "../topics/options.ts";
 import { topic } from "../topics/topic.ts";
 import type {
   BatchContext,
@@ -14,9 +20,15 @@ import type {
   Topic,
   TopicOptions,
 } from "../topics/types.ts";
+import { checkHandler } from "../topics/worker/generators.ts";
 import type { BatchOnce } from "../work/attempts/effect_types.ts";
 import { withContext } from "./context.ts";
-import { checkCode, checkDefinition, definitionOf } from "./definition.ts";
+import {
+  checkCode,
+  checkDefinition,
+  definitionOf,
+  type Mount,
+} from "./definition.ts";
 import type { DefinedContext, Definition, Use, WithData } from "./types.ts";
 
 /** The result of `define.topic`. Consumers get a `T`, and publishers pass an `I`. */
@@ -106,11 +118,24 @@ function consumerOf<T, Data, Context>(
     method === "consume" ? CONSUME_OPTIONS : BATCH_OPTIONS,
   );
   const { attempts = Infinity } = options;
+  const what = `Cannot define "${name}": `;
+  // A node that runs no handlers must find these mistakes too.
+  checkHandler(what, handler);
+  workerRulesOf(what, options, method !== "consume");
+  const handleOf = (mount: Mount): Topic<T> => {
+    const handle = mount.direct(topic());
+    // Its definition has the type of its messages.
+    if (method in propertiesOf(handle)) return handle as Topic<T>;
+    throw new TypeError(
+      `Cannot mount the consumer "${name}": "${topic().name}" is no topic`,
+    );
+  };
   return definitionOf({
     name,
-    use: (mount) => (mount.direct(topic()) as Topic<T>).consumer(name),
+    topic,
+    use: (mount) => handleOf(mount).consumer(name),
     work: (mount) =>
-      (mount.direct(topic()) as Topic<T>)[method](
+      handleOf(mount)[method](
         name,
         (data: unknown, context: object) =>
           // The method decides whether this is one message or a batch.

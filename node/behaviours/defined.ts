@@ -1,15 +1,52 @@
-/** Marks the features that come from definitions. They throw for mistakes of which other features can only warn. */
+/**
+ * Marks the features that come from definitions. They throw for unknown options, and their errors arrive as the
+ * classes that the application has declared.
+ */
+import { classNameOf, isKnownName } from "../common/error_fields.ts";
+import { quoted } from "../common/options.ts";
+import { warnOnce } from "../common/warnings.ts";
 import type { Logger } from "../types.ts";
 
+/** The prototypes of the declared error classes of a node, by their names. */
+export type ErrorClasses = ReadonlyMap<string, object>;
+
+interface Feature {
+  readonly logger: Logger;
+}
+
 /** Each feature has a logger of its own, and many of its parts get nothing else of its scope. */
-const loggers = new WeakSet<Logger>();
+const features = new WeakMap<Logger, ErrorClasses>();
 
 /** Marks the feature of a scope. The features inside it stay unmarked. */
-export function markDefined({ logger }: { readonly logger: Logger }): void {
-  loggers.add(logger);
+export function markDefined(
+  { logger }: Feature,
+  errors: ErrorClasses = new Map(),
+): void {
+  features.set(logger, errors);
 }
 
 /** Returns true if a logger is that of a marked feature. */
 export function isDefined(logger: Logger): boolean {
-  return loggers.has(logger);
+  return features.has(logger);
+}
+
+/** Gives the copy of an error and its causes their declared classes, if a feature is marked. Other errors stay as they are. */
+export function withClass<E>(feature: Feature, error: E): E {
+  const classes = features.get(feature.logger);
+  if (!classes || !(error instanceof Error)) return error;
+  const name = classNameOf(error);
+  if (name === undefined) return error;
+  const prototype = classes.get(name);
+  if (prototype) Object.setPrototypeOf(error, prototype);
+  else if (name !== "" && !isKnownName(name)) {
+    warnOnce(
+      feature,
+      `class ${name}`,
+      `an error named ${
+        quoted(name)
+      } has arrived without its class, so \`instanceof\` is false for it; pass the class to define.errors(), and that to mount()`,
+    );
+  }
+  withClass(feature, error.cause);
+  return error;
 }

@@ -12,6 +12,15 @@ const OTHERS = ["name", "message", "stack", "cause", "code"];
 const INHERITED = ["status", "statusCode"];
 /** devts acts on errors with these names, so a class of the application does not pass for one by chance. */
 const RESERVED_NAMES = ["GatewayError", "InterruptedError"];
+/** The errors of the runtime and of devts that may reach the caller of a method, a job or a step. */
+const KNOWN_NAMES =
+  /^(?:|Aggregate|Eval|Range|Reference|Suppressed|Syntax|Type|URI|Abort|Timeout|Gateway|Interrupted|Job|Log|Object|Permanent|Topic|Workflow)Error$|^RetryLater$/;
+/** The field that names the declared class of an error, if its own name would mislead. It is empty for "none". */
+const CLASS = "~class";
+
+/** The names that `define.errors` has given to classes, by their prototypes, and all of those names. */
+const declared = new WeakMap<object, string>();
+const declaredNames = new Set<string>();
 
 const encoder = new TextEncoder();
 /** The names of the fields that {@linkcode withFields} has set. */
@@ -36,7 +45,10 @@ export function errorFieldsOf(thrown: unknown): ErrorFields | undefined {
   try {
     const own = [...Object.keys(thrown), ...restored.get(thrown) ?? []];
     const all = propertiesOf(thrown);
-    return plainFields([...own, ...INHERITED].map((name) => [name, all[name]]));
+    return plainFields([
+      ...[...own, ...INHERITED].map((name) => [name, all[name]] as const),
+      ...classFieldOf(thrown),
+    ]);
   } catch {
     // A getter of the application has thrown.
     return undefined;
@@ -57,6 +69,40 @@ export function withFields<E extends Error>(error: E, fields: unknown): E {
   return error;
 }
 
+/** Lets the copies of the errors of a class name it, also after a minifier, and if the errors have another `name`. */
+export function declareErrorClass(name: string, prototype: Error): void {
+  declared.set(prototype, name);
+  declaredNames.add(name);
+}
+
+/** Returns true if the runtime or devts has errors with this name. */
+export function isKnownName(name: string): boolean {
+  return KNOWN_NAMES.test(name);
+}
+
+/** Returns the name of the class that a copy stands for; `undefined` if the error is no copy. */
+export function classNameOf(error: Error): string | undefined {
+  if (restored.has(error)) {
+    return String(propertiesOf(error)[CLASS] ?? error.name);
+  }
+}
+
+/** The name of an error stands for its class, so servers of earlier releases need not know this field. */
+function classFieldOf(thrown: object): [string, string][] {
+  if (!(thrown instanceof Error) || restored.has(thrown)) return [];
+  const own = errorNameOf(thrown);
+  for (
+    let one: object | null = thrown;
+    one;
+    one = Reflect.getPrototypeOf(one)
+  ) {
+    const name = declared.get(one);
+    if (name !== undefined) return name === own ? [] : [[CLASS, name]];
+  }
+  // A library has a class of the same name.
+  return declaredNames.has(own) ? [[CLASS, ""]] : [];
+}
+
 function plainFields(
   all: readonly (readonly [string, unknown])[],
 ): ErrorFields | undefined {
@@ -68,7 +114,8 @@ function plainFields(
       return [];
     }
     const { length } = encoder.encode(JSON.stringify({ [name]: value }));
-    return [{ name, value, length }];
+    // The class is kept however many fields there are.
+    return [{ name, value, length: name === CLASS ? 0 : length }];
   });
   let room = MAX_FIELDS;
   const kept = sized.sort((a, b) => a.length - b.length)

@@ -10,6 +10,7 @@ import {
   quoted,
   reasonOf,
   warnOnce,
+  withClass,
 } from "@devts/node/internal";
 import { Conversion, FORMER_INSTANCES, type Note } from "./conversion.ts";
 import { decode, type Payloads } from "./payloads.ts";
@@ -81,7 +82,9 @@ export function readResult(
     const mark = propertiesOf(part)[MARK];
     const note = byPath.get(path);
     // A conversion has written it.
-    if (mark && !note?.isNoMark) return errorOf(mark as RunError);
+    if (mark && !note?.isNoMark) {
+      return withClass(payloads, errorOf(mark as RunError));
+    }
     const copy = mapParts(part, (one, key) => restored(one, below(path, key)));
     return note ? withNote(payloads, copy, note) : copy;
   };

@@ -5,6 +5,7 @@ import {
   propertiesOf,
   quoted,
   warnOfUnknown,
+  withClass,
 } from "@devts/node/internal";
 import {
   ObjectError,
@@ -240,7 +241,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
       `The ${run} ${
         isBlocked ? "is blocked" : "has failed"
       }: ${end.error.message}`,
-      { cause: errorOf(end.error) },
+      { cause: withClass(this.#context.scope, errorOf(end.error)) },
     );
   }
 

@@ -2,6 +2,7 @@
  * The calls of this node. Each goes to the owner of its key. If the owner fails or changes, the call is
  * sent again with the same number, so that it takes effect once.
  */
+import { withClass } from "../../behaviours/defined.ts";
 import { isPromise } from "../../common/callbacks.ts";
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
@@ -249,7 +250,7 @@ export class Calls implements CallTarget {
         : null;
       // Most calls of objects on this node end here.
       if (typeof reply === "object" && reply && !isPromise(reply)) {
-        const value = decodeResult(this.#encoder, reply);
+        const value = this.#decode(reply);
         if (calledAt === null) return Promise.resolve(value);
         // Among the first calls are those of an application that forgets to await them.
         const call = internalsOf(this.#context.scope).beginCall(calledAt);
@@ -555,9 +556,18 @@ export class Calls implements CallTarget {
     if (typeof reply === "string") return this.#refused(call, reply);
     this.#end(call);
     try {
-      call.resolve(decodeResult(this.#encoder, reply));
+      call.resolve(this.#decode(reply));
     } catch (error) {
       internalsOf(this.#context.scope).fail(call, error, true);
+    }
+  }
+
+  /** @throws {Error} The error of the method. */
+  #decode(reply: Exclude<Reply, string>): unknown {
+    try {
+      return decodeResult(this.#encoder, reply);
+    } catch (error) {
+      throw withClass(this.#context.scope, error);
     }
   }
 
