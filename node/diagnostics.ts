@@ -4,6 +4,7 @@ import { describeThrown, reasonOf } from "./errors.ts";
 import { LogLimiter } from "./common/log_limiter.ts";
 import { PauseWatch } from "./common/pause_detector.ts";
 import { printable } from "./common/printable.ts";
+import { unobserved } from "./common/timed_work.ts";
 import type {
   LogEntry,
   Logger,
@@ -237,14 +238,15 @@ export class Diagnostics {
       this.#warnings.push({ level, message, at: this.#clock.now() });
       if (this.#warnings.length > MAX_REMEMBERED) this.#warnings.shift();
     }
+    const write = (): unknown => {
+      if (this.#logger.logEntry === undefined) {
+        return this.#logger[level](`node "${this.#id}": ${line}`);
+      }
+      const all = { node: this.#id, ...fields };
+      return this.#logger.logEntry({ level, message: line, fields: all });
+    };
     callBack(
-      () => {
-        if (this.#logger.logEntry === undefined) {
-          return this.#logger[level](`node "${this.#id}": ${line}`);
-        }
-        const all = { node: this.#id, ...fields };
-        return this.#logger.logEntry({ level, message: line, fields: all });
-      },
+      () => unobserved(write),
       [],
       () => {}, // There is no other place to report it.
     );

@@ -16,13 +16,21 @@ export async function startRun(
 ): Promise<Answer> {
   listed(route.start);
   request.expect("POST");
-  const { data, id = request.ownId() } = await request.submission(route.data, [
-    "id",
-  ]);
+  const { data, options, id = request.ownId() } = await request.submission(
+    route.data,
+    [
+      "id",
+    ],
+  );
   await demand("start this run", route.start, request.caller.user, data);
-  return request.json({
-    id: await request.passOn(() => route.workflow.start(data, { id })),
-  });
+  const start = (): Promise<string> =>
+    route.workflow.start(data, { id }).catch((error: unknown) => {
+      if (propertiesOf(error).name !== "RunConflictError") throw error;
+      // The id then derives from the body, so only the schema has made the input of this retry differ.
+      if (options.id === undefined) return id;
+      throw new Refusal(409, "You have a run with this id and other data");
+    });
+  return request.json({ id: await request.passOn(start) });
 }
 
 /** Answers `GET /workflows/NAME/ID`. */
@@ -78,9 +86,9 @@ export async function sendToRun(
   const send = (): Promise<boolean> =>
     workflow.send(id, name, data, own === undefined ? {} : { id: own }).catch(
       (error) => {
-        throw propertiesOf(error).reason === "full"
-          ? new BusyError(error)
-          : error;
+        const { reason } = propertiesOf(error);
+        if (reason === "missing") throw new Refusal(404, NO_RUN);
+        throw reason === "full" ? new BusyError(error) : error;
       },
     );
   return request.json({ sent: await request.passOn(send) });

@@ -1,4 +1,4 @@
-/** Replaces the global sources of time, and observes those of randomness, while a test clock is in use. */
+/** Replaces the global sources of time, and observes them and those of randomness, while a test clock is in use. */
 import { propertiesOf, TEST_TIME } from "@devts/node/internal";
 
 /** The part of `Temporal` that the clock uses. Not all runtimes have it. */
@@ -15,12 +15,17 @@ interface TemporalApi {
 }
 
 type Restore = () => void;
+/** Returns the time for a call such as `new Date()`. */
+type Now = (source: string) => number;
 
 /** Lets `Date` and `Temporal.Now` follow the test clock. Returns a function that restores all globals. */
 export function replaceGlobals(): Restore {
   const { now: realNow } = Date;
   // Code may keep this function for longer than the clock.
-  const now = (): number => TEST_TIME.now ?? realNow();
+  const now: Now = (source) => {
+    TEST_TIME.onRead?.("now", source);
+    return TEST_TIME.now ?? realNow();
+  };
   const all = [
     replace(globalThis, "Date", dateOf(now)),
     ...replaceTemporal(now),
@@ -31,21 +36,26 @@ export function replaceGlobals(): Restore {
   return () => all.forEach((restore) => restore());
 }
 
-function dateOf(now: () => number): DateConstructor {
+function dateOf(now: Now): DateConstructor {
+  const dateNow = (): number => now("Date.now()");
   return new Proxy(Date, {
-    apply: (Real) => new Real(now()).toString(),
+    apply: (Real) => new Real(now("Date()")).toString(),
     construct: (Real, args, target) =>
-      Reflect.construct(Real, args.length > 0 ? args : [now()], target),
+      Reflect.construct(
+        Real,
+        args.length > 0 ? args : [now("new Date()")],
+        target,
+      ),
     get: (Real, name): unknown =>
-      name === "now" ? now : Reflect.get(Real, name),
+      name === "now" ? dateNow : Reflect.get(Real, name),
   });
 }
 
-function replaceTemporal(now: () => number): Restore[] {
+function replaceTemporal(now: Now): Restore[] {
   // The runtime or a polyfill follows the standard.
   const api = propertiesOf(globalThis).Temporal as TemporalApi | undefined;
   if (!api) return [];
-  const instant = () => api.Instant.fromEpochMilliseconds(now());
+  const instant = () => api.Instant.fromEpochMilliseconds(now("Temporal.Now"));
   const zoned = (zone: unknown = api.Now.timeZoneId()) =>
     instant().toZonedDateTimeISO(zone);
   return Object.entries({
@@ -61,7 +71,7 @@ function observe(object: object, title: string, name: string): Restore {
   const real: unknown = Reflect.get(object, name);
   if (typeof real !== "function") return () => {};
   return replace(object, name, (...args: unknown[]): unknown => {
-    TEST_TIME.onRandom?.(`${title}.${name}()`);
+    TEST_TIME.onRead?.("random", `${title}.${name}()`);
     return Reflect.apply(real, object, args);
   });
 }

@@ -1,5 +1,5 @@
-/** The error that the methods of a workflow throw. */
-import { brand } from "@devts/node/internal";
+/** The errors that the methods of a workflow throw. */
+import { brand, quoted } from "@devts/node/internal";
 
 /** Why a method of a workflow failed. */
 export type WorkflowFailure =
@@ -37,4 +37,31 @@ export class WorkflowError extends Error {
     this.id = id;
     this.reason = reason;
   }
+}
+
+/** Thrown by the `start` of a defined workflow if a run with another input has the id. */
+export class RunConflictError extends Error {
+  static {
+    brand(this, "RunConflictError");
+  }
+
+  /** Id of the run. */
+  readonly id: string;
+
+  /** Creates the error. */
+  constructor(id: string, message: string) {
+    super(message);
+    this.name = "RunConflictError";
+    this.id = id;
+  }
+}
+
+/** Returns the error of a start whose id is taken. */
+export function conflictOf(workflow: string, id: string): RunConflictError {
+  return new RunConflictError(
+    id,
+    `Cannot start the run ${
+      quoted(id)
+    } of "${workflow}": a run with another input has this id; use another id, or remove() that run first`,
+  );
 }

@@ -4,7 +4,11 @@
  * @module
  */
 export { workflow } from "./workflow.ts";
-export { WorkflowError, type WorkflowFailure } from "./errors.ts";
+export {
+  RunConflictError,
+  WorkflowError,
+  type WorkflowFailure,
+} from "./errors.ts";
 export { PermanentError, RetryLater } from "../work/attempts/errors.ts";
 export type {
   Effects,

@@ -7,6 +7,7 @@ import {
 } from "@devts/node/objects/internal";
 import type { StoredResult } from "../work/attempts/results.ts";
 import type { Verdict } from "../work/children.ts";
+import type { RunRules } from "./rule_sets.ts";
 import type {
   RunError,
   RunFilter,
@@ -102,6 +103,8 @@ export interface Origin {
 /** The state of a run. */
 export interface Head extends Origin {
   readonly version: number;
+  /** The rules of the server that has begun it. Servers of 0.6.0 keep this field, and ignore it. */
+  readonly rules?: RunRules["name"];
   readonly state: RunState;
   readonly started: number;
   readonly ended?: number | undefined;
@@ -278,8 +281,18 @@ export function addressOfRun(workflow: string, id: string): string {
 }
 
 /** Returns the head of a run that begins. */
-export function firstHead(origin: Origin, now: number): Head {
-  return { ...origin, version: VERSION, state: "running", started: now };
+export function firstHead(
+  origin: Origin,
+  now: number,
+  { name }: RunRules,
+): Head {
+  return {
+    ...origin,
+    ...name && { rules: name },
+    version: VERSION,
+    state: "running",
+    started: now,
+  };
 }
 
 /** Returns the name of the row that says that a run has taken the new branch of a patch. */

@@ -12,6 +12,7 @@ import {
   warnOnce,
 } from "@devts/node/internal";
 import { FailureLog } from "../work/attempts/failure_log.ts";
+import { conflictOf, WorkflowError } from "./errors.ts";
 import { type ChildRow, titleOfStep } from "./rows.ts";
 import type { RunError } from "./types.ts";
 import { errorOf } from "./values.ts";
@@ -35,11 +36,13 @@ export class RunLog {
   readonly #failures: FailureLog;
   readonly #cancels: LogLimiter;
   readonly #unread: LogLimiter;
+  readonly #refusals: LogLimiter;
 
   constructor(scope: Scope) {
     this.#scope = scope;
     this.#cancels = new LogLimiter(scope.clock, ...LINES);
     this.#unread = new LogLimiter(scope.clock, ...LINES);
+    this.#refusals = new LogLimiter(scope.clock, ...LINES);
     this.#failures = new FailureLog(scope, {
       items: "steps and runs",
       outcome: "have failed or are blocked",
@@ -113,12 +116,23 @@ export class RunLog {
       "failed",
       `the run ${quoted(run)} ${is}: ${error.stack ?? error.message}`,
     );
+    this.#reportRun(run, thrown ?? errorOf(error), !isBlocked);
+  }
+
+  /** Reports a start with another input that has no caller to reject. */
+  startRefused(run: string): void {
+    const error = conflictOf(this.#scope.name, run);
+    this.#warn(this.#refusals, `a start is dropped. ${error.message}`);
+    this.#reportRun(run, error, true);
+  }
+
+  #reportRun(id: string, error: unknown, isLast: boolean): void {
     internalsOf(this.#scope).reportFailure({
-      error: thrown ?? errorOf(error),
+      error,
       kind: "run",
-      id: run,
+      id,
       attempt: 1,
-      isLast: !isBlocked,
+      isLast,
     });
   }
 
@@ -178,7 +192,24 @@ export class RunLog {
     );
   }
 
+  stepAfterCancel(run: string, step: string): void {
+    this.#warn(
+      this.#cancels,
+      `the step ${quoted(step)} does not begin, as the run ${
+        quoted(run)
+      } is cancelled. If it was to undo work, do that by hand, and write it with step.shielded`,
+    );
+  }
+
   // Messages
+
+  messageFoundNoRun(run: string, name: string): void {
+    const line = `the published message ${quoted(name)} has found no run ${
+      quoted(run)
+    }, and waits for its start until \`keep\` is over: check the id, or pass { early: true } if the message may come first`;
+    this.#warn(this.#refusals, line);
+    this.#reportRun(run, new WorkflowError(run, "missing", line), false);
+  }
 
   messagesUnread(run: string, count: number): void {
     const messages = count === 1 ? "message" : "messages";
@@ -204,13 +235,13 @@ export class RunLog {
     );
   }
 
-  messagesExpired(run: string): void {
-    this.#failures.warn(
-      "failed",
-      `messages to the run ${
-        quoted(run)
-      } were deleted, as it did not start within \`keep\``,
-    );
+  messagesExpired(run: string, isFailure: boolean): void {
+    const line = `messages to the run ${
+      quoted(run)
+    } were deleted, as it did not start within \`keep\``;
+    this.#failures.warn("failed", line);
+    if (!isFailure) return;
+    this.#reportRun(run, new WorkflowError(run, "missing", line), true);
   }
 
   #warn(limiter: LogLimiter, line: string): void {

@@ -362,6 +362,10 @@ export interface WorkflowCounters extends ObjectCounters {
   readonly unreadMessages: number;
   /** Number of cancels after which a run has asked for a step that is not shielded. It is optional only so that your tests can omit it. */
   readonly ignoredCancels?: number;
+  /** Number of starts that a defined workflow has refused, as a run with another input had their id. */
+  readonly refusedStarts?: number;
+  /** Number of messages that were published to a defined workflow without `early`, and have found no run. */
+  readonly unexpectedMessages?: number;
 }
 
 /**

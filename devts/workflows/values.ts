@@ -1,4 +1,5 @@
 /** Results and errors as a run stores them. */
+import { isDeepStrictEqual } from "node:util";
 import type { Payloads } from "../work/attempts/payloads.ts";
 import { readResult, storeResult } from "../work/attempts/results.ts";
 import type { StepRow, StoredValue } from "./rows.ts";
@@ -25,6 +26,20 @@ export function readValue(payloads: Payloads, stored: StoredValue): unknown {
   const bytes = stored.bytes.slice();
   const { hasMarks, notes = hasMarks && new Uint8Array() } = stored;
   return readResult(payloads, { bytes, notes });
+}
+
+/** Returns true if an input equals the row `input` of a run. The order of keys does not matter. */
+export function isSameInput(
+  payloads: Payloads,
+  input: Uint8Array,
+  stored: unknown,
+): boolean {
+  if (!(stored instanceof Uint8Array)) return false;
+  // A `Buffer` would decode to views of its own class.
+  const [one, other] = [input, stored].map((bytes) =>
+    payloads.decode(new Uint8Array(bytes))
+  );
+  return isDeepStrictEqual(one, other);
 }
 
 /** Returns the value to which a step has resolved. */

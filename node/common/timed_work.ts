@@ -29,9 +29,12 @@ export interface TestTime {
   readonly work: Map<TimedWork, TimedScope>;
   /** `true` while the test clock lets each handler that succeeds run twice. */
   repeats?: boolean;
-  /** Is set while code runs that must be deterministic. The test clock calls it with each source of randomness that is used. */
-  onRandom?: ((source: string) => void) | null;
+  /** Is set while code runs that must be deterministic. The test clock calls it with each read of the time or of randomness. */
+  onRead?: OnRead | null | undefined;
 }
+
+/** Learns of a read. `source` names the call, as in `Date.now()`. */
+type OnRead = (kind: "now" | "random", source: string) => void;
 
 // A test runner or a bundler may load this module twice.
 const KEY = Symbol.for("devts.testTime");
@@ -57,6 +60,17 @@ export function timeOfDay(): () => number {
 /** Returns true while a test clock sets the time of day. */
 export function isUnderTestClock(): boolean {
   return TEST_TIME.now !== null;
+}
+
+/** Runs code of devts whose reads of the time must not count as those of the application. */
+export function unobserved<T>(task: () => T): T {
+  const { onRead } = TEST_TIME;
+  TEST_TIME.onRead = null;
+  try {
+    return task();
+  } finally {
+    TEST_TIME.onRead = onRead;
+  }
 }
 
 /** Returns the time that test clocks have let pass, in ms. A feature that counts windows by the monotonic clock adds it. */

@@ -1,6 +1,7 @@
 /** Public types of `define.workflow`. */
 import type {
   ChildRunOptions,
+  StartOptions,
   Step,
   StepContext,
   StepOptions,
@@ -18,27 +19,72 @@ import type {
   WithData,
 } from "../types.ts";
 
+/** Options of a message that is published to a run. */
+export interface EarlyOptions {
+  /**
+   * Whether the message may come before the start of its run. It then waits for up to `keep`.
+   *
+   * @default {false}
+   */
+  readonly early?: boolean;
+}
+
+/** Options of {@linkcode DefinedWorkflow.send}. */
+export interface SendOptions extends EarlyOptions {
+  /** Id of the message. A later one with the same name and id is dropped. */
+  readonly id?: string;
+}
+
+/** The handle of a defined workflow. */
+export interface DefinedWorkflow<I, R, M>
+  extends Omit<Workflow<I, R, M>, "send"> {
+  /**
+   * Starts a run, and resolves to its id once the start is committed. A second start with that id and an equal input
+   * does nothing.
+   *
+   * @returns Rejects with a `RunConflictError` if a run with another input has the id.
+   */
+  start(input: I, options?: StartOptions): Promise<string>;
+  /**
+   * Stores a message for {@linkcode DefinedStep.waitFor}.
+   *
+   * @returns Resolves to false if the run is done or cancelled. Rejects with a `WorkflowError` if there is no such run,
+   * unless the message may come `early`.
+   */
+  send<N extends keyof M & string>(
+    id: string,
+    name: N,
+    ...rest: WithData<M[N], SendOptions>
+  ): Promise<boolean>;
+  /**
+   * Aborts the steps that run, cancels the children, and then rejects all open and later steps that are not shielded.
+   *
+   * @returns Resolves to false if the run has ended, still awaits its steps for an earlier call, or does not exist.
+   */
+  cancel(id: string): Promise<boolean>;
+}
+
 /** The messages that a run takes. */
 export interface Mailbox<M> {
-  /** Sends a message that the workflow has declared. */
+  /** Sends a message that the workflow has declared. One that finds no run is reported, unless it may come `early`. */
   send<N extends keyof M & string>(
     name: N,
-    ...data: undefined extends M[N] ? [data?: M[N]] : [data: M[N]]
+    ...rest: WithData<M[N], EarlyOptions>
   ): void;
 }
 
 /** One run. `publish` can send it a message. */
 export interface RunAddress<M> {
-  /** See {@linkcode PublishTarget}. */
+  /** The signature of `publish` for it. */
   readonly "~publish": Use<[], Mailbox<M>>;
 }
 
 /** The result of `define.workflow`. */
 export interface WorkflowDefinition<I, R, M, Env>
-  extends Definition<Workflow<I, R, M>, Env> {
-  /** See {@linkcode PublishTarget}. */
+  extends Definition<DefinedWorkflow<I, R, M>, Env> {
+  /** The signature of `publish` for it. */
   readonly "~publish": Use<WithData<I, { readonly id?: string }>, void>;
-  /** See {@linkcode StepTarget}. */
+  /** The signature of `step.call` for it. */
   readonly "~step.call": Use<WithData<I, ChildRunOptions>, StepPromise<R>>;
   /** Names one run. */
   at(id: string): RunAddress<M>;
@@ -51,18 +97,24 @@ export type StepWork<Env, T> = (
 
 /** The messages of a workflow that declares none. The compiler shows the name. */
 export interface NoMessages {
-  /** Is no message. */
+  /** Tells the reader of a type error how to declare a message. */
   readonly "a message of DefinedStep<Env, { name: Data }>": never;
 }
+
+/** The result of a wait for one name, or for an array of names. */
+export type Received<M, N> = N extends keyof M ? { readonly data: M[N] }
+  : N extends readonly (infer One extends keyof M)[]
+    ? { [K in One]: { readonly name: K; readonly data: M[K] } }[One]
+  : never;
 
 /** The steps of a defined workflow. `M` has the data of each message by its name. */
 export interface DefinedStep<Env = unknown, M = NoMessages>
   extends Pick<Step, "runId" | "patched" | "progress"> {
   /** The only steps that begin after a `cancel`. */
   readonly shielded: Omit<DefinedStep<Env, M>, "shielded">;
-  /** See {@linkcode Step.do}. Only such a function gets `env`. */
+  /** Calls a function, retries it if it throws, and stores its result. Only such a function gets `env`. */
   do<T>(name: string, work: StepWork<Env, T>): StepPromise<Stored<T>>;
-  /** The same with its own `attempts`, `backoff` or `runTimeout`. */
+  /** Calls a function as a step, with its own `attempts`, `backoff` or `runTimeout`. */
   do<T>(
     name: string,
     options: StepOptions,
@@ -74,19 +126,28 @@ export interface DefinedStep<Env = unknown, M = NoMessages>
     to: To,
     ...args: To["~step.call"]["args"]
   ): To["~step.call"]["result"];
-  /** See {@linkcode Step.sleep}. */
+  /** Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory. */
   sleep(name: string, time: number | Date): StepPromise<void>;
-  /** Resolves to the oldest unread message with this name, or to `null` after `timeout` ms. */
-  waitFor<N extends keyof M & string>(
+  /** Resolves to the oldest unread message with this name or one of these names, or to `null` after `timeout` ms. */
+  waitFor<const N extends (keyof M & string) | readonly (keyof M & string)[]>(
     name: N,
     options?: WaitOptions,
-  ): StepPromise<{ readonly data: M[N] } | null>;
+  ): StepPromise<Received<M, N> | null>;
   /** Settles with the first of some steps. A wait that loses leaves its message to the next wait. Other losers go on. */
   race<Steps extends Record<string, StepPromise<unknown>>>(
     steps: Steps,
   ): Promise<
-    { [K in keyof Steps]: { name: K; value: Awaited<Steps[K]> } }[keyof Steps]
+    {
+      [K in keyof Steps]: {
+        readonly name: K;
+        readonly value: Awaited<Steps[K]>;
+      };
+    }[keyof Steps]
   >;
+  /** Returns the time at which the latest step has ended, or else the run has started, in ms since 1970. Each replay gets the same. */
+  now(): number;
+  /** Returns a number from 0 up to 1, like `Math.random()`. Each replay gets the same. It is not fit for secrets. */
+  random(): number;
 }
 
 /** The part of `define` for workflows. */

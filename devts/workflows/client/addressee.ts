@@ -13,10 +13,14 @@ import type { WorkflowContext } from "../run/context.ts";
 import type { Runner } from "../run/runner.ts";
 
 const PUBLISH_OPTIONS = { id: true, message: true } as const;
+const MESSAGE_OPTIONS = { ...PUBLISH_OPTIONS, early: true } as const;
 
 /** Returns the addressee of a workflow. `onStart` is called when the start of a run is published. */
 export function addresseeOf(
-  { scope, payloads }: Pick<WorkflowContext, "scope" | "payloads">,
+  { scope, payloads, rules }: Pick<
+    WorkflowContext,
+    "scope" | "payloads" | "rules"
+  >,
   onStart: () => void,
 ): Addressee {
   function itemOf<M extends "start" | "sendOrThrow" | typeof CHILD>(
@@ -58,8 +62,12 @@ export function addresseeOf(
       return { item, kind: "run", name: scope.name, id: String(id) };
     },
     item(what, [data, options = {}], origins) {
-      check(what, options, PUBLISH_OPTIONS);
-      const { id, message } = propertiesOf(options);
+      const { id, message, early } = propertiesOf(options);
+      check(
+        what,
+        options,
+        message === undefined ? PUBLISH_OPTIONS : MESSAGE_OPTIONS,
+      );
       const bytes = payloads.encode(data, `${what}the data`);
       if (message === undefined) {
         onStart();
@@ -69,7 +77,15 @@ export function addresseeOf(
         return itemOf(what, id ?? nonce, "start", bytes, { nonce, trace });
       }
       checkText(`${what}the name of the message`, message, 1);
-      return itemOf(what, id, "sendOrThrow", String(message), bytes);
+      const expectsRun = rules.ruleSet.checksIds && early !== true;
+      return itemOf(
+        what,
+        id,
+        "sendOrThrow",
+        String(message),
+        bytes,
+        expectsRun,
+      );
     },
   };
 }

@@ -29,10 +29,15 @@ import type { OutboxPump } from "../../work/outbox/pump.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
 import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
 import { awaitedDepth } from "../depth.ts";
-import { WorkflowError } from "../errors.ts";
-import { RESULT_OPTIONS, SEND_OPTIONS, START_OPTIONS } from "../options.ts";
-import { FILTERS, RUN } from "../rows.ts";
-import type { WorkflowContext } from "../run/context.ts";
+import { conflictOf, WorkflowError } from "../errors.ts";
+import {
+  CHECKED_SEND_OPTIONS,
+  RESULT_OPTIONS,
+  SEND_OPTIONS,
+  START_OPTIONS,
+} from "../options.ts";
+import { FILTERS, INPUT, RUN } from "../rows.ts";
+import type { Start, WorkflowContext } from "../run/context.ts";
 import type { Retried, RunEvent, Runner } from "../run/runner.ts";
 import type {
   Run,
@@ -42,7 +47,7 @@ import type {
   Workflow,
   WorkflowCounters,
 } from "../types.ts";
-import { errorOf, readValue } from "../values.ts";
+import { errorOf, isSameInput, readValue } from "../values.ts";
 import { addresseeOf } from "./addressee.ts";
 import { readRun } from "./history.ts";
 import type { RunIndex } from "./run_index.ts";
@@ -116,7 +121,8 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
       const call = async (signal?: AbortSignal): Promise<void> => {
         // A committed start with the same id comes first.
         if (id !== nonce && pump) await this.#flushFor(id);
-        await runners.get(RUN + id, signal && { signal }).start(input, origin);
+        const runner = runners.get(RUN + id, signal && { signal });
+        await this.#startOn(runner, { id, input, origin });
       };
       await (pump?.callOrInsert(call, rowsOf) ?? call());
     } else if (pump) {
@@ -127,15 +133,34 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     return id;
   }
 
+  /** Passes a start to the owner of its run, and rejects if that refuses it. */
+  async #startOn(
+    runner: Remote<Runner>,
+    { id, input, origin }: Start,
+  ): Promise<void> {
+    const { payloads, rules } = this.#context;
+    const isChecked = rules.ruleSet.checksIds && id !== origin.nonce;
+    const isAccepted = await runner.start(input, origin, isChecked);
+    if (isAccepted || !isChecked) return;
+    // An owner of 0.6.0 does not compare. Delete in 0.8.0.
+    if (isAccepted === undefined) {
+      const stored = new Map((await runner.rows(""))?.rows).get(INPUT);
+      if (!stored || isSameInput(payloads, input, stored)) return;
+    }
+    throw conflictOf(this.name, id);
+  }
+
   send(
     id: string,
     name: string,
     data?: unknown,
-    options: { readonly id?: string } = {},
+    options: { readonly id?: string; readonly early?: boolean } = {},
   ): Promise<boolean> {
     return this.#call("send to", id, [options], async (runner, what) => {
       const { scope, payloads, rules } = this.#context;
-      warnOfUnknown(scope.logger, options, SEND_OPTIONS);
+      const { checksIds } = rules.ruleSet;
+      const names = checksIds ? CHECKED_SEND_OPTIONS : SEND_OPTIONS;
+      warnOfUnknown(scope.logger, options, names);
       checkText(`${what}the name of the message`, name, 1);
       if (options.id !== undefined) {
         checkText(`${what}the id of the message`, options.id, 1);
@@ -143,6 +168,16 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
       const bytes = payloads.encode(data, `${what}the data`);
       const commit = commitOfCaller(scope);
       if (commit) await commit;
+      const expectsRun = checksIds && options.early !== true;
+      if (expectsRun && !await this.#found(id, () => runner.summary())) {
+        throw new WorkflowError(
+          id,
+          "missing",
+          `${what}there is no run ${
+            quoted(id)
+          }; check the id, or pass { early: true } if the message may come before the start, as it can if that was published`,
+        );
+      }
       const answer = await runner.send(name, bytes, options.id ?? null);
       if (answer !== "full") return answer;
       throw new WorkflowError(

@@ -7,6 +7,7 @@
 import { quoted, warnOnce } from "@devts/node/internal";
 import { type Call, isChild, isDo, messageNamesOf } from "./calls.ts";
 import type { Children } from "./children.ts";
+import type { RunRules } from "../rule_sets.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import { areRacesWatched, type Interest } from "./races.ts";
 
@@ -22,6 +23,7 @@ const ADVICE =
 export class Advice {
   readonly #context: WorkflowContext;
   readonly #run: string;
+  readonly #rules: RunRules;
   /** The latest wait for each name. */
   readonly #latest = new Map<string, Call>();
   /** For each name, a wait that has given its message to a wrapper which nothing awaits. */
@@ -31,12 +33,11 @@ export class Advice {
   /** `true` from the turn of a failed step until its children were checked, and until a cancel was reported. */
   #hasNewFailure = false;
   #mayCompensate = false;
-  /** The turn in which the function has learned of the last cancel. */
-  #cancelledIn = 0;
-  /** `true` from that turn until the function asks for a step that is not shielded. */
+  /** `true` from the turn of a cancel until the function asks for a step that is not shielded. */
   #isCancelled = false;
 
-  constructor(context: WorkflowContext, run: string) {
+  constructor(context: WorkflowContext, run: string, rules: RunRules) {
+    this.#rules = rules;
     this.#context = context;
     this.#run = run;
   }
@@ -49,7 +50,8 @@ export class Advice {
       if (!call.row) this.#warnOfIgnoredCancel(call);
     }
     for (const name of messageNamesOf(call)) {
-      const older = this.#latest.get(name)?.interest;
+      const before = this.#latest.get(name);
+      const older = before?.interest;
       const missed = this.#missed.get(name);
       this.#latest.set(name, call);
       this.#missed.delete(name);
@@ -61,6 +63,10 @@ export class Advice {
               quoted(name)
             } that has lost a race, although a newer one may have taken its message: reuse the older wait in the next race, or await it before you ask for another`,
           );
+      } else if (!this.#rules.replacesPromise) {
+        if (older?.isAwaited && before?.turn !== call.turn) {
+          this.#warnOfTwoWaits(name);
+        }
       } else if (older?.mayHaveLost) {
         this.#warnOfHabit(
           `waits for ${
@@ -91,13 +97,13 @@ export class Advice {
   /** Notes the step with whose end a turn begins. */
   settled(call: Call): void {
     const { wrapper, hasLost } = call.interest;
-    // One cancel rejects many steps. Only a step that the function has asked for since shows a further cancel.
-    if (call.row?.isCancelled && call.turn >= this.#cancelledIn) {
-      this.#cancelledIn = call.row.order ?? 0;
-      this.#isCancelled = true;
-    }
     this.#settled = call;
     if (wrapper?.hasLost && !hasLost) this.reached(wrapper);
+  }
+
+  /** Notes that the function learns of a cancel, for the `count`th time. One that lasts gets only one warning. */
+  sawCancel(count: number): void {
+    if (count === 1 || !this.#rules.cancelLasts) this.#isCancelled = true;
   }
 
   /** Notes that this end has reached a wrapper which has lost. */
@@ -179,8 +185,20 @@ export class Advice {
   }
 
   #warnOfIgnoredCancel({ name }: Call): void {
-    this.#context.counts.ignoredCancels++;
-    this.#context.log.cancelIgnored(this.#run, name);
+    const { counts, log } = this.#context;
+    counts.ignoredCancels++;
+    if (this.#rules.cancelLasts) log.stepAfterCancel(this.#run, name);
+    else log.cancelIgnored(this.#run, name);
+  }
+
+  /** The older wait may be a parallel branch, or be inside an async function that has lost a race. */
+  #warnOfTwoWaits(name: string): void {
+    if (this.#context.rules.waitOrder) return;
+    this.#warnOfHabit(
+      `waits for ${
+        quoted(name)
+      } again while an older wait for it is open, which gets the next message. If that one has lost a race, use step.race(). If both are wanted, set waitOrder: "oldest"`,
+    );
   }
 
   #warnOfMissed(name: string, { key }: Call): void {

@@ -9,6 +9,7 @@ import { uuidOf } from "../../work/attempts/receipts.ts";
 import { CHILD, type ChildRequest, type Verdict } from "../../work/children.ts";
 import { addressOfRun, type ChildRow, RETRIED, type StepRow } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
+import type { RunError } from "../types.ts";
 import { storeError } from "../values.ts";
 import { argumentsOf } from "./call_arguments.ts";
 import type { ChildCall } from "./calls.ts";
@@ -26,7 +27,7 @@ export interface Parent {
 
 type Run = Pick<
   ExecutedRun,
-  "id" | "origin" | "store" | "outbox" | "hasChildren"
+  "id" | "origin" | "store" | "outbox" | "hasChildren" | "ruleSet"
 >;
 
 /** Returns the item that asks for the answer of a step, cancels its child, or gives that a verdict. */
@@ -64,16 +65,20 @@ export class Children {
   readonly #context: WorkflowContext;
   readonly #run: Run;
   readonly #journal: Pick<Journal, "change" | "end">;
+  readonly #fail: (error: RunError) => void;
   readonly #unstarted = new Fifo<ChildCall>();
   /** The steps that lack their answers, by their rows, and those of them that `cancel` can still reach. */
   readonly #awaited = new Map<string, ChildCall>();
   readonly #cancellable = new Set<ChildCall>();
 
+  /** `fail` fails the run. */
   constructor(
     context: WorkflowContext,
     run: Run,
     journal: Pick<Journal, "change" | "end">,
+    fail: (error: RunError) => void,
   ) {
+    this.#fail = fail;
     this.#context = context;
     this.#run = run;
     this.#journal = journal;
@@ -178,6 +183,11 @@ export class Children {
       return true;
     } catch (error) {
       this.take(call.key);
+      if (this.#run.ruleSet.wrongCallFails) {
+        this.#unstarted.clear();
+        this.#fail(storeError(error));
+        return false;
+      }
       this.#context.attempts.add("failed", 0);
       this.#context.log.childRefused(id, call, error);
       this.#journal.end(call, {

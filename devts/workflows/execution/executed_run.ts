@@ -1,7 +1,8 @@
 /** The interface between an execution and the object of its run. Each part of the execution picks the members that it uses. */
 import type { KeyStore, ObjectContext } from "@devts/node/objects/internal";
 import type { Published } from "../../work/attempts/published.ts";
-import type { Origin, StoredValue } from "../rows.ts";
+import type { Head, Origin, StoredValue } from "../rows.ts";
+import type { RuleSet } from "../rule_sets.ts";
 import type { Inbox } from "../run/inbox.ts";
 import type { OwnSteps } from "../run/own_steps.ts";
 import type { RemoteSteps } from "../run/remote_steps.ts";
@@ -19,7 +20,8 @@ export interface Outcome {
 /** The run, as its execution uses it. */
 export interface ExecutedRun {
   readonly id: string;
-  readonly origin: Origin;
+  readonly origin: Origin & Pick<Head, "started">;
+  readonly ruleSet: RuleSet;
   readonly store: KeyStore;
   readonly inbox: Inbox;
   readonly epoch: number;
@@ -41,6 +43,8 @@ export interface ExecutedRun {
   isLeaving(): boolean;
   /** Returns true from `cancel` until `told`. */
   isCancelling(): boolean;
+  /** Repeats the `cancel` of the run. */
+  cancelAgain(): void;
   /** Returns true if the run has lost several servers without progress. */
   isSuspect(): boolean;
   /** Stores that the open steps were rejected. */

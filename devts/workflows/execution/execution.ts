@@ -15,10 +15,11 @@
  *
  * - An aborted run is cancelled if its function has thrown the error of a cancel. Otherwise, it has failed.
  * - A **mistake** is an error that the function cannot catch: it uses `step` outside a turn, awaits something that is no
- *   step, reaches a result that could not be stored, or exceeds a limit of the history.
+ *   step, reaches a result that could not be stored, or exceeds a limit of the history. `../rule_sets.ts` adds others.
  * - A run never ends while a `do` runs, here or on an earlier owner, or before it has repeated those that a crash has
  *   interrupted. Open sleeps, waits and children do not delay its end.
- * - `cancel` does not end a run. It rejects the open steps, and the function decides what follows.
+ * - `cancel` does not end a run. It rejects the open steps, and the function decides what follows. A cancel that
+ *   **lasts** is repeated for each further step that is not shielded, and a run that returns after it is cancelled.
  * - While the history has a step that the function has not asked for, the run neither begins a step nor ends. It is
  *   **blocked**: only this execution ends, and a later one tries again.
  *
@@ -106,15 +107,20 @@ export class Execution {
   constructor(context: WorkflowContext, run: ExecutedRun) {
     this.#context = context;
     this.#run = run;
-    const advice = this.#advice = new Advice(context, run.id);
+    const advice = this.#advice = new Advice(context, run.id, run.ruleSet);
     const replay = this.#replay = new Replay(run.store);
     const journal = this.#journal = new Journal(context, run, replay);
     const readers = this.#readers = new Readers(
       run.inbox,
-      context.rules.waitOrder,
+      context.rules.waitOrder ?? run.ruleSet.waitOrder,
     );
     const waits = new Waits(readers);
-    const children = this.#children = new Children(context, run, journal);
+    const children = this.#children = new Children(
+      context,
+      run,
+      journal,
+      (error) => this.#fail(error),
+    );
     const resume = (): void => this.#resume?.();
     const attempts = new Attempts(context, run, journal, waits, resume);
     this.#attempts = attempts;
@@ -240,6 +246,11 @@ export class Execution {
     return hasWork ? null : this.#outcome;
   }
 
+  /** `true` once a cancel that lasts has rejected a step. The history shows that, also after a crash or a retry. */
+  get #staysCancelled(): boolean {
+    return this.#run.ruleSet.cancelLasts && this.#journal.hasCancelled;
+  }
+
   get #hasTurn(): boolean {
     if (this.#role === "stopped") return false;
     const { name } = this.#state;
@@ -263,7 +274,7 @@ export class Execution {
     const name = outcome.state === "done" ? "returned" : "aborted";
     this.#state = { name, outcome };
     // If the run moves, its next owner can end it with this result, unless there are children left to start.
-    const value = this.#finalOutcome?.value;
+    const value = !this.#staysCancelled && this.#finalOutcome?.value;
     if (value && !this.#children.hasUnstarted) {
       this.#run.own.conclude(this.#invocation.turn, value);
     }
@@ -301,8 +312,12 @@ export class Execution {
     }
     if (this.#state.name === "running") {
       this.#advice.checkAbandoned(this.#children);
+      this.#invocation.checkWaits();
     }
     const outcome = this.#finalOutcome;
+    if (this.#staysCancelled && !outcome && !this.#scheduler.isShielded) {
+      this.#run.cancelAgain();
+    }
     const isCancelling = this.#run.isCancelling() &&
       !this.#scheduler.isShielded;
     if (!outcome && !isCancelling) return this.#work();
@@ -321,7 +336,10 @@ export class Execution {
   /** Begins the steps that can. */
   #work(): Next {
     const hasReturned = this.#state.name === "returned";
-    this.#scheduler.begin(hasReturned, () => this.#checkSize());
+    this.#scheduler.begin(
+      hasReturned,
+      () => !this.hasFailed && this.#checkSize(),
+    );
     // A server that drains starts no step, so the next owner must continue at once.
     const isLeft = this.#attempts.hasReady && this.#attempts.underWay === 0;
     return this.#wait(
@@ -337,6 +355,7 @@ export class Execution {
     if (isStill && !this.#children.holdsCancel) {
       this.#scheduler.rejectOpen();
       this.#run.told();
+      if (this.#staysCancelled) this.#checkCancels();
     }
     return this.#wait(Infinity);
   }
@@ -345,13 +364,15 @@ export class Execution {
   #end(outcome: Outcome): Next {
     if (this.#journal.hasUnsaved) return { name: "again" };
     if (this.#attempts.underWay > 0) return { name: "pause", until: Infinity };
-    if (outcome.state === "done") {
-      // A call that the function has not awaited is still made, as a `do` is.
-      const started = this.#children.start(true);
-      for (const call of started) this.#advice.notAwaited(call);
-      this.#journal.save();
-    }
-    return { name: "end", outcome };
+    if (outcome.state !== "done") return { name: "end", outcome };
+    if (this.#staysCancelled) this.#children.clear();
+    // A call that the function has not awaited is still made, as a `do` is.
+    const started = this.#children.start(true);
+    for (const call of started) this.#advice.notAwaited(call);
+    this.#journal.save();
+    if (this.hasFailed) return { name: "again" };
+    if (!this.#staysCancelled) return { name: "end", outcome };
+    return { name: "end", outcome: { state: "cancelled" } };
   }
 
   /** Decides how a run waits that has done all it can until a time. */
@@ -376,6 +397,15 @@ export class Execution {
     if (!attempts.hasInterrupted) return true;
     if (!run.isLeaving()) attempts.repeatInterrupted(run.isCancelling());
     return attempts.underWay > 0;
+  }
+
+  /** Aborts a run whose loop catches each cancel. If the loop is only long, each retry lets it go on for as long again. */
+  #checkCancels(): void {
+    const count = this.#invocation.cancels + 1;
+    if (count % this.#context.rules.maxCancels > 0) return;
+    const message =
+      `the run is cancelled, but its function has asked for further steps ${count} times: leave the loop if a step rejects with an AbortError`;
+    this.#fail({ name: "RangeError", message });
   }
 
   /** Returns true if the history may grow. Otherwise, it aborts the run. */

@@ -5,7 +5,7 @@
 import { callHandler, quoted, withClass } from "@devts/node/internal";
 import { PermanentError } from "../../work/attempts/errors.ts";
 import { hasFailed, INPUT, keptBy, STEP, type StepRow } from "../rows.ts";
-import type { WorkflowContext } from "../run/context.ts";
+import type { Controls, WorkflowContext } from "../run/context.ts";
 import type { RunError, Step } from "../types.ts";
 import {
   errorOf,
@@ -26,9 +26,11 @@ import {
 import type { ExecutedRun, Outcome } from "./executed_run.ts";
 import type { Journal } from "./journal.ts";
 import type { KeyedRow } from "./patches.ts";
-import { Races } from "./races.ts";
+import { PlainRaces } from "./plain_races.ts";
+import { type Interest, Races } from "./races.ts";
 import type { Readers } from "./readers.ts";
 import type { Replay } from "./replay.ts";
+import { StableValues } from "./stable_values.ts";
 import { Turns } from "./turns.ts";
 
 export const ONLY_STEPS: RunError = {
@@ -39,7 +41,10 @@ export const ONLY_STEPS: RunError = {
 
 /** The parts that an invocation works with. */
 export interface InvocationParts {
-  readonly run: Pick<ExecutedRun, "id" | "store" | "own">;
+  readonly run: Pick<
+    ExecutedRun,
+    "id" | "origin" | "ruleSet" | "store" | "own"
+  >;
   readonly replay: Replay;
   readonly journal: Pick<Journal, "nextEnd" | "change" | "progress">;
   readonly readers: Pick<Readers, "keep">;
@@ -65,6 +70,8 @@ export class Invocation {
   readonly #invoker: Invoker;
   readonly #turns: Turns;
   readonly #races: Races;
+  readonly #plainRaces = new PlainRaces();
+  readonly #values: StableValues;
   readonly #copies: ArgumentCopies;
   /** The errors that `cancel` has caused. */
   readonly #cancellations = new WeakSet<object>();
@@ -79,6 +86,11 @@ export class Invocation {
   #lastFollowed = -1;
   /** `true` once the function has reached a step whose result is lost. */
   #hasLostResult = false;
+  /** `true` once it has used `step` wrongly. The history must not get the steps that follow. */
+  #hasMisused = false;
+  #cancels = 0;
+  /** The turn in which it has learned of the last cancel. */
+  #cancelledIn = 0;
 
   constructor(
     context: WorkflowContext,
@@ -90,6 +102,7 @@ export class Invocation {
     this.#parts = parts;
     this.#invoker = invoker;
     this.#races = new Races((loser) => advice.reached(loser));
+    this.#values = new StableValues(run.origin);
     this.#copies = new ArgumentCopies(context.payloads, context.rules.maxBytes);
     this.#turns = new Turns(context.scope.clock, {
       // The run goes on, as its function may still await the promise.
@@ -97,13 +110,24 @@ export class Invocation {
         if (this.#isCancellation(reason)) return;
         context.log.unhandledRejection(run.id, reason);
       },
-      drew: (source) => advice.drew(source),
+      read: (kind, source) => this.#read(kind, source),
     });
   }
 
   /** The `order` of the last end that the function has seen; 0 in its first turn. */
   get turn(): number {
     return this.#turn;
+  }
+
+  /** Number of cancels that the function has seen. */
+  get cancels(): number {
+    return this.#cancels;
+  }
+
+  /** Fails the run if a wait that the function has left behind would swallow a message. Call it between turns. */
+  checkWaits(): void {
+    const error = this.#plainRaces.check();
+    if (error) this.#invoker.fail(error);
   }
 
   /** Calls `task` up to `count` times, each in a task of the event loop. It may call `start` or `settleNext` once. */
@@ -115,15 +139,19 @@ export class Invocation {
   async start(): Promise<void> {
     const { run, payloads } = this.#context;
     const { store } = this.#parts.run;
-    this.#turns.begin();
-    this.#races.beginTurn();
+    this.#beginTurn();
     let outcome: Outcome;
     try {
       const bytes = store.get<Uint8Array>(INPUT) ?? new Uint8Array();
       const step = { ...this.#stepOf(false), shielded: this.#stepOf(true) };
       // The `start` of the workflow has checked the type of the input.
       const input = readValue(payloads, { bytes }) as never;
-      const result: unknown = await callHandler(run, step, input);
+      const result: unknown = await callHandler(
+        run,
+        step,
+        input,
+        this.#controls(),
+      );
       const value = storeValue(payloads, result, "The result of the run");
       outcome = { state: "done", value };
     } catch (error) {
@@ -141,10 +169,17 @@ export class Invocation {
     const next = journal.nextEnd();
     if (!next) return;
     const [call, row] = next;
-    this.#turns.begin();
-    this.#races.beginTurn(call.interest);
+    this.#beginTurn(call.interest);
     this.#turn = row.order ?? 0;
     advice.settled(call);
+    this.#plainRaces.settled(call);
+    // No code sees the end of a loser, and another wait can undo it.
+    if (!call.interest.hasLost) this.#values.settled(call.key, row);
+    // One cancel rejects many steps. Only a step that the function has asked for since shows a further cancel.
+    if (row.isCancelled && call.turn >= this.#cancelledIn) {
+      this.#cancelledIn = this.#turn;
+      advice.sawCancel(++this.#cancels);
+    }
     if (isChild(call)) this.#copies.delete(call);
     const kept = call.interest.hasLost && keptBy(row);
     if (kept) {
@@ -179,6 +214,12 @@ export class Invocation {
     return this.#handledCalls.splice(0);
   }
 
+  #beginTurn(settled?: Interest): void {
+    this.#turns.begin();
+    if (this.#parts.run.ruleSet.replacesPromise) this.#races.beginTurn(settled);
+    else this.#races.beginPlainTurn();
+  }
+
   #resolve(call: Call, row: StepRow): void {
     // A replay does not repeat a use inside a step, so the history must show it.
     if (row.kept) this.#parts.journal.change(call, { kept: undefined });
@@ -210,6 +251,42 @@ export class Invocation {
       patched: (name, isRetired) => this.#patched(name, isRetired),
       progress: (value) => this.#report(value),
     });
+  }
+
+  #controls(): Controls {
+    const inTurn = <T>(method: string, use: () => T): T => {
+      if (this.#turns.isActive) return use();
+      throw new TypeError(
+        `Cannot use step.${method}() inside a step, or after awaiting something that is not a step: call it in the function of the workflow, and pass its result on`,
+      );
+    };
+    return {
+      race: (steps) => inTurn("race", () => this.#races.race(steps)),
+      now: () => inTurn("now", () => this.#values.now()),
+      random: () => inTurn("random", () => this.#values.random()),
+      fail: (error) => {
+        const { promise, reject } = Promise.withResolvers<never>();
+        promise.catch(() => {});
+        this.#misused(error);
+        this.#rejectSoon(reject, error);
+        return promise;
+      },
+    };
+  }
+
+  #misused(error: unknown): void {
+    this.#hasMisused = true;
+    this.#invoker.fail(storeError(error));
+  }
+
+  /** Takes a read of the time or of randomness that the test clock has seen in a turn. */
+  #read(kind: "now" | "random", source: string): void {
+    const { run, advice } = this.#parts;
+    if (run.ruleSet.checksDeterminism) {
+      const message =
+        `the function calls ${source} outside a step, so each replay gets another value: use step.${kind}(), or move the call into step.do(). That includes a logger that stamps its lines, which each replay would repeat`;
+      this.#misused(new TypeError(message));
+    } else if (kind === "random") advice.drew(source);
   }
 
   #ask(name: string, request: Request, isShielded: boolean): Promise<never> {
@@ -247,7 +324,8 @@ export class Invocation {
     } as Call;
     advice.asked(call);
     if (!replay.match(call)) return promise;
-    if (isFirst && !row) run.own.follow(turn, call);
+    if (!run.ruleSet.replacesPromise) this.#plainRaces.asked(call, promise);
+    if (isFirst && !row && !this.#hasMisused) run.own.follow(turn, call);
     const mayStart = isChild(call) && row?.order === undefined;
     if (mayStart && !this.#copies.add(call)) advice.notCopied();
     this.#invoker.asked(call);
@@ -300,7 +378,7 @@ export class Invocation {
   }
 
   /** Rejects a refused step, so that `finally` frees what the function holds. A loop that catches this must still end. */
-  #rejectSoon(reject: (error: Error) => void, error: Error): void {
+  #rejectSoon(reject: (error: unknown) => void, error: unknown): void {
     if (++this.#refused > this.#context.rules.maxSteps) return;
     this.#turns.batch(1, () => reject(error));
   }

@@ -23,6 +23,7 @@ export class Journal {
   readonly #patches: Patches;
   readonly #open = new Set<Call>();
   #openWork = 0;
+  #hasCancelled = false;
   /** The ends that the function has not seen yet. */
   readonly #ended = new TinyQueue<End>(
     [],
@@ -56,6 +57,11 @@ export class Journal {
     return this.#openWork > 0;
   }
 
+  /** `true` if a cancel has rejected a step, in this execution or an earlier one. */
+  get hasCancelled(): boolean {
+    return this.#hasCancelled;
+  }
+
   /** Number of ends that the function has not seen yet. */
   get unseen(): number {
     return this.#ended.length;
@@ -78,6 +84,7 @@ export class Journal {
   /** Adds a step in the state of its row. Returns true if it is open. */
   add(call: Call): boolean {
     if (call.row?.order !== undefined) {
+      if (call.row.isCancelled) this.#hasCancelled = true;
       this.#ended.push([call, call.row]);
       return false;
     }
@@ -119,6 +126,7 @@ export class Journal {
     const ended = this.#wallClock();
     const order = ++this.#lastOrder;
     const row = this.change(call, { ...changes, ended, order });
+    if (row.isCancelled) this.#hasCancelled = true;
     if (attempt?.items) this.#published.push(attempt.items);
     this.#ended.push([call, row]);
     this.delete(call);

@@ -8,9 +8,12 @@
  * A **wrapper** is an argument of a race that is no step, such as the result of `then` or of an async function. Which
  * steps it awaits is a guess. That may order waits and cause warnings, but must never withhold a message or a cancel.
  *
+ * Under the safe rules, nothing is replaced and there are no wrappers: only `step.race` is a race.
+ *
  * Callbacks run in the same order as with plain promises, so stored histories replay alike.
  */
-import { isPromiseReplaced } from "@devts/node/internal";
+import { isPromise, isPromiseReplaced, isRecord } from "@devts/node/internal";
+import { noteThen, noteUse, notingLosers } from "./plain_races.ts";
 
 /** For each method of `Promise`, the states in which one argument makes the others lose. */
 const METHODS = [
@@ -64,6 +67,11 @@ export class Interest {
       this.state === "pending" && this.wrapper?.hasLost === true;
   }
 
+  /** `true` if it is pending, and code outside of a known race would see it settle. */
+  get isAwaited(): boolean {
+    return this.#awaitedAt > 0 && this.state === "pending";
+  }
+
   /** Returns true if the function has set a newer promise aside unused, and has then awaited this one. */
   isAwaitedBefore(newer: Interest): boolean {
     const isUnused = newer.#awaitedAt === 0 && !newer.#wasRaced;
@@ -92,6 +100,7 @@ class WatchedPromise<T> extends Promise<T> {
     Object.defineProperty(this.prototype, "constructor", {
       get(this: object): unknown {
         if (this !== inspected && !isRacing) interests.get(this)?.use(false);
+        noteUse(this);
         // With another class, `await` would take further microtasks.
         return Promise;
       },
@@ -103,7 +112,11 @@ class WatchedPromise<T> extends Promise<T> {
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
     onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    const next = super.then(onValue, onError ?? rethrow);
+    const next = super.then(
+      onValue && notingLosers(onValue),
+      notingLosers(onError ?? rethrow),
+    );
+    noteThen(this, next, [onValue, onError]);
     Reflect.setPrototypeOf(next, WatchedPromise.prototype);
     return next;
   }
@@ -121,6 +134,10 @@ class WatchedPromise<T> extends Promise<T> {
 
 function rethrow(reason: unknown): never {
   throw reason;
+}
+
+function isStepPromise(value: unknown): value is Promise<unknown> {
+  return isPromise(value) && interests.get(value)?.isStep === true;
 }
 
 function watch(promise: Promise<unknown>, isStep: boolean): Interest {
@@ -155,6 +172,38 @@ export class Races {
     this.#wrapper = settled?.wrapper;
   }
 
+  /** Begins a turn in which `Promise` has its own methods. */
+  beginPlainTurn(): void {
+    if (current) unwatchRaces();
+    this.#steps = [];
+  }
+
+  /** Implements `step.race`. */
+  race(steps: unknown): Promise<{ name: string; value: unknown }> {
+    const entries = isRecord(steps) ? Object.entries(steps) : [];
+    const promises = entries.map(([, promise]) => promise);
+    if (promises.length === 0 || !promises.every(isStepPromise)) {
+      throw new TypeError(
+        'Cannot use step.race(): pass steps themselves by name, as in { paid: step.waitFor("paid") }, without await, then() or an async function around them',
+      );
+    }
+    // A promise of another class would not report that the function awaits it later.
+    for (const one of promises) {
+      if (!(one instanceof WatchedPromise)) interests.get(one)?.use(false);
+    }
+    const first = Promise.withResolvers<{ name: string; value: unknown }>();
+    for (const promise of this.enter(promises, ["resolved", "rejected"])) {
+      const [name = ""] = entries.shift() ?? [];
+      promise.then(
+        (value) => first.resolve({ name, value }),
+        (error) => first.reject(error),
+      );
+    }
+    // As with a step, the function may await it only after it has failed.
+    first.promise.catch(() => {});
+    return first.promise;
+  }
+
   watchStep(promise: Promise<unknown>): Interest {
     const interest = watch(promise, true);
     interest.wrapper = this.#wrapper;
@@ -166,7 +215,7 @@ export class Races {
   *enter(
     values: Iterable<unknown>,
     deciding: readonly Interest["state"][],
-  ): Iterable<unknown> {
+  ): Iterable<Promise<unknown>> {
     const entrants: Interest[] = [];
     const wrappers: Interest[] = [];
     let hasWinner = false;

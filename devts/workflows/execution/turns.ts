@@ -18,8 +18,8 @@ const MAX_TURNS = 100;
 /** Learns what the function does in its turns, apart from its steps. */
 export interface TurnObserver {
   readonly unhandled: (reason: unknown) => void;
-  /** Is called for each random value, but only under the test clock. */
-  readonly drew: (source: string) => void;
+  /** Is called for each read of the time or of randomness, but only under the test clock. */
+  readonly read: typeof TEST_TIME.onRead;
 }
 
 export class Turns {
@@ -48,7 +48,7 @@ export class Turns {
         this.#clock.soon(() => {
           endTurns();
           unwatchRaces();
-          TEST_TIME.onRandom = null;
+          TEST_TIME.onRead = null;
           this.#isActive = false;
           resolve();
         });
@@ -59,6 +59,6 @@ export class Turns {
   /** Makes a turn of the running task of a batch. */
   begin(): void {
     this.#isActive = true;
-    TEST_TIME.onRandom = this.#observer.drew;
+    TEST_TIME.onRead = this.#observer.read;
   }
 }

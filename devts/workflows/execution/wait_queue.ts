@@ -2,15 +2,15 @@
  * Chooses which of the open waits for one name gets the next message. The history stores that choice, so a replay does
  * not depend on these rules.
  *
- * By default, the wait of the latest turn comes first, as the function may have left older ones behind in a way that a
+ * In the order `latest`, the wait of the latest turn comes first, as the function may have left older ones behind in a way that a
  * run cannot see. The exception is a function that sets that wait aside, and then awaits the oldest one.
  */
 import TinyQueue from "tinyqueue";
-import type { WorkflowRules } from "../options.ts";
+import type { RunRules } from "../rule_sets.ts";
 import type { Call } from "./calls.ts";
 import type { Interest } from "./races.ts";
 
-export type WaitOrder = WorkflowRules["waitOrder"];
+export type WaitOrder = RunRules["waitOrder"];
 
 export interface Wait {
   readonly call: Call;
