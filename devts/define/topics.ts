@@ -36,6 +36,10 @@ export interface TopicDefinition<T, I = T>
   extends Definition<Topic<T, I>, unknown> {
   /** The signature of `publish` for it. */
   readonly "~publish": Use<WithData<I, Omit<PublishOptions, "expect">>, void>;
+  /** Makes the compiler explain why `step.call` refuses it. */
+  readonly "~step.call": {
+    "a topic has no result: publish to it inside step.do": never;
+  };
   /** The data that its consumers get. */
   readonly "~message": T;
 }

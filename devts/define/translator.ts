@@ -69,8 +69,9 @@ export class Translator {
 
   /** @throws {TypeError} If a verb has got `at(key)` since the last check, but no method. That would do nothing. */
   checkFinished(): void {
-    const [mistake] = this.#unfinished ?? [];
-    this.#unfinished?.clear();
+    if (!this.#unfinished) return;
+    const [mistake] = this.#unfinished;
+    this.#unfinished.clear();
     if (mistake) throw new TypeError(`${mistake()}; no method was called`);
   }
 

@@ -2,11 +2,12 @@
 import { assert, assertEquals, assertLess, assertMatch } from "@std/assert";
 import * as objectParts from "@devts/node/objects";
 import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
-import { jobs } from "../../jobs/mod.ts";
+import { define, mount } from "../../define/mod.ts";
+import { type Jobs, jobs } from "../../jobs/mod.ts";
 import { topic } from "../../topics/mod.ts";
 import { workflow } from "../../workflows/mod.ts";
 import { type PromiseName, testWork } from "./_suite.ts";
-import { type Feature, World } from "./_world.ts";
+import { type Feature, type Handle, type Handler, World } from "./_world.ts";
 
 function queueOf(create: typeof jobs): Feature {
   return (node, options, rules, handler, name = "work") => {
@@ -15,18 +16,38 @@ function queueOf(create: typeof jobs): Feature {
       create<string, unknown>({ ...options, ...rules }),
     );
     if (handler) queue.work(handler);
-    return {
-      ready: queue.ready,
-      reported: { kind: "job" },
-      submit: (id) => queue.add(id, { id }),
-      isIdle: () =>
-        queue.counts().then((all) => all.waiting + all.running === 0),
-      failed: () => Array.fromAsync(queue.list("failed"), ({ id }) => id),
-      retry: (id) => queue.retry(id),
-      work: (handler) => queue.work(handler),
-    };
+    return handleOfQueue(queue);
   };
 }
+
+function handleOfQueue(queue: Jobs<string, unknown>): Handle {
+  return {
+    ready: queue.ready,
+    reported: { kind: "job" },
+    submit: (id) => queue.add(id, { id }),
+    isIdle: () => queue.counts().then((all) => all.waiting + all.running === 0),
+    failed: () => Array.fromAsync(queue.list("failed"), ({ id }) => id),
+    retry: (id) => queue.retry(id),
+    work: (handler) => queue.work(handler),
+  };
+}
+
+const definedQueue: Feature = (
+  node,
+  options,
+  rules,
+  handler,
+  name = "work",
+) => {
+  const { queue } = mount(node, {
+    queue: define.jobs<string, unknown>(
+      name,
+      (item, context) => handler?.(item, context),
+      { ...options, ...rules },
+    ),
+  }, { work: handler !== null });
+  return handleOfQueue(queue);
+};
 
 function consumerOf(create: typeof topic): Feature {
   return (node, options, rules, handler, name = "work") => {
@@ -194,6 +215,19 @@ testWork("jobs", {
       "{ ...job, wasStopped: true }",
     ],
   ]),
+});
+
+testWork("defined jobs", { feature: definedQueue, faults: [] });
+
+Deno.test("a defined job that hangs is retried after ten minutes", async () => {
+  const hang: Handler = (_, { attempt }) =>
+    attempt === 1 && new Promise(() => {});
+  const world = await World.start(definedQueue, () => hang);
+  await world.submit("a");
+  await world.clock.pass(590_000);
+  assertEquals(world.calls.length, 1);
+  await world.clock.pass(20_000);
+  assertEquals(world.calls.length, 2);
 });
 
 testWork("consumers", {

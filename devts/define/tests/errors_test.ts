@@ -1,0 +1,153 @@
+import { KeyedObject, objects } from "@devts/node/objects";
+import {
+  assert,
+  assertEquals,
+  assertInstanceOf,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
+import { DefinedObject, PermanentError } from "../mod.ts";
+import { define, HOUR } from "./_shop.ts";
+import { testDefined } from "./_world.ts";
+
+class SoldOut extends Error {
+  readonly left = 2;
+  advice(): string {
+    return `order ${this.left}`;
+  }
+}
+/** Its errors have the name of its base class. */
+class Declined extends PermanentError {}
+const CLASSES = {
+  SoldOut,
+  Declined,
+  subclass: class Discontinued extends SoldOut {},
+  namesake: class SoldOut extends Error {},
+  undeclared: class Closed extends Error {},
+};
+type Kind = keyof typeof CLASSES;
+
+function fail(kind: Kind): void {
+  throw new CLASSES[kind]("no");
+}
+
+const errors = define.errors({ SoldOut, Declined });
+const things = define.objects(
+  "things",
+  class Thing extends DefinedObject {
+    fail(kind: Kind): void {
+      fail(kind);
+    }
+  },
+);
+const job = define.jobs("job", fail, { attempts: 1 });
+const child = define.workflow(
+  "child",
+  (step, kind: Kind) => step.call("fail", things.at("x")).fail(kind),
+);
+const features = { things, job, child, errors };
+
+testDefined(
+  "a caller gets the declared class of an error, with its fields and methods",
+  async ({ start }) => {
+    const { app } = await start(features);
+    const error = await assertRejects(
+      () => app.things.get("x").fail("SoldOut"),
+      SoldOut,
+      "no",
+    );
+    assertEquals(error.advice(), "order 2");
+    for (
+      const result of [
+        async () => app.job.result(await app.job.add("Declined")),
+        async () => app.child.result(await app.child.start("Declined")),
+      ]
+    ) assertInstanceOf((await assertRejects(result, Error)).cause, Declined);
+  },
+);
+
+for (
+  const [kind, expected] of [["SoldOut", "SoldOut"], ["Declined", "Declined"], [
+    "subclass",
+    "SoldOut",
+  ], ["namesake", "Error"]] as const
+) {
+  testDefined(
+    `a run gets the error "${kind}" as ${expected} from each kind of step, also in a replay`,
+    async ({ clock, start }) => {
+      const nameOf = (error: unknown): unknown => error?.constructor.name;
+      const flow = define.workflow("flow", async (step) => {
+        const names = await Promise.all([
+          step.call("method", things.at("x")).fail(kind).catch(nameOf),
+          step.call("job", job, kind).catch(nameOf),
+          step.call("child", child, kind).catch(nameOf),
+          step.do("own", () => fail(kind)).catch(nameOf),
+          step.do("read", ({ read }) => read(things.at("x")).fail(kind)).catch(
+            nameOf,
+          ),
+          step.do("value", (): Error => new CLASSES[kind]("no")).then(nameOf),
+          step.do("cause", () => {
+            throw new Error("outer", { cause: new CLASSES[kind]("no") });
+          }).catch(({ cause }: Error) => nameOf(cause)),
+        ]);
+        const first = await step.do("first", () => names);
+        await step.sleep("pause", HOUR);
+        return [...first, ...names];
+      }, { attempts: 1 });
+      const { app } = await start({ ...features, flow });
+      const id = await app.flow.start();
+      await clock.advance(2 * HOUR);
+      assertEquals(await app.flow.result(id), Array(14).fill(expected));
+      assert(app.flow.counters.replays > 0);
+    },
+  );
+}
+
+testDefined(
+  "the log names an error class that is not declared, once",
+  async ({ start, warnings }) => {
+    const { app } = await start(features);
+    for (const kind of ["undeclared", "undeclared", "SoldOut"] as const) {
+      await assertRejects(() => app.things.get("x").fail(kind));
+    }
+    assertEquals(warnings.length, 1);
+    assertStringIncludes(
+      warnings.join(),
+      '"Closed" has arrived without its class',
+    );
+  },
+);
+
+testDefined(
+  "declared errors change nothing for other nodes, or for features that are not defined",
+  async ({ start }) => {
+    const plain = define.use(
+      "plain",
+      objects(
+        class Plain extends KeyedObject {
+          fail(kind: Kind): void {
+            fail(kind);
+          }
+        },
+      ),
+    );
+    const [a, b] = [await start({ errors, plain }), await start({ things })];
+    for (const object of [a.app.plain.get("x"), b.app.things.get("x")]) {
+      const error = await assertRejects(() => object.fail("SoldOut"), Error);
+      assertEquals(error.name, "SoldOut");
+      assertEquals(error.constructor, Error);
+    }
+  },
+);
+
+Deno.test("define.errors() refuses what it could not recognize", () => {
+  assertThrows(() => define.errors([SoldOut]), TypeError, "pass an object");
+  assertThrows(
+    () => define.errors({ TimeoutError: SoldOut }),
+    TypeError,
+    "choose another key",
+  );
+  // @ts-expect-error: a mistake in JavaScript
+  assertThrows(() => define.errors({ Map }), TypeError, "extends Error");
+});
