@@ -1,5 +1,10 @@
 /** Programs that compile with the types of released versions. Only the compiler checks them. */
-import { KeyedObject } from "@devts/devts/objects";
+import type { Effects, Jobs } from "@devts/devts/jobs";
+import {
+  KeyedObject,
+  type Remote,
+  type RemoteMethod,
+} from "@devts/devts/objects";
 import type { Step } from "@devts/devts/workflows";
 import type { Node } from "@devts/node";
 
@@ -83,3 +88,34 @@ export class Serial extends KeyedObject {
     return Promise.all([() => 1, () => 2].map(this.exclusive, this));
   }
 }
+
+/** A class can have its own `publish`, and only that is a remote method. */
+export class Blog extends KeyedObject {
+  publish(title: string): string {
+    return title;
+  }
+}
+
+export class Author extends KeyedObject {
+  write(blog: Remote<Blog>, mails: Jobs<string, void>): Promise<string> {
+    this.publish(blog, "publish", "Tea");
+    this.publish<[Jobs<string, void>, string]>(mails, "ada");
+    return blog.publish("Tea");
+  }
+  forward(...args: Parameters<KeyedObject["publish"]>): void {
+    this.publish(...args);
+    this.publish.apply(this, args);
+  }
+}
+
+export const remoteMethods: Record<RemoteMethod<Author>, 1> = {
+  write: 1,
+  forward: 1,
+};
+export const fakes: Effects["publish"][] = [
+  () => {},
+  (..._args: unknown[]) => {},
+  (..._args: never[]) => {},
+  (_to: Jobs<string, void>, _data: string) => {},
+  (..._args: Parameters<Effects["publish"]>) => {},
+];

@@ -56,6 +56,20 @@ export type RunArguments<To> = [
 ];
 
 /**
+ * The arguments that the target among the arguments `A` takes. Without a call it is `never`, by which `RemoteMethod`
+ * knows the inherited method. The first branch only lets the compiler infer `A`.
+ */
+export type ExpectedArguments<A extends unknown[]> = A extends never ? A
+  : unknown extends A[0] ? never
+  : A[0] extends PublishTarget ? PublishArguments<A[0]>
+  : A[0] extends RunArguments<unknown>[0] ? RunArguments<A[0]>
+  : A[0] extends { readonly ready: Promise<unknown> }
+    ? [to: "a queue, a topic, a workflow or objects.get(key)", ...unknown[]]
+  : A["length"] extends CallArguments<A[0], A[1]>["length"]
+    ? CallArguments<A[0], A[1]>
+  : [to: "the method takes another number of arguments", ...unknown[]];
+
+/**
  * Gives objects the method `publish`. Classes may have a method of that name for another purpose, with any
  * signature and without `override`. The compiler allows that if the method is overloaded, and abstract in one of
  * two base types.
@@ -76,8 +90,8 @@ export interface Publisher {
   publish<const A extends CallArguments<A[0], A[1]>>(...args: A): void;
   /** Starts a run in the same way, or sends it a message: `publish(orders, data, { id, message: "paid" })`. */
   publish<A extends RunArguments<A[0]>>(...args: A): void;
-  /** Cannot be called. */
-  publish(...args: never): void;
+  /** Takes no further calls. The compiler reports only the last overload, so this one names the mistake. */
+  publish<const A extends unknown[]>(...args: ExpectedArguments<A>): void;
 }
 
 /** See {@linkcode Publisher}. */
@@ -88,6 +102,8 @@ export declare abstract class AbstractPublisher {
   abstract publish<const A extends CallArguments<A[0], A[1]>>(...args: A): void;
   /** See {@linkcode Publisher.publish}. */
   abstract publish<A extends RunArguments<A[0]>>(...args: A): void;
-  /** Cannot be called. */
-  abstract publish(...args: never): void;
+  /** See {@linkcode Publisher.publish}. */
+  abstract publish<const A extends unknown[]>(
+    ...args: ExpectedArguments<A>
+  ): void;
 }

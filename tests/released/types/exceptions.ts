@@ -25,4 +25,10 @@ export const HARMLESS: readonly Harmless[] = [
     reason:
       "An override that takes only a function still compiles, and devts never calls it.",
   },
+  {
+    lines:
+      /^(?:Effects|KeyedObject|LogObject)\.publish(?:\(args\): was never, |<A>: is new)/,
+    reason:
+      "No call reaches the last overload. It now words the compiler's error, and its parameters still count as never.",
+  },
 ];
