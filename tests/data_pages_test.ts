@@ -10,7 +10,7 @@ const PAGES = [
   ...["objects", "publish", "once", "topics", "recipes", "state"],
   ...["migrate-rows", "erase"],
 ].map((name) => `guides/${name}`).concat(
-  ["objects", "topics", "state", "values", "postgres"]
+  ["objects", "defined-objects", "topics", "state", "values", "postgres"]
     .map((name) => `reference/${name}`),
 );
 const CLOSE = "await node.close();";

@@ -1,6 +1,14 @@
 /** Implements `define.objects`. */
-import { objects } from "@devts/node/objects";
-import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
+import { quoted } from "@devts/node/internal";
+import { type CallOptions, objects } from "@devts/node/objects";
+import {
+  checkClassOptions,
+  CLASS_OPTIONS,
+  isAsync,
+  READ_ONLY,
+  remoteMethods,
+  whyNotAsync,
+} from "@devts/node/objects/internal";
 import {
   checkCode,
   checkDefinition,
@@ -9,26 +17,30 @@ import {
   type Parts,
   type Send,
 } from "../definition.ts";
-import { methodCheckOf, mountedClass, READ } from "./defined_object.ts";
+import { type AnyClass, checkClass } from "./class_checks.ts";
+import { mountedClass } from "./mounted_class.ts";
 import type { DefineObjects } from "./types.ts";
 
-interface ObjectsHandle {
-  get(key: string): Partial<Record<string, Send>>;
+interface Handle {
+  get(key: string, options?: CallOptions): Partial<Record<string, Send>>;
 }
 
+/** Implements `define.objects`. */
 export const defineObjects: DefineObjects["objects"] = (
   name,
   Class,
-  options,
+  options = {},
 ) => {
-  checkDefinition(name, options, OBJECTS_OPTIONS);
+  checkDefinition(name, options, CLASS_OPTIONS);
   checkCode(name, Class, "its class");
-  const checkMethod = methodCheckOf(Class);
-  const durable: MethodCall<ObjectsHandle> = (call, send) => {
-    checkMethod(call.method);
-    return send(call.handle.get(call.key), call.method, ...call.args);
+  checkClass(name, Class);
+  checkClassOptions(options);
+  const checkMethod = methodCheckOf(name, Class);
+  const durable: MethodCall<Handle> = ({ handle, key, method, args }, send) => {
+    checkMethod(method);
+    return send(handle.get(key), method, ...args);
   };
-  const parts: Parts<ObjectsHandle> = {
+  const parts: Parts<Handle> = {
     name,
     use: (mount) =>
       mount.use(name, objects(mountedClass(Class, mount), options)),
@@ -37,9 +49,30 @@ export const defineObjects: DefineObjects["objects"] = (
       "step.call": durable,
       read({ handle, key, method, args }) {
         checkMethod(method);
-        return handle.get(key)[READ]?.(method, ...args);
+        return handle.get(key, READ_ONLY)[method]?.(...args);
       },
     },
   };
   return definitionOf(parts);
 };
+
+/** Returns a function that throws unless the class has a method, and that is not `async`. */
+function methodCheckOf(
+  name: string,
+  Class: AnyClass,
+): (method: string) => void {
+  const methods = remoteMethods(Class);
+  const what = `Cannot use "${name}": `;
+  return (method) => {
+    if (!methods.has(method)) {
+      throw new TypeError(
+        `${what}${Class.name} has no method ${
+          quoted(method)
+        }; a field that holds a function is none`,
+      );
+    }
+    if (isAsync(Class.prototype[method])) {
+      throw new TypeError(what + whyNotAsync(method, Class.name));
+    }
+  };
+}

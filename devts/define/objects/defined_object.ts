@@ -1,126 +1,92 @@
-/** The classes of `define.objects`. */
-import { isThenable, quoted } from "@devts/node/internal";
+/** The base classes of `define.objects`. */
 import { KeyedObject, LogObject } from "@devts/node/objects";
-import {
-  isAsync,
-  type KeyStore,
-  remoteMethods,
-  whyNotAsync,
-} from "@devts/node/objects/internal";
-import type { Mount, Send } from "../definition.ts";
-import { Translator } from "../translator.ts";
+import { DEFINED } from "@devts/node/objects/internal";
 import type { Direct, Publish } from "../types.ts";
+import { MOUNTED_MEMBERS } from "./mounted_class.ts";
+import type { RowSchemas, RowStore } from "./row_types.ts";
+import { classWithRows } from "./rows.ts";
 
-/** The method through which `read` calls another. */
-export const READ = "devts read method";
-const MOUNT = Symbol("mount");
-
-export type Class = new () => KeyedObject<never>;
-
-/** The base of the classes of `define.objects`. `Env` is what they need, and `E` what they emit. */
+/**
+ * The base of the classes of `define.objects`. Each method that is not `async` is a transaction: if it throws, its
+ * changes are undone. Fields are only caches, as the object then gets a new instance.
+ *
+ * @typeParam Env The part of the `env` of `mount` that the class needs.
+ * @typeParam E The events that `emit` sends to those who watch the key.
+ */
 export abstract class DefinedObject<Env = unknown, E = unknown>
   extends KeyedObject<E> {
+  static {
+    Object.defineProperty(this, DEFINED, { value: null });
+    Object.defineProperties(this.prototype, MOUNTED_MEMBERS);
+  }
+
   /** The `env` of `mount`. */
   declare readonly env: Env;
-  /** See {@linkcode Publish}. */
+  /** Passes work on, exactly once, if the changes of this moment commit. */
   declare readonly publish: Publish;
-  /** See {@linkcode Direct}. */
+  /** Returns the handle of a definition. A throw does not undo the calls of that handle. */
   declare readonly direct: Direct;
 
-  /** Is called by the node that owns the key. */
-  constructor() {
-    super();
-    connect(this);
+  /**
+   * Returns a base class whose store has only these rows, and checks them at each read and write:
+   * `class Product extends DefinedObject.withRows({ price: z.int(), "review/*": z.string() })`.
+   *
+   * @throws {TypeError} If a row has no Standard Schema, or its migrations are no functions.
+   */
+  static withRows<Rows extends RowSchemas>(
+    rows: Rows,
+  ): abstract new <Env = unknown, E = unknown>() => ObjectWithRows<
+    Rows,
+    Env,
+    E
+  >;
+  static withRows(rows: RowSchemas): unknown {
+    return classWithRows(this, DefinedObject, rows);
   }
 }
 
-/** The same with a log, whose entries are of the type `T`. */
+/**
+ * A {@linkcode DefinedObject} with a log, as a `LogObject` has.
+ *
+ * @typeParam T The entries.
+ */
 export abstract class DefinedLogObject<T, Env = unknown, E = unknown>
   extends LogObject<T, E> {
+  static {
+    Object.defineProperty(this, DEFINED, { value: null });
+    Object.defineProperties(this.prototype, MOUNTED_MEMBERS);
+  }
+
   /** The `env` of `mount`. */
   declare readonly env: Env;
-  /** See {@linkcode Publish}. */
+  /** Passes work on, exactly once, if the changes of this moment commit. */
   declare readonly publish: Publish;
-  /** See {@linkcode Direct}. */
+  /** Returns the handle of a definition. A throw does not undo the calls of that handle. */
   declare readonly direct: Direct;
 
-  /** Is called by the node that owns the key. */
-  constructor() {
-    super();
-    connect(this);
+  /** Does the same as {@linkcode DefinedObject.withRows}. The entries of the log are no rows. */
+  static withRows<Rows extends RowSchemas>(
+    rows: Rows,
+  ): abstract new <T, Env = unknown, E = unknown>() => LogObjectWithRows<
+    Rows,
+    T,
+    Env,
+    E
+  >;
+  static withRows(rows: RowSchemas): unknown {
+    return classWithRows(this, DefinedLogObject, rows);
   }
 }
 
-/** They are fields, as other nodes could call methods. */
-function connect(object: KeyedObject<never>): void {
-  const mount: Mount | undefined = Reflect.get(object.constructor, MOUNT);
-  if (!mount) {
-    throw new TypeError(
-      `Cannot create a ${object.constructor.name}: pass it to define.objects(), and that to mount()`,
-    );
-  }
-  const released = (KeyedObject.prototype.publish as Send).bind(object);
-  const translator = new Translator(mount);
-  Object.defineProperties(object, {
-    env: { value: mount.env },
-    direct: { value: mount.direct },
-    publish: {
-      value: (...args: unknown[]) => translator.send("publish", args, released),
-    },
-  });
+/** An object whose class declares its rows. */
+export interface ObjectWithRows<Rows, Env, E> extends DefinedObject<Env, E> {
+  /** The stored data of this object. */
+  readonly store: RowStore<Rows>;
 }
 
-/** Returns a function that throws unless a name is that of a method without `await`. */
-export function methodCheckOf(Class: Class): (method: string) => void {
-  const isDefined = Class?.prototype instanceof DefinedObject ||
-    Class?.prototype instanceof DefinedLogObject;
-  if (!isDefined) {
-    throw new TypeError(
-      "Cannot define objects: pass a class that extends DefinedObject or DefinedLogObject",
-    );
-  }
-  const methods = remoteMethods(Class);
-  return (method) => {
-    if (!methods.has(method)) {
-      throw new TypeError(`${Class.name} has no method ${quoted(method)}`);
-    }
-    if (isAsync(Class.prototype[method])) {
-      throw new TypeError(whyNotAsync(method, Class.name));
-    }
-  };
-}
-
-/** Returns the class for one node. Its methods without `await` are transactions. */
-export function mountedClass(Class: Class, mount: Mount): Class {
-  const check = methodCheckOf(Class);
-  class Mounted extends Class {
-    static readonly [MOUNT] = mount;
-
-    [READ](method: string, ...args: unknown[]): unknown {
-      check(method);
-      const { undo } = this.store as KeyStore;
-      return undo.transaction(() => {
-        const before = undo.size;
-        const value: unknown = Class.prototype[method].apply(this, args);
-        if (undo.size === before && !isThenable(value)) return value;
-        throw new TypeError(
-          `Cannot read ${method}() of ${Class.name}: it makes a change or returns a promise, which a retry would repeat; use publish() or step.call()`,
-        );
-      });
-    }
-  }
-  for (const name of [...remoteMethods(Class), "onAlarm", "onIdle"]) {
-    const method: Send = Class.prototype[name];
-    if (isAsync(method)) continue;
-    // The log tells of an alarm without a method.
-    if (method === Reflect.get(KeyedObject.prototype, name)) continue;
-    Object.defineProperty(Mounted.prototype, name, {
-      writable: true,
-      value(this: Mounted, ...args: unknown[]): unknown {
-        const { undo } = this.store as KeyStore;
-        return undo.transaction(() => method.apply(this, args));
-      },
-    });
-  }
-  return Object.defineProperty(Mounted, "name", { value: Class.name });
+/** An object with a log whose class declares its rows. */
+export interface LogObjectWithRows<Rows, T, Env, E>
+  extends DefinedLogObject<T, Env, E> {
+  /** The stored data of this object. */
+  readonly store: RowStore<Rows>;
 }

@@ -1,19 +1,19 @@
-/** Public types of `define.objects`. */
+/**
+ * Public types of `define.objects`. Each mapped type takes its names as a parameter that extends `keyof T`. Only that
+ * form links its members to the methods of the class, so that editors rename them together.
+ */
 import type {
   CallOptions,
-  KeyedObject,
+  ClassOptions,
   LogObject,
   LogObjects,
   Objects,
-  ObjectsOptions,
   RemoteMethod,
   Sendable,
   SendableArguments,
 } from "@devts/node/objects";
 import type { Definition, StepPromise, Use } from "../types.ts";
-
-/** The base of each class of `define.objects`. */
-export type AnyObject = KeyedObject<never> & { readonly env: unknown };
+import type { DefinedObject } from "./defined_object.ts";
 
 /** The names of the methods that others may call. */
 export type MethodOf<T> = Exclude<
@@ -21,58 +21,81 @@ export type MethodOf<T> = Exclude<
   "publish" | "direct" | "env"
 >;
 
-/** The methods of an object, as `publish`, `step.call` and `read` offer them. Editors can rename them. */
-export type Methods<T, How, Names extends keyof T = MethodOf<T>> = {
+/** The methods of an object, as `publish`, `step.call` or `read` offers them. One that returns a promise cannot be called. */
+export type Methods<T, Verb, Names extends keyof T = MethodOf<T>> = {
   readonly [K in Names]: T[K] extends (...args: infer A) => infer R
     ? [0 extends 1 & R ? never : Extract<R, PromiseLike<unknown>>] extends
-      [never] ? (...args: SendableArguments<A>) => Answer<R, How>
+      [never] ? (...args: SendableArguments<A>) => MethodResult<R, Verb>
     : (
-      this: `${K & string}() is async, so a crash could stop it halfway`,
+      this: `${K & string}() is async, so ${Verb extends "read"
+        ? "read() cannot call it: use direct()"
+        : "a crash could stop it halfway"}`,
       ...args: A
     ) => never
     : never;
 };
 
-/** What a method gives to its caller. */
-export type Answer<R, How> = How extends "publish" ? void
-  : How extends "step.call" ? StepPromise<Sendable<R, "result">>
+/** The result of a call through `publish`, `step.call` or `read`. */
+export type MethodResult<R, Verb> = Verb extends "publish" ? void
+  : Verb extends "step.call" ? StepPromise<Sendable<R, "result">>
   : Promise<Sendable<R, "result">>;
 
-/** The methods of an object, as its ordinary handle offers them. */
+/** The methods of an object, as its handle offers them. */
 export type PlainMethods<T, Names extends keyof T = MethodOf<T>> = {
   readonly [K in Names]: T[K] extends (...args: infer A) => infer R
     ? (...args: SendableArguments<A>) => Promise<Sendable<Awaited<R>, "result">>
     : never;
 };
 
-/** One object. It has methods only after `publish`, `step.call` or `read`. */
+/** One object. It has methods only inside `publish(…)`, `step.call(…)` or `read(…)`. */
 export interface ObjectAddress<T> {
-  /** See {@linkcode PublishTarget}. */
+  /** The signature of `publish` for it. */
   readonly "~publish": Use<[], Methods<T, "publish">>;
-  /** See {@linkcode StepTarget}. */
+  /** The signature of `step.call` for it. */
   readonly "~step.call": Use<[], Methods<T, "step.call">>;
-  /** What `read` returns. */
+  /** The result of `read` for it. */
   readonly "~read": Methods<T, "read">;
 }
 
-/** The ordinary handle of objects. */
-export type ObjectsHandle<T extends AnyObject> =
-  & { get(key: string, options?: CallOptions): PlainMethods<T> }
-  & (T extends LogObject<infer _, infer _E> ? LogObjects<T> : Objects<T>);
+/** The handle that `mount` returns for objects. */
+export interface ObjectsHandle<T extends DefinedObject>
+  extends Omit<Objects<T>, "get"> {
+  /** Returns the object of a key, as {@linkcode Objects.get} does. */
+  get(key: string, options?: CallOptions): PlainMethods<T>;
+}
+
+/** The handle that `mount` returns for objects with a log. */
+export interface LogObjectsHandle<T extends DefinedObject>
+  extends ObjectsHandle<T>, Pick<LogObjects<T>, "read"> {}
 
 /** The result of `define.objects`. */
-export interface ObjectsDefinition<T extends AnyObject>
-  extends Definition<ObjectsHandle<T>, T["env"]> {
-  /** Names one object. */
+export interface ObjectsDefinition<T extends DefinedObject> extends
+  Definition<
+    T extends LogObject<infer _, infer _E> ? LogObjectsHandle<T>
+      : ObjectsHandle<T>,
+    T["env"]
+  > {
+  /** Names one object, for `publish`, `step.call` or `read`. */
   at(key: string): ObjectAddress<T>;
+  /** The compiler's message for `publish` without a key. */
+  readonly "~publish": { "the key is missing: add .at(key)": never };
+  /** The compiler's message for `step.call` without a key. */
+  readonly "~step.call": { "the key is missing: add .at(key)": never };
+  /** The compiler's message for `read` without a key. */
+  readonly "~read": { "the key is missing: add .at(key)": never };
 }
 
 /** The part of `define` for objects. */
 export interface DefineObjects {
-  /** Defines objects. Each method without `await` is a transaction. */
-  objects<T extends AnyObject>(
+  /**
+   * Defines objects, with the options of `objects()`. Each method that is not `async` is a transaction.
+   *
+   * @throws {TypeError} If the class does not extend `DefinedObject` or `DefinedLogObject`, a member has a reserved name,
+   * or an option does not exist.
+   */
+  objects<T extends DefinedObject>(
     name: string,
     Class: new () => T,
-    options?: ObjectsOptions,
+    options?: ClassOptions,
   ): ObjectsDefinition<T>;
 }

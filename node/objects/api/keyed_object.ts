@@ -1,6 +1,7 @@
 /** The base of the classes that users write. */
 import { atCall } from "../../errors.ts";
 import type { ObjectLog } from "../log/object_log.ts";
+import type { Log } from "../log/types.ts";
 import type { Item } from "../outbox/addresses.ts";
 import type { AbstractPublisher, Publisher } from "../outbox/types.ts";
 import type { Store } from "../owner/store/key_store.ts";
@@ -59,17 +60,36 @@ export interface ObjectContext {
   readonly isLeaving: boolean;
 }
 
-/** The context of the object that is being created. */
-let creating: ObjectContext | null = null;
+/** The part of its context that the base classes use. */
+export interface InstanceContext extends
+  Pick<
+    ObjectContext,
+    | "key"
+    | "store"
+    | "token"
+    | "signal"
+    | "drainSignal"
+    | "alarm"
+    | "emit"
+    | "publish"
+    | "setAlarm"
+    | "exclusive"
+  > {
+  readonly log?: (Log<unknown> & Pick<ObjectLog, "page">) | null | undefined;
+}
+
+/** The contexts of the object that is being created, and of its instance. */
+let creating: { object: ObjectContext; instance: InstanceContext } | null =
+  null;
 
 /** Returns the context of the object that is being created. A built-in class calls it before `super()`. */
 export function nextContext(): ObjectContext {
   if (creating === null) throw new TypeError("No object is being created");
-  return creating;
+  return creating.object;
 }
 
 /** Returns the context of an object. */
-export let contextOf: (object: KeyedObject<never>) => ObjectContext;
+export let contextOf: (object: KeyedObject<never>) => InstanceContext;
 
 /** Has the method `publish`, under a type that lets subclasses have their own: see {@linkcode Publisher}. */
 const Base: abstract new () => AbstractPublisher & Publisher = class {
@@ -97,7 +117,7 @@ abstract class Publishing extends Base {}
  * @typeParam E The events that {@linkcode KeyedObject.emit} sends to those who watch the key.
  */
 export abstract class KeyedObject<E = unknown> extends Publishing {
-  readonly #context: ObjectContext;
+  readonly #context: InstanceContext;
 
   static {
     contextOf = (object) => object.#context;
@@ -113,7 +133,7 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
       Error.captureStackTrace?.(error, new.target);
       throw error;
     }
-    this.#context = creating;
+    this.#context = creating.instance;
     creating = null;
   }
 
@@ -225,9 +245,10 @@ export type ObjectClass<T extends KeyedObject<never>> = new () => T;
 /** Creates an object for the owner of its key. */
 export function createObject<T extends KeyedObject<never>>(
   Class: ObjectClass<T>,
-  context: ObjectContext,
+  object: ObjectContext,
+  instance: InstanceContext = object,
 ): T {
-  creating = context;
+  creating = { object, instance };
   try {
     return new Class();
   } finally {

@@ -19,6 +19,7 @@ import type { DatabaseConnection } from "../../database/connection.ts";
 import {
   ABORT_METHOD,
   KEYED_METHOD,
+  READ_METHOD,
   type Refused,
   type Reply,
   withHandler,
@@ -32,7 +33,8 @@ import {
 } from "../wire/encoded_values.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { type Lack, Outages } from "./outages.ts";
-import { tooOld } from "../../behaviours/releases.ts";
+import { runsAtLeast, tooOld } from "../../behaviours/releases.ts";
+import { READ_ONLY, warnOfUncheckedRead } from "./reads.ts";
 import { keyArgument } from "./shares.ts";
 import { CallChannel, type CallTarget } from "./call_channel.ts";
 import {
@@ -46,6 +48,7 @@ import {
 import { CallNumbers, type CallsOfKey } from "./call_numbers.ts";
 import { type HeldCall, HeldCalls } from "./held_calls.ts";
 import type { NameOf, ObjectCounts } from "../api/counters.ts";
+import { retryAfterDeploy } from "../built_in/defined_rules.ts";
 import { ObjectError, type TimeoutError } from "../api/errors.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
@@ -140,6 +143,10 @@ interface OpenCall extends Settling<unknown>, HeldCall {
   readonly method: string;
   /** `true` if the first argument is an idempotency key. */
   readonly isKeyed: boolean;
+  /** `true` if it must change nothing. */
+  readonly isRead: boolean;
+  /** The epoch whose owner cannot check that, as it runs 0.6.0; otherwise -1. */
+  uncheckedIn: number;
   args: Encoded;
   /** The trace context of the caller. */
   readonly trace: string | undefined;
@@ -234,6 +241,7 @@ export class Calls implements CallTarget {
   ): Promise<unknown> {
     const { timeout = this.#context.timeout, signal, idempotencyKey } = options;
     const isKeyed = idempotencyKey !== undefined;
+    const isRead = options === READ_ONLY;
     try {
       signal?.throwIfAborted();
       const encoded = this.#encode(
@@ -246,7 +254,15 @@ export class Calls implements CallTarget {
       const partition = this.#partitionOf(key);
       const own = this.#context.owned.get(partition);
       const reply = own && !isKeyed && !commit && !this.#numbers.has(key)
-        ? this.#callOwn(own, key, number, method, encoded, timeout, handlerLine)
+        ? this.#callOwn(
+          own,
+          key,
+          number,
+          isRead ? READ_METHOD + method : method,
+          encoded,
+          timeout,
+          handlerLine,
+        )
         : null;
       // Most calls of objects on this node end here.
       if (typeof reply === "object" && reply && !isPromise(reply)) {
@@ -270,6 +286,8 @@ export class Calls implements CallTarget {
         all: this.#numbers.of(key),
         method,
         isKeyed,
+        isRead,
+        uncheckedIn: -1,
         args: encoded,
         trace: this.#context.tracer?.inject(),
         handlerLine,
@@ -488,7 +506,6 @@ export class Calls implements CallTarget {
     if (call.isHeld) return;
     const { table, counters, scope, owned, runner, exchange } = this.#context;
     const { key, args } = call;
-    const method = call.isKeyed ? KEYED_METHOD + call.method : call.method;
     if (call.attempts > 0) {
       counters.retries++;
       call.cancel();
@@ -499,6 +516,7 @@ export class Calls implements CallTarget {
     const node = call.node = exchange.old.has(owner) ? "" : owner;
     if (!entry || node === "") return void call.attempts++;
     const { epoch } = entry;
+    const method = sentMethodOf(call, epoch);
     if (epoch !== call.epoch) call.refusals = 0;
     const id = withHandler(this.#idOf(call, now), call.handlerLine);
     const here = node === scope.id ? owned.get(partition) : undefined;
@@ -572,6 +590,7 @@ export class Calls implements CallTarget {
   }
 
   #refused(call: OpenCall, why: Refused): void {
+    if (why === "missing" && this.#readUnchecked(call)) return;
     const title = this.#titleOf(call);
     switch (why) {
       case "interrupted":
@@ -601,15 +620,35 @@ export class Calls implements CallTarget {
     }
   }
 
+  /**
+   * Sends a read as a plain call if its owner knows no reads, so that handlers go on during an upgrade. Returns true if
+   * it has. Delete in 0.8.0.
+   */
+  #readUnchecked(call: OpenCall): boolean {
+    const { scope, title } = this.#context;
+    if (!call.isRead || call.uncheckedIn === call.epoch) return false;
+    if (runsAtLeast(scope, call.node, "0.7.0")) return false;
+    warnOfUncheckedRead(scope, title, call.node);
+    call.uncheckedIn = call.epoch;
+    this.#send(call);
+    return true;
+  }
+
   /** Rejects a call whose method the owner lacks, unless a deploy may bring it in time. */
   #judgeMissing(call: OpenCall): void {
     const { missing, scope } = this.#context;
     const { method, node: owner, epoch, until, begun } = call;
-    const isPatient = Math.round(until - begun) > TIMEOUT;
+    const isPatient = call.isRead || Math.round(until - begun) > TIMEOUT;
     missing.judge({ method, owner }, isPatient).then((why) => {
       // Another attempt may be under way.
       const isRefused = call.node === "" && call.isMissing &&
         this.#entryOf(call.key)?.epoch === epoch;
+      if (isRefused && call.isRead) {
+        // A wait could outlast the time limit of the handler, and that attempt would count.
+        const lacks = `the class of node "${owner}" has no such method yet`;
+        const error = refusedCall(this.#titleOf(call), "method", lacks);
+        return this.#reject(call, retryAfterDeploy(error));
+      }
       if (why === null || !isRefused) return;
       this.#reject(call, refusedCall(this.#titleOf(call), "method", why));
     }).catch((error) => scope.fault(error, "a call could not be handled"));
@@ -742,6 +781,12 @@ export class Calls implements CallTarget {
       absent: voters.filter((id) => isAway(scope, id)),
     });
   }
+}
+
+function sentMethodOf(call: OpenCall, epoch: number): string {
+  if (call.isKeyed) return KEYED_METHOD + call.method;
+  const isChecked = call.isRead && call.uncheckedIn !== epoch;
+  return isChecked ? READ_METHOD + call.method : call.method;
 }
 
 function nothing(): void {}

@@ -22,6 +22,7 @@ import { Origins } from "../outbox/origins.ts";
 import { commitOfCaller } from "../owner/calls/outgoing_calls.ts";
 import { traitsOf } from "../built_in/traits.ts";
 import type { CallOptions, Calls } from "./calls.ts";
+import { READ_ONLY } from "./reads.ts";
 
 const KEY = Symbol("key");
 const OPTIONS = Symbol("options");
@@ -86,6 +87,7 @@ export function remoteClass(context: RemoteContext): typeof RemoteObject {
         const calledAt = site.left > 0 ? site.line() : null;
         const commit = isOfDevts ? null : commitOfCaller(scope);
         const isMarked = marksLeft > 0 && isInSection(HANDLER) &&
+          this[OPTIONS] !== READ_ONLY &&
           this[OPTIONS].idempotencyKey === undefined;
         if (isMarked) {
           marksLeft--;

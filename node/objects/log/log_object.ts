@@ -1,9 +1,12 @@
 /** The base of the classes whose objects have a log. */
-import { contextOf, KeyedObject } from "../api/keyed_object.ts";
+import {
+  contextOf,
+  type InstanceContext,
+  KeyedObject,
+} from "../api/keyed_object.ts";
 import { MAX_DATA } from "../built_in/reserved_rows.ts";
 import { INHERITED, type Traits } from "../built_in/traits.ts";
 import { ENTRY, LONG, READ } from "./layout.ts";
-import type { ObjectLog } from "./object_log.ts";
 import type { Log } from "./types.ts";
 
 const TRAITS: Traits = {
@@ -42,7 +45,9 @@ export abstract class LogObject<T, E = unknown> extends KeyedObject<E> {
   }
 }
 
-function logOf(object: KeyedObject<never>): ObjectLog {
+function logOf(
+  object: KeyedObject<never>,
+): NonNullable<InstanceContext["log"]> {
   const { log } = contextOf(object);
   if (log) return log;
   throw new TypeError(

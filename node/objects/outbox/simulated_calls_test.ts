@@ -8,13 +8,14 @@ import {
 } from "../../coordination/tests/_mutant.ts";
 import { simulateStore } from "../../testing.ts";
 import * as keyedObject from "../api/keyed_object.ts";
+import * as definedRules from "../built_in/defined_rules.ts";
 import * as objects from "../objects.ts";
 import type { ObjectsOptions } from "../api/types.ts";
 
 const FROM = Number(Deno.env.get("FROM") ?? 1);
 const SEEDS = Number(Deno.env.get("SEEDS") ?? 2);
 
-const PARTS = { ...keyedObject, ...objects };
+const PARTS = { ...keyedObject, ...definedRules, ...objects };
 type Parts = typeof PARTS;
 
 /** The keys that get calls. Each passes them on to the next, and the last one back to the first, where they end. */
@@ -28,11 +29,14 @@ interface Bank {
 }
 
 function bankOf(
-  { KeyedObject, internalObjects }: Parts,
+  { KeyedObject, internalObjects, DEFINED }: Parts,
   scope: Scope,
   options: ObjectsOptions,
+  isDefined: boolean,
 ): Bank {
   class Account extends KeyedObject {
+    /** The calls that this instance has run. With the rules of a definition, that includes none that was undone. */
+    readonly #passed = new Set<string>();
     async pay(): Promise<number> {
       // What follows has no variable that names its object.
       await Promise.resolve();
@@ -45,6 +49,10 @@ function bankOf(
       return n;
     }
     pass(from: string, n: number, hop: number): void {
+      if (isDefined && this.#passed.has(`${hop}/${from}/${n}`)) {
+        this.store.append(`${RING.length}/${from}/`, -n);
+      }
+      this.#passed.add(`${hop}/${from}/${n}`);
       this.store.append(`${hop}/${from}/`, n);
       const next = accounts.get(RING[(hop + 1) % RING.length] ?? "");
       if (hop < RING.length) this.publish(next, "pass", from, n, hop + 1);
@@ -60,6 +68,8 @@ function bankOf(
       return this.store.list(prefix);
     }
   }
+  const rules: definedRules.DefinedRules = { run: (_, code) => code() };
+  if (isDefined) Object.defineProperty(Account, DEFINED, { value: rules });
   const accounts = scope.use(
     "accounts",
     internalObjects(Account, options, { partitions: 4 }),
@@ -82,7 +92,7 @@ function bankOf(
   };
 }
 
-/** Returns what is wrong after a run, or `null`. */
+/** Returns what is wrong after a run, or `null`. Even seeds use the rules of a definition. */
 async function failureOf(parts: Parts, seed: number): Promise<string | null> {
   const registers = memoryRegisters();
   const acknowledged = new Map<string, number>();
@@ -100,7 +110,13 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
     start({ createNode, storage, parts: { clock } }) {
       const bank = createNode().use(
         "bank",
-        (scope) => bankOf(parts, scope, { registers, storage, copies: 3 }),
+        (scope) =>
+          bankOf(
+            parts,
+            scope,
+            { registers, storage, copies: 3 },
+            seed % 2 === 0,
+          ),
       );
       let seen = -1;
       // Once nothing was written for several of the longest pauses between retries, all calls have arrived.
@@ -150,6 +166,12 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
     fault: "this.#run(method, call);",
     seed: 1,
   },
+  "a call that throws leaves the fields of a defined class": {
+    file: "undo_log.ts",
+    code: "this.undos++;",
+    fault: "",
+    seed: 2,
+  },
   "a call that throws is skipped": {
     file: "call_inbox.ts",
     code: "if (why !== null) break;",
@@ -169,6 +191,7 @@ for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
     const mutant = await importMutant(
       { ...fault, folder: "../../objects/" },
       "keyed_object.ts",
+      "defined_rules.ts",
       "objects.ts",
     );
     const parts: Parts = Object.assign({ ...PARTS }, mutant);

@@ -7,7 +7,7 @@ import {
   warnOfUnknown,
 } from "../../behaviours/option_names.ts";
 import { outsideRequest } from "../../common/async_context.ts";
-import { isThenable } from "../../common/callbacks.ts";
+import { isPromise, isThenable } from "../../common/callbacks.ts";
 import { propertiesOf } from "../../common/properties.ts";
 import { describeThrown } from "../../errors.ts";
 import {
@@ -17,11 +17,17 @@ import {
   type ObjectClass,
   type ObjectContext,
 } from "../api/keyed_object.ts";
+import {
+  type DefinedRules,
+  definedRulesOf,
+} from "../built_in/defined_rules.ts";
 import { traitsOf } from "../built_in/traits.ts";
+import { isAsync } from "../outbox/durable_calls.ts";
 import { ExclusiveQueue } from "./calls/exclusive.ts";
 import type { IncomingCall } from "./calls/incoming_call.ts";
-import { errorOf, withoutLines } from "./calls/method_errors.ts";
+import { changeInRead, errorOf, withoutLines } from "./calls/method_errors.ts";
 import type { OutgoingCalls } from "./calls/outgoing_calls.ts";
+import { DefinedInstance } from "./defined_instance.ts";
 import { explainFrozen, type KeyStore } from "./store/key_store.ts";
 import {
   reportFailure,
@@ -71,7 +77,11 @@ export class ObjectCode {
   readonly isBuiltIn: boolean;
   readonly #object: CodeOwner;
   readonly #context: CodeContext;
+  /** `null` unless the class is that of a definition. */
+  readonly #rules: DefinedRules | null;
   #instance: KeyedObject<never> | null = null;
+  /** The context of that instance, if the class has such rules. */
+  #defined: DefinedInstance | null = null;
   /** Number of methods and hooks that have not returned yet. */
   #running = 0;
   #hooks: Set<RunningHook> | null = null;
@@ -83,6 +93,7 @@ export class ObjectCode {
     this.#object = object;
     this.#context = context;
     this.isBuiltIn = traitsOf(context.Class) !== undefined;
+    this.#rules = definedRulesOf(context.Class) ?? null;
   }
 
   /** The instance, once its constructor has returned. */
@@ -99,18 +110,31 @@ export class ObjectCode {
     return this.#hooks ?? [];
   }
 
-  /** Returns the instance, which the first use creates. */
+  /** Returns the instance, which the first use creates. That of a defined class is replaced once it is stale. */
   instance(): KeyedObject<never> {
-    if (this.#instance) return this.#instance;
-    const { store } = this.#object;
-    this.#object.openOutbox();
+    if (this.#instance && !this.#isStale(this.#instance)) return this.#instance;
+    const object = this.#object;
+    const { store } = object;
+    this.#instance = null;
+    this.#defined?.replace();
+    const defined = this.#defined = this.#rules &&
+      new DefinedInstance(object, this.#context);
+    const create = (): KeyedObject<never> =>
+      createObject(this.#context.Class, object, defined ?? object);
+    object.openOutbox();
     this.#instance = this.#undoable(
       createObject,
-      () => createObject(this.#context.Class, this.#object),
+      defined ? () => store.undo.atomic(create) : create,
     );
+    defined?.created();
     store.undo.keep();
     store.cold?.created();
     return this.#instance;
+  }
+
+  #isStale(instance: KeyedObject<never>): boolean {
+    return this.#defined?.isStale(instance) === true &&
+      !this.#exclusive?.isBusy && !this.#object.outgoing.isBeforeAwait;
   }
 
   /** Calls a method, and returns its result. */
@@ -119,7 +143,9 @@ export class ObjectCode {
     // `Reflect.get` would cost each call a slow lookup.
     const run = propertiesOf(instance)[method];
     if (typeof run !== "function") return null;
-    return this.#undoable(run, () => callHandler(run, instance, args), call);
+    const code = (): unknown => callHandler(run, instance, args);
+    if (call?.isRead) return this.#read(instance, run, code, call);
+    return this.#undoable(run, this.#withRules(instance, code), call);
   }
 
   /** Returns a method that others may call. */
@@ -134,7 +160,7 @@ export class ObjectCode {
     const instance = this.instance();
     return this.#object.outgoing.run(
       method,
-      () => callHandler(method, instance, args),
+      this.#withRules(instance, () => callHandler(method, instance, args)),
     );
   }
 
@@ -149,15 +175,32 @@ export class ObjectCode {
   }
 
   exclusive<T>(work: (() => T | Promise<T>) | ExclusiveWork<T>): Promise<T> {
+    this.#object.outgoing.refuseInRead();
     this.#exclusive ??= new ExclusiveQueue(this.#context, this.#object.title);
     if (typeof work === "function") {
-      return this.#exclusive.add(work, this.#turnCheck());
+      return this.#exclusive.add(this.#exclusiveWork(work), this.#turnCheck());
     }
     warnOfUnknown(this.#context.scope.logger, work, EXCLUSIVE_OPTIONS);
     return this.#exclusive.add(
-      work.work,
+      this.#exclusiveWork(work.work),
       this.#turnCheck(work.dropIfAbandoned),
     );
+  }
+
+  /** In a defined class, work that is not `async` is a transaction, and the work of a method that is undone never begins. */
+  #exclusiveWork<T>(work: () => T): () => T {
+    if (!this.#rules) return work;
+    const { store: { undo }, title } = this.#object;
+    let isUndone = false;
+    undo.add(() => isUndone = true);
+    return () => {
+      if (isUndone) {
+        throw new Error(
+          `exclusive() of ${title} did not begin: its method was undone`,
+        );
+      }
+      return isAsync(work) ? work() : undo.transaction(work);
+    };
   }
 
   /**
@@ -225,7 +268,10 @@ export class ObjectCode {
   /** Calls a hook. Returns a promise if the hook does. */
   callHook(hook: Hook): Promise<void> | null {
     const instance = this.instance();
-    const result = this.#undoable(instance[hook], () => instance[hook]());
+    const result = this.#undoable(
+      instance[hook],
+      this.#withRules(instance, () => instance[hook]()),
+    );
     return isThenable(result) ? this.#awaitHook(hook, result) : null;
   }
 
@@ -239,6 +285,7 @@ export class ObjectCode {
   /** Cancels all timers, as the object is gone. Code that runs goes on. */
   close(): void {
     this.#exclusive?.close();
+    this.#defined?.abort();
     for (const { unwatch } of this.#hooks ?? []) unwatch?.();
   }
 
@@ -276,6 +323,45 @@ export class ObjectCode {
       unwatch?.();
       this.#hooks.delete(running);
       this.returned(running);
+    }
+  }
+
+  /** Adds the rules of a defined class to the code of a method or a hook. An `async` function never throws here. */
+  #withRules(instance: object, code: () => unknown): () => unknown {
+    const rules = this.#rules;
+    const defined = this.#defined;
+    if (!rules || !defined) return code;
+    const { undo } = this.#object.store;
+    return () => {
+      defined.isUsed = true;
+      const value = undo.atomic(() => rules.run(instance, code));
+      if (isPromise(value)) defined.keepUntil(value);
+      return value;
+    };
+  }
+
+  /** Runs a method for `read`, in any class of the application. A change is undone, and fails the call. */
+  #read(
+    instance: object,
+    method: object,
+    code: () => unknown,
+    call: IncomingCall,
+  ): unknown {
+    const { store: { undo }, title } = this.#object;
+    const run = this.#withRules(instance, code);
+    const read = (): unknown => {
+      const value = run();
+      if (!call.hasEffects) return value;
+      // The rest of the method must go on as a part of this call, so that it can change nothing either.
+      if (isThenable(value)) rest = value;
+      throw changeInRead(call.method, title);
+    };
+    let rest: PromiseLike<unknown> | undefined;
+    try {
+      return this.#undoable(method, () => undo.atomic(read), call);
+    } catch (error) {
+      if (!rest) throw error;
+      return Promise.allSettled([rest]).then(() => Promise.reject(error));
     }
   }
 

@@ -83,6 +83,16 @@ export function warnOfLostChange(
   );
 }
 
+/** Warns of a change by an instance of a defined class that was replaced. */
+export function warnOfReplacedInstance(
+  { misused }: WarningContext,
+  title: string,
+): void {
+  misused(
+    `an old instance of ${title} has tried a change after its method had returned: nothing was stored. A throw replaces the instance, and so does each call under testClock(); await such work in an async method, or use an alarm`,
+  );
+}
+
 /** Warns of two different calls with one idempotency key. */
 export function warnOfReusedKey(
   { misused }: WarningContext,

@@ -33,6 +33,7 @@ import {
 import { SleepingClock } from "./_sleeping_clock.ts";
 import { type Replaced, Watchers } from "./_simulation_watchers.ts";
 import type { KeyedObject } from "../api/keyed_object.ts";
+import type { DefinedRules } from "../built_in/defined_rules.ts";
 import type { internalObjects } from "../objects.ts";
 import type { Objects } from "../api/types.ts";
 
@@ -42,6 +43,9 @@ export interface ObjectParts {
   readonly internalObjects: typeof internalObjects;
   /** Runs on a storage that all nodes share, in place of disks. `"slow"` delays some commits, and `"unfenced"` plants a fault in it. */
   readonly database?: "fenced" | "slow" | "unfenced";
+  /** With these two, the class has the rules of a definition. Each write then follows two changes that must be undone. */
+  readonly DEFINED?: symbol;
+  readonly READ_ONLY?: object;
 }
 
 /** Returns true for a module with objects, such as one with a planted fault. */
@@ -62,6 +66,15 @@ const FAILURE = 700;
 const CUT_OFF = 5_000;
 /** Time until an alarm, in ms. */
 const ALARM_DELAY = 2_000;
+
+/** All rows are written in version 1, so none may pass through the migration. */
+const RULES: DefinedRules = {
+  run: (_, code) => code(),
+  rows: {
+    of: () => ({ migrations: [() => ["", "migrated"]], parse: (row) => row }),
+    hasPrefix: () => true,
+  },
+};
 
 /** State that the nodes of a run share. */
 class Run {
@@ -167,15 +180,21 @@ class Run {
 
 /** Runs a seed. Half of the seeds use voters, the others registers that always answer. */
 export async function runObjects(
-  { KeyedObject, internalObjects, database }: ObjectParts,
+  { KeyedObject, internalObjects, database, DEFINED, READ_ONLY }: ObjectParts,
   seed: number,
   shrinkRuns = 0,
   script = objectsScript(seed, NODES, KEYS),
 ): Promise<StoreReport> {
   /** Keeps its last values in several rows, so that a replica which lacks some has another value. */
   class Value extends KeyedObject<Replaced> {
+    #cached = this.read();
+    refuse(): void {
+      this.write("undone");
+      throw new Error("refused");
+    }
     write(value: string): string {
-      const before = this.read() ?? "";
+      const before = (DEFINED ? this.#cached : this.read()) ?? "";
+      this.#cached = value;
       this.store.append("", [before, value]);
       const [oldest, ...others] = this.store.entries();
       if (oldest && others.length >= ROWS) this.store.delete(oldest[0]);
@@ -192,6 +211,7 @@ export async function runObjects(
     }
     delete(): void {
       this.store.clear();
+      this.#cached = undefined;
     }
     override onWatch(): string {
       return this.read() ?? "";
@@ -203,6 +223,7 @@ export async function runObjects(
       run.fired.add(this.key);
     }
   }
+  if (DEFINED) Object.defineProperty(Value, DEFINED, { value: RULES });
   let run = new Run();
   return await simulateStore<Objects<Value>>({
     nodes: NODES.length,
@@ -260,6 +281,10 @@ export async function runObjects(
     },
     async write(values, key, value) {
       run.watchers.get(values)?.come(key);
+      if (DEFINED && KEYS.includes(key)) {
+        values.get(key).refuse().catch(() => {});
+        values.get(key, READ_ONLY).write("by a read").catch(() => {});
+      }
       if (key === LOSE_DISK) run.loseDisk(values);
       else if (key === FAIL_DISK) run.failDisk(values);
       else if (key === ALARM) {
@@ -276,7 +301,7 @@ export async function runObjects(
         await values.get(DELETED, { timeout: 1_000 }).delete();
       } else run.before.set(value, await values.get(key).write(value));
     },
-    read: (values, key) => values.get(key).read(),
+    read: (values, key) => values.get(key, READ_ONLY).read(),
     hash(values) {
       if (values.counters.waitingCalls > 0) {
         return `${run.programs.get(values)?.id} waits`;

@@ -6,6 +6,8 @@ import {
 } from "../../coordination/tests/_mutant.ts";
 import { hasParts, runObjects } from "./_simulation.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
+import { DEFINED } from "../built_in/defined_rules.ts";
+import { READ_ONLY } from "../client/reads.ts";
 import { internalObjects } from "../objects.ts";
 
 /** The first seed, and the number of seeds. */
@@ -71,9 +73,42 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   },
 };
 
+/** The same for the rules of definitions. Further ones are in `../owner/rules_test.ts`. */
+const DEFINED_FAULTS: typeof FAULTS = {
+  "a defined method that throws and keeps its changes": {
+    seed: 1,
+    file: "object_code.ts",
+    code: "undo.atomic(() => rules.run(instance, code))",
+    fault: "code()",
+  },
+  "a field that outlives the undo of its row": {
+    seed: 1,
+    file: "undo_log.ts",
+    code: "this.undos++;",
+    fault: "",
+  },
+  "a read that keeps its changes": {
+    seed: 1,
+    file: "object_code.ts",
+    code: "undo.atomic(read)",
+    fault: "read()",
+  },
+  "a row that is stored without its version": {
+    seed: 1,
+    file: "row_versions.ts",
+    code: "version === 0",
+    fault: "true",
+  },
+};
+
 Deno.test("objects() has one order of the reads, writes and events of a key, whatever fails", async () => {
   for (let seed = FROM; seed < FROM + SEEDS; seed++) {
-    const report = await runObjects({ KeyedObject, internalObjects }, seed);
+    // Other choices depend on the seed modulo 2, 4 and 5.
+    const rules = seed % 7 >= 3 && { DEFINED, READ_ONLY };
+    const report = await runObjects(
+      { KeyedObject, internalObjects, ...rules },
+      seed,
+    );
     assert(report.failure === null, `${report}`);
     assert(
       report.acknowledged >= ACKNOWLEDGED,
@@ -82,10 +117,23 @@ Deno.test("objects() has one order of the reads, writes and events of a key, wha
   }
 });
 
-for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
+for (
+  const [name, { seed: first, ...fault }] of Object.entries({
+    ...FAULTS,
+    ...DEFINED_FAULTS,
+  })
+) {
   Deno.test(`the simulation finds ${name}`, async () => {
     const mutation = { ...fault, folder: "../../objects/" };
-    const parts = await importMutant(mutation, "keyed_object.ts", "objects.ts");
+    const rules = name in DEFINED_FAULTS
+      ? ["defined_rules.ts", "reads.ts"]
+      : [];
+    const parts = await importMutant(
+      mutation,
+      "keyed_object.ts",
+      "objects.ts",
+      ...rules,
+    );
     if (!hasParts(parts)) throw new TypeError("a part is missing");
     let seed = first;
     while ((await runObjects(parts, seed)).failure === null) {

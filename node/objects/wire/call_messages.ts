@@ -34,6 +34,8 @@ const REPLY_SIZE = 16;
  * such keys finds no method of that name, so it never runs the call without the key.
  */
 export const KEYED_METHOD = "idempotent ";
+/** Precedes the method of a call that must change nothing. */
+export const READ_METHOD = "devts read ";
 
 /** First byte of a result. */
 export const VALUE = 0;

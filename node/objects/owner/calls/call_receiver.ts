@@ -18,6 +18,7 @@ import type { Delivery, DeliveryResult } from "../../outbox/inbox.ts";
 import { Origins } from "../../outbox/origins.ts";
 import { bytesOf, type Encoder } from "../../wire/encoded_values.ts";
 import { explainFrozen, type KeyStore } from "../store/key_store.ts";
+import { UnreadableRowError } from "../store/row_versions.ts";
 import type { ObjectCode } from "../object_code.ts";
 import { reportFailure, type WarningContext } from "../warnings.ts";
 import { errorOf } from "./method_errors.ts";
@@ -186,7 +187,9 @@ export class CallReceiver {
     }
     failed(title, error);
     const why = reasonOf(error).slice(0, MAX_WHY).toWellFormed();
-    if (!replyTo) return `${title} threw: ${why}`;
+    // A workflow would take an unreadable row for a refusal by the method, and compensate.
+    const mustWait = error instanceof UnreadableRowError;
+    if (!replyTo || mustWait) return `${title} threw: ${why}`;
     const whole = bytesOf(encodeError(error));
     const bytes = whole.length <= this.#maxAnswer
       ? whole

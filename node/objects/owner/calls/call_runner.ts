@@ -3,6 +3,7 @@ import { MAX_TRACE, type Tracer } from "../../../common/tracer.ts";
 import {
   ABORT_METHOD,
   KEYED_METHOD,
+  READ_METHOD,
   type ReceivedCall,
   type Reply,
 } from "../../wire/call_messages.ts";
@@ -59,7 +60,8 @@ export class CallRunner {
     if (!tracer || typeof trace !== "string" || trace.length > MAX_TRACE) {
       return run();
     }
-    const name = `${title}.${method.replace(KEYED_METHOD, "")}`;
+    const own = method.replace(KEYED_METHOD, "").replace(READ_METHOD, "");
+    const name = `${title}.${own}`;
     return tracer.resume(trace, name, run, undefined, undefined, { thrownIn });
   }
 }

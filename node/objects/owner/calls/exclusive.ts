@@ -65,6 +65,11 @@ export class ExclusiveQueue {
     );
   }
 
+  /** `true` while work runs or waits. */
+  get isBusy(): boolean {
+    return this.#begunAt >= 0;
+  }
+
   /** Runs work after all that was added before. If `mayBegin` returns false at its turn, it rejects instead. */
   add<T>(
     work: () => T | Promise<T>,

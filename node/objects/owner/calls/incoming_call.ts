@@ -17,6 +17,8 @@ export class IncomingCall {
   /** Number of times that it has called `exclusive`. */
   exclusiveWorks = 0;
   hasReturned = false;
+  /** `true` if it must change nothing. */
+  isRead = false;
   /** `true` if its work in `exclusive` was dropped. */
   isDropped = false;
   /** The id that its latest caller has sent, and the time at which that caller gives up, in ms. */

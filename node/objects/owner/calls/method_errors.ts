@@ -46,6 +46,13 @@ export function errorOf(thrown: unknown, method: string): unknown {
   );
 }
 
+/** Returns the error for a method that tries a change, although `read` has called it. */
+export function changeInRead(method: string, title: string): TypeError {
+  return new TypeError(
+    `Cannot read ${method}() of ${title}: it makes a change or a call, which a retry would repeat; use publish() or step.call()`,
+  );
+}
+
 /** Adds to a refusal that its method was not undone, and returns it. */
 export function withKeptChanges(error: unknown): unknown {
   // Several calls may await the same rejected promise.

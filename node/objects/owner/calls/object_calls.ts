@@ -29,7 +29,11 @@ import {
 import type { Delivery, DeliveryResult } from "../../outbox/inbox.ts";
 import type { Origins } from "../../outbox/origins.ts";
 import { MovedError } from "../../replication/quorum.ts";
-import { KEYED_METHOD, type Reply } from "../../wire/call_messages.ts";
+import {
+  KEYED_METHOD,
+  READ_METHOD,
+  type Reply,
+} from "../../wire/call_messages.ts";
 import { type Encoded, encodedIn, hashOf } from "../../wire/encoded_values.ts";
 import type { Commits } from "../commits.ts";
 import type { ObjectCode, RunningMethod } from "../object_code.ts";
@@ -197,6 +201,9 @@ export class ObjectCalls {
     const { held } = this.#alarm;
     if (held) return this.#waitForAlarm(held, call, args);
     if (call.method.startsWith(KEYED_METHOD)) return this.#useKey(call, args);
+    if (call.method.startsWith(READ_METHOD) && !this.#beginRead(call)) {
+      return "missing";
+    }
     const { cold } = this.#object.store;
     return cold && (cold.isPartial || cold.waitingCalls > 0)
       ? this.#waitForRows(cold, call, args)
@@ -257,6 +264,13 @@ export class ObjectCalls {
   #expired(waitedFor: string): Reply {
     reportExpiredCall(this.#context, this.#object.key, waitedFor);
     return "late";
+  }
+
+  /** Marks a call as a read. Returns false for the methods of devts, whose changes nothing would undo. */
+  #beginRead(call: IncomingCall): boolean {
+    const method = call.method = call.method.slice(READ_METHOD.length);
+    call.isRead = true;
+    return !this.#code.isBuiltIn && method !== DELIVER;
   }
 
   /** Continues a call under its idempotency key, which is its first argument. */

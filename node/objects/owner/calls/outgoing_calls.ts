@@ -21,6 +21,7 @@ import { outsideSections } from "../../../common/sections.ts";
 import { InterruptedError } from "../../api/errors.ts";
 import { isAsync } from "../../outbox/durable_calls.ts";
 import type { IncomingCall } from "./incoming_call.ts";
+import { changeInRead } from "./method_errors.ts";
 import { RowReads } from "../store/row_reads.ts";
 
 /** An object whose methods make calls. */
@@ -135,7 +136,20 @@ export class OutgoingCalls {
   /** Notes that the running call has an effect other than a change of data. */
   noteEffect(): void {
     const { call } = this;
+    if (call?.isRead) this.checkChange();
     if (call) call.hasOtherEffects = true;
+  }
+
+  /** @throws {TypeError} If the running code belongs to a `read`. It precedes an effect that nothing can undo. */
+  refuseInRead(): void {
+    const { call } = this;
+    if (!call?.isRead || call.hasReturned) return;
+    throw changeInRead(call.method, this.#object.title);
+  }
+
+  /** @throws {TypeError} If a `read` tries a change after an `await`. Its earlier changes are undone instead. */
+  checkChange(): void {
+    if (!this.isBeforeAwait) this.refuseInRead();
   }
 
   /** The call of this object that runs now, after an `await`. */
@@ -153,7 +167,8 @@ export class OutgoingCalls {
     currentCall = call;
     try {
       const known = awaits.get(method);
-      const mayAwait = known ?? (!IS_CONTEXT_SLOW || isAsync(method));
+      const mayAwait = call?.isRead ||
+        (known ?? (!IS_CONTEXT_SLOW || isAsync(method)));
       const context = mayAwait ? contexts ??= asyncStore() : null;
       const reads = currentReads = context && new RowReads();
       // A method must behave the same whether or not its caller is on this server.
@@ -191,8 +206,15 @@ export class OutgoingCalls {
 
   /** Returns what a call of the object must wait for. */
   commit(): Promise<void> | null {
-    this.noteEffect();
+    const { call } = this;
+    if (call) call.hasOtherEffects = true;
     const object = this.#object;
+    if (call?.isRead && !call.hasReturned) {
+      const refused = Promise.reject(changeInRead(call.method, object.title));
+      // The call may fail for another reason before it awaits this.
+      refused.catch(() => {});
+      return refused;
+    }
     if (!object.isWriting) return this.#commit;
     const commit = object.committed().then((isCommitted) => {
       if (isCommitted) return;

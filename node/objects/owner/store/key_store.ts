@@ -1,5 +1,9 @@
 /** The data of a key in the memory of its owner. */
 import type { Codec } from "@devts/protocol";
+import {
+  checkOptionNames,
+  type OptionNames,
+} from "../../../behaviours/option_names.ts";
 import { isThenable } from "../../../common/callbacks.ts";
 import { freeze } from "../../../common/freeze.ts";
 import { decodeExact, encodeExact } from "../../../wire/exact_data.ts";
@@ -7,10 +11,12 @@ import { SortedKeys } from "../../../common/sorted_keys.ts";
 import type { Logger } from "../../../types.ts";
 import type { ColdRows } from "../../cold/cold_rows.ts";
 import { DATA, type Row, type RowChanges } from "../../wire/replica.ts";
+import type { DefinedRules, RowFormat } from "../../built_in/defined_rules.ts";
 import { MAX_DATA, RESERVED } from "../../built_in/reserved_rows.ts";
 import type { Sendable } from "../../api/sendable.ts";
 import type { WriteNumbers } from "../../replication/write_numbers.ts";
 import type { RowReads } from "./row_reads.ts";
+import { fromStored, isVersioned, toStored } from "./row_versions.ts";
 import { refusal, UndoLog } from "./undo_log.ts";
 
 /** Selects the rows that {@linkcode Store.list} and {@linkcode Store.entries} return. */
@@ -71,6 +77,13 @@ export interface Store {
 
 export { MAX_DATA };
 
+const RANGE: OptionNames<RowRange> = {
+  first: true,
+  last: true,
+  after: true,
+  before: true,
+};
+
 const NO_AWAIT =
   "its function must not be async, or return a promise; await before or after it";
 
@@ -116,6 +129,7 @@ export class KeyStore implements Store {
   readonly undo: UndoLog = new UndoLog();
   readonly #object: StoredObject;
   readonly #context: KeyStoreContext;
+  readonly #rules: DefinedRules | null;
   readonly #rows = new Map<string, StoredValue>();
   /** Index of the names, from the first query on. */
   #names: SortedKeys | null = null;
@@ -123,7 +137,12 @@ export class KeyStore implements Store {
   /** Length of the rows in memory, in bytes. */
   #held = 0;
 
-  constructor(object: StoredObject, context: KeyStoreContext) {
+  constructor(
+    object: StoredObject,
+    context: KeyStoreContext,
+    rules: DefinedRules | null = null,
+  ) {
+    this.#rules = rules;
     this.#object = object;
     this.#context = context;
   }
@@ -208,14 +227,16 @@ export class KeyStore implements Store {
   get<T>(name: string): T | undefined {
     const row = this.#row(name);
     this.#object.reads?.read(name, row?.bytes ?? null);
+    // A misspelled name must not pass for a missing row.
+    if (row === undefined) this.#formatOf(name);
     // The application names the type, as for the events of a node without a contract.
-    return row === undefined ? undefined : this.#valueOf(row) as T;
+    return row === undefined ? undefined : this.#valueOf(name, row) as T;
   }
 
   /** Does the same for a row in memory that no method changes, and leaves the last method undoable. */
   peek<T>(name: string): T | undefined {
     const row = this.#rows.get(name);
-    return row && this.#valueOf(row) as T;
+    return row && this.#valueOf(name, row) as T;
   }
 
   set(name: string, value: unknown): void {
@@ -235,8 +256,10 @@ export class KeyStore implements Store {
     }
     reads?.changed(name);
     const isPrimitive = typeof value !== "object" || value === null;
-    const state = isPrimitive ? "decoded" : "encoded";
-    this.#put(name, { bytes, value: isPrimitive ? value : undefined, state });
+    // A schema may transform the value.
+    const isFinal = isPrimitive && !this.#rules?.rows;
+    const state = isFinal ? "decoded" : "encoded";
+    this.#put(name, { bytes, value: isFinal ? value : undefined, state });
     this.#changes.set(name, bytes);
   }
 
@@ -249,7 +272,9 @@ export class KeyStore implements Store {
         `Cannot store "${name}" of ${this.#object.title}: undefined is no value; use delete, or null`,
       );
     }
-    const bytes = encodeExact(codec, value, logger);
+    const format = this.#formatOf(name);
+    const stored = format ? toStored(name, this.#object, format, value) : value;
+    const bytes = encodeExact(codec, stored, logger);
     if (bytes.length + 3 * name.length > maxRow) {
       throw new RangeError(
         `Cannot store "${name}" of ${this.#object.title}: the row takes ${bytes.length} bytes, and the limit is ${maxRow}; split it into several rows, or raise limits.maxMessage of all nodes`,
@@ -262,6 +287,7 @@ export class KeyStore implements Store {
   delete(name: string): boolean {
     const row = this.#row(name);
     this.#object.reads?.changed(name);
+    if (!row) this.#formatOf(name);
     if (!row || !this.#object.change()) return false;
     if (this.undo.isOpen) this.#remember(name);
     if (!name.startsWith(RESERVED)) this.#object.noteChange?.();
@@ -277,10 +303,12 @@ export class KeyStore implements Store {
   }
 
   list<T>(prefix = "", range: RowRange = {}): T[] {
+    if (this.#rules) this.#checkRange(prefix, range);
     return this.names(prefix, range).map((name) => this.get<T>(name) as T);
   }
 
   entries<T>(prefix = "", range: RowRange = {}): [string, T][] {
+    if (this.#rules) this.#checkRange(prefix, range);
     return this.names(prefix, range).map((name) => [
       name,
       this.get<T>(name) as T,
@@ -318,6 +346,28 @@ export class KeyStore implements Store {
   clearAll(): void {
     this.clear();
     for (const name of this.names(RESERVED, {})) this.delete(name);
+  }
+
+  /** Returns the format of a row, if the class declares its rows. Throws if it lacks this one. */
+  #formatOf(name: string): RowFormat | undefined {
+    const rows = this.#rules?.rows;
+    if (!rows || name.startsWith(RESERVED)) return undefined;
+    return rows.of(name) ?? this.#refuseUndeclared(name);
+  }
+
+  /** @throws {TypeError} If an option does not exist, or no declared row has the prefix. */
+  #checkRange(prefix: string, range: RowRange): void {
+    if (prefix.startsWith(RESERVED)) return;
+    checkOptionNames("Cannot list rows", range, RANGE);
+    if (this.#rules?.rows?.hasPrefix(prefix) === false) {
+      this.#refuseUndeclared(`${prefix}*`);
+    }
+  }
+
+  #refuseUndeclared(name: string): never {
+    throw new TypeError(
+      `Cannot use the row "${name}" of ${this.#object.title}: its class does not declare it; correct the name, or add it to withRows()`,
+    );
   }
 
   /** Notes how to undo the next change of a row. */
@@ -372,18 +422,32 @@ export class KeyStore implements Store {
     this.#held += length;
   }
 
-  #valueOf(row: StoredValue): unknown {
-    const { codec } = this.#context;
+  #valueOf(name: string, row: StoredValue): unknown {
     if (row.state === "decoded") return row.value;
     if (row.state === "encoded") {
-      const value = decodeExact(codec, row.bytes);
+      const value = this.#decode(name, row.bytes);
       row.state = freeze(value) ? "decoded" : "mutable";
       if (row.state === "decoded") return row.value = value;
     }
     // Decoded bytes are views, which the application could change.
-    const copy = decodeExact(codec, row.bytes.slice());
+    const copy = this.#decode(name, row.bytes.slice());
     freeze(copy);
     return copy;
+  }
+
+  #decode(name: string, bytes: Uint8Array): unknown {
+    const format = this.#formatOf(name);
+    // A migration may change the bytes in its value.
+    const stored = decodeExact(
+      this.#context.codec,
+      format ? bytes.slice() : bytes,
+    );
+    if (!format && !isVersioned(stored)) return stored;
+    return fromStored(
+      `Cannot read "${name}" of ${this.#object.title}`,
+      format,
+      stored,
+    );
   }
 
   /** Returns the names of the rows that `entries` returns. */

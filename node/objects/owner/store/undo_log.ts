@@ -1,7 +1,7 @@
 /**
  * Undoes a transaction that throws, and a method that ends with a **refusal**: an error of devts about what it was
  * asked to store, emit, publish or return. The application's own throw undoes only transactions, as a method may count
- * a failed login and then throw.
+ * a failed login and then throw. In a defined class, any throw undoes a method that is not `async`.
  *
  * Changes apply at once, and note how to undo them. Effects, such as events, wait until the changes are kept. They are
  * kept as soon as any other code uses the object, which includes the same method after an `await`.
@@ -45,6 +45,8 @@ type State = "closed" | "parked" | "unseen";
 export class UndoLog {
   /** Counts the methods that have started. */
   serial = 0;
+  /** Counts the methods and transactions that were undone. */
+  undos = 0;
   readonly #steps: Step[] = [];
   readonly #effects: Step[] = [];
   /** Lets the work of {@linkcode UndoLog.queue} go on, in order. */
@@ -58,11 +60,6 @@ export class UndoLog {
   /** `true` while a method or a transaction runs. Each change must then call {@linkcode UndoLog.add}. */
   get isOpen(): boolean {
     return this.#depth > 0;
-  }
-
-  /** Number of changes and effects that can still be undone. */
-  get size(): number {
-    return this.#steps.length + this.#effects.length;
   }
 
   get isInTransaction(): boolean {
@@ -102,18 +99,25 @@ export class UndoLog {
   /** Runs `work`, and undoes it if it throws. */
   transaction<T>(work: () => T): T {
     this.keep();
-    const steps = this.#steps.length;
-    const effects = this.#effects.length;
     this.#depth++;
     this.#transactions++;
     try {
-      return work();
-    } catch (error) {
-      this.#undo(steps, effects);
-      throw error;
+      return this.atomic(work);
     } finally {
       this.#transactions--;
       if (--this.#depth === 0) this.#close();
+    }
+  }
+
+  /** Runs a part of a method, and undoes it if it throws. Unlike in a transaction, a later throw warns of its changes. */
+  atomic<T>(part: () => T): T {
+    const steps = this.#steps.length;
+    const effects = this.#effects.length;
+    try {
+      return part();
+    } catch (thrown) {
+      this.#undo(steps, effects);
+      throw thrown;
     }
   }
 
@@ -214,6 +218,7 @@ export class UndoLog {
   }
 
   #undo(steps: number, effects: number): void {
+    this.undos++;
     for (const undo of this.#steps.splice(steps).reverse()) undo();
     this.#effects.length = effects;
   }

@@ -1,0 +1,85 @@
+/** Implements `withRows`: it checks the declaration, and finds the format of each row. The store applies that. */
+import type { StandardSchema } from "@devts/node";
+import {
+  checkOptionNames,
+  isRecord,
+  type OptionNames,
+  parsed,
+  propertiesOf,
+} from "@devts/node/internal";
+import type { RowFormat, RowFormats } from "@devts/node/objects/internal";
+import type { MigratedRow, RowSchemas } from "./row_types.ts";
+
+const ROWS = Symbol("rows");
+const MIGRATED: OptionNames<MigratedRow> = { schema: true, migrations: true };
+
+type Base = abstract new () => object;
+
+/** Returns a subclass of `Base` with these rows. `Receiver` is the class on which `withRows` was called. */
+export function classWithRows(
+  Receiver: Base,
+  Base: Base,
+  rows: RowSchemas,
+): Base {
+  // The type of the result would lack the members of any other class.
+  if (Receiver !== Base || !isRecord(rows) || isSchema(rows)) {
+    throw new TypeError(
+      `Cannot declare rows: write ${Base.name}.withRows({ name: schema })`,
+    );
+  }
+  return class WithRows extends Base {
+    static readonly [ROWS] = formatsOf(rows);
+  };
+}
+
+/** Returns the rows of a class, if it declares them. */
+export function rowsOf(Class: object): RowFormats | undefined {
+  return Reflect.get(Class, ROWS);
+}
+
+function formatsOf(rows: RowSchemas): RowFormats {
+  const formats = new Map(
+    Object.entries(rows).map(([name, row]) => [name, formatOf(name, row)]),
+  );
+  const names = [...formats.keys()];
+  // The longest prefix wins.
+  const families = [...formats]
+    .filter(([name]) => name.endsWith("*"))
+    .map(([name, format]) => ({ prefix: name.slice(0, -1), format }))
+    .sort((a, b) => b.prefix.length - a.prefix.length);
+  const of = (name: string): RowFormat | undefined =>
+    formats.get(name) ??
+      families.find(({ prefix }) => name.startsWith(prefix))?.format;
+  return {
+    of,
+    hasPrefix: (prefix) =>
+      of(prefix) !== undefined || names.some((name) => name.startsWith(prefix)),
+  };
+}
+
+function formatOf(name: string, row: unknown): RowFormat {
+  const what = `Cannot declare the row "${name}"`;
+  if (name.slice(0, -1).includes("*")) {
+    throw new TypeError(`${what}: a * can stand only at the end of a name`);
+  }
+  const parts = isSchema(row) ? { schema: row, migrations: [] } : row;
+  const { schema, migrations } = propertiesOf(parts);
+  if (!isSchema(schema)) {
+    throw new TypeError(
+      `${what}: pass a Standard Schema, as those of Zod, Valibot and ArkType are, or { schema, migrations }`,
+    );
+  }
+  checkOptionNames(what, parts, MIGRATED);
+  if (
+    !Array.isArray(migrations) ||
+    migrations.some((one) => typeof one !== "function")
+  ) {
+    throw new TypeError(`${what}: migrations must be an array of functions`);
+  }
+  return { migrations, parse: (value) => parsed(schema, value) };
+}
+
+function isSchema(value: unknown): value is StandardSchema {
+  const { validate } = propertiesOf(propertiesOf(value)["~standard"]);
+  return typeof validate === "function";
+}

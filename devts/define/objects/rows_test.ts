@@ -1,0 +1,188 @@
+import { KeyedObject, objects } from "@devts/node/objects";
+import { memoryStorage } from "@devts/node/storage";
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { z } from "zod";
+import { define, DefinedLogObject, DefinedObject, mount } from "../mod.ts";
+import { HOUR } from "../tests/_shop.ts";
+import { testDefined, unchecked, type World } from "../tests/_world.ts";
+
+const cents = {
+  schema: z.int(),
+  migrations: [(euros: number) => Math.round(euros * 100)],
+};
+
+class Product extends DefinedLogObject.withRows({
+  price: cents,
+  name: z.string().transform((name) => `${name}!`),
+  "offer/*": cents,
+  "offer/note/*": z.object({ text: z.string().default("none") }),
+})<string> {
+  price(): number | undefined {
+    return this.store.get("price");
+  }
+  raise(by: number): void {
+    this.log.append("raised");
+    this.store.set("price", (this.price() ?? 0) + by);
+  }
+  /** Calls the store as a program in JavaScript can. */
+  use(method: keyof Product["store"], ...args: unknown[]): unknown {
+    return Reflect.apply(this.store[method], this.store, args);
+  }
+}
+const products = define.objects("products", Product);
+
+class Released extends KeyedObject {
+  set(name: string, value: unknown): void {
+    this.store.set(name, value);
+  }
+  get(name: string): unknown {
+    return this.store.get(name);
+  }
+}
+const released = define.use("products", objects(Released));
+
+/** Returns a function that replaces the only server of a cluster. */
+function deploysOf({ newNode }: World) {
+  const storage = memoryStorage();
+  let node: ReturnType<typeof newNode> | undefined;
+  return async () => {
+    await node?.close();
+    return node = newNode(storage, "rows");
+  };
+}
+
+testDefined(
+  "rows are converted once or refused, through a deploy and a rollback",
+  async (world) => {
+    const deploy = deploysOf(world);
+    let old = mount(await deploy(), { released }).released.get("tea");
+    await Promise.all([
+      old.set("price", 4),
+      old.set("offer/!", 3),
+      old.set("name", 5),
+    ]);
+
+    let tea = mount(await deploy(), { products }).products.get("tea");
+    await tea.raise(1);
+    const name = await tea.use("append", "offer/", 250);
+    assertEquals(await tea.price(), 401);
+    assertEquals(await tea.use("entries", "offer/"), [["offer/!", 300], [
+      name,
+      250,
+    ]]);
+    await assertRejects(
+      () => tea.use("list"),
+      Error,
+      'Cannot read "name" of Product "tea"',
+    );
+    await tea.use("set", "name", "Tea");
+    assertEquals(await tea.use("get", "name"), "Tea!");
+
+    old = mount(await deploy(), { released }).released.get("tea");
+    assertEquals([await old.get("offer/!"), await old.get("name")], [3, "Tea"]);
+    await assertRejects(() => old.get("price"), Error, "the row has version 1");
+    await old.set("price", 5);
+    await old.set("undeclared", 1);
+
+    const app = mount(await deploy(), { products });
+    tea = app.products.get("tea");
+    assertEquals([await tea.price(), await tea.use("list", "offer/")], [500, [
+      300,
+      250,
+    ]]);
+    await tea.use("clear");
+    assertEquals(await tea.use("list"), []);
+  },
+);
+
+testDefined(
+  "steps and jobs wait while a server is too old for a row",
+  async (world) => {
+    class Earlier extends DefinedObject {
+      price(): number | undefined {
+        return this.store.get("price");
+      }
+    }
+    const featuresOf = (Class: new () => Earlier) => {
+      const products = define.objects("products", Class);
+      const tea = products.at("tea");
+      return {
+        products,
+        flow: define.workflow("flow", (step) => step.call("ask", tea).price()),
+        looks: define.jobs("looks", (_: void, { read }) => read(tea).price(), {
+          attempts: 1,
+        }),
+      };
+    };
+    const deploy = deploysOf(world);
+    await mount(await deploy(), { products }).products.get("tea").raise(450);
+    let app = mount(await deploy(), featuresOf(Earlier));
+    const [run, job] = [await app.flow.start(), await app.looks.add()];
+    await world.clock.advance(30_000);
+    assert(world.warnings.some((line) => line.includes("all its migrations")));
+    app = mount(await deploy(), featuresOf(Product));
+    await world.clock.advance(HOUR);
+    assertEquals([await app.flow.result(run), await app.looks.result(job)], [
+      450,
+      450,
+    ]);
+  },
+);
+
+testDefined(
+  "the store refuses undeclared rows, wrong values and unknown options",
+  async ({ newNode }) => {
+    const tea = mount(newNode(), { products }).products.get("tea");
+    for (
+      const method of [
+        "get",
+        "set",
+        "delete",
+        "append",
+        "list",
+        "entries",
+      ] as const
+    ) {
+      await assertRejects(
+        () => tea.use(method, "ofer/", {}),
+        Error,
+        "does not declare it",
+      );
+    }
+    await assertRejects(() => tea.raise(0.5), Error, 'Cannot store "price"');
+    await assertRejects(
+      () => tea.use("append", "offer/", "1"),
+      Error,
+      "Cannot store",
+    );
+    await assertRejects(
+      () => tea.use("list", "offer/", { limit: 1 }),
+      Error,
+      "no option `limit`",
+    );
+    await tea.use("append", "offer/note/", {});
+    assertEquals(await tea.use("list"), [{ text: "none" }]);
+  },
+);
+
+Deno.test("withRows refuses a malformed declaration", () => {
+  const refused = (rows: object, text: string) =>
+    assertThrows(
+      () => DefinedObject.withRows({ ...unchecked(rows) }),
+      TypeError,
+      text,
+    );
+  refused({ a: 5 }, "pass a Standard Schema");
+  refused({ "a/*/b": z.int() }, "only at the end");
+  refused({ a: { schema: z.int(), migration: [] } }, "write `migrations`");
+  refused(
+    { a: { schema: z.int(), migrations: () => 1 } },
+    "array of functions",
+  );
+  class Base extends DefinedObject {}
+  assertThrows(
+    () => Base.withRows({}),
+    TypeError,
+    "write DefinedObject.withRows",
+  );
+});

@@ -1,0 +1,203 @@
+/** The rules of defined classes and of reads that the simulations do not reach, each with a planted fault. */
+import {
+  assert,
+  assertEquals,
+  AssertionError,
+  assertRejects,
+} from "@std/assert";
+import { TEST_TIME } from "../../common/timed_work.ts";
+import {
+  importMutant,
+  type Mutation,
+} from "../../coordination/tests/_mutant.ts";
+import { memoryStorage } from "../../storage/mod.ts";
+import { passFor } from "../../tests/_support.ts";
+import { virtualWorld, type World } from "../../tests/_world.ts";
+import * as keyedObject from "../api/keyed_object.ts";
+import * as definedRules from "../built_in/defined_rules.ts";
+import * as reads from "../client/reads.ts";
+import * as objects from "../objects.ts";
+
+const PARTS = { ...keyedObject, ...definedRules, ...reads, ...objects };
+
+function setUp(
+  { KeyedObject, DEFINED, READ_ONLY, internalObjects }: typeof PARTS,
+  world: World,
+) {
+  const format = {
+    migrations: new Array<(old: unknown) => unknown>(),
+    parse: (value: unknown) => value,
+  };
+  const rules: definedRules.DefinedRules = {
+    rows: { of: () => format, hasPrefix: () => true },
+    run: (_, code) => code(),
+  };
+  const instances: Value[] = [];
+  class Value extends KeyedObject {
+    readonly #number = instances.push(this);
+    readonly #released = Promise.withResolvers<void>();
+    instance(): number {
+      return this.#number;
+    }
+    get(): unknown {
+      return this.store.get("value");
+    }
+    set(value: number): void {
+      this.store.set("value", value);
+    }
+    fail(): void {
+      this.set(-1);
+      throw new Error("refused");
+    }
+    setLater(): Promise<void> {
+      return Promise.resolve().then(() => this.set(1));
+    }
+    setOther(): void {
+      values.get("other").set(1).catch(() => {});
+    }
+    queue(): void {
+      this.exclusive(() => this.set(1));
+    }
+    queueAndFail(): void {
+      this.queue();
+      this.fail();
+    }
+    failInQueue(): Promise<void> {
+      return this.exclusive(() => this.fail());
+    }
+    wait(): Promise<void> {
+      return this.#released.promise;
+    }
+    release(): void {
+      for (const one of instances) one.#released.resolve();
+    }
+  }
+  Object.defineProperty(Value, DEFINED, { value: rules });
+  const { node, log } = world.add("a", { storage: memoryStorage() });
+  const values = node.use(
+    "values",
+    internalObjects(Value, { voters: ["a"] }, { partitions: 1 }),
+  );
+  const [value, reader] = [values.get("k"), values.get("k", READ_ONLY)];
+  return { values, value, reader, instances, format, log };
+}
+
+interface Rule extends Mutation {
+  check(setup: ReturnType<typeof setUp>): Promise<void>;
+}
+
+const RULES: Readonly<Record<string, Rule>> = {
+  "exclusive work that is not async is a transaction": {
+    file: "object_code.ts",
+    code: "undo.transaction(work)",
+    fault: "work()",
+    async check({ value }) {
+      await assertRejects(() => value.failInQueue(), Error, "refused");
+      assertEquals(await value.get(), undefined);
+    },
+  },
+  "the exclusive work of an undone method never begins": {
+    file: "object_code.ts",
+    code: "undo.add(() => isUndone = true);",
+    fault: "",
+    async check({ value }) {
+      await assertRejects(() => value.queueAndFail(), Error, "refused");
+      await assertRejects(() => value.failInQueue());
+      assertEquals(await value.get(), undefined);
+    },
+  },
+  "an instance stays while one of its methods awaits": {
+    file: "defined_instance.ts",
+    code: "if (this.#pending > 0) return false;",
+    fault: "",
+    async check({ value }) {
+      const waiting = value.wait();
+      await assertRejects(() => value.fail());
+      const during = await value.instance();
+      await Promise.all([value.release(), waiting]);
+      assertEquals([during, await value.instance()], [1, 2]);
+    },
+  },
+  "a replaced instance can change nothing": {
+    file: "defined_instance.ts",
+    code: "if (!this.#isReplaced) return store;",
+    fault: "if (store) return store;",
+    async check({ value, instances, log }) {
+      await value.get();
+      const signal = instances[0]?.signal;
+      await assertRejects(() => value.fail());
+      await value.set(1);
+      instances[0]?.set(2);
+      assertEquals([await value.get(), signal?.aborted], [1, true]);
+      assert(log.of("warn").some((line) => line.includes("an old instance")));
+    },
+  },
+  "only a test clock gives each call a new instance": {
+    file: "object_code.ts",
+    code: "defined.isUsed = true;",
+    fault: "",
+    async check({ value }) {
+      assertEquals([await value.instance(), await value.instance()], [1, 1]);
+      using _ = { [Symbol.dispose]: () => TEST_TIME.now = null };
+      TEST_TIME.now = 0;
+      assertEquals([await value.instance(), await value.instance()], [2, 3]);
+    },
+  },
+  "a read changes nothing after an await": {
+    file: "outgoing_calls.ts",
+    code: "if (!this.isBeforeAwait) this.refuseInRead();",
+    fault: "",
+    async check({ value, reader }) {
+      await assertRejects(() => reader.setLater(), Error, "makes a change");
+      await assertRejects(() => reader.queue(), Error, "makes a change");
+      assertEquals(await value.get(), undefined);
+    },
+  },
+  "a read makes no call": {
+    file: "outgoing_calls.ts",
+    code: "return refused;",
+    fault: "",
+    async check({ values, reader }) {
+      await assertRejects(() => reader.setOther(), Error, "or a call");
+      assertEquals(await values.get("other").get(), undefined);
+    },
+  },
+  "a class refuses a row of a later version": {
+    file: "row_versions.ts",
+    code: "version > migrations.length",
+    fault: "false",
+    async check({ value, format }) {
+      format.migrations = [(old) => old];
+      await value.set(1);
+      format.migrations = [];
+      await assertRejects(() => value.get(), Error, "has version 1");
+    },
+  },
+  "a read runs only the migrations that a row lacks, and then the schema": {
+    file: "row_versions.ts",
+    code: "migrations.slice(version)",
+    fault: "migrations",
+    async check({ value, format }) {
+      format.migrations.push((old) => `${old} first`);
+      await value.set(1);
+      format.migrations.push((old) => `${old} second`);
+      format.parse = (value) => `${value} parsed`;
+      assertEquals(await value.get(), "1 second parsed");
+    },
+  },
+};
+
+for (const [name, { check, ...fault }] of Object.entries(RULES)) {
+  const run = async (parts: typeof PARTS): Promise<void> => {
+    await using world = virtualWorld();
+    await passFor(world.clock, check(setUp(parts, world)));
+  };
+  Deno.test(name, async () => {
+    await run(PARTS);
+    const mutant = await importMutant(
+      { ...fault, folder: "../../objects/" },
+      ...["keyed_object.ts", "defined_rules.ts", "reads.ts", "objects.ts"],
+    );
+    await assertRejects(() => run({ ...PARTS, ...mutant }), AssertionError);
+  });
+}

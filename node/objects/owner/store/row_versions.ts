@@ -1,0 +1,99 @@
+/**
+ * Keeps a class from misreading a row that another version of the application has written. The shape of a value does
+ * not show a change from euros to cents, so a row with migrations stores its version beside its value.
+ *
+ * Any other value has version 0. So that is what classes without migrations write, also after a rollback. A read
+ * converts only its copy of a row, which leaves the row readable for old servers until a method sets it.
+ */
+import { reasonOf } from "../../../errors.ts";
+import {
+  retryAfterDeploy,
+  type RowFormat,
+} from "../../built_in/defined_rules.ts";
+import { RESERVED } from "../../built_in/reserved_rows.ts";
+import { refusal } from "./undo_log.ts";
+
+/** The only property of a value with a version. It holds the version and the value. */
+const VERSIONED = `${RESERVED}version`;
+
+/** Is thrown for a stored row that the class cannot read. That is no answer of the method: only a deploy helps. */
+export class UnreadableRowError extends TypeError {
+  constructor(message: string, options?: ErrorOptions) {
+    super(message, options);
+    // The call is retried, so it is undone in any class.
+    refusal(this);
+  }
+}
+
+/** Returns true if a stored value has a version above 0. */
+export function isVersioned(
+  stored: unknown,
+): stored is Readonly<Record<string, unknown>> {
+  return typeof stored === "object" && stored !== null && VERSIONED in stored;
+}
+
+/**
+ * Returns what a row stores for a value.
+ *
+ * @throws {TypeError} If the value does not fit the schema.
+ */
+export function toStored(
+  name: string,
+  object: { readonly title: string },
+  format: RowFormat,
+  value: unknown,
+): unknown {
+  try {
+    // Each read applies the schema. To store its output would transform a value twice.
+    format.parse(value);
+  } catch (cause) {
+    throw new TypeError(
+      `Cannot store "${name}" of ${object.title}: ${reasonOf(cause)}`,
+    );
+  }
+  const version = format.migrations.length;
+  return version === 0 ? value : { [VERSIONED]: [version, value] };
+}
+
+/**
+ * Returns a stored value in the current format. `what` starts the message of an error.
+ *
+ * @throws {UnreadableRowError} If the row is newer than the class, or does not fit its schema after the migrations.
+ */
+export function fromStored(
+  what: string,
+  format: RowFormat | undefined,
+  stored: unknown,
+): unknown {
+  const [version, old] = partsOf(what, stored);
+  const migrations = format?.migrations ?? [];
+  if (version > migrations.length) {
+    const error = new UnreadableRowError(
+      `${what}: the row has version ${version}, and the class on this server knows only version ${migrations.length}; deploy the class with all its migrations`,
+    );
+    throw retryAfterDeploy(error);
+  }
+  try {
+    let value = old;
+    for (const migrate of migrations.slice(version)) value = migrate(value);
+    return format ? format.parse(value) : value;
+  } catch (cause) {
+    throw new UnreadableRowError(
+      `${what}: ${
+        reasonOf(cause)
+      }; the row has version ${version}, so add or correct a migration from that`,
+      { cause },
+    );
+  }
+}
+
+function partsOf(what: string, stored: unknown): [version: number, unknown] {
+  if (!isVersioned(stored)) return [0, stored];
+  const parts = stored[VERSIONED];
+  const [version, value]: unknown[] = Array.isArray(parts) ? parts : [];
+  const isIntact = Object.keys(stored).length === 1;
+  if (isIntact && typeof version === "number") return [version, value];
+  throw new UnreadableRowError(
+    `${what}: devts 0.6.0 has changed the row without knowing its version; set the row again`,
+  );
+}
