@@ -47,7 +47,7 @@ export interface StartOptions {
 /**
  * Starts an example.
  *
- * @param script Its file in `examples/`, such as `web.ts`.
+ * @param script Its file in `examples/`, such as `web.ts`. With the option `permissions`, it can be any URL.
  */
 export function start(
   script: string,
@@ -85,7 +85,7 @@ class ChildProcess implements Process {
         "run",
         "--no-prompt",
         ...permissions,
-        import.meta.resolve(`../${script}`),
+        new URL(script, import.meta.resolve("../")).href,
       ]
       : [script];
     const [program, ...rest] = [...through, runtime ?? Deno.execPath()];

@@ -10,9 +10,17 @@ const IDS: readonly number[] = [1, 2, 3];
 const pause = (ms: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, ms));
 
+/** A file in `examples/`, or a file with the configuration of another checkout. */
+export type Program = string | {
+  readonly script: string;
+  readonly config: string;
+};
+
 /** The servers 1, 2 and 3 of an example, with their files in a folder of their own. */
 export class Servers implements AsyncDisposable {
-  readonly #script: string;
+  /** The lines that all servers have printed so far. */
+  readonly lines: string[] = [];
+  readonly #program: Program;
   readonly #env: Readonly<Record<string, string>>;
   readonly #folder = Deno.makeTempDirSync({ prefix: "devts_servers_" });
   readonly #ports = freePort([1, 2, 3, 11, 12, 13, 21, 22, 23]);
@@ -24,18 +32,22 @@ export class Servers implements AsyncDisposable {
   #next = 0;
 
   /** Starts them, with further environment variables. */
-  constructor(script: string, env: Readonly<Record<string, string>> = {}) {
+  constructor(program: Program, env: Readonly<Record<string, string>> = {}) {
     this.#env = env;
-    this.#script = script;
+    this.#program = program;
     for (const id of IDS) this.start(id);
   }
 
-  /** Starts a server, again if it has run before. */
-  start(id: number): void {
-    const process = start(this.#script, [`${id}`, `${this.#ports}`], {
-      permissions: ["-A", "--no-check"],
+  /** Starts a server, again if it has run before. Another program makes that a deploy. */
+  start(id: number, program: Program = this.#program): void {
+    const [script, ...flags] = typeof program === "string"
+      ? [program]
+      : [program.script, "--config", program.config];
+    const process = start(script, [`${id}`, `${this.#ports}`], {
+      permissions: ["-A", "--no-check", ...flags],
       cwd: this.#folder,
-      env: this.#env,
+      env: { PORT: `${this.#ports + id}`, ...this.#env },
+      print: (line) => this.lines.push(`${id}: ${line}`),
     });
     this.#processes.set(id, process);
     process.status.then(({ code, signal }) => {
@@ -74,6 +86,7 @@ export class Servers implements AsyncDisposable {
   /** Sends a request to one server after the other, until one accepts or refuses it. */
   async fetch(path: string, init: RequestInit = {}): Promise<Response> {
     for (;;) {
+      init.signal?.throwIfAborted();
       const id = this.#next++ % 3 + 1;
       try {
         const signal = AbortSignal.timeout(PATIENCE);
@@ -141,7 +154,10 @@ export class Servers implements AsyncDisposable {
     const isUp = () =>
       fetch(this.url(id, "/")).then((response) => response.text())
         .then(() => true, () => false);
-    while (!await isUp()) await pause(100);
+    while (!await isUp()) {
+      if (this.#crashes.length > 0) throw new Error(this.#crashes.join("\n"));
+      await pause(100);
+    }
   }
 
   /** Waits for a line of a server. */

@@ -1351,11 +1351,12 @@ Deno.test("on another storage, once names what to do, and identities are unique"
   });
   const queue = node.use("queue", REAL.jobs<null>({ attempts: 1 }));
   queue.work((_, { once }) => once({}, () => {}));
-  await assertRejects(
+  const { message } = await assertRejects(
     async () => await queue.result(await queue.add(null)),
     Error,
     "needs the storage postgres()",
   );
+  assert(message.includes("PGlite"), message);
   const sales = node.use("sales", REAL.topic<number>());
   const seen: Record<string, string[]> = { one: [], batch: [] };
   const copies: object[] = [];

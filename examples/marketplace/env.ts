@@ -1,0 +1,11 @@
+/** What the handlers need from outside. This file imports no feature, so each feature can import it. */
+import { define as base } from "@devts/devts/define";
+import type { Db } from "./db/tables.ts";
+import type { Provider } from "./provider.ts";
+
+export interface Env {
+  readonly db: Db;
+  readonly provider: Provider;
+}
+
+export const define = base.withEnv<Env>();

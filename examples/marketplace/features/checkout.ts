@@ -1,0 +1,75 @@
+/** The workflows of an order. Each `step.call` takes effect exactly once, even if servers crash. */
+import type { DefinedStep } from "@devts/devts/define";
+import { define, type Env } from "../env.ts";
+import { DAY, type Line, type Purchase, shareOf, SoldOut } from "../model.ts";
+import { orders } from "./orders.ts";
+import { payments } from "./queues.ts";
+import { sellers } from "./sellers.ts";
+import { stock } from "./stock.ts";
+
+/** Reserves the items and charges the customer. The seller then has a week to ship. */
+export const checkout = define.workflow(
+  "checkout",
+  async (step: DefinedStep<Env, { decided: void }>, purchase: Purchase) => {
+    const { id, seller, lines, total } = purchase;
+    const order = orders.at(id);
+    const article = (sku: string) => stock.at(`${seller}/${sku}`);
+    const held: Line[] = [];
+    async function release(): Promise<void> {
+      for (const { sku, qty } of held) {
+        // A shielded step also runs if an operator has cancelled the run.
+        await step.shielded.call(`release ${sku}`, article(sku)).release(qty);
+      }
+    }
+
+    try {
+      for (const line of lines) {
+        const { sku, qty } = line;
+        await step.call(`reserve ${sku}`, article(sku)).reserve(qty);
+        held.push(line);
+      }
+      await pay(step, "charge", purchase);
+    } catch (error) {
+      await release();
+      const note = error instanceof SoldOut ? "sold out" : "not paid";
+      await step.shielded.call("reject", order).reject(note);
+      return;
+    }
+    await step.call("paid", order).markPaid();
+
+    // The order has the last word, as the seller may ship just when the week ends.
+    await step.waitFor("decided", { timeout: 7 * DAY });
+    if (await step.call("decide", order).decide()) {
+      for (const { sku, qty } of lines) {
+        await step.call(`sell ${sku}`, article(sku)).sell(qty);
+      }
+      await step.call("credit", sellers.at(seller))
+        .book(shareOf(total), `order ${id}`);
+      await step.call("finish", order).finish("shipped");
+    } else {
+      await release();
+      await pay(step, "refund", purchase);
+      await step.call("finish", order).finish("cancelled");
+    }
+  },
+);
+
+/** Refunds a shipped order. If the provider declines, the run fails, and the support team can find it. */
+export const refunds = define.workflow(
+  "refunds",
+  async (step, purchase: Purchase) => {
+    const { id, seller, total } = purchase;
+    await pay(step, "refund", purchase);
+    await step.call("debit", sellers.at(seller))
+      .book(-shareOf(total), `refund ${id}`);
+    await step.call("finish", orders.at(id)).finish("refunded");
+  },
+);
+
+function pay(
+  step: Pick<DefinedStep, "call">,
+  kind: "charge" | "refund",
+  { id, seller, customer: who, total: cents }: Purchase,
+): Promise<void> {
+  return step.call(kind, payments, { kind, id, who, cents }, { key: seller });
+}

@@ -1,0 +1,41 @@
+/** The accounts of the sellers, and their payouts. */
+import { DefinedLogObject } from "@devts/devts/define";
+import { define } from "../env.ts";
+import type { Booking } from "../model.ts";
+import { payments } from "./queues.ts";
+
+/** The balance and the log commit together. A refund after a payout can make the balance negative. */
+export class Seller extends DefinedLogObject<Booking> {
+  balance(): number {
+    return this.store.get<number>("balance") ?? 0;
+  }
+
+  book(cents: number, why: string): void {
+    this.store.set("balance", this.balance() + cents);
+    this.log.append({ cents, why });
+  }
+
+  withdrawAll(why: string): number {
+    const cents = Math.max(this.balance(), 0);
+    if (cents > 0) this.book(-cents, why);
+    return cents;
+  }
+}
+
+export const sellers = define.objects("sellers", Seller);
+
+export const payouts = define.workflow("payouts", async (step, who: string) => {
+  const id = step.runId;
+  const cents = await step.call("withdraw", sellers.at(who))
+    .withdrawAll(`payout ${id}`);
+  if (cents === 0) return;
+  await step.call("transfer", payments, { kind: "payout", id, who, cents });
+});
+
+/** Starts a payout for each seller. `app.ts` schedules it. */
+export const nightly = define.jobs(
+  "nightly",
+  async (_: null, { direct, publish }) => {
+    for await (const seller of direct(sellers).keys()) publish(payouts, seller);
+  },
+);

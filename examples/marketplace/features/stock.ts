@@ -1,0 +1,38 @@
+/** Each article is an object with the key `SELLER/SKU`. It runs one call at a time, so no item is sold twice. */
+import { DefinedObject } from "@devts/devts/define";
+import { define } from "../env.ts";
+import { type Level, SoldOut } from "../model.ts";
+
+export class Stock extends DefinedObject {
+  level(): Level {
+    return this.store.get<Level>("level") ?? { free: 0, held: 0, sold: 0 };
+  }
+
+  restock(qty: number): void {
+    this.#add({ free: qty });
+  }
+
+  reserve(qty: number): void {
+    if (this.level().free < qty) throw new SoldOut(`${this.key} is sold out`);
+    this.#add({ free: -qty, held: qty });
+  }
+
+  release(qty: number): void {
+    this.#add({ free: qty, held: -qty });
+  }
+
+  sell(qty: number): void {
+    this.#add({ held: -qty, sold: qty });
+  }
+
+  #add({ free = 0, held = 0, sold = 0 }: Partial<Level>): void {
+    const old = this.level();
+    this.store.set("level", {
+      free: old.free + free,
+      held: old.held + held,
+      sold: old.sold + sold,
+    });
+  }
+}
+
+export const stock = define.objects("stock", Stock);

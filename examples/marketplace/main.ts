@@ -1,0 +1,33 @@
+/** A server of the marketplace. README.md lists its environment variables. */
+import process from "node:process";
+import { createNode, exitOnSignal } from "@devts/devts";
+import { inspect } from "@devts/devts/inspect";
+import { serve } from "@hono/node-server";
+import { startMarketplace } from "./app.ts";
+import { openDatabase } from "./db/open.ts";
+import { createApi } from "./http.ts";
+import { providerAt } from "./provider.ts";
+
+const { DATABASE_URL, DATA, PROVIDER_URL, PORT } = process.env;
+const { CLUSTER_SECRET: secret, DASHBOARD_PASSWORD: credential } = process.env;
+
+const { db, storage } = await openDatabase(
+  DATABASE_URL,
+  DATA || "marketplace.pglite",
+);
+const node = createNode({
+  cluster: "marketplace",
+  storage,
+  ...secret && { secret },
+});
+exitOnSignal(node, { timeout: 8_000 });
+const dashboard = inspect(node, credential ? { credential } : {});
+const provider = providerAt(PROVIDER_URL);
+const app = await startMarketplace(node, { db, provider });
+
+const api = createApi(app, db);
+api.all("/devts/*", (c) => dashboard(c.req.raw));
+serve(
+  { fetch: api.fetch, port: Number(PORT ?? 8000), hostname: "127.0.0.1" },
+  ({ port }) => console.log(`The marketplace is at http://127.0.0.1:${port}`),
+);
