@@ -5,13 +5,10 @@
  */
 import process from "node:process";
 import { createNode } from "@devts/devts";
+import { define, DefinedObject, mount } from "@devts/devts/define";
 import { inspect } from "@devts/devts/inspect";
-import { jobs } from "@devts/devts/jobs";
-import { KeyedObject, objects } from "@devts/devts/objects";
 import { map } from "@devts/devts/state";
 import { sqlite } from "@devts/devts/storage/sqlite";
-import { topic } from "@devts/devts/topics";
-import { workflow } from "@devts/devts/workflows";
 
 /** The events between the servers and `demo.ts`. */
 export interface Events {
@@ -25,7 +22,7 @@ export interface Events {
 const [id = "", folder = "", entry = ""] = Deno.args;
 
 // An object lives on one server at a time, so no seat is sold twice.
-class Concert extends KeyedObject {
+class Concert extends DefinedObject {
   buy(): number {
     const seat = this.sold() + 1;
     this.publish(sales, seat); // an event, if and only if this commits
@@ -36,18 +33,36 @@ class Concert extends KeyedObject {
     return this.store.get<number>("sold") ?? 0;
   }
   owner(): string {
-    return node.id;
+    return id;
   }
 }
+const concerts = define.objects("concerts", Concert);
+const sales = define.topic<number>("sales");
 
 // If its server dies, a run continues on another one. It buys no second seat, and adds no second mail.
-const purchase = workflow(async (step, customer: string) => {
-  const seat = await step.call("buy", concerts.get("friday"), "buy");
-  await step.do(
-    "mail",
-    ({ publish }) => publish(mails, `${customer} has seat ${seat}`),
-  );
-});
+const purchases = define.workflow(
+  "purchases",
+  async (step, customer: string) => {
+    const seat = await step.call("buy", concerts.at("friday")).buy();
+    await step.do(
+      "mail",
+      ({ publish }) => publish(mails, `${customer} has seat ${seat}`),
+    );
+  },
+);
+
+// Handlers run at least once. These are idempotent: a repetition writes the same file.
+const mails = define.jobs(
+  "mails",
+  (text: string, { identity }) =>
+    Deno.writeTextFile(`${folder}/mails/${identity}`, text),
+);
+const report = define.consumer(
+  "report",
+  () => sales,
+  (seat, { identity }) =>
+    Deno.writeTextFile(`${folder}/events/${identity}`, `seat ${seat} is sold`),
+);
 
 const node = createNode<Events>({
   cluster: "demo",
@@ -57,34 +72,22 @@ const node = createNode<Events>({
   logLevel: "error",
 });
 const prices = node.use("prices", map<number>());
-const concerts = node.use("concerts", objects(Concert));
-const sales = node.use("sales", topic<number>());
-const mails = node.use("mails", jobs<string>());
-const purchases = node.use("purchases", purchase);
+const app = mount(node, { concerts, sales, purchases, mails, report });
 inspect(node); // reports to the dashboard
 
 // Its input ends with demo.ts, even if that is killed.
 process.stdin.on("end", () => process.exit()).resume();
 await node.start({ listen: "tcp://127.0.0.1:0", join: [entry] });
 
-// Handlers run at least once. These are idempotent: a repetition writes the same file.
-mails.work((text, { identity }) =>
-  Deno.writeTextFile(`${folder}/mails/${identity}`, text)
-);
-sales.consume(
-  "report",
-  (seat, { identity }) =>
-    Deno.writeTextFile(`${folder}/events/${identity}`, `seat ${seat} is sold`),
-);
-
 node.on("price", (concert) => prices.get(concert));
 node.on("order", async (customer) => {
-  await purchases.result(await purchases.start(customer, { id: customer }));
+  await app.purchases.start(customer, { id: customer });
+  await app.purchases.result(customer);
 }, { group: "counters" });
-node.on("owner", () => concerts.get("friday").owner());
+node.on("owner", () => app.concerts.get("friday").owner());
 node.on("count", async () => ({
-  seats: await concerts.get("friday").sold(),
-  runs: (await Array.fromAsync(purchases.list("done"))).length,
+  seats: await app.concerts.get("friday").sold(),
+  runs: (await Array.fromAsync(app.purchases.list("done"))).length,
 }));
 await node.ready({ handles: "started" });
 await node.emit("started", process.pid);

@@ -15,7 +15,7 @@
  * There, `curl http://127.0.0.1:8001` also shows the totals in SQL.
  *
  * In a project of your own: `npm install @devts/devts express pg`. Or start with
- * `npx @devts/devts new ledger`.
+ * `npx @devts/devts new ledger`, which keeps the totals without a database server.
  *
  * @module
  */
@@ -28,6 +28,7 @@ import express from "express";
 // @ts-types="@types/pg"
 import pg from "pg";
 import { useLedger } from "./ledger.ts";
+import { readTotals } from "./ledger/totals.ts";
 
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const voters = ["1", "2", "3"];
@@ -45,8 +46,7 @@ const { accounts, settled } = await useLedger(node, db);
 // It has no login: everybody may use every account.
 const app = express();
 app.get("/", async (_request, response) => {
-  const totals = await db?.query("select * from totals order by account");
-  response.json(totals?.rows ?? "The totals need DATABASE_URL");
+  response.json(db ? await readTotals(db) : "The totals need DATABASE_URL");
 });
 app.get("/:key", async ({ params: { key } }, response) => {
   const entries = accounts.read(key, { follow: false });

@@ -1,10 +1,15 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import type { Server } from "node:http";
 import { propertiesOf } from "@devts/node/internal";
+import { type Process, start } from "../../examples/tests/_process.ts";
+import { eventually } from "../../node/tests/_support.ts";
+import { freePort } from "../../tools/_ports.ts";
+import { TEST_CONFIG } from "../../tools/members.ts";
 import { run } from "./_run.ts";
 import { sourceOf } from "./package_source.ts";
-import { LEDGER } from "./templates/ledger.ts";
+import { LEDGER_FILES, PGLITE_FILE } from "./templates/ledger_files.ts";
 
 const TEMPLATES = ["chat", "rooms", "jobs", "ledger"];
 
@@ -56,10 +61,71 @@ Deno.test("`new` writes projects that are formatted, and whose tests pass", () =
     );
   }));
 
-Deno.test("the template `ledger` has the ledger of the examples", async () => {
-  const example = new URL("../../examples/ledger.ts", import.meta.url);
-  assertEquals(LEDGER.files["ledger.ts"], await Deno.readTextFile(example));
+Deno.test("the template `ledger` has the files of the examples", async () => {
+  const files = { ...LEDGER_FILES, "marketplace/db/pglite.ts": PGLITE_FILE };
+  for (const [path, text] of Object.entries(files)) {
+    const example = new URL(`../../examples/${path}`, import.meta.url);
+    assertEquals(text, await Deno.readTextFile(example));
+  }
 });
+
+Deno.test("a new ledger keeps its data through kills and a restart, and refuses a second process", () =>
+  inFolder(async (cwd) => {
+    await run("new", "ledger", cwd);
+    await using stack = new AsyncDisposableStack();
+    const port = freePort();
+    function serve(env: Record<string, string> = {}): Process {
+      return stack.use(start(`file://${cwd}/main.ts`, [`${port}`], {
+        permissions: ["-A", "--config", TEST_CONFIG],
+        cwd,
+        env: { CLUSTER_LISTEN: "tcp://127.0.0.1:0", ...env },
+      }));
+    }
+    async function ask(
+      server: Process,
+      path: string,
+      method = "GET",
+    ): Promise<unknown> {
+      await server.line(/^Keeps accounts/);
+      const url = `http://127.0.0.1:${port}${path}`;
+      return await (await fetch(url, { method })).json();
+    }
+    async function stop(server: Process, signal: Deno.Signal): Promise<void> {
+      server.kill(signal);
+      await server.status;
+    }
+
+    // The first start is killed while it creates the database.
+    const interrupted = serve();
+    await eventually(() =>
+      ["pgdata.new", "pgdata"].some((name) =>
+        existsSync(`${cwd}/data.db.pglite/${name}/PG_VERSION`)
+      )
+    );
+    await stop(interrupted, "SIGKILL");
+
+    for (const signal of ["SIGKILL", "SIGTERM"] as const) {
+      const server = serve();
+      await ask(server, "/ada?cents=5", "POST");
+      await stop(server, signal);
+    }
+    const last = serve();
+    assertEquals(await ask(last, "/"), [{
+      account: "ada",
+      received: "10",
+      spent: "0",
+    }]);
+    await serve().line(/Error: Cannot lock "data.db.pglite"/);
+    assertEquals(propertiesOf(await ask(last, "/ada")).balance, 10);
+    await stop(last, "SIGKILL");
+
+    // VOTERS selects SQLite, and so does its file from then on.
+    const voter = serve({ DATA: "a.db", NODE_ID: "a", VOTERS: "a" });
+    await ask(voter, "/bob?cents=7", "POST");
+    await stop(voter, "SIGTERM");
+    const alone = serve({ DATA: "a.db", NODE_ID: "a" });
+    assertEquals(propertiesOf(await ask(alone, "/bob")).balance, 7);
+  }));
 
 Deno.test("`new` copies its package unless a registry has it", () =>
   inFolder(async (folder) => {

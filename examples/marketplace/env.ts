@@ -1,4 +1,4 @@
-/** What the handlers need from outside. This file imports no feature, so each feature can import it. */
+/** Declares the services that handlers get as `env`. This file imports no feature, so each feature can import it. */
 import { define as base } from "@devts/devts/define";
 import type { Db } from "./db/tables.ts";
 import type { Provider } from "./provider.ts";

@@ -1,2 +1,3 @@
 /** The ledger, for the tests in other folders. */
-export { type Entry, useLedger } from "../ledger.ts";
+export { useLedger } from "../ledger.ts";
+export type { Entry } from "../ledger/accounts.ts";

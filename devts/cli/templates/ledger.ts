@@ -1,8 +1,9 @@
 /** The template `ledger`: accounts with transfers and histories, and their totals in SQL. */
-import { CLUSTER_FILE, SERVERS } from "./servers.ts";
+import { LEDGER_FILES, PGLITE_FILE } from "./ledger_files.ts";
+import { CLUSTER_FILE, SEVERAL_SERVERS, STORAGE_VARIABLES } from "./servers.ts";
 import type { Template } from "./template.ts";
 
-/** A ledger. Its `ledger.ts` is the one in `examples/`. */
+/** A ledger, whose definitions are in several files. */
 export const LEDGER: Template = {
   about: "a ledger with transfers, histories, and totals in SQL",
   start: `In another terminal, pay in, transfer, read, pay out and erase:
@@ -15,125 +16,62 @@ curl -X POST "http://127.0.0.1:8000/bob?cents=-200&note=cash"
 curl -X DELETE http://127.0.0.1:8000/bob
 \`\`\`
 
-With \`DATABASE_URL\`, http://127.0.0.1:8000 shows the totals in SQL.`,
-  servers: SERVERS,
-  importsPg: true,
+http://127.0.0.1:8000 shows the totals in SQL. The definitions are in \`ledger/\`,
+and \`ledger.ts\` mounts them for both the server and the test.`,
+  servers:
+    `One process keeps its data in PGlite, an embedded PostgreSQL for development.
+Its folder is \`data.db.pglite\`, or the path in \`DATA\` with that extension. The
+data survives a restart and a kill, but it may not survive a power failure.
+
+${SEVERAL_SERVERS}
+These servers use SQLite, so they have no totals. The same holds for one process
+if \`DATA\` names an existing SQLite file.
+`,
+  hasTables: true,
   files: {
+    ...LEDGER_FILES,
     "cluster.ts": CLUSTER_FILE,
-    "ledger.ts": `/**
- * A ledger: accounts with a history, transfers, events, and totals in SQL. Each booking takes
- * effect exactly once in all of them, whenever a server crashes. The totals need \`pg\`.
- *
- * @module
- */
-import type { Node } from "@devts/devts";
-import { LogObject, objects } from "@devts/devts/objects";
-import { topic } from "@devts/devts/topics";
+    "pglite.ts": PGLITE_FILE,
+    "storage.ts": `import { existsSync } from "node:fs";
+import process from "node:process";
+import type { Storage } from "@devts/devts/storage";
+import { postgres } from "@devts/devts/storage/postgres";
+import { sqlite } from "@devts/devts/storage/sqlite";
 // @ts-types="@types/pg"
-import type pg from "pg";
+import pg from "pg";
+import type { Database } from "./ledger/totals.ts";
 
-/** A line in the history of an account. Money that leaves it is negative. */
-export interface Entry {
-  readonly cents: number;
-  readonly note: string;
-}
+${STORAGE_VARIABLES}
 
-/** Adds the ledger to a node. With the database of its storage, it also keeps \`totals\`. */
-export async function useLedger(node: Node, db?: pg.Pool) {
-  class Account extends LogObject<Entry> {
-    balance(): number {
-      return this.store.get<number>("balance") ?? 0;
-    }
+/** The storage of the node, and a client for your tables in the same database. */
+export const { storage, db } = await open();
 
-    /** Pays money in or out. The balance, the history and the event commit together. */
-    book(cents: number, note: string): void {
-      const balance = this.balance() + cents;
-      if (!Number.isSafeInteger(cents)) throw new RangeError("not whole cents");
-      if (balance < 0) throw new RangeError("not enough money");
-      this.store.set("balance", balance);
-      this.log.append({ cents, note });
-      this.publish(events, { cents, note }, { key: this.key });
-    }
-
-    transfer(to: string, cents: number, note: string): void {
-      if (cents <= 0) throw new RangeError("not a positive amount");
-      this.store.transaction(() => {
-        this.book(-cents, note);
-        this.publish(accounts.get(to), "book", cents, note); // a durable call
-      });
-    }
-
-    /** Deletes the history and the totals. The topic drops its events after \`maxAge\`. */
-    erase(): void {
-      if (this.balance() > 0) throw new RangeError("the account has money");
-      this.store.clear();
-      this.publish(events, "erased", { key: this.key });
-    }
+async function open(): Promise<{ storage: Storage; db?: Database }> {
+  if (url) {
+    const db = new pg.Pool({ connectionString: url });
+    db.on("error", console.warn);
+    return { storage: postgres(url), db };
   }
-
-  await db?.query(\`
-    select pg_advisory_xact_lock(1); -- servers may start at the same time
-    create table if not exists totals (
-      account text primary key, received bigint not null, spent bigint not null
-    )\`);
-
-  const accounts = node.use("accounts", objects(Account));
-  const events = node.use(
-    "events",
-    topic<Entry | "erased">({ maxAge: 7 * 86_400_000 }),
-  );
-
-  if (db) {
-    events.consumeBatches(
-      "totals",
-      (_, { once }) =>
-        once(db, async (tx, unseen) => {
-          for (const { key, data } of unseen) {
-            if (data === "erased") {
-              await tx.query("delete from totals where account = $1", [key]);
-              continue;
-            }
-            await tx.query(
-              \`insert into totals as t values ($1, $2, $3) on conflict (account)
-             do update set received = t.received + $2, spent = t.spent + $3\`,
-              [key, Math.max(data.cents, 0), Math.max(-data.cents, 0)],
-            );
-          }
-        }),
-      { attempts: Infinity },
-    ); // an erasure must not overtake an entry
-  }
-
-  /** Waits until all that these accounts have booked has arrived. Name a payer before its payee. */
-  async function settled(...keys: string[]): Promise<void> {
-    const signal = AbortSignal.timeout(30_000);
-    for (const key of keys) await accounts.delivered(key, { signal });
-    if (db) await events.consumer("totals").caughtUp({ signal });
-  }
-
-  return { accounts, events, settled };
+  if (voters || existsSync(file)) return { storage: sqlite(file) };
+  const { openPglite } = await import("./pglite.ts");
+  const db = await openPglite(\`\${file}.pglite\`);
+  return { storage: postgres(db), db };
 }
 `,
     "main.ts": `import { createServer } from "node:http";
 import process from "node:process";
-// @ts-types="@types/pg"
-import pg from "pg";
 import { node, start } from "./cluster.ts";
 import { useLedger } from "./ledger.ts";
+import { readTotals } from "./ledger/totals.ts";
+import { db } from "./storage.ts";
 
-const url = process.env.DATABASE_URL;
-const db = url ? new pg.Pool({ connectionString: url }) : undefined;
-db?.on("error", console.warn);
 const { accounts, settled } = await useLedger(node, db);
 
 // Everybody may use every account. Check the logged-in user here.
 async function answer(method: string, path: string): Promise<unknown> {
   const { pathname, searchParams: query } = new URL(path, "http://localhost");
   const key = pathname.slice(1);
-  if (key === "") {
-    const totals = await db?.query("select * from totals order by account");
-    return totals?.rows ?? "The totals need DATABASE_URL";
-  }
+  if (key === "") return db ? readTotals(db) : "The totals need DATABASE_URL";
   const account = accounts.get(key);
   const [cents, note] = [Number(query.get("cents")), query.get("note") ?? ""];
   const to = query.get("to");
@@ -160,27 +98,49 @@ createServer(async ({ method = "", url = "" }, response) => {
   });
   response.setHeader("content-type", "application/json");
   response.end(JSON.stringify(body));
-}).listen(port, process.env.HOST ?? "127.0.0.1");
-console.log(\`Keeps accounts at http://127.0.0.1:\${port}\`);
+}).listen(port, process.env.HOST ?? "127.0.0.1", () => {
+  console.log(\`Keeps accounts at http://127.0.0.1:\${port}\`);
+});
 `,
     "ledger_test.ts": `import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createNode } from "@devts/devts";
-import { memoryStorage } from "@devts/devts/storage";
+import { postgres } from "@devts/devts/storage/postgres";
+import { testClock } from "@devts/devts/testing";
+import { memory } from "@devts/devts/transport/memory";
+import { PGlite } from "@electric-sql/pglite";
 import { useLedger } from "./ledger.ts";
+import { readTotals } from "./ledger/totals.ts";
 
-test("a transfer moves money that the payer has", async () => {
-  const storage = memoryStorage();
-  const node = createNode({ cluster: "test", storage, logLevel: "none" });
-  const { accounts, settled } = await useLedger(node);
-  const ada = accounts.get("ada");
-  await ada.book(500, "salary");
-  await ada.transfer("bob", 200, "rent");
-  await assert.rejects(ada.transfer("bob", 301, "car"), /not enough money/);
-  await settled("ada");
-  assert.equal(await ada.balance(), 300);
-  assert.equal(await accounts.get("bob").balance(), 200);
-  await node.close();
+test("a transfer counts exactly once", { timeout: 120_000 }, async () => {
+  const db = await PGlite.create(); // in memory; it takes seconds to start
+  const clock = testClock({ repeat: true }); // runs each handler twice
+  const node = createNode({
+    cluster: "test",
+    storage: postgres(db),
+    transport: memory(),
+    logLevel: "warn",
+  });
+  try {
+    const { accounts, settled } = await useLedger(node, db);
+    await node.start();
+    const ada = accounts.get("ada");
+    await ada.book(500, "salary");
+    await ada.transfer("bob", 200, "rent");
+    await assert.rejects(ada.transfer("bob", 301, "car"), /not enough money/);
+    await settled("ada", "bob");
+
+    assert.equal(await ada.balance(), 300);
+    assert.equal(await accounts.get("bob").balance(), 200);
+    assert.deepEqual(await readTotals(db), [
+      { account: "ada", received: "500", spent: "200" },
+      { account: "bob", received: "200", spent: "0" },
+    ]);
+  } finally {
+    await node.close();
+    await db.close();
+    clock[Symbol.dispose]();
+  }
 });
 `,
   },

@@ -1,5 +1,5 @@
 /** The template `rooms`: each room lives on one server, with its history. */
-import { CLUSTER_FILE, SERVERS } from "./servers.ts";
+import { CLUSTER_FILE, SERVERS, STORAGE_FILE } from "./servers.ts";
 import type { Template } from "./template.ts";
 
 /** Chat rooms with a history. */
@@ -9,7 +9,8 @@ export const ROOMS: Template = {
   servers: SERVERS,
   files: {
     "cluster.ts": CLUSTER_FILE,
-    "room.ts": `import { KeyedObject } from "@devts/devts/objects";
+    "storage.ts": STORAGE_FILE,
+    "room.ts": `import { define, DefinedObject } from "@devts/devts/define";
 
 /** What a visitor has said. */
 export interface Line {
@@ -17,8 +18,8 @@ export interface Line {
   text: string;
 }
 
-/** A room. It lives on one server, and on another one if that fails. */
-export class Room extends KeyedObject<Line> {
+/** A room. It lives on one server, and on another one if that fails. It needs no \`env\`, and emits lines. */
+export class Room extends DefinedObject<unknown, Line> {
   /** Adds a line. All visitors see it once it is committed. */
   say(line: Line): void {
     this.store.append("line/", line);
@@ -30,14 +31,16 @@ export class Room extends KeyedObject<Line> {
     return this.store.list<Line>("line/", { last: 100 });
   }
 }
+
+export const rooms = define.objects("rooms", Room);
 `,
     "main.ts": `import { createServer } from "node:http";
 import process from "node:process";
+import { mount } from "@devts/devts/define";
 import { gateway } from "@devts/devts/gateway";
-import { objects } from "@devts/devts/objects";
 import { node, start } from "./cluster.ts";
 import { PAGE } from "./page.ts";
-import { Room } from "./room.ts";
+import { rooms } from "./room.ts";
 
 /** Checks what a client sends. A library such as Zod has schemas for all types. */
 const string = {
@@ -51,12 +54,13 @@ const string = {
   },
 } as const;
 
+const app = mount(node, { rooms });
 const api = gateway({
   // Everybody is the same guest, and shares its limits. Return the logged-in user here, or null.
   authorize: () => "guest",
   objects: {
     rooms: {
-      objects: node.use("rooms", objects(Room)),
+      objects: app.rooms,
       watch: () => true,
       methods: {
         say: {
@@ -74,8 +78,9 @@ await start();
 createServer((request, response) => {
   if (request.url?.startsWith("/api/")) return api.node(request, response);
   response.setHeader("content-type", "text/html; charset=utf-8").end(PAGE);
-}).listen(port, process.env.HOST ?? "127.0.0.1");
-console.log(\`Open http://127.0.0.1:\${port}/lobby\`);
+}).listen(port, process.env.HOST ?? "127.0.0.1", () => {
+  console.log(\`Open http://127.0.0.1:\${port}/lobby\`);
+});
 `,
     "page.ts": `/** The page of a room. */
 export const PAGE = \`<!doctype html>
@@ -130,18 +135,18 @@ export const PAGE = \`<!doctype html>
     "room_test.ts": `import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createNode } from "@devts/devts";
-import { objects } from "@devts/devts/objects";
+import { mount } from "@devts/devts/define";
 import { memoryStorage } from "@devts/devts/storage";
-import { type Line, Room } from "./room.ts";
+import { type Line, rooms } from "./room.ts";
 
 test("a new visitor sees what was said before", async () => {
   const storage = memoryStorage();
   const node = createNode({ cluster: "test", storage, logLevel: "none" });
-  const rooms = node.use("rooms", objects(Room));
-  await rooms.get("lobby").say({ name: "ada", text: "hello" });
+  const app = mount(node, { rooms });
+  await app.rooms.get("lobby").say({ name: "ada", text: "hello" });
 
   const lines = await new Promise<Line[]>((start) => {
-    rooms.watch("lobby", { start, event: () => {} });
+    app.rooms.watch("lobby", { start, event: () => {} });
   });
   assert.deepEqual(lines, [{ name: "ada", text: "hello" }]);
   await node.close();

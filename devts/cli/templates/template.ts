@@ -14,8 +14,8 @@ export interface Template {
   readonly port?: number;
   /** How to run it on several servers, in Markdown. */
   readonly servers: string;
-  /** `true` if its files import `pg` themselves. */
-  readonly importsPg?: boolean;
+  /** `true` if it has SQL tables, and so imports `pg` and PGlite. */
+  readonly hasTables?: boolean;
   /** Contents of its files, by path. They run unchanged in each runtime. */
   readonly files: Readonly<Record<string, string>>;
 }
@@ -69,14 +69,14 @@ const COMMANDS: Readonly<Record<Runtime, Commands>> = {
 
 /** Returns the files of a project, by path. */
 export function projectFiles(
-  { about, start, port, servers, importsPg = false, files }: Template,
+  { about, start, port, servers, hasTables = false, files }: Template,
   project: Project,
 ): ReadonlyMap<string, string> {
   const { name, runtime, isVendored, secret, password } = project;
   const commands = COMMANDS[runtime];
   const [manifest, text] = runtime === "deno"
-    ? ["deno.json", denoManifest(project, importsPg)]
-    : ["package.json", packageManifest(project, importsPg)];
+    ? ["deno.json", denoManifest(project, hasTables)]
+    : ["package.json", packageManifest(project, hasTables)];
   const isLinked = runtime === "deno" && isVendored && project.format === "jsr";
   const devts = isLinked
     ? `deno run -A ${VENDOR}/devts/cli/mod.ts`
@@ -134,21 +134,26 @@ export function firstCommands(runtime: Runtime): readonly string[] {
 
 /** The driver of PostgreSQL, which the npm package does not install by itself. */
 const PG = "^8.16.0";
+/** The embedded PostgreSQL of projects with tables. */
+const PGLITE = "^0.3.16";
 
 function denoManifest(
   { version, format, isVendored }: Project,
-  importsPg: boolean,
+  hasTables: boolean,
 ): object {
   return {
     tasks: {
       start:
         "deno run --allow-net --allow-env --allow-sys --allow-read --allow-write main.ts",
-      test: "deno test --allow-net --allow-env --allow-sys",
+      test: "deno test --allow-net --allow-env --allow-sys --allow-read",
     },
     imports: {
       "@devts/devts": `${format}:@devts/devts@^${version}`,
-      ...(format === "npm" || importsPg) && { pg: `npm:pg@${PG}` },
-      ...importsPg && { "@types/pg": "npm:@types/pg@8" },
+      ...(format === "npm" || hasTables) && { pg: `npm:pg@${PG}` },
+      ...hasTables && {
+        "@electric-sql/pglite": `npm:@electric-sql/pglite@${PGLITE}`,
+        "@types/pg": "npm:@types/pg@8",
+      },
     },
     ...format === "npm" && { nodeModulesDir: "auto" },
     ...isVendored && { links: [`./${VENDOR}`], exclude: [VENDOR] },
@@ -157,7 +162,7 @@ function denoManifest(
 
 function packageManifest(
   { name, runtime, version, isVendored }: Project,
-  importsPg: boolean,
+  hasTables: boolean,
 ): object {
   return {
     name,
@@ -169,9 +174,10 @@ function packageManifest(
     ...runtime === "node" && { engines: { node: ">=22.18" } },
     dependencies: {
       "@devts/devts": isVendored ? `file:${VENDOR}` : `^${version}`,
+      ...hasTables && { "@electric-sql/pglite": PGLITE },
       pg: PG,
     },
-    ...importsPg && { devDependencies: { "@types/pg": "8" } },
+    ...hasTables && { devDependencies: { "@types/pg": "8" } },
   };
 }
 
