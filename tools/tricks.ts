@@ -8,7 +8,7 @@
  * - `result_holders.ts` looks for the ids of steps in an idempotency key, as released programs pass only that string.
  * - `outgoing_calls.ts` attributes a call to the method of the same microtask, as async context is slow in Node.js 22.
  * - `watched_promise.ts` notices an `await` by a getter, to report failures that nobody awaits.
- * - `plain_races.ts` recognizes `Promise.race` by the callbacks that it passes to `then`, only to refuse a swallowed message.
+ * - `shared_callbacks.ts` recognizes `Promise.race` by the callbacks that it passes to `then`, only to refuse a swallowed message.
  * - `pg_pool.ts` removes broken connections from a pool of pg by private methods, as Drizzle never releases them.
  * - `libraries/pg.ts` recognizes the `begin`, `commit` and `rollback` of an ORM by their text, as no ORM announces them.
  * - `jobs/rows.ts` marks a cancelled job by the text of its error, which is a stored format.

@@ -22,7 +22,7 @@ import type {
 /** Options of a message that is published to a run. */
 export interface EarlyOptions {
   /**
-   * Whether the message may come before the start of its run. It then waits for up to `keep`.
+   * Allows the message to come before the start of its run. It then waits for up to `keep`.
    *
    * @default {false}
    */
@@ -97,8 +97,8 @@ export type StepWork<Env, T> = (
 
 /** The messages of a workflow that declares none. The compiler shows the name. */
 export interface NoMessages {
-  /** Tells the reader of a type error how to declare a message. */
-  readonly "a message of DefinedStep<Env, { name: Data }>": never;
+  /** Shows in a type error how to declare a message. */
+  readonly "a message of DefinedStep<Env, { name: Data }>": unknown;
 }
 
 /** The result of a wait for one name, or for an array of names. */
@@ -139,7 +139,7 @@ export interface DefinedStep<Env = unknown, M = NoMessages>
   ): Promise<
     {
       [K in keyof Steps]: {
-        readonly name: K;
+        readonly name: `${K & (string | number)}`;
         readonly value: Awaited<Steps[K]>;
       };
     }[keyof Steps]

@@ -13,7 +13,7 @@
  * Callbacks run in the same order as with plain promises, so stored histories replay alike.
  */
 import { isPromise, isPromiseReplaced, isRecord } from "@devts/node/internal";
-import { noteThen, noteUse, notingLosers } from "./plain_races.ts";
+import { noteThen, noteUse, notingLosers } from "./shared_callbacks.ts";
 
 /** For each method of `Promise`, the states in which one argument makes the others lose. */
 const METHODS = [
