@@ -3,6 +3,7 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { z } from "zod";
 import { eventually } from "../../node/tests/_support.ts";
 import { client } from "../client/mod.ts";
+import { define, type DefinedStep, mount } from "../define/mod.ts";
 import { workflow } from "../workflows/mod.ts";
 import { type App, startApp } from "./_app.ts";
 import { gateway } from "./mod.ts";
@@ -61,6 +62,46 @@ async function codeOf(call: Promise<unknown>): Promise<unknown> {
   assert(!error.message.includes("secret"));
   return Reflect.get(error, "code");
 }
+
+Deno.test("a defined workflow answers a taken id with 409, and an unknown one with 404", async () => {
+  await using app = await startApp();
+  const { orders } = mount(app.node, {
+    orders: define.workflow(
+      "orders",
+      (step: DefinedStep<unknown, { paid: void }>, _: { qty: number }) =>
+        step.waitFor("paid"),
+    ),
+  });
+  let defaults = 0;
+  const handler = gateway({
+    authorize: () => "ada",
+    workflows: {
+      orders: {
+        workflow: orders,
+        data: z.object({ qty: z.number().default(() => ++defaults) }),
+        start: () => true,
+        messages: { paid: { send: () => true } },
+      },
+    },
+  });
+  const api = client<typeof handler>("http://app.test", {
+    // Each request arrives twice.
+    async fetch(url, init) {
+      await (await handler(new Request(url, init))).text();
+      return handler(new Request(url, init));
+    },
+  });
+  const statusOf = async (call: Promise<unknown>): Promise<unknown> =>
+    Reflect.get(await assertRejects(() => call, Error), "status");
+  const id = await api.orders.start({ qty: 1 }, { id: "a" });
+  assertEquals(await statusOf(api.orders.start({ qty: 2 }, { id: "a" })), 409);
+  assertEquals(
+    await statusOf(api.orders.run(`${id}b`).send("paid", null)),
+    404,
+  );
+  // A retry is no conflict, although the schema gives it another default.
+  assert(await orders.get(await api.orders.start({})));
+});
 
 Deno.test("a client sees the progress of its run", async () => {
   await using app = await startApp();

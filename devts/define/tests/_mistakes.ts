@@ -79,6 +79,10 @@ export function mistakes(node: Node, env: Env): unknown {
     // @ts-expect-error: a wrapper in a race: `without then()`
     await step.race({ late: step.sleep("late", 5).then(() => "late") });
   });
+  // @ts-expect-error: a misspelled message of a handle: `parameter of type '"paid"'`
+  app.checkout.send("o1", "payed", 5);
+  // @ts-expect-error: a misspelled option of that: `write 'early'`
+  app.checkout.send("o1", "paid", 5, { erly: true });
   define.jobs("careless", async (_: null, { read }) => {
     // @ts-expect-error: a read of an async method: `is async`
     await read(stock.at("tea")).recount();

@@ -28,6 +28,7 @@ export type Task = readonly [id: string, task: "work" | "hold", time: number];
 /** The features of a node, and its time. */
 export interface App {
   readonly world: World;
+  readonly cancelLasts: boolean;
   readonly notes: Objects<Notes & { refuse(): void }>;
   readonly labels: Jobs<string, string>;
   readonly children: Workflow<Task, string>;
@@ -42,6 +43,8 @@ export interface Kind {
   client?(app: App, id: string): Promise<unknown>;
   /** Its result or the reason why it has none, and its sorted notes. */
   readonly end: RegExp;
+  /** Its end if a cancel lasts, where that differs. */
+  readonly lastingEnd?: RegExp;
 }
 
 /** A child works and awaits a job, or holds something until it is cancelled. Its compensation takes `time`. */
@@ -61,8 +64,9 @@ export async function child(
     return time > 5_000 ? "slow" : await step.call("label", app.labels, id);
   } catch (error) {
     if (!(error instanceof Error) || error.name !== "AbortError") throw error;
-    await step.sleep("return", time);
-    await step.call("undo", notes, "add", "undo");
+    const undoing = app.cancelLasts ? step.shielded : step;
+    await undoing.sleep("return", time);
+    await undoing.call("undo", notes, "add", "undo");
     throw error;
   }
 }
@@ -103,6 +107,7 @@ export const KINDS = {
       await app.parents.cancel(id);
     },
     end: /^begin,undo,undo: begin,undo,undo$/,
+    lastingEnd: /^cancelled: begin,undo,undo$/,
   },
   race: {
     run: (step, { children }, id) =>
@@ -208,9 +213,16 @@ export const KINDS = {
 export type KindName = keyof typeof KINDS;
 
 /** Returns the kind that an id starts with. */
-export function kindOf(id: string): Required<Kind> {
+export function kindOf(
+  id: string,
+  cancelLasts = false,
+): Required<Omit<Kind, "lastingEnd">> {
   const [, kind] = Object.entries<Kind>(KINDS)
     .find(([name]) => id.startsWith(`${name} `)) ?? [];
   if (!kind) throw new TypeError(`"${id}" has no kind`);
-  return { client: start, ...kind };
+  return {
+    client: start,
+    ...kind,
+    end: cancelLasts && kind.lastingEnd || kind.end,
+  };
 }

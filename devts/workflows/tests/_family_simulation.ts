@@ -18,6 +18,7 @@ import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { Disk, smallObjects } from "../../../node/objects/tests/_small.ts";
 import type { Step } from "../mod.ts";
 import { LIMITS, rulesOf } from "../options.ts";
+import { LENIENT, type RuleSet } from "../rule_sets.ts";
 import type { Runner } from "../run/runner.ts";
 import type { workflowWith } from "../workflow.ts";
 import {
@@ -57,6 +58,7 @@ class Simulation {
   readonly #random: () => number;
   readonly #network: VirtualNetwork;
   readonly #database: MemoryDatabase;
+  readonly #ruleSet: RuleSet;
   readonly #world = new World();
   readonly #processes = new Map<string, Process>();
   /** The runs that have not ended right yet, with what their client has seen last. */
@@ -64,7 +66,8 @@ class Simulation {
   readonly #ids: string[] = [];
 
   /** Odd seeds have three replicas, and even ones a database. */
-  constructor(modules: Modules, seed: number) {
+  constructor(modules: Modules, seed: number, ruleSet: RuleSet) {
+    this.#ruleSet = ruleSet;
     this.#random = seededRandom(seed);
     this.#network = new VirtualNetwork({ seed, latency: LATENCY });
     this.#database = new MemoryDatabase(this.#network.clock, LATENCY);
@@ -108,7 +111,7 @@ class Simulation {
     node: Node,
     options: ObjectsOptions,
   ): App {
-    const [world, rules] = [this.#world, rulesOf({}, SMALL)];
+    const [world, rules] = [this.#world, rulesOf({}, SMALL, this.#ruleSet)];
     class Stock extends Notes {
       /** Only a caller that tries again and again succeeds. */
       refuse(): void {
@@ -124,6 +127,7 @@ class Simulation {
       child(step, app, input);
     const app: App = {
       world,
+      cancelLasts: this.#ruleSet.cancelLasts,
       notes: node.use("notes", smallObjects(Stock, 4, options)),
       labels: node.use(
         "labels",
@@ -211,7 +215,7 @@ class Simulation {
   /** Plays the client of a run, until the run has ended right. */
   async #follow(id: string): Promise<void> {
     const { app } = this.#process("client");
-    const { client, end } = kindOf(id);
+    const { client, end } = kindOf(id, this.#ruleSet.cancelLasts);
     this.#ids.push(id);
     this.#open.set(id, "its client waits");
     try {
@@ -245,7 +249,9 @@ class Simulation {
       await clock.pass(3 * INTERVAL);
       await clock.settle(Promise.all(this.#ids.map(async (id) => {
         const seen = await this.#endOf(id);
-        if (!kindOf(id).end.test(seen)) wrong.set(id, seen);
+        if (!kindOf(id, this.#ruleSet.cancelLasts).end.test(seen)) {
+          wrong.set(id, seen);
+        }
       })));
       for (const flow of [parents, children]) {
         const left = await clock.settle(Array.fromAsync(flow.list("running")));
@@ -292,9 +298,10 @@ export async function simulateFamilies(
   modules: Modules,
   seed: number,
   kinds: KindName | readonly KindName[],
+  ruleSet: RuleSet = LENIENT,
 ): Promise<void> {
   using _ = disturbAnswers(modules);
-  const simulation = new Simulation(modules, seed);
+  const simulation = new Simulation(modules, seed, ruleSet);
   try {
     if (typeof kinds === "string") await simulation.withDeploy(kinds);
     else await simulation.withFaults(kinds);

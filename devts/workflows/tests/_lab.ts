@@ -7,6 +7,8 @@ import { TEST_TIME } from "@devts/node/internal";
 import { Log } from "../../../node/tests/_support.ts";
 import type { Step, Workflow, WorkflowOptions } from "../mod.ts";
 import { LIMITS, type Limits, rulesOf } from "../options.ts";
+import { LENIENT, type RuleSet } from "../rule_sets.ts";
+import type { Controls } from "../run/context.ts";
 import { workflowWith } from "../workflow.ts";
 
 export const START = Date.UTC(2030, 0, 1);
@@ -22,6 +24,8 @@ export class Lab implements AsyncDisposable {
   readonly #storage = memoryStorage();
   readonly #create: typeof workflowWith;
   node: Node | null = null;
+  /** The rules of the next deploy. */
+  ruleSet: RuleSet = LENIENT;
 
   constructor(create = workflowWith) {
     this.#create = create;
@@ -29,7 +33,7 @@ export class Lab implements AsyncDisposable {
 
   /** Drains the server, and starts another one on its storage. */
   async deploy<I = void, R = void>(
-    run: (step: Step, input: I) => R | PromiseLike<R>,
+    run: (step: Step, input: I, controls: Controls) => R | PromiseLike<R>,
     options: WorkflowOptions = {},
     limits: Partial<Limits> = {},
   ): Promise<Workflow<I, R>> {
@@ -41,7 +45,7 @@ export class Lab implements AsyncDisposable {
       transport: memory(),
       logger: this.log,
     });
-    const rules = rulesOf(options, { ...LIMITS, ...limits });
+    const rules = rulesOf(options, { ...LIMITS, ...limits }, this.ruleSet);
     const flow = node.use("flow", this.#create<I, R>(run, options, rules));
     await node.start();
     return flow;

@@ -1,6 +1,7 @@
 /** The runs of the simulation, and the world outside that notes their effects and checks the rules. */
 import type { Clock } from "@devts/routing";
 import { PermanentError, type Step, type StepContext } from "../mod.ts";
+import type { Controls } from "../run/context.ts";
 
 /** The kinds of runs. The first part of an id names its kind. */
 export const KINDS = [
@@ -11,8 +12,17 @@ export const KINDS = [
   "cancel",
   "lost",
 ] as const;
-/** The messages that each `mail` run gets. */
+/** The further kinds under the safe rules. */
+export const SAFE_KINDS = [
+  "campaign",
+  "reminder",
+  "stamp",
+  "overtaken",
+] as const;
+/** The messages that each `mail` and `reminder` run gets. */
 export const MESSAGES = [1, 2, 3];
+
+const { race: NATIVE_RACE } = Promise;
 
 /** Duration of a step that outlasts a change of owner, in ms. */
 const LONG = 12_000;
@@ -22,6 +32,8 @@ export interface Server {
   readonly clock: Clock;
   /** `true` if its code has renamed a step. */
   readonly isChanged: boolean;
+  /** `true` if it has the safe rules. */
+  readonly isSafe: boolean;
   /** `true` once it drains. */
   isDraining: boolean;
   /** Name of the last step that has ended on it. */
@@ -77,13 +89,15 @@ export class Ledger {
   }
 
   /** Returns the function of the workflow on a server. Its input is the id of its run. */
-  codeOn(server: Server): (step: Step, id: string) => Promise<unknown> {
-    return (step, id) => {
+  codeOn(
+    server: Server,
+  ): (step: Step, id: string, controls: Controls) => Promise<unknown> {
+    return (step, id, controls) => {
       const work: Work = (name, { after, ...more } = {}) => (context) => {
         if (after) this.#follows(server, id, after, name);
         return this.#work(server, id, name, context, more);
       };
-      const run = { step, id, work, ledger: this, server };
+      const run = { step, id, work, ledger: this, server, controls };
       return PROGRAMS[id.split(" ")[0] ?? ""]?.(run) ?? Promise.resolve();
     };
   }
@@ -168,6 +182,7 @@ type Work = (
 ) => (context: StepContext) => Promise<number>;
 
 interface Program {
+  readonly controls: Controls;
   readonly step: Step;
   readonly id: string;
   readonly work: Work;
@@ -260,7 +275,7 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
   },
 
   /** A charge that ignores its signal, beside a wait. Its compensation must know whether it has succeeded. */
-  async cancel({ step, id, work, ledger }) {
+  async cancel({ step, id, work, ledger, server }) {
     let isCharging = false;
     const charge = step.do("charge", async (context) => {
       isCharging = true;
@@ -270,7 +285,7 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
     try {
       await step.waitFor("never");
     } catch (error) {
-      await step.do("refund", (context) => {
+      await (server.isSafe ? step.shielded : step).do("refund", (context) => {
         ledger.check(!isCharging, `${id} refunds while it charges`);
         return work("refund")(context);
       });
@@ -302,6 +317,80 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
       const isOver = ledger.effectsOf(id, "work")[0]?.endedInDrain !== null;
       ledger.check(isOver, `${id} is cancelled while its step runs`);
     });
+  },
+
+  /** It swallows its cancel and returns. Its compensation fails until an operator retries it. */
+  async campaign({ step, id, work, ledger }) {
+    const mail = (): Promise<void> =>
+      step.do("mail", () => ledger.check(false, `${id} outlives its cancel`))
+        .catch(() => {});
+    await step.waitFor("never").catch(mail);
+    await step.shielded.sleep("rest", 4_000);
+    await mail();
+    await step.shielded.do("refund", async (context) => {
+      await work("refund", { fails: true })(context);
+      if (ledger.areRefundsDown) throw new PermanentError("it is down");
+    });
+    await mail();
+  },
+
+  /** It fails after its cancel, before that has rejected any step. */
+  async overtaken({ step, id, ledger }) {
+    await step.shielded.waitFor("cancelled");
+    await step.shielded.do("refund", () => {
+      if (ledger.areRefundsDown) throw new PermanentError("it is down");
+    });
+    await step.do(
+      "mail",
+      () => ledger.check(false, `${id} outlives its retry`),
+    );
+  },
+
+  /** Returns its messages, some of which come while only the loser of a race waits. */
+  async reminder({ step, id, ledger, controls }) {
+    const all: unknown[] = [];
+    for (let time = 100; all.length < MESSAGES.length; time *= 2) {
+      ledger.check(Promise.race === NATIVE_RACE, `${id} sees another Promise`);
+      const wait = step.waitFor("m");
+      const { name } = await controls.race({
+        wait,
+        late: step.sleep("late", time),
+      });
+      if (name === "wait") all.push((await wait)?.data);
+      else await step.sleep("rest", 3_000);
+    }
+    return all;
+  },
+
+  /** Each step sees the times and the random numbers of all turns so far. */
+  async stamp({ step, id, ledger, controls }) {
+    const all: number[][] = [];
+    for (let n = 0; n < 3; n++) {
+      all.push([controls.now(), controls.random()]);
+      await step.do(
+        "check",
+        () =>
+          all.forEach((one, at) => ledger.agree(id, `its stamp ${at}`, one)),
+      );
+      await step.sleep("rest", 4_000);
+    }
+  },
+
+  /** It has begun under the lenient rules, and goes on after its cancel. */
+  async earlier({ step, work }) {
+    await step.waitFor("never").catch(() => step.do("refund", work("refund")));
+  },
+
+  /** These three must fail under the safe rules. */
+  misuse: ({ controls }) =>
+    controls.fail(new TypeError("wrong")).catch(() => {}),
+  async endless({ step, id, ledger }) {
+    for (let n = 0; n < 100; n++) await step.waitFor("never").catch(() => {});
+    ledger.check(false, `${id} was not stopped`);
+  },
+  async swallower({ step }) {
+    await Promise.race([step.waitFor("m"), step.sleep("late", 100)]);
+    await step.waitFor("m", { timeout: 100 });
   },
 
   poison: ({ step, server }) => step.do("crash", () => server.crash()),

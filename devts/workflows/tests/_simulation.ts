@@ -2,10 +2,12 @@
  * Three servers and a client in virtual time. Runs of each kind start while servers crash, pause, starve, commit
  * slowly, lose their links and are deployed, some with code that has renamed a step. Then all is healed, and servers
  * with long steps leave in each way. At last, each run must end as it should.
+ *
+ * Under the safe rules, a deploy first brings these to servers that have runs in flight.
  */
 import { Node } from "@devts/node";
 import { memoryRegisters } from "@devts/node/coordination";
-import { databaseStorage } from "@devts/node/internal";
+import { databaseStorage, propertiesOf } from "@devts/node/internal";
 import { simulatedParts } from "@devts/node/testing";
 import {
   seededRandom,
@@ -16,8 +18,9 @@ import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { Disk } from "../../../node/objects/tests/_small.ts";
 import type { RunState, Workflow } from "../mod.ts";
 import { LIMITS, rulesOf } from "../options.ts";
+import { LENIENT, SAFE } from "../rule_sets.ts";
 import type { workflowWith } from "../workflow.ts";
-import { KINDS, Ledger, MESSAGES, type Server } from "./_ledger.ts";
+import { KINDS, Ledger, MESSAGES, SAFE_KINDS, type Server } from "./_ledger.ts";
 
 const HOSTS = ["a", "b", "c"];
 /** Number of faults, and the time between two, in ms. */
@@ -31,9 +34,17 @@ const LEASE = rulesOf({}, LIMITS).lease;
 /** Time for which a server is silent if it loses its steps, in ms. */
 const SILENCE = LEASE + 15_000;
 
+/** Matches the runs that return their messages. */
+const READS = /^(mail|reminder)/;
+
 const ENDS: Readonly<Record<string, RunState>> = {
   cancel: "cancelled",
   stopped: "cancelled",
+  campaign: "cancelled",
+  overtaken: "cancelled",
+  misuse: "failed",
+  endless: "failed",
+  swallower: "failed",
   poison: "failed",
   stray: "failed",
 };
@@ -56,6 +67,8 @@ class Simulation {
   /** Number of calls of the client that have not succeeded yet. */
   #calls = 0;
   #isChanged = false;
+  /** `true` if the processes that start have the safe rules. */
+  #isSafe = false;
 
   /** Odd seeds have three replicas, and even ones a database. */
   constructor(create: typeof workflowWith, seed: number) {
@@ -74,7 +87,7 @@ class Simulation {
       const isHost = HOSTS.includes(id);
       const disk = new Disk();
       this.#disks.push(disk);
-      const rules = rulesOf({}, { ...LIMITS, partitions: 4 });
+      const limits = { ...LIMITS, partitions: 4, maxCancels: 10 };
       const start = async (machine: VirtualMachine): Promise<void> => {
         const options = seed % 2 === 0
           ? {
@@ -86,10 +99,12 @@ class Simulation {
             copies: 3,
             ...isHost && { storage: disk.attach(machine) },
           };
+        const rules = rulesOf({}, limits, this.#isSafe ? SAFE : LENIENT);
         const node = new Node(simulatedParts(machine));
         const server: Server = {
           clock: machine.clock,
           isChanged: this.#isChanged,
+          isSafe: this.#isSafe,
           isDraining: false,
           crash: () =>
             void network.clock.after(0, () => this.#restart(id, 1_000)),
@@ -118,12 +133,38 @@ class Simulation {
     return this.#process("client").flow;
   }
 
+  /** Deploys the safe rules, and starts the runs that need no faults. */
+  async adoptSafeRules(): Promise<void> {
+    await this.#until(() => this.#processes.has("client"));
+    await this.#settle(this.#flow.ready);
+    this.#start("earlier");
+    await this.#until(() => this.#calls === 0);
+    this.#isSafe = true;
+    for (const id of [...HOSTS, "client"]) {
+      await this.#pass(INTERVAL);
+      await this.#deploy(id);
+    }
+    await this.#settle(this.#flow.cancel("earlier"));
+    for (const id of ["misuse", "endless", "swallower"]) this.#start(id);
+    await this.#until(() => this.#calls === 0);
+  }
+
+  /** Crashes a server under one run of each safe kind. */
+  async runSafeKinds(): Promise<void> {
+    for (const kind of SAFE_KINDS) this.#start(`${kind} 0`);
+    await this.#pass(INTERVAL);
+    this.#restart("a", 1_000);
+    await this.#repair();
+    await this.#check();
+  }
+
   async run(): Promise<void> {
     await this.#until(() => this.#processes.has("client"));
     await this.#settle(this.#flow.ready);
+    const kinds = this.#isSafe ? [...KINDS, ...SAFE_KINDS] : KINDS;
     for (let round = 0; round < FAULTS; round++) {
       for (let n = 0; n < RUNS; n++) {
-        const id = `${KINDS[n % KINDS.length]} ${round}.${n}`;
+        const id = `${kinds[n % kinds.length]} ${round}.${n}`;
         this.#after(INTERVAL * this.#random(), () => this.#start(id));
       }
       await this.#pass(INTERVAL);
@@ -297,18 +338,37 @@ class Simulation {
     const flow = this.#flow;
     this.#ids.push(id);
     this.#call(async () => {
-      if (id.startsWith("mail")) await flow.send(id, "m", 1, { id: "1" });
+      const first = { id: "1", ...this.#isSafe && { early: true } };
+      if (id.startsWith("mail")) await flow.send(id, "m", 1, first);
       await flow.start(id, { id });
+      if (id.startsWith("stamp")) await this.#checkRefusals(id);
+      if (id.startsWith("reminder")) {
+        await new Promise<void>((done) => this.#after(2_000, done));
+      }
       // Webhooks come twice.
-      for (const n of id.startsWith("mail") ? MESSAGES : []) {
+      for (const n of READS.test(id) ? MESSAGES : []) {
         await flow.send(id, "m", n, { id: `${n}` });
       }
-      if (!id.startsWith("cancel")) return;
+      if (!/^(cancel|campaign|overtaken|endless)/.test(id)) return;
       await new Promise<void>((done) =>
         this.#after(2_000 * this.#random(), done)
       );
       await flow.cancel(id);
+      if (id.startsWith("overtaken")) await flow.send(id, "cancelled");
     });
+  }
+
+  /** Misuses the id of a run. It rejects with other errors than the refusals, so that the caller repeats it. */
+  async #checkRefusals(id: string): Promise<void> {
+    const refuses = (call: Promise<unknown>, name: string): Promise<void> =>
+      call.then(
+        () => this.#ledger.check(false, `${id} causes no ${name}`),
+        (error: unknown) => {
+          if (propertiesOf(error).name !== name) throw error;
+        },
+      );
+    await refuses(this.#flow.start("other", { id }), "RunConflictError");
+    await refuses(this.#flow.send(`no ${id}`, "m"), "WorkflowError");
   }
 
   /** Repeats calls until they succeed. */
@@ -354,7 +414,7 @@ class Simulation {
         ? result.value
         : result?.reason;
       const isRight = listed.get(id) === (ENDS[kind] ?? "done") &&
-        (kind !== "mail" || `${text}` === `${MESSAGES}`);
+        (!READS.test(id) || `${text}` === `${MESSAGES}`);
       ledger.check(isRight, `${id} is listed as ${listed.get(id)}: ${text}`);
     }
     await this.#pass(0);
@@ -395,18 +455,25 @@ class Simulation {
   }
 }
 
-/** All kinds of faults, or only pauses during a commit. */
-export type Script = "run" | "runPauses";
+/** All kinds of faults, only pauses during a commit, or one crash. */
+export type Script = "run" | "runPauses" | "runSafeKinds";
 
 /** Runs the simulation of a seed. Rejects with the first rule that is broken. */
 export async function simulate(
   create: typeof workflowWith,
   seed: number,
   script: Script = "run",
+  isSafe: boolean = script === "runSafeKinds",
 ): Promise<void> {
+  const { race, any, all } = Promise;
   try {
-    await new Simulation(create, seed)[script]();
+    const simulation = new Simulation(create, seed);
+    if (isSafe) await simulation.adoptSafeRules();
+    await simulation[script]();
   } catch (cause) {
     throw new Error(`${cause}; repeat it with SEEDS=1 FROM=${seed}`, { cause });
+  } finally {
+    // A broken rule can end the simulation in a turn, while these are replaced.
+    Object.assign(Promise, { race, any, all });
   }
 }

@@ -9,6 +9,7 @@ import {
 import pg from "pg";
 import { createNode } from "@devts/devts";
 import { backup, restore } from "@devts/devts/backup";
+import { define, type DefinedStep, mount } from "@devts/devts/define";
 import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
 import { sqlite } from "@devts/devts/storage/sqlite";
@@ -19,7 +20,12 @@ import { TestDatabase } from "../../postgres/_database.ts";
 import { operationsIn } from "../../postgres/_operations.ts";
 import { POSTGRES_BIN } from "../../postgres/_server.ts";
 import { postgres } from "../../postgres/mod.ts";
-import { type Step, workflow, WorkflowError } from "../mod.ts";
+import {
+  RunConflictError,
+  type Step,
+  workflow,
+  WorkflowError,
+} from "../mod.ts";
 import { LIMITS } from "../options.ts";
 import { rangeOf } from "../rows.ts";
 import { DAY, HOUR, idsOf } from "./_lab.ts";
@@ -155,6 +161,43 @@ Deno.test({
     await orders.send("c", "go", "now");
     assertEquals(await orders.result("c"), "now");
     assert(shop.seen.every((one) => /^(one|wait) on worker$/.test(one)));
+  });
+
+  await test.step("a definition checks the ids of web servers, transactions and SQL", async () => {
+    await using shop = new Shop(database);
+    const flow = define.workflow(
+      "flow",
+      (step: DefinedStep<unknown, { go: void }>, _: object) =>
+        step.waitFor("go"),
+    );
+    const refused: string[] = [];
+    const serve = async (callOnly: boolean) => {
+      const storage = postgres(shop.pool, { schema: shop.schema, callOnly });
+      const node = shop.use(
+        createNode({ cluster: "shop", storage, logger: new Log() }),
+      );
+      node.onSystem("failure", ({ id }) => refused.push(id));
+      const app = mount(node, { flow });
+      await node.start({ listen: "tcp://127.0.0.1:0" });
+      return app.flow;
+    };
+    const [worker, web] = [await serve(false), await serve(true)];
+    const start = (id: string, input: object) =>
+      shop.transaction((transaction) => web.start(input, { id, transaction }));
+    for (const id of ["same", "other", "sql"]) await start(id, { b: 1, a: 2 });
+    // Its start may still be in the outbox.
+    assertEquals(await web.send("sql", "go"), true);
+    await assertRejects(() => web.send("none", "go"), WorkflowError);
+    await assertRejects(() => web.start({}, { id: "same" }), RunConflictError);
+    await start("other", { b: 1 });
+    await shop.sql(
+      `select devts.add_job('shop', 'flow', '{"a":2,"b":1}', 'same'),
+       devts.add_job('shop', 'flow', '{}', 'sql')`,
+    );
+    await eventually(async () => await shop.outboxSize() === 0);
+    assertEquals(refused.sort(), ["other", "sql"]);
+    assertEquals(worker.counters.refusedStarts, 3);
+    assertEquals((await web.get("other"))?.input, { a: 2, b: 1 });
   });
 
   await test.step("a step can return the result of a query", async () => {

@@ -2,6 +2,7 @@
 import { assertMatch, assertRejects } from "@std/assert";
 import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
 import { FROM, rounds } from "../../../tests/harness/seeds.ts";
+import { LENIENT, SAFE } from "../rule_sets.ts";
 import { Runner } from "../run/runner.ts";
 import { workflowWith } from "../workflow.ts";
 import { type KindName, KINDS } from "./_families.ts";
@@ -10,7 +11,9 @@ import { type Modules, simulateFamilies } from "./_family_simulation.ts";
 Deno.test("parents and children end as they should, and have each effect once, whatever fails", async () => {
   const kinds = Object.keys(KINDS) as KindName[];
   for (let seed = FROM; seed < FROM + rounds(2); seed++) {
-    await simulateFamilies({ workflowWith, Runner }, seed, kinds);
+    // Four seeds have both rule sets with both storages.
+    const ruleSet = seed % 4 < 2 ? SAFE : LENIENT;
+    await simulateFamilies({ workflowWith, Runner }, seed, kinds, ruleSet);
   }
 });
 

@@ -10,8 +10,10 @@ const SEARCH = 20;
 
 Deno.test("runs end as they should, and repeat no completed step, whatever fails", async () => {
   for (let seed = FROM; seed < FROM + rounds(2); seed++) {
-    await simulate(workflowWith, seed);
-    await simulate(workflowWith, seed, "runPauses");
+    // Four seeds have both rule sets with both storages.
+    const isSafe = seed % 4 >= 2;
+    await simulate(workflowWith, seed, "run", isSafe);
+    await simulate(workflowWith, seed, "runPauses", !isSafe);
   }
 });
 
@@ -183,6 +185,104 @@ const RULES: Readonly<
     "run.setRow(...next);",
     "",
     /welcome .* has two keys/,
+  ],
+  "43: a cancel lasts": [
+    "execution.ts",
+    "this.#run.cancelAgain();",
+    "",
+    /outlives its cancel/,
+    "runSafeKinds",
+  ],
+  "43: also through a replay": [
+    "journal.ts",
+    "if (call.row.isCancelled) this.#hasCancelled = true;",
+    "",
+    /outlives its cancel/,
+    "runSafeKinds",
+  ],
+  "43: and if a failure has overtaken it": [
+    "runner.ts",
+    " && !this.#ruleSet.cancelLasts",
+    "",
+    /outlives its retry/,
+    "runSafeKinds",
+  ],
+  "43: a run that returns after it is cancelled": [
+    "execution.ts",
+    'outcome: { state: "cancelled" }',
+    "outcome",
+    /campaign 0 is listed as done/,
+    "runSafeKinds",
+  ],
+  "44: a loop that catches each cancel is stopped": [
+    "execution.ts",
+    "this.#checkCancels();",
+    ";",
+    /endless was not stopped/,
+    "runSafeKinds",
+  ],
+  "45: Promise is left alone": [
+    "invocation.ts",
+    "this.#races.beginPlainTurn()",
+    "this.#races.beginTurn(settled)",
+    /sees another Promise/,
+    "runSafeKinds",
+  ],
+  "45: the loser of step.race leaves its message": [
+    "races.ts",
+    'this.enter(promises, ["resolved", "rejected"])',
+    "promises",
+    /reminder 0 has not ended/,
+    "runSafeKinds",
+  ],
+  "46: the loser of Promise.race fails the run": [
+    "execution.ts",
+    "this.#invocation.checkWaits();",
+    "",
+    /swallower is listed as done/,
+    "runSafeKinds",
+  ],
+  "47: a wrong use of step fails the run": [
+    "invocation.ts",
+    "this.#misused(error);",
+    "return Promise.reject(error);",
+    /misuse is listed as done/,
+    "runSafeKinds",
+  ],
+  "48: a run keeps the rules of its start": [
+    "rule_sets.ts",
+    "stored === own.name",
+    "true",
+    /earlier is listed as cancelled/,
+    "runSafeKinds",
+  ],
+  "49: each replay gets the same time": [
+    "invocation.ts",
+    "this.#values.now()",
+    "this.#context.scope.wallClock()",
+    /its stamp/,
+    "runSafeKinds",
+  ],
+  "49: and the same random numbers": [
+    "invocation.ts",
+    "this.#values.random()",
+    "this.#context.scope.random()",
+    /its stamp/,
+    "runSafeKinds",
+  ],
+  "50: a second start needs the same input": [
+    "values.ts",
+    "isDeepStrictEqual(one, other)",
+    "true",
+    /causes no RunConflictError/,
+    "runSafeKinds",
+  ],
+  "51: a message needs a run": [
+    "client.ts",
+    "checksIds && options.early !== true",
+    "false",
+    /causes no WorkflowError/,
+    "runSafeKinds",
   ],
 };
 
