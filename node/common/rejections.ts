@@ -39,9 +39,13 @@ const listener = Object.assign((reason: unknown): void => {
   // Any listener turns the default of the runtime off.
   stopListening();
   process.off(EVENT, listener);
-  Promise.reject(reason);
+  // Only the last copy of devts repeats it, or the copies would multiply it without end.
+  if (!process.listeners(EVENT).some((one) => OURS in one)) {
+    Promise.reject(reason);
+  }
   // A listener for `uncaughtException` may keep the process alive.
   if (recognizers.size > 0) {
+    process.off("uncaughtExceptionMonitor", guardAgain);
     process.once("uncaughtExceptionMonitor", guardAgain);
   }
 }, { [OURS]: true });

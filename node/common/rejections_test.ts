@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
 
+const MODULE = import.meta.resolve("./rejections.ts");
+
 /** Rejects with "ours" and "foreign" twice, after a turn, in a new process. Resolves to its exit code and its output. */
 async function run(setup: string): Promise<[number, string]> {
   const program = `
-    import { endTurns, guardRejections, guardTurn } from "${
-    import.meta.resolve("./rejections.ts")
-  }";
+    import { endTurns, guardRejections, guardTurn } from "${MODULE}";
     const hear = (reason) => console.log("heard", reason);
     ${setup};
     guardRejections((reason) => reason === "ours" ? console.log : undefined);
@@ -39,4 +39,16 @@ Deno.test("the guard goes on if the process survives another rejection", async (
       "ours, heard an error, ours, heard an error",
     ],
   );
+});
+
+Deno.test("two copies of devts pass each rejection on only once", async () => {
+  const setup = `
+    const copy = await import("${MODULE}?copy");
+    copy.guardRejections((reason) => reason === "ours" ? () => {} : undefined);
+    let errors = 0;
+    process.on("uncaughtException", () => ++errors > 2 ? process.exit(2) : hear("an error"))`;
+  assertEquals(await run(setup), [
+    0,
+    "ours, heard an error, ours, heard an error",
+  ]);
 });
