@@ -202,6 +202,36 @@ rule("an abort drops the work of a call, unless another caller waits for it", {
   assertEquals(busy.shows.counters.expiredCalls, 2);
 });
 
+Deno.test("exclusive() refuses malformed work, and warns of an unknown option", async () => {
+  await using world = virtualWorld();
+  const { node, log } = world.add("a");
+  let runs = 0;
+  const work = (): number => ++runs;
+  let given: unknown;
+  class Show extends KeyedObject {
+    book(): Promise<unknown> {
+      // @ts-expect-error JavaScript can pass any value.
+      return this.exclusive(given);
+    }
+  }
+  const shows = node.use(
+    "shows",
+    objects(Show, { registers: memoryRegisters(), storage: memoryStorage() }),
+  );
+  const book = (value: unknown): Promise<unknown> => {
+    given = value;
+    return world.clock.settle(shows.get("show").book());
+  };
+  for (const value of [null, Promise.resolve(), { dropIfAbandoned: true }]) {
+    await assertRejects(() => book(value), Error, "pass a function");
+  }
+  for (const value of [{ work }, { work, dropIfAbandoned: "false" }]) {
+    await assertRejects(() => book(value), Error, "must be true or false");
+  }
+  assertEquals(await book({ work, dropIfAbandoned: true, priority: 1 }), 1);
+  assertStringIncludes(log.of("warn").join(), "priority");
+});
+
 Deno.test("an abort reaches the owner from each server", async () => {
   const servers = new Servers();
   const gate = Promise.withResolvers<void>();
