@@ -1,4 +1,4 @@
-/** Tells tests what a statement of the storage does. */
+/** Finds the operations in a statement of the storage, for tests. */
 import { propertiesOf } from "@devts/node/internal";
 import { anything, array, string, tuple } from "./results.ts";
 

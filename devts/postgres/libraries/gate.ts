@@ -10,7 +10,9 @@ const gates = new WeakMap<object, Gate>();
 /** Returns the gate of such an error, or of an error of an ORM that has it as its cause. */
 export function gateOf(thrown: unknown): Gate | undefined {
   if (!(thrown instanceof Error)) return undefined;
-  return gates.get(thrown) ?? gates.get(propertiesOf(thrown.cause));
+  // Sequelize names the cause `original`.
+  const { cause, original } = propertiesOf(thrown);
+  return gates.get(thrown) ?? gates.get(propertiesOf(cause ?? original));
 }
 
 /** Admits the statements of one function until the outcome of its transaction is decided. */
@@ -21,7 +23,7 @@ export class Gate {
   isFull = false;
   /** `null` until it closes. */
   outcome: "commit" | "rollback" | null = null;
-  /** Is called at the rollback, and for each refusal. */
+  /** Is called at the rollback, and for each refusal, which can also follow a commit. */
   onAbandoned: (() => void) | null = null;
   #onRollback: Set<() => void> | null = null;
 
@@ -47,8 +49,15 @@ export class Gate {
 
   /** Returns the result of a statement that was not admitted. */
   refuse(): Promise<never> {
+    return this.handledAfterRollback(Promise.reject(this.refusal()));
+  }
+
+  /** Returns the error for such a statement. */
+  refusal(): Error {
+    const error = endedError();
     this.onAbandoned?.();
-    return this.handledAfterRollback(Promise.reject(endedError()));
+    this.noteFailure(error);
+    return error;
   }
 
   /** Notes the error of a statement, for {@linkcode gateOf}. */
@@ -89,7 +98,7 @@ export class Gate {
     } finally {
       forget();
     }
-    if (this.outcome === "rollback") throw endedError();
+    if (this.outcome === "rollback") throw this.refusal();
   }
 }
 

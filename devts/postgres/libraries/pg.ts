@@ -169,19 +169,29 @@ export class HeldConnection {
       this.#begin = "deferred";
       return Promise.resolve({ rows: [] });
     }
+    const callback = args.at(-1);
     if (gate.admit()) {
+      if (typeof callback === "function") {
+        // Knex and Sequelize get their errors this way.
+        args[args.length - 1] = function (
+          this: unknown,
+          ...answer: unknown[]
+        ): unknown {
+          gate.noteFailure(answer[0]);
+          return callback.apply(this, answer);
+        };
+      }
       const result = this.#send(args);
       return isPromise(result) ? gate.handledAfterRollback(result) : result;
     }
     const config = propertiesOf(args[0]);
     // A cursor or a stream has no promise that could reject.
-    if (has(config, "submit")) throw endedError();
+    if (has(config, "submit")) throw gate.refusal();
     // An ORM ends its transaction through this stand-in, too.
     const text = String(config.text ?? args[0]).toLowerCase().replace(/;$/, "");
     const answer = text === "rollback" || text === gate.outcome
       ? this.end(text)
       : gate.refuse();
-    const callback = args.at(-1);
     if (typeof callback !== "function") return answer;
     answer.then((result) => callback(null, result), (error) => callback(error));
   }

@@ -117,13 +117,14 @@ function gatedQuery(query: unknown, gate: Gate): unknown {
             gate,
           );
         }
-        if (SENDING.includes(name) && !(isSent ||= gate.admit())) {
-          if (!AWAITING.includes(name)) throw endedError();
+        const isFirstSend = !isSent && SENDING.includes(name);
+        if (isFirstSend && !(isSent = gate.admit())) {
+          if (!AWAITING.includes(name)) throw gate.refusal();
           const refusal = propertiesOf(gate.refuse());
           return invoke(refusal, String(name), ...args);
         }
         const result: unknown = value.apply(target, args);
-        if (SENDING.includes(name)) {
+        if (isFirstSend) {
           // A failure that the function ignores still fails its transaction.
           invoke(
             target,
@@ -177,7 +178,7 @@ function savepoint(sql: Properties, args: unknown[], gate: Gate): unknown {
         return await (Array.isArray(result) ? Promise.all(result) : result);
       } finally {
         if (!gate.admit()) {
-          late.reject(endedError());
+          late.reject(gate.refusal());
           await never();
         }
       }

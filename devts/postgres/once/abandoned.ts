@@ -23,7 +23,7 @@ export function abandon(node: BackendContext, gate: Gate): void {
 }
 
 function reportOf(reason: unknown): (() => void) | undefined {
-  // In Bun, a promise that only passes a rejection on has no async context. Then only the error tells.
+  // In Bun, a promise that only passes a rejection on has no async context. Then only the error identifies the function.
   const gate = gateOf(reason) ?? originOfSection();
   const node = gate && nodes.get(gate);
   return node && (() => warnOfRejection(node, reason));

@@ -1,5 +1,5 @@
-/** Warnings about the transactions of `once`. Each warning appears at most once a minute. */
-import { type BackendContext, warnEvery } from "@devts/node/internal";
+/** Warnings about the transactions of `once`. Each appears at most once a minute, except that of a rejection. */
+import { type BackendContext, reasonOf, warnEvery } from "@devts/node/internal";
 import { messageOf } from "../failures.ts";
 
 /** Wait for a connection after which the log warns, in ms. */
@@ -101,7 +101,7 @@ export function warnOfSpare(node: BackendContext, error: unknown): void {
 export function warnOfRejection(node: BackendContext, reason: unknown): void {
   node.logger.warn(
     `once() has ended its transaction, and ignores a rejection of code that its function has started: ${
-      JSON.stringify(messageOf(reason))
+      JSON.stringify(reasonOf(reason))
     }`,
   );
 }

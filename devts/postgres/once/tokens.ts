@@ -30,14 +30,21 @@ export function newToken(receipt: string, random: () => number): Token {
 const KEY = "(classid::bigint << 32 | objid::bigint)";
 const LOCKS = "locktype = 'advisory' and objsubid = 1 and mode = 'ShareLock'";
 
+/** Returns the clauses of a query that select the holder of a token. */
+function holderOf(token: Token): string {
+  return `from pg_locks where ${LOCKS} and ${KEY} = ${token}`;
+}
+
 /**
  * Returns a statement that fails the transaction with this token. The database frees its locks, and refuses its statements
  * until the rollback. A wrapper may have released the connection already, so it leaves any other transaction alone.
  */
 export function failureSql(token: Token): string {
-  return `do $$ begin
-    if exists (select from pg_locks where pid = pg_backend_pid() and ${LOCKS} and ${KEY} = ${token})
-    then raise 'once() rolls this transaction back'; end if; end $$`;
+  const block = `begin
+    if exists (select ${holderOf(token)} and pid = pg_backend_pid())
+    then raise 'once() rolls this transaction back'; end if; end`;
+  // Sequelize would turn the quotes `$$` into `$`.
+  return `do '${block.replaceAll("'", "''")}'`;
 }
 
 /** Looks tokens up, on the connections of the storage. */
@@ -59,7 +66,7 @@ export class Tokens {
     how: Interruption,
     pool: unknown,
   ): Promise<Backend> {
-    const holder = `from pg_locks where ${LOCKS} and ${KEY} = ${token}`;
+    const holder = holderOf(token);
     const statement = `select count(pg_${how}_backend(pid))::text ${holder}`;
     const find = async (count: string): Promise<Backend> =>
       await this.#spare.count(count) > 0 ? "alive" : "gone";

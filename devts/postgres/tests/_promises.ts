@@ -307,6 +307,27 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     sold: "",
     run: (trial) => failUnawaited(trial, "abort"),
   },
+  "an abort recognizes the error of a statement outside of the function's async context":
+    {
+      only: /^(Knex|Sequelize)$/,
+      sold: "",
+      async run(trial) {
+        const given = Promise.withResolvers<Tx>();
+        const statement = given.promise.then((tx) => tx.run(SLEEP));
+        const call = trial.call((tx) => {
+          given.resolve(tx);
+          return trial.closing.promise;
+        });
+        await trial.sleeping();
+        const before = trial.warnings.length;
+        await call.abort();
+        await until(() =>
+          trial.warnings.slice(before).join().includes("ignores a rejection")
+        );
+        await assert.rejects(statement);
+        await assert.rejects(call.result);
+      },
+    },
   "a failure logs such rejections, and a listener of the application hears them":
     {
       sold: "",

@@ -1,7 +1,7 @@
 /** Runs `once` with streams, hooks and wrappers of single libraries. The application adds no error listeners. */
 import process from "node:process";
 import { pipeline } from "node:stream/promises";
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { drizzle } from "drizzle-orm/node-postgres";
 import knex, { type Knex } from "knex";
 import { Kysely, PostgresDialect, sql as raw } from "kysely";
@@ -13,6 +13,7 @@ import { DatabaseAddress } from "../_proxy.ts";
 import { Postgres, POSTGRES_BIN } from "../_server.ts";
 import type { TransactionOf } from "../once/begin.ts";
 import { postgres } from "../mod.ts";
+import { UserPool } from "../user_pool.ts";
 import { LIBRARIES } from "./_libraries.ts";
 import { Trial, until } from "./_trial.ts";
 
@@ -45,6 +46,33 @@ async function abortAtPause<D>(
   ).finally(resumed.resolve);
   await assertRejects(async () => await ended);
   assertEquals(await trial.sold(), "");
+}
+
+/** Aborts the function of a wrapper after its connection has begun another transaction, which must still commit. */
+async function abortAfterReuse(
+  trial: Trial,
+  transaction: unknown,
+  run: (text: string) => Promise<unknown>,
+): Promise<void> {
+  const begun = Promise.withResolvers<void>();
+  const resumed = Promise.withResolvers<void>();
+  const wrapper = {
+    transaction: (work: (tx: unknown) => unknown): unknown => work(transaction),
+  };
+  const call = trial.job((once) =>
+    once(wrapper, () => {
+      begun.resolve();
+      return resumed.promise;
+    })
+  );
+  await begun.promise;
+  await run(`rollback; begin; ${SELL}`);
+  await call.abort();
+  await assertRejects(() => call.result);
+  resumed.resolve();
+  await run("commit");
+  assertEquals(await trial.sold(), "a");
+  await trial.reset();
 }
 
 Deno.test({
@@ -183,28 +211,44 @@ Deno.test({
 
     await test.step("an abort spares the next transaction on a connection that a wrapper has given up", async () => {
       const client = await newPool().connect();
-      const begun = Promise.withResolvers<void>();
-      const resumed = Promise.withResolvers<void>();
-      const wrapper = {
-        async transaction(work: (tx: pg.PoolClient) => unknown): Promise<void> {
-          await client.query("begin");
-          await work(client);
-        },
-      };
-      const call = trial.job((once) =>
-        once(wrapper, () => {
-          begun.resolve();
-          return resumed.promise;
-        })
+      await client.query("begin");
+      await abortAfterReuse(trial, client, (text) => client.query(text))
+        .finally(() => client.release());
+    });
+
+    await test.step("so does an abort in a wrapper of Sequelize, which rewrites dollar signs", async () => {
+      const db = stack.adopt(
+        new Sequelize(url, { logging: false, dialectModule: pg }),
+        (one) => one.close(),
       );
-      await begun.promise;
-      await client.query(`rollback; begin; ${SELL}`);
-      await call.abort();
-      await assertRejects(() => call.result);
+      const transaction = await db.transaction();
+      await abortAfterReuse(
+        trial,
+        transaction,
+        (text) => db.query(text, { transaction }),
+      )
+        .finally(() => transaction.rollback());
+    });
+
+    await test.step("a late rejection with a value that has no string form is logged", async () => {
+      const resumed = Promise.withResolvers<void>();
+      const { result } = trial.call(() => {
+        resumed.promise.then(() => Promise.reject(Object.create(null)));
+        throw new Error("undone");
+      });
+      await assertRejects(() => result, Error, "undone");
       resumed.resolve();
-      await client.query("commit").finally(() => client.release());
-      assertEquals(await trial.sold(), "a");
-      await trial.reset();
+      await until(() => trial.warnings.join().includes("cannot be shown"));
+    });
+
+    await test.step("a refused execute() of postgres.js is logged outside of the function's async context", async () => {
+      const given = Promise.withResolvers<postgresJs.TransactionSql>();
+      await trial.job((once) => once(sql, (tx) => given.resolve(tx))).result;
+      const before = trial.warnings.length;
+      given.promise.then((tx) => tx.unsafe(SELL).execute());
+      await until(() =>
+        trial.warnings.slice(before).join().includes("ignores a rejection")
+      );
     });
 
     await test.step("the option pool takes only a pool of pg", async () => {
@@ -307,4 +351,19 @@ Deno.test({
       assert(isSame);
     });
   },
+});
+
+Deno.test("a spare connection sends the password of its pool, and gives up a silent handshake", async () => {
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const { hostname: host, port } = listener.addr;
+  const pool = new pg.Pool({ host, port, user: "ada", password: "sesame" });
+  const opening = new UserPool(pool).openSpare().catch(String);
+  const peer = await listener.accept();
+  // This is the message AuthenticationCleartextPassword.
+  await peer.write(Uint8Array.of(82, 0, 0, 0, 8, 0, 0, 0, 3));
+  const received = peer.readable.pipeThrough(new TextDecoderStream(), {
+    signal: AbortSignal.timeout(30_000),
+  });
+  assertMatch((await Array.fromAsync(received)).join(""), /sesame/);
+  assertMatch(String(await opening), /timeout expired/);
 });
