@@ -24,6 +24,8 @@ export interface Begun {
   readonly isUngated?: boolean;
   /** `true` if the connection is hidden, and may lack the error listener without which pg ends the process. */
   readonly mayCrashIfTerminated?: boolean;
+  /** `true` if the database runs no other statement until this transaction ends. */
+  readonly isExclusive?: boolean;
   /** Runs the statements of devts, which do not pass the gate. */
   readonly query: Query;
   /** `true` if a statement costs less without parameters, as the driver prepares none. */

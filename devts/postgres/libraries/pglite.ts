@@ -33,6 +33,7 @@ export function begunIn(transaction: Properties): Begun {
       sql: gated("sql"),
     }),
     gate,
+    isExclusive: true,
     query: queryBy(transaction, "query"),
     // No second connection could interrupt a statement, and the rollback has no time limit.
     probe: () => Promise.resolve(),

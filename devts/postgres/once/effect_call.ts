@@ -19,8 +19,10 @@ import {
 } from "./effect_sql.ts";
 import {
   SLOW_BEGIN,
+  SLOW_EXCLUSIVE,
   warnOfBegin,
   warnOfConflicts,
+  warnOfExclusive,
   warnOfInherited,
   warnOfLocks,
   warnOfPool,
@@ -151,7 +153,7 @@ export class EffectCall {
     const turns = this.#turns;
     const endWait = this.#beginWait(one);
     // `begin` may travel with the claim, and wait in a pooler.
-    const cancelWarning = node.clock.after(SLOW_BEGIN, () => {
+    let cancelWarning = node.clock.after(SLOW_BEGIN, () => {
       if (one.id === "") warnOfPool(node);
     });
     try {
@@ -163,6 +165,13 @@ export class EffectCall {
         work: (begun) => {
           endWait();
           turns.begun(one);
+          if (begun.isExclusive) {
+            cancelWarning();
+            cancelWarning = node.clock.after(
+              SLOW_EXCLUSIVE,
+              () => warnOfExclusive(node),
+            );
+          }
           return this.#work(one, begun);
         },
         stuck: ({ isUngated }) =>

@@ -4,6 +4,8 @@ import { messageOf } from "../failures.ts";
 
 /** Wait for a connection after which the log warns, in ms. */
 export const SLOW_BEGIN = 20_000;
+/** The same for a transaction that blocks its whole database. Test runners often end a test after 5 s. */
+export const SLOW_EXCLUSIVE = 2_000;
 
 function warn(node: BackendContext, key: string, line: string): void {
   if (!node.signal.aborted) warnEvery(node, 60_000, `once ${key}`, line);
@@ -16,6 +18,16 @@ export function warnOfPool(node: BackendContext): void {
     `once() has waited ${
       SLOW_BEGIN / 1_000
     } s for the application's pool to begin a transaction. If the database answers, and no earlier attempt still has its transaction open, all connections of that pool are in use: enlarge it, or find the code that does not release them`,
+  );
+}
+
+export function warnOfExclusive(node: BackendContext): void {
+  warn(
+    node,
+    "exclusive",
+    `once() has held the only connection of PGlite for ${
+      SLOW_EXCLUSIVE / 1_000
+    } s. If its function awaits a statement on the database itself, or a call of devts, that is a deadlock: use the transaction that the function gets, or move the call before once()`,
   );
 }
 
