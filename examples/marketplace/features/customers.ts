@@ -1,13 +1,20 @@
 /** Each order passes through its customer, so an erasure knows all orders that have the address. */
 import { DefinedObject } from "@devts/devts/define";
+import { z } from "zod";
 import { define } from "../env.ts";
 import { Conflict, type NewOrder } from "../model.ts";
 import { history } from "./history.ts";
 import { orders } from "./orders.ts";
 
-export class Customer extends DefinedObject {
+const rows = {
+  email: z.string(),
+  isErased: z.boolean(),
+  "order/*": z.string(),
+};
+
+export class Customer extends DefinedObject.withRows(rows) {
   email(): string | null {
-    return this.store.get<string>("email") ?? null;
+    return this.store.get("email") ?? null;
   }
 
   register(email: string): void {
@@ -28,7 +35,7 @@ export class Customer extends DefinedObject {
 
   /** Deletes the address here and in each order. Returns the ids of the orders. */
   erase(): string[] {
-    const ids = this.store.list<string>("order/");
+    const ids = this.store.list("order/");
     this.store.delete("email");
     this.store.set("isErased", true);
     for (const id of ids) this.publish(orders.at(id)).anonymize();

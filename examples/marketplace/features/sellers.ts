@@ -1,13 +1,16 @@
 /** The accounts of the sellers, and their payouts. */
 import { DefinedLogObject } from "@devts/devts/define";
+import { z } from "zod";
 import { define } from "../env.ts";
 import type { Booking } from "../model.ts";
 import { payments } from "./queues.ts";
 
+const rows = { balance: z.int() };
+
 /** The balance and the log commit together. A refund after a payout can make the balance negative. */
-export class Seller extends DefinedLogObject<Booking> {
+export class Seller extends DefinedLogObject.withRows(rows)<Booking> {
   balance(): number {
-    return this.store.get<number>("balance") ?? 0;
+    return this.store.get("balance") ?? 0;
   }
 
   book(cents: number, why: string): void {

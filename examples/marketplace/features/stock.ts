@@ -1,11 +1,17 @@
 /** Each article is an object with the key `SELLER/SKU`. It runs one call at a time, so no item is sold twice. */
 import { DefinedObject } from "@devts/devts/define";
+import { z } from "zod";
 import { define } from "../env.ts";
 import { type Level, SoldOut } from "../model.ts";
 
-export class Stock extends DefinedObject {
+/** The schemas give the store its types, and refuse a row in another format. */
+const rows = {
+  level: z.object({ free: z.int(), held: z.int(), sold: z.int() }),
+};
+
+export class Stock extends DefinedObject.withRows(rows) {
   level(): Level {
-    return this.store.get<Level>("level") ?? { free: 0, held: 0, sold: 0 };
+    return this.store.get("level") ?? { free: 0, held: 0, sold: 0 };
   }
 
   restock(qty: number): void {
