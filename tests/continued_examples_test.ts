@@ -5,6 +5,7 @@ import { ROOT, TEST_CONFIG } from "../tools/members.ts";
 const PAGES = [
   "guides/changing-workflows",
   "guides/children",
+  "guides/definitions",
   "guides/jobs",
   "guides/locks",
   "guides/schedules",

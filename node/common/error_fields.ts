@@ -14,7 +14,7 @@ const INHERITED = ["status", "statusCode"];
 const RESERVED_NAMES = ["GatewayError", "InterruptedError"];
 /** The errors of the runtime and of devts that may reach the caller of a method, a job or a step. */
 const KNOWN_NAMES =
-  /^(?:|Aggregate|Eval|Range|Reference|Suppressed|Syntax|Type|URI|Abort|Timeout|Gateway|Interrupted|Job|Log|Object|Permanent|Topic|Workflow)Error$|^RetryLater$/;
+  /^(?:|Aggregate|Eval|Range|Reference|Suppressed|Syntax|Type|URI|Abort|Timeout|Gateway|Interrupted|Job|Log|Object|Permanent|RunConflict|Topic|Workflow)Error$|^RetryLater$/;
 /** The field that names the declared class of an error, if its own name would mislead. It is empty for "none". */
 const CLASS = "~class";
 
