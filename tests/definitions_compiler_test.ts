@@ -6,6 +6,7 @@ import { ROOT } from "../tools/members.ts";
 import { readTree } from "./released/forwarding.ts";
 
 const MISTAKES = "/devts/define/tests/_mistakes.ts";
+const FILES = [MISTAKES, "/devts/define/objects/_mistakes.ts"];
 const SHOP = "/devts/define/tests/_shop.ts";
 /** Matches the comment above a mistake. The error must contain the text in its backticks. */
 const MARK = /\/\/ mistake: (.*?)(?:: `(.*)`)?$/;
@@ -14,7 +15,7 @@ const { sources, entries } = await readTree(ROOT);
 
 function textOf(name: string): string | undefined {
   const text = sources.get(name.slice(1)) ?? ts.sys.readFile(name);
-  return name === MISTAKES
+  return FILES.includes(name)
     ? text?.replaceAll("@ts-expect-error", "mistake")
     : text;
 }
@@ -27,7 +28,7 @@ const editor = ts.createLanguageService({
     module: ts.ModuleKind.ESNext,
     types: [],
   }),
-  getScriptFileNames: () => [MISTAKES],
+  getScriptFileNames: () => FILES,
   getScriptVersion: () => "1",
   getScriptSnapshot: (name) => ts.ScriptSnapshot.fromString(textOf(name) ?? ""),
   getCurrentDirectory: () => "/",
@@ -54,25 +55,28 @@ function after(file: string, code: string): number {
   return at + code.length;
 }
 
-Deno.test("the type error of each mistake with definitions names the mistake", async (test) => {
-  const errors = Map.groupBy(
-    editor.getSemanticDiagnostics(MISTAKES),
-    ({ file, start = 0 }) => file?.getLineAndCharacterOfPosition(start).line,
-  );
-  for (const [line, text] of textOf(MISTAKES)?.split("\n").entries() ?? []) {
-    const [, mistake, expected = "a text in backticks"] = MARK.exec(text) ?? [];
-    if (mistake === undefined) continue;
-    const messages = (errors.get(line + 1) ?? []).map(({ messageText }) =>
-      ts.flattenDiagnosticMessageText(messageText, " ")
+for (const name of FILES) {
+  Deno.test(`each type error in ${name} names its mistake`, async (test) => {
+    const errors = Map.groupBy(
+      editor.getSemanticDiagnostics(name),
+      ({ file, start = 0 }) => file?.getLineAndCharacterOfPosition(start).line,
     );
-    errors.delete(line + 1);
-    await test.step(
-      mistake,
-      () => assertStringIncludes(messages.join("\n"), expected),
-    );
-  }
-  assertEquals([...errors.keys()], [], "these lines have further errors");
-});
+    for (const [line, text] of textOf(name)?.split("\n").entries() ?? []) {
+      const [, mistake, expected = "a text in backticks"] = MARK.exec(text) ??
+        [];
+      if (mistake === undefined) continue;
+      const messages = (errors.get(line + 1) ?? []).map(({ messageText }) =>
+        ts.flattenDiagnosticMessageText(messageText, " ")
+      );
+      errors.delete(line + 1);
+      await test.step(
+        mistake,
+        () => assertStringIncludes(messages.join("\n"), expected),
+      );
+    }
+    assertEquals([...errors.keys()], [], "these lines have further errors");
+  });
+}
 
 Deno.test("an editor completes the methods of a defined object, and nothing else", () => {
   const at = after(MISTAKES, 'this.publish(stock.at("tea")).');
