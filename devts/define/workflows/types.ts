@@ -152,7 +152,7 @@ export interface DefinedStep<Env = unknown, M = NoMessages>
 
 /** The part of `define` for workflows. */
 export interface DefineWorkflow<Env> {
-  /** Defines a workflow. A `cancel` lasts, and a wrong use of `step` fails the run, whatever the function catches. */
+  /** Defines a workflow. Cancellation is permanent, and a wrong use of `step` fails the run, whatever the function catches. */
   workflow<I = void, R = void, M = NoMessages>(
     name: string,
     run: (step: DefinedStep<Env, M>, input: I) => R | PromiseLike<R>,

@@ -79,7 +79,7 @@ export class Replay {
       : "awaits something that is not a step";
     const message = `its history has ${
       names.join(", ")
-    }${more}, but the code ${instead}. If a deploy has changed the steps, roll it back, or keep the old steps for old runs. Otherwise, read the time, random numbers and databases only inside steps`;
+    }${more}, but the code ${instead}. If a deploy has changed the steps, roll it back, or keep the old steps for old runs with step.patched(). Otherwise, read the time, random numbers and databases only inside steps`;
     return { name: "Error", message };
   }
 }
