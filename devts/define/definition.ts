@@ -1,4 +1,4 @@
-/** What stands behind a definition. Applications see only its `name` and `at`. */
+/** The implementation behind a definition. Applications see only its `name` and `at`. */
 import type { Behaviour } from "@devts/node";
 import {
   checkOptionNames,
