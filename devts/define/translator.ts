@@ -9,10 +9,7 @@ import {
   type Verb,
 } from "./definition.ts";
 
-/** Runs the call of a method. That of a workflow fails the run if the call is refused. */
-export type Guard = <T>(call: () => T) => T;
-
-/** Serves one object, one attempt of a handler, or one run. */
+/** Serves one method, one attempt of a handler, or one step. */
 export class Translator {
   readonly #mount: Mount;
   /** Describes each `verb(definition.at(key))` whose method has not been called yet. */
@@ -31,7 +28,6 @@ export class Translator {
     verb: Verb,
     [to, ...rest]: readonly unknown[],
     send: Send,
-    guard: Guard = (call) => call(),
   ): unknown {
     const definition = to instanceof Address ? to.definition : to;
     if (!isDefinition(definition)) {
@@ -63,7 +59,7 @@ export class Translator {
     if (verb !== "read") unfinished.add(mistake);
     return methodsOf((method, args) => {
       unfinished.delete(mistake);
-      return guard(() => call({ handle, key: to.key, method, args }, send));
+      return call({ handle, key: to.key, method, args }, send);
     });
   }
 

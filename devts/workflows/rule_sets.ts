@@ -20,7 +20,7 @@
 export interface RunRules {
   /** Is stored in the head of the run. The lenient rules have no name, like the runs of 0.6.0. */
   readonly name: "safe" | undefined;
-  /** After a cancel, only shielded steps begin, and the run cannot end as done. Otherwise, it only rejects the open steps. */
+  /** Once a cancel has rejected a step, only shielded steps begin, and the run cannot end as done. Otherwise, a cancel only rejects the open steps. */
   readonly cancelLasts: boolean;
   /** `Promise.race`, `any` and `all` are replaced during turns. Otherwise, only the losers of `step.race` leave their messages. */
   readonly replacesPromise: boolean;

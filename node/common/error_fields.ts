@@ -47,7 +47,7 @@ export function errorFieldsOf(thrown: unknown): ErrorFields | undefined {
     const all = propertiesOf(thrown);
     return plainFields([
       ...[...own, ...INHERITED].map((name) => [name, all[name]] as const),
-      ...classFieldOf(thrown),
+      ...classFieldsOf(thrown),
     ]);
   } catch {
     // A getter of the application has thrown.
@@ -87,20 +87,26 @@ export function classNameOf(error: Error): string | undefined {
   }
 }
 
-/** The name of an error stands for its class, so servers of earlier releases need not know this field. */
-function classFieldOf(thrown: object): [string, string][] {
+/**
+ * Returns the further fields that a copy needs to become an instance of a declared class. As a rule, the name of an error
+ * stands for its class, so the errors of servers that know no declarations get their classes too.
+ */
+function classFieldsOf(thrown: object): (readonly [string, unknown])[] {
   if (!(thrown instanceof Error) || restored.has(thrown)) return [];
   const own = errorNameOf(thrown);
-  for (
-    let one: object | null = thrown;
-    one;
-    one = Reflect.getPrototypeOf(one)
-  ) {
-    const name = declared.get(one);
-    if (name !== undefined) return name === own ? [] : [[CLASS, name]];
-  }
-  // A library has a class of the same name.
-  return declaredNames.has(own) ? [[CLASS, ""]] : [];
+  const prototypes = prototypesOf(thrown);
+  const name = prototypes.map((one) => declared.get(one)).find(Boolean);
+  // A library may have a class of the same name.
+  if (!name) return declaredNames.has(own) ? [[CLASS, ""]] : [];
+  // A getter may read a private field, which the copy lacks.
+  const getters = prototypes.flatMap(Object.getOwnPropertyNames)
+    .map((key) => [key, propertiesOf(thrown)[key]] as const);
+  return name === own ? getters : [...getters, [CLASS, name]];
+}
+
+function prototypesOf(error: object): object[] {
+  const next = Reflect.getPrototypeOf(error);
+  return next && next !== Error.prototype ? [next, ...prototypesOf(next)] : [];
 }
 
 function plainFields(

@@ -12,9 +12,13 @@ import { define, HOUR } from "./_shop.ts";
 import { testDefined } from "./_world.ts";
 
 class SoldOut extends Error {
-  readonly left = 2;
+  readonly item = "tea";
+  readonly #left = 2;
+  get left(): number {
+    return this.#left;
+  }
   advice(): string {
-    return `order ${this.left}`;
+    return `order ${this.left} ${this.item}`;
   }
 }
 /** Its errors have the name of its base class. */
@@ -57,7 +61,7 @@ testDefined(
       SoldOut,
       "no",
     );
-    assertEquals(error.advice(), "order 2");
+    assertEquals(error.advice(), "order 2 tea");
     for (
       const result of [
         async () => app.job.result(await app.job.add("Declined")),
