@@ -31,6 +31,11 @@ class Account extends Book {
   async addLater(n: number): Promise<void> {
     await Promise.resolve();
     this.add(n);
+    this.add(-5);
+  }
+  tryBoth(): void {
+    this.add(1);
+    assertThrows(() => this.add(-5));
   }
 }
 const accounts = define.objects("accounts", Account, { doneOnReturn: true });
@@ -62,15 +67,17 @@ testDefined(
 );
 
 testDefined(
-  "an async method keeps its changes, and the log says so",
+  "a call through `this` is a transaction, and an async caller keeps its other changes with a warning",
   async ({ start, warnings }) => {
     const { app } = await start({ accounts });
     await assertRejects(
-      () => app.accounts.get("a").addLater(-1),
+      () => app.accounts.get("a").addLater(1),
       Error,
       "negative",
     );
-    assertEquals(await app.accounts.get("a").state(), [-1, 1, 1]);
+    assertEquals(await app.accounts.get("a").state(), [1, 1, 1]);
+    await app.accounts.get("b").tryBoth();
+    assertEquals(await app.accounts.get("b").state(), [1, 1, 1]);
     assert(warnings.join().includes("threw after a change"));
   },
 );

@@ -13,7 +13,7 @@ const cents = {
 
 class Product extends DefinedLogObject.withRows({
   price: cents,
-  name: z.string().transform((name) => `${name}!`),
+  name: z.string().trim(),
   "offer/*": cents,
   "offer/note/*": z.object({ text: z.string().default("none") }),
 })<string> {
@@ -75,8 +75,8 @@ testDefined(
       Error,
       'Cannot read "name" of Product "tea"',
     );
-    await tea.use("set", "name", "Tea");
-    assertEquals(await tea.use("get", "name"), "Tea!");
+    await tea.use("set", "name", " Tea ");
+    assertEquals(await tea.use("get", "name"), "Tea");
 
     old = mount(await deploy(), { released }).released.get("tea");
     assertEquals([await old.get("offer/!"), await old.get("name")], [3, "Tea"]);

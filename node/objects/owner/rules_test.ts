@@ -162,6 +162,30 @@ const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await values.get("other").get(), undefined);
     },
   },
+  "a schema cannot transform a value twice": {
+    file: "row_versions.ts",
+    code: "isSame(codec, output, format.parse(output))",
+    fault: "true",
+    async check({ value, format }) {
+      await value.set(4);
+      format.parse = (euros) => Number(euros) * 100;
+      await assertRejects(() => value.get(), Error, "its own output");
+      await assertRejects(() => value.set(4), Error, "its own output");
+    },
+  },
+  "a random default is stored by a write, and refused in a read": {
+    file: "row_versions.ts",
+    code: "isSame(codec, output, format.parse(value))",
+    fault: "true",
+    async check({ values, value, format }) {
+      await values.get("old").set(0);
+      let last = 0;
+      format.parse = (id) => id || ++last;
+      await value.set(0);
+      assertEquals(await value.get(), 1);
+      await assertRejects(() => values.get("old").get(), Error, "at each read");
+    },
+  },
   "a class refuses a row of a later version": {
     file: "row_versions.ts",
     code: "version > migrations.length",
@@ -181,8 +205,8 @@ const RULES: Readonly<Record<string, Rule>> = {
       format.migrations.push((old) => `${old} first`);
       await value.set(1);
       format.migrations.push((old) => `${old} second`);
-      format.parse = (value) => `${value} parsed`;
-      assertEquals(await value.get(), "1 second parsed");
+      format.parse = (value) => `${value}`.toUpperCase();
+      assertEquals(await value.get(), "1 SECOND");
     },
   },
 };

@@ -273,7 +273,9 @@ export class KeyStore implements Store {
       );
     }
     const format = this.#formatOf(name);
-    const stored = format ? toStored(name, this.#object, format, value) : value;
+    const stored = format
+      ? toStored(codec, name, this.#object, format, value)
+      : value;
     const bytes = encodeExact(codec, stored, logger);
     if (bytes.length + 3 * name.length > maxRow) {
       throw new RangeError(
@@ -444,6 +446,7 @@ export class KeyStore implements Store {
     );
     if (!format && !isVersioned(stored)) return stored;
     return fromStored(
+      this.#context.codec,
       `Cannot read "${name}" of ${this.#object.title}`,
       format,
       stored,

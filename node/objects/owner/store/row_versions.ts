@@ -5,7 +5,9 @@
  * Any other value has version 0. So that is what classes without migrations write, also after a rollback. A read
  * converts only its copy of a row, which leaves the row readable for old servers until a method sets it.
  */
+import type { Codec } from "@devts/protocol";
 import { reasonOf } from "../../../errors.ts";
+import { encodeExact } from "../../../wire/exact_data.ts";
 import {
   retryAfterDeploy,
   type RowFormat,
@@ -38,21 +40,21 @@ export function isVersioned(
  * @throws {TypeError} If the value does not fit the schema.
  */
 export function toStored(
+  codec: Codec,
   name: string,
   object: { readonly title: string },
   format: RowFormat,
   value: unknown,
 ): unknown {
+  const version = format.migrations.length;
   try {
-    // Each read applies the schema. To store its output would transform a value twice.
-    format.parse(value);
+    const output = stableOutput(codec, format, value);
+    return version === 0 ? output : { [VERSIONED]: [version, output] };
   } catch (cause) {
     throw new TypeError(
       `Cannot store "${name}" of ${object.title}: ${reasonOf(cause)}`,
     );
   }
-  const version = format.migrations.length;
-  return version === 0 ? value : { [VERSIONED]: [version, value] };
 }
 
 /**
@@ -61,6 +63,7 @@ export function toStored(
  * @throws {UnreadableRowError} If the row is newer than the class, or does not fit its schema after the migrations.
  */
 export function fromStored(
+  codec: Codec,
   what: string,
   format: RowFormat | undefined,
   stored: unknown,
@@ -76,7 +79,11 @@ export function fromStored(
   try {
     let value = old;
     for (const migrate of migrations.slice(version)) value = migrate(value);
-    return format ? format.parse(value) : value;
+    if (!format) return value;
+    const output = stableOutput(codec, format, value);
+    // A read stores nothing, so a random default would change at each load.
+    if (isSame(codec, output, format.parse(value))) return output;
+    throw new TypeError("its schema returns another value at each read");
   } catch (cause) {
     throw new UnreadableRowError(
       `${what}: ${
@@ -85,6 +92,30 @@ export function fromStored(
       { cause },
     );
   }
+}
+
+/** Returns the output of a schema. Methods set what they have read, so the schema must leave that output as it is. */
+function stableOutput(
+  codec: Codec,
+  format: RowFormat,
+  value: unknown,
+): unknown {
+  const output = format.parse(value);
+  const why =
+    "its schema must accept its own output unchanged, so transform the value in a method or a migration";
+  try {
+    if (isSame(codec, output, format.parse(output))) return output;
+  } catch (cause) {
+    throw new TypeError(`${why}: ${reasonOf(cause)}`);
+  }
+  throw new TypeError(why);
+}
+
+function isSame(codec: Codec, a: unknown, b: unknown): boolean {
+  if (Object.is(a, b)) return true;
+  const [one, other] = [encodeExact(codec, a), encodeExact(codec, b)];
+  return one.length === other.length &&
+    one.every((byte, at) => byte === other[at]);
 }
 
 function partsOf(what: string, stored: unknown): [version: number, unknown] {

@@ -98,26 +98,27 @@ export class UndoLog {
 
   /** Runs `work`, and undoes it if it throws. */
   transaction<T>(work: () => T): T {
-    this.keep();
-    this.#depth++;
     this.#transactions++;
     try {
       return this.atomic(work);
     } finally {
       this.#transactions--;
-      if (--this.#depth === 0) this.#close();
     }
   }
 
-  /** Runs a part of a method, and undoes it if it throws. Unlike in a transaction, a later throw warns of its changes. */
-  atomic<T>(part: () => T): T {
+  /** Does the same for a method of a defined class. If its `async` caller throws later, the log warns of its changes. */
+  atomic<T>(work: () => T): T {
+    this.keep();
     const steps = this.#steps.length;
     const effects = this.#effects.length;
+    this.#depth++;
     try {
-      return part();
-    } catch (thrown) {
+      return work();
+    } catch (error) {
       this.#undo(steps, effects);
-      throw thrown;
+      throw error;
+    } finally {
+      if (--this.#depth === 0) this.#close();
     }
   }
 
