@@ -73,6 +73,7 @@ Deno.test({
   await progress();
 
   await step("the first server is deployed", () => deploy(1, defined));
+  await servers.get(1, "/devts/");
   await step("an old server is killed", () => kill([2], released));
   await step("the second server is deployed", () => deploy(2, defined));
   await clients.send(`DELETE /customers/${ERASED}`, 202);

@@ -3,6 +3,7 @@ import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { serve } from "@hono/node-server";
+import { getConnInfo } from "@hono/node-server/conninfo";
 import { startMarketplace } from "./app.ts";
 import { openDatabase } from "./db/open.ts";
 import { createApi } from "./http.ts";
@@ -26,7 +27,10 @@ const provider = providerAt(PROVIDER_URL);
 const app = await startMarketplace(node, { db, provider });
 
 const api = createApi(app, db);
-api.all("/devts/*", (c) => dashboard(c.req.raw));
+api.all("/devts/*", (c) => {
+  const remoteAddr = { hostname: getConnInfo(c).remote.address };
+  return dashboard(c.req.raw, { remoteAddr });
+});
 serve(
   { fetch: api.fetch, port: Number(PORT ?? 8000), hostname: "127.0.0.1" },
   ({ port }) => console.log(`The marketplace is at http://127.0.0.1:${port}`),
