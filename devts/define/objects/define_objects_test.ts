@@ -353,3 +353,27 @@ Deno.test("an owner without definitions serves read, and a method that it lacks 
     ),
   );
 });
+
+testDefined(
+  "a class with onIdle loses its fields only if a change is undone, with a warning",
+  async ({ start, warnings }) => {
+    class Page extends Book {
+      #views = 0;
+      view(): number {
+        return ++this.#views;
+      }
+      refuse(): void {
+        throw new Error("wrong input");
+      }
+      override onIdle(): void {}
+    }
+    const { app } = await start({ pages: define.objects("pages", Page) });
+    const page = app.pages.get("a");
+    await page.view();
+    await assertRejects(() => page.refuse());
+    assertEquals(await page.view(), 2);
+    await assertRejects(() => page.add(-1));
+    assertEquals(await page.view(), 1);
+    assert(warnings.join().includes("loses its fields without onIdle"));
+  },
+);

@@ -186,3 +186,34 @@ Deno.test("withRows refuses a malformed declaration", () => {
     "write DefinedObject.withRows",
   );
 });
+
+testDefined(
+  "data that looks like a version is returned unchanged",
+  async ({ newNode }) => {
+    const tea = mount(newNode(), { released }).released.get("tea");
+    for (const parts of [1, [0, "a"], [1, "a", null], [1, "a", undefined]]) {
+      const value = { "\uFFFFdevts/version": parts };
+      await tea.set("row", value);
+      assertEquals(await tea.get("row"), value);
+    }
+  },
+);
+
+testDefined(
+  "a step waits at a stored row that the class does not declare",
+  async (world) => {
+    const deploy = deploysOf(world);
+    await mount(await deploy(), { released }).released.get("tea").set("new", 1);
+    const flow = define.workflow(
+      "flow",
+      (step) => step.call("list", products.at("tea")).use("list"),
+    );
+    const app = mount(await deploy(), { products, flow });
+    const id = await app.flow.start();
+    await world.clock.advance(5_000);
+    assert(world.warnings.join().includes("the row is stored, but"));
+    await app.products.get("tea").use("delete", "new");
+    await world.clock.advance(HOUR);
+    assertEquals(await app.flow.result(id), []);
+  },
+);

@@ -12,7 +12,12 @@ import {
   KeyedObject,
 } from "../api/keyed_object.ts";
 import type { KeyStore, Store } from "./store/key_store.ts";
-import { type WarningContext, warnOfReplacedInstance } from "./warnings.ts";
+import {
+  type WarningContext,
+  warnOfLostFields,
+  warnOfReplacedInstance,
+  warnOfStaleFields,
+} from "./warnings.ts";
 
 /** The object, as its instance uses it. */
 export interface InstanceOwner extends InstanceContext {
@@ -26,8 +31,9 @@ export class DefinedInstance implements InstanceContext {
   isUsed = false;
   /** Number of promises that its methods and hooks have returned, and that have not settled. */
   #pending = 0;
-  /** Number of undos before its first method. */
+  /** Number of undos, and of undone changes, before its first method. */
   #undos = 0;
+  #undoneSteps = 0;
   #isReplaced = false;
   #abort: AbortController | null = null;
   readonly #object: InstanceOwner;
@@ -41,15 +47,25 @@ export class DefinedInstance implements InstanceContext {
   /** Notes that its constructor has returned. */
   created(): void {
     this.#undos = this.#object.store.undo.undos;
+    this.#undoneSteps = this.#object.store.undo.undoneSteps;
   }
 
-  /** Returns true if the instance should be replaced now. Work that awaits keeps it, as later calls may share its fields. */
-  isStale({ onIdle }: KeyedObject<never>): boolean {
-    if (this.#pending > 0) return false;
-    if (this.#undos !== this.#object.store.undo.undos) return true;
+  /** Returns true if the next call needs a new instance. Work that runs keeps this one, as later calls may share its fields. */
+  isStale({ onIdle }: KeyedObject<never>, isBusy: boolean): boolean {
+    const { undo } = this.#object.store;
+    const hasUndoneChanges = this.#undoneSteps !== undo.undoneSteps;
+    if (this.#pending > 0 || isBusy) {
+      if (hasUndoneChanges) {
+        warnOfStaleFields(this.#context, this.#object.title);
+      }
+      return false;
+    }
+    if (onIdle === KeyedObject.prototype.onIdle) {
+      return this.#undos !== undo.undos || isUnderTestClock() && this.isUsed;
+    }
     // A class with `onIdle` keeps state in fields on purpose.
-    return isUnderTestClock() && this.isUsed &&
-      onIdle === KeyedObject.prototype.onIdle;
+    if (hasUndoneChanges) warnOfLostFields(this.#context, this.#object.title);
+    return hasUndoneChanges;
   }
 
   /** Keeps the instance until a promise of its code has settled. */

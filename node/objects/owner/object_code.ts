@@ -133,8 +133,10 @@ export class ObjectCode {
   }
 
   #isStale(instance: KeyedObject<never>): boolean {
-    return this.#defined?.isStale(instance) === true &&
-      !this.#exclusive?.isBusy && !this.#object.outgoing.isBeforeAwait;
+    if (!this.#defined) return false;
+    const isBusy = this.#exclusive?.isBusy ||
+      this.#object.outgoing.isBeforeAwait;
+    return this.#defined.isStale(instance, isBusy);
   }
 
   /** Calls a method, and returns its result. */

@@ -108,14 +108,15 @@ const RULES: Readonly<Record<string, Rule>> = {
   },
   "an instance stays while one of its methods awaits": {
     file: "defined_instance.ts",
-    code: "if (this.#pending > 0) return false;",
+    code: "this.#pending > 0 || ",
     fault: "",
-    async check({ value }) {
+    async check({ value, log }) {
       const waiting = value.wait();
       await assertRejects(() => value.fail());
       const during = await value.instance();
       await Promise.all([value.release(), waiting]);
       assertEquals([during, await value.instance()], [1, 2]);
+      assert(log.of("warn").join().includes("keeps its fields after an undo"));
     },
   },
   "a replaced instance can change nothing": {

@@ -93,6 +93,30 @@ export function warnOfReplacedInstance(
   );
 }
 
+/** Warns of a call on an instance that could not be replaced after an undo. */
+export function warnOfStaleFields(
+  { scope }: WarningContext,
+  title: string,
+): void {
+  warnOnce(
+    scope,
+    "stale fields",
+    `${title} keeps its fields after an undo, as one of its methods still awaits; if a field caches a row, it may now be wrong: throw before the first change, or read the row from this.store`,
+  );
+}
+
+/** Warns that an undo discards the fields that `onIdle` would have stored. */
+export function warnOfLostFields(
+  { scope }: WarningContext,
+  title: string,
+): void {
+  warnOnce(
+    scope,
+    "lost fields",
+    `${title} loses its fields without onIdle, as a change was undone; throw before the first change`,
+  );
+}
+
 /** Warns of two different calls with one idempotency key. */
 export function warnOfReusedKey(
   { misused }: WarningContext,

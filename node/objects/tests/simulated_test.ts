@@ -96,7 +96,7 @@ const DEFINED_FAULTS: typeof FAULTS = {
   "a row that is stored without its version": {
     seed: 1,
     file: "row_versions.ts",
-    code: "version === 0",
+    code: "version === 0 && !isVersioned(value)",
     fault: "true",
   },
 };

@@ -178,7 +178,9 @@ export class CallReceiver {
     const title = `${method}() of ${this.#callee.title}`;
     const isPermanent = error instanceof Error &&
       hasBrand(error, "PermanentError");
-    if (!replyTo) this.#report(id, method, error, isPermanent);
+    // A workflow would take an unreadable row for a refusal by the method, and compensate.
+    const mustWait = error instanceof UnreadableRowError;
+    if (!replyTo || mustWait) this.#report(id, method, error, isPermanent);
     if (!replyTo && isPermanent) {
       dropped(
         `a durable call of ${title} is dropped: ${describeThrown(error)}`,
@@ -187,8 +189,6 @@ export class CallReceiver {
     }
     failed(title, error);
     const why = reasonOf(error).slice(0, MAX_WHY).toWellFormed();
-    // A workflow would take an unreadable row for a refusal by the method, and compensate.
-    const mustWait = error instanceof UnreadableRowError;
     if (!replyTo || mustWait) return `${title} threw: ${why}`;
     const whole = bytesOf(encodeError(error));
     const bytes = whole.length <= this.#maxAnswer

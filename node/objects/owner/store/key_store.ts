@@ -16,7 +16,13 @@ import { MAX_DATA, RESERVED } from "../../built_in/reserved_rows.ts";
 import type { Sendable } from "../../api/sendable.ts";
 import type { WriteNumbers } from "../../replication/write_numbers.ts";
 import type { RowReads } from "./row_reads.ts";
-import { fromStored, isVersioned, toStored } from "./row_versions.ts";
+import {
+  fromStored,
+  isVersioned,
+  toStored,
+  undeclaredRow,
+  withVersion,
+} from "./row_versions.ts";
 import { refusal, UndoLog } from "./undo_log.ts";
 
 /** Selects the rows that {@linkcode Store.list} and {@linkcode Store.entries} return. */
@@ -275,7 +281,7 @@ export class KeyStore implements Store {
     const format = this.#formatOf(name);
     const stored = format
       ? toStored(codec, name, this.#object, format, value)
-      : value;
+      : withVersion(codec, 0, value);
     const bytes = encodeExact(codec, stored, logger);
     if (bytes.length + 3 * name.length > maxRow) {
       throw new RangeError(
@@ -438,6 +444,10 @@ export class KeyStore implements Store {
   }
 
   #decode(name: string, bytes: Uint8Array): unknown {
+    const rows = this.#rules?.rows;
+    if (rows && !rows.of(name) && !name.startsWith(RESERVED)) {
+      throw undeclaredRow(`Cannot read "${name}" of ${this.#object.title}`);
+    }
     const format = this.#formatOf(name);
     // A migration may change the bytes in its value.
     const stored = decodeExact(

@@ -6,8 +6,9 @@
  * converts only its copy of a row, which leaves the row readable for old servers until a method sets it.
  */
 import type { Codec } from "@devts/protocol";
+import { propertiesOf } from "../../../common/properties.ts";
 import { reasonOf } from "../../../errors.ts";
-import { encodeExact } from "../../../wire/exact_data.ts";
+import { decodeExact, encodeExact } from "../../../wire/exact_data.ts";
 import {
   retryAfterDeploy,
   type RowFormat,
@@ -15,8 +16,13 @@ import {
 import { RESERVED } from "../../built_in/reserved_rows.ts";
 import { refusal } from "./undo_log.ts";
 
-/** The only property of a value with a version. It holds the version and the value. */
+/**
+ * The only property of a value with a version. It holds `[version, value, undefined]`. JSON cannot express that, so the
+ * input of a client that an earlier release has stored never passes for it.
+ */
 const VERSIONED = `${RESERVED}version`;
+/** The codecs that are known to keep that form. */
+const fitCodecs = new WeakSet<Codec>();
 
 /** Is thrown for a stored row that the class cannot read. That is no answer of the method: only a deploy helps. */
 export class UnreadableRowError extends TypeError {
@@ -27,11 +33,41 @@ export class UnreadableRowError extends TypeError {
   }
 }
 
-/** Returns true if a stored value has a version above 0. */
+/** Returns true if a stored value carries a version. */
 export function isVersioned(
   stored: unknown,
 ): stored is Readonly<Record<string, unknown>> {
-  return typeof stored === "object" && stored !== null && VERSIONED in stored;
+  if (typeof stored !== "object") return false;
+  const parts = propertiesOf(stored)[VERSIONED];
+  return Array.isArray(parts) && parts.length === 3 && parts[2] === undefined;
+}
+
+/** Adds a version to a value. Version 0 is stored only if the value itself looks as if it had one. */
+export function withVersion(
+  codec: Codec,
+  version: number,
+  value: unknown,
+): unknown {
+  if (version === 0 && !isVersioned(value)) return value;
+  if (!fitCodecs.has(codec)) {
+    const probe = encodeExact(codec, { [VERSIONED]: [0, 0, undefined] });
+    if (isVersioned(decodeExact(codec, probe))) fitCodecs.add(codec);
+    else if (version > 0) {
+      throw new TypeError(
+        "migrations need a codec that keeps or refuses undefined in an array",
+      );
+    } else return value;
+  }
+  return { [VERSIONED]: [version, value, undefined] };
+}
+
+/** Returns the error for a stored row that the class does not declare. A later version of the class may have added it. */
+export function undeclaredRow(what: string): Error {
+  return retryAfterDeploy(
+    new UnreadableRowError(
+      `${what}: the row is stored, but the class on this server does not declare it; add it to withRows()`,
+    ),
+  );
 }
 
 /**
@@ -49,7 +85,7 @@ export function toStored(
   const version = format.migrations.length;
   try {
     const output = stableOutput(codec, format, value);
-    return version === 0 ? output : { [VERSIONED]: [version, output] };
+    return withVersion(codec, version, output);
   } catch (cause) {
     throw new TypeError(
       `Cannot store "${name}" of ${object.title}: ${reasonOf(cause)}`,

@@ -47,6 +47,8 @@ export class UndoLog {
   serial = 0;
   /** Counts the methods and transactions that were undone. */
   undos = 0;
+  /** Counts their changes. */
+  undoneSteps = 0;
   readonly #steps: Step[] = [];
   readonly #effects: Step[] = [];
   /** Lets the work of {@linkcode UndoLog.queue} go on, in order. */
@@ -220,6 +222,7 @@ export class UndoLog {
 
   #undo(steps: number, effects: number): void {
     this.undos++;
+    this.undoneSteps += this.#steps.length - steps;
     for (const undo of this.#steps.splice(steps).reverse()) undo();
     this.#effects.length = effects;
   }
