@@ -50,7 +50,8 @@ async function open() {
     logLevel: "warn",
   }));
   const [db, provider] = [drizzle(client), new FakeProvider()];
-  const api = createApi(await startMarketplace(node, { db, provider }), db);
+  const app = await startMarketplace(node, { db, provider });
+  const api = createApi(app, db);
 
   /** Sends a request, waits for all work that follows from it, and returns its status. */
   async function send(
@@ -84,7 +85,15 @@ async function open() {
   for (const id of ["ada", "broke", "closed"]) {
     await send("PUT", `/customers/${id}`, { email: `${id}@example.com` });
   }
-  return Object.assign(stack, { clock, provider, send, get, order, search });
+  return Object.assign(stack, {
+    app,
+    clock,
+    provider,
+    send,
+    get,
+    order,
+    search,
+  });
 }
 
 Deno.test("an order is charged once, ships, and is paid out at night", async () => {
@@ -113,6 +122,19 @@ Deno.test("an order is charged once, ships, and is paid out at night", async () 
     "payout sam 900",
   ]);
   assertEquals(await get("/sellers/sam"), { balance: 0 });
+});
+
+Deno.test("if an operator cancels the run of a paid order, the customer is refunded", async () => {
+  await using market = await open();
+  const { app, clock, provider, get, order } = market;
+  await order("o1", "ada", 2);
+  await app.checkout.cancel("o1");
+  await clock.advance(0);
+  assertEquals([...provider.payments.values()], [
+    "charge ada 1000",
+    "refund ada 1000",
+  ]);
+  assertEquals(await get("/stock/sam/tea"), { free: 3, held: 0, sold: 0 });
 });
 
 Deno.test("a declined card and a sold-out article free the stock", async () => {

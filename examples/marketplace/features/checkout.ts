@@ -28,28 +28,30 @@ export const checkout = define.workflow(
         await step.call(`reserve ${sku}`, article(sku)).reserve(qty);
         held.push(line);
       }
-      await pay(step, "charge", purchase);
+      await pay(step.shielded, "charge", purchase);
     } catch (error) {
       await release();
       const note = error instanceof SoldOut ? "sold out" : "not paid";
       await step.shielded.call("reject", order).reject(note);
       return;
     }
-    await step.call("paid", order).markPaid();
+    // The customer has paid. From here on, a cancel of the run only ends the wait.
+    const { shielded } = step;
+    await shielded.call("paid", order).markPaid();
+    await step.waitFor("decided", { timeout: 7 * DAY }).catch(() => {});
 
     // The order has the last word, as the seller may ship just when the week ends.
-    await step.waitFor("decided", { timeout: 7 * DAY });
-    if (await step.call("decide", order).decide()) {
+    if (await shielded.call("decide", order).decide()) {
       for (const { sku, qty } of lines) {
-        await step.call(`sell ${sku}`, article(sku)).sell(qty);
+        await shielded.call(`sell ${sku}`, article(sku)).sell(qty);
       }
-      await step.call("credit", sellers.at(seller))
+      await shielded.call("credit", sellers.at(seller))
         .book(shareOf(total), `order ${id}`);
-      await step.call("finish", order).finish("shipped");
+      await shielded.call("finish", order).finish("shipped");
     } else {
       await release();
-      await pay(step, "refund", purchase);
-      await step.call("finish", order).finish("cancelled");
+      await pay(shielded, "refund", purchase);
+      await shielded.call("finish", order).finish("cancelled");
     }
   },
 );
@@ -57,12 +59,12 @@ export const checkout = define.workflow(
 /** Refunds a shipped order. If the provider declines, the run fails, and the support team can find it. */
 export const refunds = define.workflow(
   "refunds",
-  async (step, purchase: Purchase) => {
+  async ({ shielded }, purchase: Purchase) => {
     const { id, seller, total } = purchase;
-    await pay(step, "refund", purchase);
-    await step.call("debit", sellers.at(seller))
+    await pay(shielded, "refund", purchase);
+    await shielded.call("debit", sellers.at(seller))
       .book(-shareOf(total), `refund ${id}`);
-    await step.call("finish", orders.at(id)).finish("refunded");
+    await shielded.call("finish", orders.at(id)).finish("refunded");
   },
 );
 
