@@ -100,7 +100,14 @@ function classFieldsOf(thrown: object): (readonly [string, unknown])[] {
   if (!name) return declaredNames.has(own) ? [[CLASS, ""]] : [];
   // A getter may read a private field, which the copy lacks.
   const getters = prototypes.flatMap(Object.getOwnPropertyNames)
-    .map((key) => [key, propertiesOf(thrown)[key]] as const);
+    .flatMap((key) => {
+      try {
+        return [[key, propertiesOf(thrown)[key]] as const];
+      } catch {
+        // The other fields are still worth keeping.
+        return [];
+      }
+    });
   return name === own ? getters : [...getters, [CLASS, name]];
 }
 

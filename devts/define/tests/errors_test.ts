@@ -17,6 +17,9 @@ class SoldOut extends Error {
   get left(): number {
     return this.#left;
   }
+  get broken(): string {
+    throw new Error("no value");
+  }
   advice(): string {
     return `order ${this.left} ${this.item}`;
   }
