@@ -1,90 +1,78 @@
 // deno-lint-ignore-file no-console -- prints its results
 
 /**
- * Compares definitions with the features of `node.use`: the CPU time of an empty job on one node in memory, where the
- * difference is largest. The two forms take turns, and the figures are medians.
+ * Compares the CPU time of an empty job of a definition with one of `node.use`. Each form has one node in memory, where
+ * the difference is largest. They take many short turns, and the figures are medians.
  */
-import { createNode } from "@devts/devts";
+import { createNode, type Node } from "@devts/devts";
 import { define, mount } from "@devts/devts/define";
 import { type Jobs, jobs } from "@devts/devts/jobs";
 import { memoryStorage } from "@devts/devts/storage";
 import process from "node:process";
 
-const JOBS = 5_000;
-const WARM_UP = 4;
-const TURNS = 30;
+const JOBS = 300;
+const WARM_UP = 50;
+const TURNS = 250;
 
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? NaN;
-}
+/** Adds the jobs of a turn. */
+type Add = (queue: Jobs<number, void>) => Promise<unknown>;
 
-/** Prints the median of each form, and that of their ratios. */
-async function compare(
-  title: string,
-  measure: (isDefined: boolean) => Promise<number> | number,
-): Promise<void> {
-  const pairs: [number, number][] = [];
-  for (let turn = -WARM_UP; turn < TURNS; turn++) {
-    const isFirst = turn % 2 === 0;
-    const [a, b] = [await measure(isFirst), await measure(!isFirst)];
-    if (turn >= 0) pairs.push(isFirst ? [a, b] : [b, a]);
-  }
-  const of = (figure: (pair: [number, number]) => number): string =>
-    median(pairs.map(figure)).toFixed(2);
-  console.log(
-    `${title}: defined ${of(([a]) => a)}, node.use ${of(([, b]) => b)}, ratio ${
-      of(([a, b]) => a / b)
-    }`,
-  );
-}
-
-/** Returns the CPU time of some work, in µs. */
-async function cpuOf(work: () => unknown): Promise<number> {
-  const before = process.cpuUsage();
-  await work();
-  const { user, system } = process.cpuUsage(before);
-  return user + system;
-}
-
-/** Returns the CPU time of a job that `add` adds, in µs. */
-async function jobCost(
+/** Returns a function that runs a turn, and resolves to the CPU time of a job, in µs. */
+function turnsOf(
+  node: Node,
   isDefined: boolean,
-  add: (queue: Jobs<number, void>) => Promise<unknown>,
-): Promise<number> {
-  await using node = createNode({ cluster: "bench", storage: memoryStorage() });
-  const done = Promise.withResolvers<void>();
-  let left = JOBS;
+  add: Add,
+): () => Promise<number> {
+  let done = Promise.withResolvers<void>();
+  let count = 0;
   const handler = (_: number): Promise<void> => {
-    if (--left === 0) done.resolve();
+    if (++count % JOBS === 0) done.resolve();
     return Promise.resolve();
   };
   const queue = isDefined
     ? mount(node, { queue: define.jobs("queue", handler) }).queue
     : node.use("queue", jobs<number>());
   if (!isDefined) queue.work(handler);
-  await queue.ready;
-  return await cpuOf(() => Promise.all([add(queue), done.promise])) / JOBS;
+  return async () => {
+    done = Promise.withResolvers();
+    const before = process.cpuUsage();
+    await Promise.all([add(queue), done.promise]);
+    const { user, system } = process.cpuUsage(before);
+    return (user + system) / JOBS;
+  };
+}
+
+async function compare(title: string, add: Add): Promise<void> {
+  await using one = createNode({ cluster: "one", storage: memoryStorage() });
+  await using other = createNode({
+    cluster: "other",
+    storage: memoryStorage(),
+  });
+  const [defined, used] = [turnsOf(one, true, add), turnsOf(other, false, add)];
+  const pairs: [number, number][] = [];
+  while (pairs.length < WARM_UP + TURNS) {
+    pairs.push([await defined(), await used()]);
+  }
+  const median = (figure: (pair: [number, number]) => number): unknown =>
+    pairs.slice(WARM_UP).map(figure).sort((a, b) => a - b)[TURNS / 2]?.toFixed(
+      2,
+    );
+  console.log(
+    `${title}: defined ${median(([a]) => a)} µs, node.use ${
+      median(([, b]) => b)
+    } µs, ratio ${median(([a, b]) => a / b)}`,
+  );
 }
 
 await compare(
-  "µs of a job, added singly",
-  (isDefined) =>
-    jobCost(
-      isDefined,
-      (queue) =>
-        Promise.all(Array.from({ length: 10 }, async () => {
-          for (let n = 0; n < JOBS / 10; n++) {
-            await queue.add(n);
-          }
-        })),
-    ),
+  "added singly",
+  (queue) =>
+    Promise.all(Array.from({ length: 10 }, async () => {
+      for (let n = 0; n < JOBS / 10; n++) await queue.add(n);
+    })),
 );
 await compare(
-  "µs of a job in a backlog",
-  (isDefined) =>
-    jobCost(
-      isDefined,
-      (queue) =>
-        queue.addMany(Array.from({ length: JOBS }, (_, data) => ({ data }))),
-    ),
+  "added at once",
+  (queue) =>
+    queue.addMany(Array.from({ length: JOBS }, (_, data) => ({ data }))),
 );

@@ -107,9 +107,11 @@ export class TimedCall {
         this.abort(error);
       };
       this.#cancelLimit = this.#clock.after(runTimeout, () => expire(false));
-      Promise.resolve(handled).then(resolve, reject).finally(() =>
-        this.abandon()
-      );
+      const ending = (settle: typeof resolve) => (outcome: unknown): void => {
+        this.abandon();
+        settle(outcome);
+      };
+      Promise.resolve(handled).then(ending(resolve), ending(reject));
     });
   }
 
