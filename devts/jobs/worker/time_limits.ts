@@ -16,28 +16,27 @@ export class TimeLimits {
 
   /** Calls back after `delay` ms. Returns a function that cancels that. */
   after(delay: number, expire: () => void): () => void {
-    const now = this.#clock.now();
-    const limit = { due: now + delay, expire };
+    const limit = { due: this.#clock.now() + delay, expire };
     this.#limits.add(limit);
-    this.#wakeBy(limit.due, now);
+    this.#wakeBy(limit.due, delay);
     return () => {
       this.#limits.delete(limit);
       this.#stopIfUnused();
     };
   }
 
-  #wakeBy(due: number, now: number): void {
+  #wakeBy(due: number, delay: number): void {
     if (this.#timer && this.#timer.due <= due) return;
     this.#timer?.cancel();
     // A timer can fire slightly early.
     const wake = (): void => this.#wake(Math.max(due, this.#clock.now()));
-    this.#timer = { due, cancel: this.#clock.after(due - now, wake) };
+    this.#timer = { due, cancel: this.#clock.after(delay, wake) };
   }
 
   #wake(now: number): void {
     this.#timer = null;
     for (const limit of [...this.#limits]) {
-      if (limit.due > now) this.#wakeBy(limit.due, now);
+      if (limit.due > now) this.#wakeBy(limit.due, limit.due - now);
       else if (this.#limits.delete(limit)) limit.expire();
     }
   }

@@ -35,3 +35,18 @@ Deno.test("the timer of time limits ends with its queue and its last attempt", (
     closing.abort();
   }
 });
+
+Deno.test("the timer of a first time limit has exactly its delay", () => {
+  const delays: number[] = [];
+  const after = (delay: number): () => void => {
+    delays.push(delay);
+    return () => {};
+  };
+  // At this time, `now + delay - now` has a rounding error.
+  const clock = { ...systemClock(), now: () => 60_000.2, after };
+  new TimeLimits({ clock, signal: new AbortController().signal }).after(
+    77_777,
+    () => {},
+  );
+  assertEquals(delays, [77_777]);
+});
