@@ -1,8 +1,8 @@
-/** The rules that need whole nodes, one by one. Each fails if its rule is broken. */
+/** The rules that need whole nodes, one by one, in virtual time. Each fails if its rule is broken. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { createNode, type Node } from "@devts/devts";
-import { memory } from "@devts/transport/memory";
-import { eventually, Log } from "../../tests/_support.ts";
+import type { Node } from "../../node.ts";
+import { Log, passFor } from "../../tests/_support.ts";
+import { virtualWorld, type World } from "../../tests/_world.ts";
 import { memoryRegisters } from "../../coordination/mod.ts";
 import { memoryStorage } from "../../storage/mod.ts";
 import type { Rule, RuleParts } from "./_rules.ts";
@@ -13,17 +13,17 @@ const LIMIT = 2_500;
 const SHORT = 50;
 
 /** A node that owns all keys, and another one that calls them. */
-class Pair implements AsyncDisposable {
+class Pair {
   /** The logs of all nodes. */
   readonly log = new Log();
   /** Where the nodes agree on their table. */
   registers = memoryRegisters();
-  readonly #transport = memory();
   readonly #storage = memoryStorage();
   readonly #parts: RuleParts;
-  readonly #nodes: Node[] = [];
+  readonly #world: World;
 
-  constructor(parts: RuleParts) {
+  constructor(parts: RuleParts, world: World) {
+    this.#world = world;
     this.#parts = parts;
   }
 
@@ -37,6 +37,7 @@ class Pair implements AsyncDisposable {
     call(method: "add" | "addTwice", timeout?: number): Promise<number>;
   }> {
     const { KeyedObject, internalObjects } = this.#parts;
+    const pause = (): Promise<void> => this.pause(4 * SHORT);
     class Count extends KeyedObject {
       add(): number {
         const sum = (this.store.get<number>("sum") ?? 0) + 1;
@@ -45,17 +46,11 @@ class Pair implements AsyncDisposable {
       }
       async addTwice(): Promise<number> {
         this.add();
-        await pause(4 * SHORT);
+        await pause();
         return this.add();
       }
     }
-    const node = createNode({
-      cluster: "test",
-      id,
-      transport: this.#transport,
-      logger: this.log,
-    });
-    this.#nodes.push(node);
+    const { node } = this.#world.add(id, { logger: this.log });
     await node.listen(`memory://${id}`);
     await node.join("memory://a", "memory://b");
     const counts = node.use(
@@ -73,20 +68,27 @@ class Pair implements AsyncDisposable {
     };
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#nodes.map((node) => node.close()));
+  pause(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#world.clock.after(ms, resolve));
+  }
+
+  async until(condition: () => boolean): Promise<void> {
+    while (!condition()) await this.pause(SHORT);
   }
 }
 
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
+/** Returns a check that advances the virtual time until `run` has ended. */
+function withPair(run: (pair: Pair) => Promise<void>): Rule["check"] {
+  return async (parts) => {
+    await using world = virtualWorld();
+    await passFor(world.clock, run(new Pair(parts, world)));
+  };
 }
 
 /** Rules of nodes. */
 export const NODE_RULES: Readonly<Record<string, Rule>> = {
   "a call runs under no later owner than the one that it was sent to": {
-    async check(parts) {
-      await using pair = new Pair(parts);
+    check: withPair(async (pair) => {
       const first = await pair.start("a");
       const { node, call } = await pair.start("b");
       const calls: Uint8Array[] = [];
@@ -99,15 +101,15 @@ export const NODE_RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await call("add", LIMIT), 2);
       await first.node.close();
       const owner = await pair.start("a");
-      await eventually(() => node.members.has("a"));
+      await pair.until(() => node.members.has("a"));
       assertEquals(await owner.call("add"), 3);
       // The result expires LIMIT after the partition has opened, and the next write deletes it.
-      await pause(LIMIT + 2 * SHORT);
+      await pair.pause(LIMIT + 2 * SHORT);
       assertEquals(await owner.call("add"), 4);
       for (const late of calls) await node.send("a", "counts/c", late);
       // It comes after them.
       assertEquals(await call("add"), 5);
-    },
+    }),
     fault: {
       file: "call_runner.ts",
       code: `if (own?.quorum.epoch !== epoch) return "moved";`,
@@ -115,17 +117,16 @@ export const NODE_RULES: Readonly<Record<string, Rule>> = {
     },
   },
   "an owner that closes waits for the calls that run": {
-    async check(parts) {
-      await using pair = new Pair(parts);
+    check: withPair(async (pair) => {
       const owner = await pair.start("a");
       const { call } = await pair.start("b");
       assertEquals(await call("add"), 1);
       const twice = call("addTwice");
-      await pause(SHORT);
+      await pair.pause(SHORT);
       const closed = owner.node.close();
       assertEquals(await twice, 3);
       await closed;
-    },
+    }),
     fault: {
       file: "ownership.ts",
       code: "await own.close(handoff);",
@@ -133,8 +134,7 @@ export const NODE_RULES: Readonly<Record<string, Rule>> = {
     },
   },
   "a host with the replicas of another table takes no part, and says why": {
-    async check(parts) {
-      await using pair = new Pair(parts);
+    check: withPair(async (pair) => {
       const first = await pair.start("a");
       assertEquals(await first.call("add"), 1);
       await first.node.close();
@@ -145,9 +145,9 @@ export const NODE_RULES: Readonly<Record<string, Rule>> = {
       let isReady = false;
       const again = await pair.start("a");
       again.ready.then(() => isReady = true, () => {});
-      await eventually(() => isReady || pair.log.of("error").length > 0);
+      await pair.until(() => isReady || pair.log.of("error").length > 0);
       assertMatch(pair.log.of("error").join(), /this node owns no objects/);
-    },
+    }),
     fault: {
       file: "disk_placement.ts",
       code: `if (own === "" || own === id) return true;`,
