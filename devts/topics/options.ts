@@ -1,5 +1,5 @@
 /** Checks the options of `topic()` and of its methods. In each function, `what` starts the message of an error. */
-import { type OptionNames, propertiesOf } from "@devts/node/internal";
+import { isSchema, type OptionNames } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
 import {
   checkChoice,
@@ -119,8 +119,7 @@ export function rulesOf(
     checkNumber(`${what}maxBytes`, maxBytes, 2 ** 20, 2 ** 38, " of bytes");
   }
   checkNumber(`${what}lease`, lease, 1_000, MAX_LEASE, " of ms");
-  const { validate } = propertiesOf(schema?.["~standard"]);
-  if (schema !== undefined && typeof validate !== "function") {
+  if (schema !== undefined && !isSchema(schema)) {
     throw new TypeError(
       `${what}schema must be a Standard Schema, as those of Zod, Valibot and ArkType are`,
     );

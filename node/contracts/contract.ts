@@ -3,6 +3,7 @@ import { isAcks } from "../deliveries/acks.ts";
 import {
   describedBy,
   type InputOf,
+  isSchema,
   type OutputOf,
   type StandardSchema,
 } from "./schema.ts";
@@ -190,7 +191,7 @@ function checkRule(name: string, rule: EventRules | StreamRules): void {
 }
 
 function checkSchema(name: string, key: string, schema: StandardSchema): void {
-  if (typeof schema?.["~standard"]?.validate === "function") return;
+  if (isSchema(schema)) return;
   throw invalid(
     name,
     `\`${key}\` is not a Standard Schema`,

@@ -4,6 +4,7 @@
  * no library is needed.
  */
 import { isPromise } from "../common/callbacks.ts";
+import { propertiesOf } from "../common/properties.ts";
 
 /** A schema of any library that supports Standard Schema. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -68,6 +69,12 @@ export type OutputOf<S> = S extends {
 // Maximum number of issues in an error message, and its maximum length in characters.
 const MAX_ISSUES = 3;
 const MAX_TEXT = 400;
+
+/** Returns true if a value has the `validate` function of Standard Schema. */
+export function isSchema(value: unknown): value is StandardSchema {
+  const { validate } = propertiesOf(propertiesOf(value)["~standard"]);
+  return typeof validate === "function";
+}
 
 /**
  * Checks a value and returns the output of the schema.

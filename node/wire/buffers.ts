@@ -1,4 +1,4 @@
-/** The class `Buffer`, without an import that browsers lack. */
+/** Compares bytes, and converts them to and from `Buffer` without an import that browsers lack. */
 
 /** The globals of a runtime. */
 interface Runtime {
@@ -36,4 +36,9 @@ export function asBytes(
   { buffer, byteOffset, length }: Uint8Array,
 ): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
+}
+
+/** Returns true if two arrays hold the same bytes. It stops at the first difference, so it does not suit secrets. */
+export function isSameBytes(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }

@@ -1,8 +1,8 @@
 /** Implements `withRows`: it checks the declaration, and finds the format of each row. The store applies that. */
-import type { StandardSchema } from "@devts/node";
 import {
   checkOptionNames,
   isRecord,
+  isSchema,
   type OptionNames,
   parsed,
   propertiesOf,
@@ -77,9 +77,4 @@ function formatOf(name: string, row: unknown): RowFormat {
     throw new TypeError(`${what}: migrations must be an array of functions`);
   }
   return { migrations, parse: (value) => parsed(schema, value) };
-}
-
-function isSchema(value: unknown): value is StandardSchema {
-  const { validate } = propertiesOf(propertiesOf(value)["~standard"]);
-  return typeof validate === "function";
 }

@@ -1,6 +1,12 @@
 /** Checks and encodes the messages that this node publishes, and decodes those that it reads. */
 import type { StandardSchema } from "@devts/node";
-import { MAX_TRACE, parsed, reasonOf, type Tracer } from "@devts/node/internal";
+import {
+  isSameBytes,
+  MAX_TRACE,
+  parsed,
+  reasonOf,
+  type Tracer,
+} from "@devts/node/internal";
 import { checkText } from "../../work/attempts/checks.ts";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { parseExactly } from "../../work/outbox/exact_json.ts";
@@ -30,7 +36,7 @@ export function deletionTest(payloads: Payloads): (record: Encoded) => boolean {
   const none = payloads.encode(null, "null");
   return ({ data }) =>
     data.length === 0 ||
-    data.length === none.length && none.every((byte, i) => data[i] === byte);
+    isSameBytes(data, none);
 }
 
 /** The encoder of one topic. */

@@ -2,6 +2,7 @@
  * Finds values that the application has changed in place. Other nodes never get such a change, and anti-entropy
  * compares only versions. The values cannot be frozen, as an application may change one and then set it again.
  */
+import { isSameBytes } from "../../wire/buffers.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { shown } from "../validation.ts";
 
@@ -52,9 +53,7 @@ export class ValueSamples {
       this.#samples.delete(value);
       if (this.#hasWarned || this.#latest(key) !== value) continue;
       const now = this.#encode(value);
-      const isSame = now?.length === bytes.length &&
-        now.every((byte, at) => byte === bytes[at]);
-      if (isSame) continue;
+      if (now && isSameBytes(now, bytes)) continue;
       this.#hasWarned = true;
       this.#scope.logger.warn(
         `the value of "${

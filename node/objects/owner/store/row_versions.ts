@@ -8,6 +8,7 @@
 import type { Codec } from "@devts/protocol";
 import { propertiesOf } from "../../../common/properties.ts";
 import { reasonOf } from "../../../errors.ts";
+import { isSameBytes } from "../../../wire/buffers.ts";
 import { decodeExact, encodeExact } from "../../../wire/exact_data.ts";
 import {
   retryAfterDeploy,
@@ -148,10 +149,8 @@ function stableOutput(
 }
 
 function isSame(codec: Codec, a: unknown, b: unknown): boolean {
-  if (Object.is(a, b)) return true;
-  const [one, other] = [encodeExact(codec, a), encodeExact(codec, b)];
-  return one.length === other.length &&
-    one.every((byte, at) => byte === other[at]);
+  return Object.is(a, b) ||
+    isSameBytes(encodeExact(codec, a), encodeExact(codec, b));
 }
 
 function partsOf(what: string, stored: unknown): [version: number, unknown] {
