@@ -1,8 +1,7 @@
 /** A stored job, as applications see it. */
-import { withClass } from "@devts/node/internal";
 import { decode, type Payloads } from "../work/attempts/payloads.ts";
 import { readResult } from "../work/attempts/results.ts";
-import { errorOf, type RunError } from "../work/attempts/stored_errors.ts";
+import { errorFor, type RunError } from "../work/attempts/stored_errors.ts";
 import { parentOf } from "../work/children.ts";
 import { JobError } from "./errors.ts";
 import type { FoundJob } from "./messages.ts";
@@ -48,12 +47,7 @@ export function failureOf(
   { id, job: { error, ended, thrown } }: FoundJob,
 ): JobError {
   const options = thrown?.[0] === ended
-    ? {
-      cause: withClass(
-        payloads,
-        errorOf(decode<RunError>(payloads, thrown[1])),
-      ),
-    }
+    ? { cause: errorFor(payloads, decode<RunError>(payloads, thrown[1])) }
     : {};
   return new JobError(id, `The job "${id}" has failed: ${error}`, options);
 }

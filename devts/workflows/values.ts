@@ -4,7 +4,11 @@ import type { Payloads } from "../work/attempts/payloads.ts";
 import { readResult, storeResult } from "../work/attempts/results.ts";
 import type { StepRow, StoredValue } from "./rows.ts";
 
-export { errorOf, storeError } from "../work/attempts/stored_errors.ts";
+export {
+  errorFor,
+  errorOf,
+  storeError,
+} from "../work/attempts/stored_errors.ts";
 
 /**
  * Encodes a result. `what` names it for an error.

@@ -10,11 +10,10 @@ import {
   quoted,
   reasonOf,
   warnOnce,
-  withClass,
 } from "@devts/node/internal";
 import { Conversion, FORMER_INSTANCES, type Note } from "./conversion.ts";
 import { decode, type Payloads } from "./payloads.ts";
-import { errorOf, type RunError } from "./stored_errors.ts";
+import { errorFor, type RunError } from "./stored_errors.ts";
 
 /** An encoded result. */
 export interface StoredResult {
@@ -82,9 +81,7 @@ export function readResult(
     const mark = propertiesOf(part)[MARK];
     const note = byPath.get(path);
     // A conversion has written it.
-    if (mark && !note?.isNoMark) {
-      return withClass(payloads, errorOf(mark as RunError));
-    }
+    if (mark && !note?.isNoMark) return errorFor(payloads, mark as RunError);
     const copy = mapParts(part, (one, key) => restored(one, below(path, key)));
     return note ? withNote(payloads, copy, note) : copy;
   };

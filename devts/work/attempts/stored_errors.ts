@@ -1,9 +1,11 @@
 /** Errors as steps and jobs store them, and the copies that their callers get. */
+import type { Logger } from "@devts/node";
 import {
   errorFieldsOf,
   errorNameOf,
   propertiesOf,
   reasonOf,
+  withClass,
   withFields,
 } from "@devts/node/internal";
 import { errorText, storable } from "./error_text.ts";
@@ -93,4 +95,12 @@ export function errorOf(stored: RunError): Error {
   const error = new Error(ownMessage, cause && { cause: errorOf(cause) });
   sources.set(error, stored);
   return withFields(Object.assign(error, { name, stack }, code), fields);
+}
+
+/** Returns a stored error as the application gets it. In a defined feature, it has its declared class. */
+export function errorFor(
+  feature: { readonly logger: Logger },
+  stored: RunError,
+): Error {
+  return withClass(feature, errorOf(stored));
 }

@@ -5,7 +5,6 @@ import {
   propertiesOf,
   quoted,
   warnOfUnknown,
-  withClass,
 } from "@devts/node/internal";
 import {
   ObjectError,
@@ -47,7 +46,7 @@ import type {
   Workflow,
   WorkflowCounters,
 } from "../types.ts";
-import { errorOf, isSameInput, readValue } from "../values.ts";
+import { errorFor, isSameInput, readValue } from "../values.ts";
 import { addresseeOf } from "./addressee.ts";
 import { readRun } from "./history.ts";
 import type { RunIndex } from "./run_index.ts";
@@ -276,7 +275,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
       `The ${run} ${
         isBlocked ? "is blocked" : "has failed"
       }: ${end.error.message}`,
-      { cause: withClass(this.#context.scope, errorOf(end.error)) },
+      { cause: errorFor(this.#context.scope, end.error) },
     );
   }
 

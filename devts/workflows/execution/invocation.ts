@@ -2,13 +2,13 @@
  * One call of the function of a workflow. It gives the function its `step`, turns each use of that into a `Call`, and
  * settles the promises of the steps that have ended: one in each turn, in their recorded order. It begins no step.
  */
-import { callHandler, quoted, withClass } from "@devts/node/internal";
+import { callHandler, quoted } from "@devts/node/internal";
 import { PermanentError } from "../../work/attempts/errors.ts";
 import { hasFailed, INPUT, keptBy, STEP, type StepRow } from "../rows.ts";
 import type { Controls, WorkflowContext } from "../run/context.ts";
 import type { RunError, Step } from "../types.ts";
 import {
-  errorOf,
+  errorFor,
   readValue,
   resultOf,
   storeError,
@@ -187,7 +187,7 @@ export class Invocation {
     }
     if (!hasFailed(row)) return this.#resolve(call, row);
     if (row.isLost) return this.#lose(row.error);
-    const error = withClass(this.#context.scope, errorOf(row.error));
+    const error = errorFor(this.#context.scope, row.error);
     if (row.isCancelled) this.#cancellations.add(error);
     else advice.failed();
     if (isChild(call)) this.#failedCalls.push(call);
