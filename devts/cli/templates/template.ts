@@ -1,4 +1,4 @@
-/** What a template of `devts new` consists of, and the files that each project has. */
+/** Describes a template of `devts new`, and holds the files that each project has. */
 import { COMPOSE_FILE } from "./compose.ts";
 
 /** The folder of a project with its copy of devts, if no registry has that. */
@@ -6,9 +6,9 @@ export const VENDOR = "vendor/devts";
 
 /** A small project to begin with. */
 export interface Template {
-  /** What the project is, as a noun phrase. */
+  /** A description of the project, as a noun phrase. */
   readonly about: string;
-  /** What to do once two processes run. */
+  /** Tells the user what to do once two processes run. */
   readonly start: string;
   /** The cluster port of its first process, unless that is the default. */
   readonly port?: number;

@@ -17,7 +17,7 @@ export type Token = bigint;
 
 /** The ways to interrupt a backend: end its statement, or its connection. */
 export type Interruption = "cancel" | "terminate";
-/** Whether an interruption has found the holder of its token. */
+/** Says whether an interruption has found the holder of its token. */
 export type Backend = "alive" | "gone";
 
 /** Returns a token for the work with this receipt. */
