@@ -16,12 +16,8 @@ export async function startRun(
 ): Promise<Answer> {
   listed(route.start);
   request.expect("POST");
-  const { data, options, id = request.ownId() } = await request.submission(
-    route.data,
-    [
-      "id",
-    ],
-  );
+  const submitted = await request.submission(route.data, ["id"]);
+  const { data, options, id = request.ownId() } = submitted;
   await demand("start this run", route.start, request.caller.user, data);
   const start = (): Promise<string> =>
     route.workflow.start(data, { id }).catch((error: unknown) => {

@@ -52,7 +52,7 @@ export class PlainRaces {
           const { order, value } = loser.row ?? {};
           // It has timed out, or was cancelled.
           if (order !== undefined && !value) this.#revive(loser);
-          else if (loser.turn < call.turn) return errorFor(name, !!value);
+          else if (loser.turn < call.turn) return loserError(name, !!value);
         }
       }
     }
@@ -60,7 +60,7 @@ export class PlainRaces {
   }
 }
 
-function errorFor(name: string, hasTaken: boolean): RunError {
+function loserError(name: string, hasTaken: boolean): RunError {
   const harm = hasTaken
     ? "has swallowed a message. Send that again (the history has its data), and"
     : "would swallow the message:";

@@ -351,6 +351,7 @@ export class ObjectCode {
   ): unknown {
     const { store: { undo }, title } = this.#object;
     const run = this.#withRules(instance, code);
+    let rest: PromiseLike<unknown> | undefined;
     const read = (): unknown => {
       const value = run();
       if (!call.hasEffects) return value;
@@ -358,7 +359,6 @@ export class ObjectCode {
       if (isThenable(value)) rest = value;
       throw changeInRead(call.method, title);
     };
-    let rest: PromiseLike<unknown> | undefined;
     try {
       return this.#undoable(method, () => undo.atomic(read), call);
     } catch (error) {

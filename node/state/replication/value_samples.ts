@@ -2,8 +2,8 @@
  * Finds values that the application has changed in place. Other nodes never get such a change, and anti-entropy
  * compares only versions. The values cannot be frozen, as an application may change one and then set it again.
  */
-import { isSameBytes } from "../../wire/buffers.ts";
 import type { Scope } from "../../behaviours/scope.ts";
+import { isSameBytes } from "../../wire/buffers.ts";
 import { shown } from "../validation.ts";
 
 /** Maximum number of reads that are sampled between two checks, and the size of their values, in bytes. */
