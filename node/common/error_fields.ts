@@ -44,13 +44,12 @@ export function errorFieldsOf(thrown: unknown): ErrorFields | undefined {
   if (Array.isArray(thrown) || ArrayBuffer.isView(thrown)) return undefined;
   try {
     const own = [...Object.keys(thrown), ...restored.get(thrown) ?? []];
-    const all = propertiesOf(thrown);
     return plainFields([
-      ...[...own, ...INHERITED].map((name) => [name, all[name]] as const),
+      ...readFields(thrown, [...own, ...INHERITED]),
       ...classFieldsOf(thrown),
     ]);
   } catch {
-    // A getter of the application has thrown.
+    // A proxy or a getter of its name has thrown.
     return undefined;
   }
 }
@@ -99,16 +98,26 @@ function classFieldsOf(thrown: object): (readonly [string, unknown])[] {
   // A library may have a class of the same name.
   if (!name) return declaredNames.has(own) ? [[CLASS, ""]] : [];
   // A getter may read a private field, which the copy lacks.
-  const getters = prototypes.flatMap(Object.getOwnPropertyNames)
-    .flatMap((key) => {
-      try {
-        return [[key, propertiesOf(thrown)[key]] as const];
-      } catch {
-        // The other fields are still worth keeping.
-        return [];
-      }
-    });
+  const getters = readFields(
+    thrown,
+    prototypes.flatMap(Object.getOwnPropertyNames),
+  );
   return name === own ? getters : [...getters, [CLASS, name]];
+}
+
+/** Reads fields by their names, and leaves out those whose getters throw. */
+function readFields(
+  thrown: object,
+  names: readonly string[],
+): (readonly [string, unknown])[] {
+  return names.flatMap((name) => {
+    try {
+      return [[name, propertiesOf(thrown)[name]] as const];
+    } catch {
+      // The other fields are still worth keeping.
+      return [];
+    }
+  });
 }
 
 function prototypesOf(error: object): object[] {

@@ -20,6 +20,9 @@ class SoldOut extends Error {
   get broken(): string {
     throw new Error("no value");
   }
+  get status(): number {
+    throw new Error("no response");
+  }
   advice(): string {
     return `order ${this.left} ${this.item}`;
   }
