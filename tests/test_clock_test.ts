@@ -16,6 +16,7 @@ import { testClock } from "@devts/devts/testing";
 import { topic } from "@devts/devts/topics";
 import { memory } from "@devts/devts/transport/memory";
 import { workflow } from "@devts/devts/workflows";
+import { turns } from "../node/tests/_support.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -195,6 +196,22 @@ Deno.test("a handler that waits for a later time is named before a test runner g
     await warned.promise,
     /"welcome" of "mails" has not finished in 3 s/,
   );
+});
+
+Deno.test("a handler that blocks the process does not pass for one that waits", async () => {
+  using clock = testClock(START);
+  const warnings: string[] = [];
+  await using node = nodeOf(warnings);
+  const mails = node.use("mails", jobs<null>());
+  mails.work(async () => {
+    await turns(20);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3_100);
+    await turns(20);
+  });
+  const id = await mails.add(null, { delay: HOUR });
+  await clock.advance(HOUR);
+  assertEquals((await mails.get(id))?.state, "done");
+  assertEquals(warnings.filter((line) => line.includes("test clock")), []);
 });
 
 Deno.test("three servers pass a month without a failover or a warning", async () => {

@@ -13,6 +13,8 @@ const EAGER = 20;
 const PATIENCE = 10_000;
 /** Real time after which it warns of that work, in ms. Vitest and Bun end a test after 5 s. */
 const WARNING = 3_000;
+/** Longest time that one turn adds to that wait, in ms. A process that is blocked, as at a breakpoint, is not stuck. */
+const MAX_TURN = 400;
 /** Latest time of an alarm, in ms since 1970. */
 const MAX_TIME = 2 ** 48;
 
@@ -39,7 +41,7 @@ export interface TestClock extends Disposable {
    * Lets `time` ms pass. On the way, it stops at each alarm, delayed job, retry, schedule and sleep of a workflow,
    * and waits for the handlers that these start. `advance(0)` only waits for the handlers that run.
    *
-   * @throws {Error} If a handler does not return within 10 s of real time.
+   * @throws {Error} If a handler waits for more than 10 s of real time.
    */
   advance(time: number): Promise<void>;
 }
@@ -151,18 +153,21 @@ class StoppedClock implements TestClock {
   async #settled(): Promise<void> {
     const real = this.#real;
     let last = "";
-    let since = real.now();
+    let polledAt = real.now();
+    let waited = 0;
     let hasWarned = false;
     for (let quiet = 0; quiet < QUIET_TURNS;) {
-      const isSlow = quiet === 0 && real.now() - since > EAGER;
+      const isSlow = quiet === 0 && waited > EAGER;
       await new Promise<void>((resolve) =>
         isSlow ? real.after(1, resolve) : real.soon(resolve)
       );
       this.#now();
       const { what, scope } = busyWith() ?? { what: "" };
       quiet = scope ? 0 : quiet + 1;
-      if (what !== last) [last, since, hasWarned] = [what, real.now(), false];
-      const waited = scope ? real.now() - since : 0;
+      const now = real.now();
+      if (scope) waited += Math.min(now - polledAt, MAX_TURN);
+      polledAt = now;
+      if (what !== last) [last, waited, hasWarned] = [what, 0, false];
       if (waited > PATIENCE) {
         throw new Error(`Cannot advance the clock: ${stuck(what, PATIENCE)}`);
       }

@@ -36,8 +36,8 @@ export function testDefined(
     await using nodes = new AsyncDisposableStack();
     const warnings: string[] = [];
     const warn = (line: string): void => {
-      // A busy machine causes this one.
-      if (!line.includes("event loop")) warnings.push(line);
+      // A busy machine causes these.
+      if (!/event loop|was paused for/.test(line)) warnings.push(line);
     };
     const logger = { debug() {}, info() {}, warn, error: warn };
     const world: World = {
