@@ -168,7 +168,7 @@ Deno.test("an order that does not ship in a week is refunded", async () => {
   const { clock, provider, order, search } = market;
   await order("o1", "ada", 1);
   await clock.advance(7 * DAY);
-  assertEquals(await search(""), [{ state: "cancelled", note: "expired" }]);
+  assertEquals(await search(""), [{ state: "cancelled", note: "not shipped" }]);
   assertEquals(provider.payments.get("refund/o1"), "refund ada 500");
 });
 

@@ -28,6 +28,7 @@ export const checkout = define.workflow(
         await step.call(`reserve ${sku}`, article(sku)).reserve(qty);
         held.push(line);
       }
+      // A charge cannot be stopped halfway. So from the last reservation on, a cancel leads to a refund.
       await pay(step.shielded, "charge", purchase);
     } catch (error) {
       await release();
@@ -56,7 +57,7 @@ export const checkout = define.workflow(
   },
 );
 
-/** Refunds a shipped order. If the provider declines, the run fails, and the support team can find it. */
+/** Refunds a shipped order, even if its run is cancelled. If the provider declines, the run fails, and the support team can find it. */
 export const refunds = define.workflow(
   "refunds",
   async ({ shielded }, purchase: Purchase) => {

@@ -52,7 +52,7 @@ export class Order extends DefinedObject {
   decide(): boolean {
     const order = this.#expect("paid", "shipping", "cancelling");
     if (order.state === "paid") {
-      this.#save({ ...order, state: "cancelling", note: "expired" });
+      this.#save({ ...order, state: "cancelling", note: "not shipped" });
     }
     return order.state === "shipping";
   }
