@@ -49,6 +49,7 @@ Deno.test({
     await using node = createNode({ cluster: "stock", id: "new", logger });
     const app = mount(node, { stock, looks });
     await node.start({ listen: "tcp://127.0.0.1:0", join });
+    await app.stock.ready;
     assertEquals(await app.looks.result(await app.looks.add("tea")), 7);
     assert(logger.of("warn").some((line) => line.includes("is a plain call")));
   },
