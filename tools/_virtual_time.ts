@@ -1,6 +1,6 @@
 /**
- * Fails a simulation that starts a real timer. CI runs simulations at the lowest priority, where such a test would fail
- * only now and then. `deno task test` preloads this module into each test file.
+ * Fails a simulation that calls `setTimeout` with a delay. CI runs simulations at the lowest priority, where such a test
+ * would fail only now and then. `deno task test` preloads this module into each test file.
  *
  * @module
  */

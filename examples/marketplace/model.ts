@@ -37,7 +37,7 @@ export interface OrderData extends Purchase {
   /** The customer's address, or `null` after an erasure. */
   readonly email: string | null;
   readonly state: OrderState;
-  /** The reason why the order was rejected or cancelled. */
+  /** The reason why the checkout has rejected or cancelled the order. */
   readonly note: string | null;
   readonly placedAt: number;
 }

@@ -49,7 +49,7 @@ export function errorFieldsOf(thrown: unknown): ErrorFields | undefined {
       ...classFieldsOf(thrown),
     ]);
   } catch {
-    // A proxy or a getter of its name has thrown.
+    // A proxy trap or the getter `name` has thrown.
     return undefined;
   }
 }

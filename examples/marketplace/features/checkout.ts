@@ -28,7 +28,7 @@ export const checkout = define.workflow(
         await step.call(`reserve ${sku}`, article(sku)).reserve(qty);
         held.push(line);
       }
-      // A charge cannot be stopped halfway. So from the last reservation on, a cancel leads to a refund.
+      // A charge cannot be stopped halfway. So once the last reservation is sent, a cancel leads to a refund.
       await pay(step.shielded, "charge", purchase);
     } catch (error) {
       await release();
