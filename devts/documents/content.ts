@@ -1,11 +1,11 @@
 /** A server's copy of a document's content. It accepts only updates that all clients can apply. */
+import { isSameBytes } from "@devts/node/internal";
 import { type Doc, encodeStateAsUpdate, encodeStateVector } from "yjs";
 import {
   type Applied,
   applyAvailable,
   checkStructure,
   checkUpdate,
-  isSame,
 } from "./updates.ts";
 
 /** Why an update was not applied. After `corrupting`, the content must be loaded again. */
@@ -45,7 +45,7 @@ export class Content implements Disposable {
     const { stateVector } = other;
     const missing = this.since(stateVector);
     // Both have all deletions, which a state vector does not cover.
-    return isSame(missing, other.since(stateVector)) ? null : missing;
+    return isSameBytes(missing, other.since(stateVector)) ? null : missing;
   }
 
   /** Applies an update of a client. */

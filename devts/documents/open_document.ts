@@ -6,6 +6,7 @@
  * wait in the outbox until they are committed. Both outlive the client that sent them.
  */
 import type { Scope } from "@devts/node";
+import { isSameBytes } from "@devts/node/internal";
 import { ObjectError, type Objects } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { mergeUpdates } from "yjs";
@@ -21,7 +22,7 @@ import {
   type Message,
 } from "./messages.ts";
 import type { Refusal, Reports } from "./reports.ts";
-import { buildDoc, isSame } from "./updates.ts";
+import { buildDoc } from "./updates.ts";
 
 /** Interval of the periodic checks, in ms. */
 const TICK = 1_000;
@@ -227,7 +228,7 @@ export class OpenDocument implements ClientListener {
     }
     const { change, cleanups, isComplete } = result;
     if (change) {
-      const skipped = isSame(change, update) ? sender : null;
+      const skipped = isSameBytes(change, update) ? sender : null;
       this.#audience.broadcast({ type: "update", content: change }, skipped);
       if (sender) this.#store(change);
     }

@@ -200,8 +200,3 @@ function clockSum({ store }: Doc): number {
   }
   return sum;
 }
-
-/** Returns `true` if two updates have the same bytes. */
-export function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, i) => byte === b[i]);
-}

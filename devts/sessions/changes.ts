@@ -2,6 +2,7 @@
  * The changes of a request to a session. Requests of one user run concurrently, each with its
  * own copy of the session. So a request stores only its changes, and not the whole copy.
  */
+import { isSameBytes } from "@devts/node/internal";
 
 /**
  * A session may expire late by its ttl divided by this number, so that most requests need not store a
@@ -145,8 +146,7 @@ function isSame(a: unknown, b: unknown): boolean {
   if (isObject(a)) return isObject(b) && hasSameFields(a, b);
   const [bytes, other] = [bytesOf(a), bytesOf(b)];
   if (bytes && other) {
-    return tagOf(a) === tagOf(b) && bytes.length === other.length &&
-      bytes.every((byte, i) => byte === other[i]);
+    return tagOf(a) === tagOf(b) && isSameBytes(bytes, other);
   }
   const content = contentOf(a);
   return content !== null && isSame(content, contentOf(b));
