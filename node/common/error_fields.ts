@@ -1,4 +1,4 @@
-/** What a copy of an error keeps besides its message, so that its catcher can decide as on the original. */
+/** Copies the name and the fields of an error, so that a `catch` can treat the copy like the original. */
 import { propertiesOf } from "./properties.ts";
 
 /** The strings, numbers and booleans among the fields of an error. */

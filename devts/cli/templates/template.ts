@@ -8,7 +8,7 @@ export const VENDOR = "vendor/devts";
 export interface Template {
   /** A description of the project, as a noun phrase. */
   readonly about: string;
-  /** Tells the user what to do once two processes run. */
+  /** The instruction that the user follows once two processes run. */
   readonly start: string;
   /** The cluster port of its first process, unless that is the default. */
   readonly port?: number;
@@ -23,7 +23,7 @@ export interface Template {
 /** A runtime for which `devts new` writes projects. */
 export type Runtime = "deno" | "node" | "bun";
 
-/** What differs between two projects of a template. */
+/** The values that differ between two projects of a template. */
 export interface Project {
   readonly name: string;
   readonly runtime: Runtime;

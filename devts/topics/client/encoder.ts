@@ -25,18 +25,16 @@ import {
 /** Room for the key, the id and the trace of a record, in bytes. */
 const ROOM = 2_000 + 3 * MAX_TRACE;
 
-/** The fields of a message besides its data, unchecked. */
+/** The fields of a message other than its data, unchecked. */
 export interface Fields extends ParsedOptions {
   readonly key?: unknown;
   readonly id?: unknown;
 }
 
-/** Returns a function that tells whether the data of a record is `undefined` or `null`, without decoding it. */
+/** Returns a function that checks whether the data of a record is `undefined` or `null`, without decoding it. */
 export function deletionTest(payloads: Payloads): (record: Encoded) => boolean {
   const none = payloads.encode(null, "null");
-  return ({ data }) =>
-    data.length === 0 ||
-    isSameBytes(data, none);
+  return ({ data }) => data.length === 0 || isSameBytes(data, none);
 }
 
 /** The encoder of one topic. */

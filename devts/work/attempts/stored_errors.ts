@@ -36,7 +36,7 @@ export interface RunError {
 /** The errors that `errorOf` has made. A run that fails with one keeps the lines of the step that threw it. */
 const sources = new WeakMap<object, RunError>();
 
-/** Returns what is stored of a thrown value. */
+/** Returns the stored form of a thrown value. */
 export function storeError(thrown: unknown): RunError {
   const source = thrown instanceof Error ? sources.get(thrown) : undefined;
   const original = source?.ownMessage ?? source?.message;
