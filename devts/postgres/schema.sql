@@ -1,4 +1,4 @@
--- Version 5 of the schema, written by `deno task schema`: tables and views, then functions, then rights.
+-- Version 6 of the schema, written by `deno task schema`: tables and views, then functions, then rights.
 -- It is for reading. `devts schema` prints the SQL that creates or upgrades a database.
 
 CREATE SCHEMA devts;
@@ -546,7 +546,7 @@ CREATE FUNCTION devts.call(op text, args text) RETURNS text
     SET jit TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
     AS $_$
-declare a jsonb = args; schema_version constant int = 5;
+declare a jsonb = args; schema_version constant int = 6;
 begin
   declare _stack text; _home regnamespace;
   begin

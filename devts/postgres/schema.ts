@@ -55,6 +55,7 @@ const FIFTH: readonly Part[] = [
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
 ];
+const SIXTH: readonly Part[] = [];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];
@@ -83,6 +84,10 @@ const MIGRATIONS: readonly Migration[] = [
   { sql: migrationOf(4, FOURTH, [...SECOND, ...THIRD]), usableSince: 1 },
   {
     sql: migrationOf(5, FIFTH, [...SECOND, ...THIRD, ...FOURTH]),
+    usableSince: 1,
+  },
+  {
+    sql: migrationOf(6, SIXTH, [...SECOND, ...THIRD, ...FOURTH, ...FIFTH]),
     usableSince: 1,
   },
 ];
