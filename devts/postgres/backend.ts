@@ -5,6 +5,7 @@ import {
   type DatabaseBackend,
   type DatabaseReplica,
   type Heartbeats,
+  type HeldSnapshot,
   type Instance,
   type Outage,
   PREFIX,
@@ -194,6 +195,12 @@ export class PostgresBackend implements DatabaseBackend {
 
   snapshot(token: string | null): ReturnType<typeof PostgresSnapshot.open> {
     return PostgresSnapshot.open(this.#forSnapshots, token);
+  }
+
+  async oldestSnapshot(): Promise<HeldSnapshot | null> {
+    const shape = nullable(tuple(string, string, number));
+    const held = await this.#database.once(call("oldest_snapshot", {}, shape));
+    return held && { holder: held[0], id: held[1], transactions: held[2] };
   }
 
   ips(): readonly string[] {

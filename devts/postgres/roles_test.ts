@@ -13,7 +13,10 @@ const ROLES = ["app", "billing", "shipping", "clerk", "reader"];
 
 /** Returns the SQL that creates version 4, that of 0.5.0. */
 function fourthVersion(schema: string): string {
-  return migrationSql(schema).replace("if _version < 5 then", "if false then");
+  return migrationSql(schema).replaceAll(
+    /if _version < [56] then/g,
+    "if false then",
+  );
 }
 
 Deno.test({

@@ -615,6 +615,7 @@ begin
     when 'find_effects' then return find_effects(a);
     when 'list_effects' then return list_effects();
     when 'sweep_effects' then return sweep_effects(a);
+    when 'oldest_snapshot' then return oldest_snapshot();
   end case;
 end $_$;
 
@@ -654,7 +655,10 @@ begin
     set local lock_timeout = '4s';
     update receipts set n = greatest(n, _n), at = now() where run = _run and lane = _lane and n >= _last;
     if not found and _last = 0 then
-      insert into receipts values (_run, _lane, _n, now())
+      delete from receipts where run = _run and lane = s #>> '{receipt,obsolete}';
+      insert into receipts select _run, _lane, _n, now()
+        where s #> '{receipt,previous}' is null or exists (select from receipts
+          where run = _run and lane = s #>> '{receipt,previous,lane}' and n >= (s #>> '{receipt,previous,last}')::bigint)
         on conflict (run, lane) do update set n = greatest(receipts.n, _n);
     end if;
   end if;
@@ -1102,6 +1106,19 @@ begin
   end loop;
   if _seals then perform change_mark(null); end if;
   return '[' || array_to_string(_results, ',', 'null') || ']';
+end $$;
+
+CREATE FUNCTION devts.oldest_snapshot() RETURNS json
+    LANGUAGE plpgsql
+    AS $$ begin
+  return coalesce((select json_build_array(holder, horizon::text, age(horizon)) from (
+      select format('process %s (role %s, application %s)', pid, to_json(usename), to_json(application_name)), horizon, rank
+        from pg_stat_activity, lateral (values (backend_xid, 0), (backend_xmin, 1)) held (horizon, rank)
+        where (rank = 0 or coalesce(datname = current_database(), true)) and usename is not null
+          and pid <> pg_backend_pid() and pid not in (select pid from pg_stat_progress_vacuum)
+      union all select format('prepared transaction %s', to_json(gid)), transaction, 0 from pg_prepared_xacts
+      union all select format('replication slot %s', to_json(slot_name)), xmin, 1 from pg_replication_slots
+    ) holders (holder, horizon, rank) where horizon is not null order by age(horizon) desc, rank, holder limit 1), 'null');
 end $$;
 
 CREATE FUNCTION devts.outbox_kind(_cluster text, _name text) RETURNS text
@@ -1771,6 +1788,7 @@ REVOKE ALL ON FUNCTION devts.load(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.load_text(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.look_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.many(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.oldest_snapshot() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.outbox_kind(_cluster text, _name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.page(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster text, topic text, data jsonb, key text, id text) FROM PUBLIC;

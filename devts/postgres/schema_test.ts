@@ -200,7 +200,7 @@ Deno.test({
       const { message } = await assertRejects(
         () => add(appUrl, "old"),
         StorageError,
-        "from version 1 to 5",
+        "from version 1 to 6",
       );
       assertStringIncludes(message, "devts schema --role ROLE --schema old");
       await sql(url, migrationSql("old"));

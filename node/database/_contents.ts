@@ -142,12 +142,16 @@ export class Contents {
   check({ instance, run, receipt }: Stamp): void {
     const lane = `${run} ${receipt?.lane}`;
     const stored = this.#receipts.get(lane) ?? 0;
+    const isBehind = [receipt, receipt?.previous].some((row) =>
+      row && (this.#receipts.get(`${run} ${row.lane}`) ?? 0) < row.last
+    );
     const isOther = this.#isNew || instance !== this.#instance.number ||
-      stored < (receipt?.last ?? 0) && !this.#faults.has("checks no receipts");
+      isBehind && !this.#faults.has("checks no receipts");
     if (isOther && !this.#faults.has("checks no stamps")) {
       throw new RefusalError("it is another instance");
     }
     if (receipt) this.#receipts.set(lane, Math.max(stored, receipt.n));
+    if (receipt?.obsolete) this.#receipts.delete(`${run} ${receipt.obsolete}`);
   }
 
   /** `now` is the time by the clock of the database, in ms. */

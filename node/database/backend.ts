@@ -80,6 +80,15 @@ export interface DatabaseSnapshot {
   close(): Promise<void>;
 }
 
+/** A snapshot that any client of the storage holds. */
+export interface HeldSnapshot {
+  /** Names that client for an operator. */
+  readonly holder: string;
+  readonly id: string;
+  /** Number of later transactions. */
+  readonly transactions: number;
+}
+
 /** The connection of one node to the storage. */
 export interface DatabaseBackend {
   /** Names the storage in messages, without its password. */
@@ -124,6 +133,8 @@ export interface DatabaseBackend {
   snapshot?(
     token: string | null,
   ): Promise<DatabaseSnapshot | "other" | "single">;
+  /** Resolves to the oldest snapshot for which the storage keeps old versions of rows. */
+  oldestSnapshot?(): Promise<HeldSnapshot | null>;
   /** Returns the IP addresses of this machine. */
   ips(): readonly string[];
   /** Returns the registers of the coordination with a name. */

@@ -14,6 +14,7 @@ import type { BackendContext, DatabaseBackend, Outage } from "./backend.ts";
 import { Discovery } from "./discovery.ts";
 import { OutboxMonitor } from "./outbox_monitor.ts";
 import { INTERVAL, Roster } from "./roster.ts";
+import { SnapshotMonitor } from "./snapshot_monitor.ts";
 
 /** A storage that all nodes share. */
 interface DatabaseStorage extends Storage {
@@ -82,6 +83,7 @@ export class DatabaseConnection implements Discoverer {
   readonly backend: DatabaseBackend;
   readonly roster: Roster;
   readonly discovery: Discovery;
+  readonly snapshots: SnapshotMonitor;
   /** `true` if this node calls objects, and owns none. */
   readonly isCallOnly: boolean;
   /** The names of the features whose keys no running server can own, as a node with `callOnly` sees it. */
@@ -103,6 +105,8 @@ export class DatabaseConnection implements Discoverer {
     this.roster = new Roster(scope, node, backend);
     this.discovery = new Discovery(scope, node, this.roster, this.isRelayed);
     new OutboxMonitor(scope, backend.outbox, this.roster);
+    this.snapshots = new SnapshotMonitor(scope, backend);
+    this.roster.follow(this.snapshots, scope.signal);
     scope.on("outage", (_, { from }) => {
       if (internalsOf(scope).isGuest(from)) return null;
       if (this.outage !== null) return this.explain(scope.id);

@@ -15,6 +15,7 @@
  */
 import type { Scope } from "../behaviours/scope.ts";
 import type { EffectCommit } from "./effects.ts";
+import { Lane, type Receipt } from "./receipts.ts";
 
 /** Number of instances that may refuse a statement before it fails. */
 const MAX_REFUSALS = 3;
@@ -26,12 +27,7 @@ export interface Stamp {
   readonly instance: number;
   /** Names the receipts of this node. */
   readonly run: string;
-  /** The receipt to store. The database refuses the statement if the lane has none from `last` on. */
-  readonly receipt?: {
-    readonly lane: string;
-    readonly n: number;
-    readonly last: number;
-  };
+  readonly receipt?: Receipt;
 }
 
 /** The state that a node presents when it attaches. */
@@ -96,7 +92,7 @@ export class Instance {
   readonly #database: Attachable;
   readonly #run: string;
   /** A few lanes for each feature. */
-  readonly #receipts = new Map<string, number>();
+  readonly #lanes = new Map<string, Lane>();
   readonly #followers = new Set<(hasLost: boolean) => void>();
   /** The transactions of `once` that no receipt of this node follows yet. Each heartbeat empties it. */
   readonly #relied = new Set<EffectCommit>();
@@ -139,10 +135,10 @@ export class Instance {
   /**
    * Sends a statement to the current instance. Rejects if commits were lost since the call.
    *
-   * @param lane Makes it leave a receipt. Statements of one lane wait for each other.
+   * @param laneName Makes it leave a receipt. Statements of one lane wait for each other.
    */
   async send<T>(
-    lane: string | undefined,
+    laneName: string | undefined,
     statement: (stamp: Stamp) => Promise<T>,
   ): Promise<T> {
     const throwIfLost = this.watchLosses();
@@ -155,6 +151,7 @@ export class Instance {
         throw error;
       }
       throwIfLost();
+      const lane = laneName === undefined ? null : this.#laneOf(laneName);
       const stamp = this.#stamp(lane);
       const earlier = stamp.receipt && this.#relied.size > 0
         ? [...this.#relied]
@@ -165,7 +162,7 @@ export class Instance {
         if (this.#attached !== attached) {
           throw new Error("it was replaced while the statement ran");
         }
-        if (stamp.receipt) this.#keep(stamp.receipt);
+        if (stamp.receipt) lane?.keep(stamp.receipt);
         for (const commit of earlier) {
           if (commit.instance === stamp.instance) this.#relied.delete(commit);
         }
@@ -174,19 +171,23 @@ export class Instance {
         if (!this.#database.isRefusal(error)) throw error;
         if (this.#attached === attached) this.#attached = null;
         if (refusals >= MAX_REFUSALS) throw error;
+      } finally {
+        lane?.end();
       }
     }
   }
 
-  #stamp(lane: string | undefined): Stamp {
+  #stamp(lane: Lane | null): Stamp {
     const stamp = { instance: this.number, run: this.#run };
-    if (lane === undefined) return stamp;
-    const last = this.#receipts.get(lane) ?? 0;
-    return { ...stamp, receipt: { lane, n: ++this.#lastReceipt, last } };
+    return lane
+      ? { ...stamp, receipt: lane.begin(++this.#lastReceipt) }
+      : stamp;
   }
 
-  #keep({ lane, n }: NonNullable<Stamp["receipt"]>): void {
-    this.#receipts.set(lane, Math.max(n, this.#receipts.get(lane) ?? 0));
+  #laneOf(name: string): Lane {
+    let lane = this.#lanes.get(name);
+    if (!lane) this.#lanes.set(name, lane = new Lane(name));
+    return lane;
   }
 
   async #attach(): Promise<void> {
@@ -198,7 +199,12 @@ export class Instance {
       attached = await this.#database.attach({
         run: this.#run,
         known,
-        receipts: Object.fromEntries(this.#receipts),
+        receipts: Object.fromEntries(
+          Array.from(
+            this.#lanes.values(),
+            ({ proof }) => [proof.lane, proof.last],
+          ),
+        ),
         effects: [...this.#relied].flatMap(({ receipts }) => receipts),
         time: wallClock(),
       });
@@ -210,7 +216,7 @@ export class Instance {
     const hasLost = known > 0 && lost > known;
     this.number = number;
     this.lost = lost;
-    if (hasLost) this.#receipts.clear();
+    if (hasLost) this.#lanes.clear();
     for (const commit of this.#relied) {
       if (hasLost || commit.instance < number) this.#relied.delete(commit);
     }

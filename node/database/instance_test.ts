@@ -64,3 +64,28 @@ Deno.test("a statement fails if its address keeps changing between instances", a
     RefusalError,
   );
 });
+
+Deno.test("a lost answer is no loss, and a lost commit is one, also while a lane moves to a new row", async () => {
+  for (const commits of [99, 100, 101, 199, 200, 201]) {
+    for (const isLost of [false, true]) {
+      const { database, instance, commit } = connect();
+      for (let n = 1; n < commits; n++) await commit();
+      const replica = database.contents.copy();
+      await commit();
+      await assertRejects(() => commit(() => Promise.reject(new Error("cut"))));
+      database.contents = isLost ? replica : database.contents.copy();
+      await commit().catch(() => {});
+      assertEquals(instance.losses, Number(isLost), `after ${commits} commits`);
+    }
+  }
+});
+
+Deno.test("a lane keeps its row while a statement is under way", async () => {
+  const { database, instance, commit } = connect();
+  await commit(async () => {
+    for (let n = 0; n < 250; n++) await commit();
+  });
+  database.contents = database.contents.copy();
+  await commit();
+  assertEquals(instance.losses, 0);
+});

@@ -110,8 +110,8 @@ const MUTATIONS: Readonly<
   "a node that keeps no receipts": {
     ...DATABASE,
     file: "instance.ts",
-    code: "if (stamp.receipt) this.#keep",
-    fault: "if (false) this.#keep",
+    code: "if (stamp.receipt) lane?.keep",
+    fault: "if (false) lane?.keep",
     finding: "no loss",
   },
 };
