@@ -108,9 +108,10 @@ async function show(
   if (page.next !== null) {
     console.error(`There are more than ${count} rows: raise --count`);
   }
-  const values = rows.map(([name, value]) => ({
+  const values = rows.map(([name, value, version]) => ({
     name,
     value: feature.isSecret ? HIDDEN : plainOf(value),
+    ...version !== undefined && { version },
   }));
   if (isJson) {
     return printJson({ key: page.key, alarm: page.alarm, rows: values });
@@ -118,11 +119,16 @@ async function show(
   if (page.alarm !== null) {
     console.log(`Alarm: ${new Date(page.alarm).toISOString()}`);
   }
+  const hasVersions = rows.some(([, , version]) => version !== undefined);
   printTable(
-    ["row", "value"],
+    ["row", ...hasVersions ? ["version"] : [], "value"],
     rows.map((
-      [name, value],
-    ) => [name, feature.isSecret ? HIDDEN : textOf(value)]),
+      [name, value, version = 0],
+    ) => [
+      name,
+      ...hasVersions ? [String(version)] : [],
+      feature.isSecret ? HIDDEN : textOf(value),
+    ]),
   );
 }
 

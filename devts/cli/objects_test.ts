@@ -8,6 +8,8 @@ import { createNode } from "@devts/devts";
 import { memoryRegisters } from "@devts/node/coordination";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
+import { z } from "zod";
+import { define, DefinedObject, mount } from "../define/mod.ts";
 import { jobs } from "../jobs/mod.ts";
 import { rateLimit } from "../rate_limit/mod.ts";
 import { sessions } from "../sessions/mod.ts";
@@ -69,6 +71,24 @@ Deno.test("`objects keys`, `show` and `call`", async (test) => {
       "ada\n",
     ]);
     assertStringIncludes(few.errors, "more than 1 keys");
+  });
+
+  await test.step("shows the value and the version of a row with migrations", async () => {
+    const price = {
+      schema: z.int(),
+      migrations: [(euros: number) => euros * 100],
+    };
+    class Product extends DefinedObject.withRows({ price }) {
+      setPrice(cents: number): void {
+        this.store.set("price", cents);
+      }
+    }
+    const app = mount(node, { products: define.objects("products", Product) });
+    await app.products.get("tea").setPrice(400);
+    assertMatch(
+      (await cli("show", "products", "tea")).out,
+      /^row +version +value\nprice +1 +400\n$/,
+    );
   });
 
   await test.step("shows rows, in pages if they are large", async () => {

@@ -1,4 +1,9 @@
 /** Shows the keys and rows of objects, for the command line and the dashboard. Secrets stay on their owners. */
+import type { Codec } from "@devts/protocol";
+import { runsAtLeast } from "../../behaviours/releases.ts";
+import { splitVersion } from "../owner/store/row_versions.ts";
+import { decodeExact } from "../../wire/exact_data.ts";
+import { isDetails, type ObjectDetails } from "./details.ts";
 import { quoted } from "../../common/options.ts";
 import { startedAhead } from "../../common/started_ahead.ts";
 import { isKey, MAX_NAME } from "../owner/store/key_store.ts";
@@ -7,6 +12,8 @@ import type { AdminClient, Feature } from "./client.ts";
 
 /** Maximum number of rows that one call returns. */
 const MAX_ROWS = 10_000;
+/** Maximum number of partitions that one page of keys reads at the same time. */
+const AT_ONCE = 32;
 
 /** Some rows of an object, in the order of their names. */
 export interface ObjectRows {
@@ -14,8 +21,9 @@ export interface ObjectRows {
   readonly key: string;
   /** Time of the alarm, in ms since 1970. */
   readonly alarm: number | null;
-  /** The values are `undefined` if they are secret. */
-  readonly rows: readonly (readonly [name: string, value: unknown])[];
+  /** The values are `undefined` if they are secret. Only rows with migrations have a version. */
+  readonly rows:
+    readonly (readonly [name: string, value: unknown, version?: number])[];
   /** The `after` of the next page; `null` if there is none. */
   readonly next: string | null;
 }
@@ -83,10 +91,84 @@ export async function readRows(
       entry?.rows ?? [],
       (
         [name, value],
-      ) => [name, feature.isSecret ? undefined : codec.decode(value)],
+      ) => feature.isSecret ? [name, undefined] : rowOf(codec, name, value),
     ),
     next: result.after,
   };
+}
+
+function rowOf(
+  codec: Codec,
+  name: string,
+  bytes: Uint8Array,
+): ObjectRows["rows"][number] {
+  const parts = splitVersion(decodeExact(codec, bytes));
+  return parts ? [name, parts[1], parts[0]] : [name, codec.decode(bytes)];
+}
+
+/** Reads the details of an object. Resolves to `null` if the feature is secret or frozen, or has a server of 0.6.0. */
+export async function readDetails(
+  client: AdminClient,
+  feature: Feature,
+  key: string,
+): Promise<ObjectDetails | null> {
+  checkKey(key);
+  const { scope } = client;
+  // Delete in 0.8.0: owners of 0.6.0 do not know the task.
+  const isKnown = feature.servers.every((id) =>
+    id === scope.id || runsAtLeast(scope, id, "0.7.0")
+  );
+  if (!isKnown || feature.partitions === 0) return null;
+  const partition = partitionOf(key, feature.partitions);
+  const { entries } = await client.run(feature, partition, {
+    kind: "details",
+    name: key,
+  });
+  const bytes = entries[0]?.rows.get("details");
+  const details = bytes && decodeExact(scope.codec, bytes);
+  return isDetails(details) ? details : null;
+}
+
+/**
+ * Returns up to `count` keys in the order of their partitions, and the `after` of the next page. Its work does not grow
+ * with the number of keys.
+ */
+export async function pageOfKeys(
+  client: AdminClient,
+  feature: Feature,
+  { prefix, after, count }: {
+    readonly prefix: string;
+    readonly after: string | null;
+    readonly count: number;
+  },
+): Promise<{ readonly keys: string[]; readonly next: string | null }> {
+  if (feature.isSecret) {
+    throw new Error(`the keys of ${quoted(feature.name)} are secret`);
+  }
+  for (const key of [prefix, after]) if (key) checkKey(key);
+  const first = after ? partitionOf(after, feature.partitions) : 0;
+  const read = async (partition: number): Promise<string[]> => {
+    const task = {
+      kind: "keys",
+      name: prefix,
+      after: partition === first ? after : null,
+    } as const;
+    const keys: string[] = [];
+    for await (const { entries } of client.pages(feature, partition, task)) {
+      if (keys.push(...entries.map(({ key }) => key)) > count) break;
+    }
+    return keys;
+  };
+  const keys: string[] = [];
+  // One partition fills the page of a large feature, while a small one needs them all.
+  for (let at = first; at < feature.partitions && keys.length <= count;) {
+    const length = Math.min(at - first + 1, feature.partitions - at, AT_ONCE);
+    keys.push(
+      ...(await Promise.all(Array.from({ length }, () => read(at++)))).flat(),
+    );
+  }
+  const next = keys.length > count ? keys[count - 1] ?? null : null;
+  return { keys: keys.slice(0, count), next };
 }
 
 function checkKey(key: string): void {

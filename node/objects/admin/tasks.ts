@@ -1,4 +1,6 @@
 /** What the owner of a partition does for backups, restores and the command line. No code of the application runs. */
+import { encodeExact } from "../../wire/exact_data.ts";
+import { detailsOf } from "./details.ts";
 import { inParallel } from "../../common/in_parallel.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import type { ColdPage } from "../cold/current_rows.ts";
@@ -93,6 +95,12 @@ const TASKS: Record<
       entries: [{ ...shown(context, key), alarm, rows: new Map(rows) }],
       after: next,
     };
+  },
+
+  async details(context, { name: key }) {
+    const bytes = encodeExact(context.codec, await detailsOf(context, key));
+    const rows = new Map([["details", bytes]]);
+    return { entries: [{ ...shown(context, key), rows }], after: null };
   },
 
   async probe(context, { after }) {

@@ -103,6 +103,15 @@ export class ObjectOutbox {
     return store.bytesOf(ALARMS) !== null;
   }
 
+  /** Returns up to `count` items of a key with their ids, ordered by lane and then by age. */
+  static firstItems(store: KeyStore, count: number): [id: string, Item][] {
+    if (!ObjectOutbox.isIn(store)) return [];
+    return Array.from(
+      store.entries<ItemRow>(ITEMS, { first: count }),
+      ([row, [id, item, address = laneOfRow(row)]]) => [id, [address, item]],
+    );
+  }
+
   /** Notes that a backup has the present items of a key. Their targets then keep their receipts. */
   static markSaved(store: KeyStore): void {
     if (!ObjectOutbox.isIn(store)) return;

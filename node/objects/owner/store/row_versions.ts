@@ -153,12 +153,20 @@ function isSame(codec: Codec, a: unknown, b: unknown): boolean {
     isSameBytes(encodeExact(codec, a), encodeExact(codec, b));
 }
 
-function partsOf(what: string, stored: unknown): [version: number, unknown] {
-  if (!isVersioned(stored)) return [0, stored];
+/** Returns the version and the value in a stored value. Returns `null` if it has no version, or if 0.6.0 has changed it. */
+export function splitVersion(
+  stored: unknown,
+): [version: number, unknown] | null {
+  if (!isVersioned(stored) || Object.keys(stored).length !== 1) return null;
   const parts = stored[VERSIONED];
   const [version, value]: unknown[] = Array.isArray(parts) ? parts : [];
-  const isIntact = Object.keys(stored).length === 1;
-  if (isIntact && typeof version === "number") return [version, value];
+  return typeof version === "number" ? [version, value] : null;
+}
+
+function partsOf(what: string, stored: unknown): [version: number, unknown] {
+  if (!isVersioned(stored)) return [0, stored];
+  const parts = splitVersion(stored);
+  if (parts) return parts;
   throw new UnreadableRowError(
     `${what}: devts 0.6.0 has changed the row without knowing its version; set the row again`,
   );
