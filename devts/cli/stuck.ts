@@ -3,6 +3,7 @@
 /** The commands `devts stuck …`, for published items and durable calls that their targets do not take. */
 import { quoted } from "@devts/node/internal";
 import type { AdminClient } from "@devts/node/objects/internal";
+import { commandOf } from "../admin/actions.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { adminCommand } from "./objects.ts";
 import { printFields, printJson, timeOf } from "./output.ts";
@@ -16,14 +17,10 @@ export const STUCK_COMMANDS: readonly SessionCommand[] = [
     about: "lists the published items and durable calls that do not arrive",
   }, list),
   adminCommand({
-    name: "stuck retry",
-    args: "[ID]",
-    about: "sends one of them again now, or all",
+    ...commandOf("stuck retry"),
   }, (session, client) => unstick(session, client, false)),
   adminCommand({
-    name: "stuck discard",
-    args: "ID",
-    about: "deletes one of them, so that those behind it can follow",
+    ...commandOf("stuck discard"),
   }, (session, client) => unstick(session, client, true)),
 ];
 

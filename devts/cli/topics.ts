@@ -2,6 +2,8 @@
 
 /** The commands `devts topics …`, which show topics and repair their consumers. */
 import { printable, quoted } from "@devts/node/internal";
+import { type Target, targetOf } from "../admin/target.ts";
+import { commandOf } from "../admin/actions.ts";
 import { noteOf } from "../admin/columns.ts";
 import { tryOutbox } from "../admin/outbox.ts";
 import { ClusterTopics, type TopicView } from "../admin/topics.ts";
@@ -10,7 +12,7 @@ import type { Place } from "../topics/messages.ts";
 import type { ConsumerStats, Message } from "../topics/types.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { checkAnswered } from "./failure_cause.ts";
-import { countOf, type Target, targetOf, withHint } from "./features.ts";
+import { countOf, withHint } from "./features.ts";
 import { checkFreezes } from "./freezes.ts";
 import {
   cell,
@@ -78,15 +80,11 @@ export const TOPIC_COMMANDS: readonly SessionCommand[] = [
     run: failed,
   },
   {
-    name: "topics retry",
-    args: "TOPIC CONSUMER [POSITION]",
-    about: "retries one dead letter, or all",
+    ...commandOf("topics retry"),
     run: (session) => change(session, "retry"),
   },
   {
-    name: "topics discard",
-    args: "TOPIC CONSUMER POSITION|all",
-    about: "deletes one dead letter, or all",
+    ...commandOf("topics discard"),
     run: (session) => change(session, "discard"),
   },
   {
