@@ -1,0 +1,71 @@
+/** Ranks the hosts that can own a partition: by its hash, or by the balance if the feature has no other partition. */
+import { runsAtLeast } from "../../behaviours/releases.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
+import { type Balance, balanceOf } from "./balance.ts";
+import type { Placement, PlacementContext } from "./placement.ts";
+import { nodeOf, type PartitionEntry } from "./table.ts";
+
+export class OwnerRanking {
+  readonly #context: PlacementContext;
+  readonly #placement: Placement;
+  readonly #balance: Balance | null;
+  #version = 0;
+
+  constructor(context: PlacementContext, placement: Placement) {
+    const { scope, times } = context;
+    this.#context = context;
+    this.#placement = placement;
+    this.#balance = times.partitions === 1
+      ? balanceOf(internalsOf(scope).node)
+      : null;
+    scope.signal.addEventListener(
+      "abort",
+      () => this.#balance?.update(scope.name, null),
+    );
+  }
+
+  /** Returns the hosts that can own a partition, the preferred one first. */
+  of(n: number, entry: PartitionEntry): readonly string[] {
+    const hosts = this.#byHash(n, entry);
+    if (!this.#balance) return hosts;
+    this.report();
+    const node = this.#balance.ownerOf(this.#context.scope.name);
+    const first = hosts.find((host) => nodeOf(host) === node);
+    return first ? [...new Set([first, ...hosts])] : hosts;
+  }
+
+  /** Returns true if other features may have changed the ranking since the last call. */
+  hasChanged(): boolean {
+    const before = this.#version;
+    this.#version = this.#balance?.version ?? 0;
+    return this.#version !== before;
+  }
+
+  /** Tells the balance who owns this feature, and who could. */
+  report(): void {
+    const { scope, hosts, table: { current } } = this.#context;
+    const entry = current?.partitions[0];
+    if (!this.#balance || !entry || scope.signal.aborted) return;
+    const placement = this.#placement;
+    const serves = (host: string): boolean =>
+      host === placement.self
+        ? !scope.draining.aborted
+        : hosts.stays(host) && placement.isAlive(host) &&
+          !hosts.standIns.has(nodeOf(host));
+    const servers = current.hosts.filter(serves).map(nodeOf).sort();
+    const candidates = this.#byHash(0, entry).filter(serves).map(nodeOf);
+    // Delete in 0.8.0: a server of 0.6.0 ranks by the hash, and would hand the feature back.
+    const isAgreed = servers.every((id) =>
+      id === scope.id || runsAtLeast(scope, id, "0.7.0")
+    );
+    this.#balance.update(
+      scope.name,
+      isAgreed ? { owner: nodeOf(entry.owner), servers, candidates } : null,
+    );
+  }
+
+  #byHash(n: number, entry: PartitionEntry): readonly string[] {
+    const candidates = this.#placement.candidates(n, entry);
+    return this.#placement.ownersFor?.(candidates) ?? candidates;
+  }
+}
