@@ -30,6 +30,10 @@ export interface ObjectCounters {
   readonly watchedKeys: number;
   /** Number of times that an object was loaded. */
   readonly loaded: number;
+  /** Number of objects that were evicted early, as their memory was needed. */
+  readonly memoryEvictions?: number;
+  /** Number of loads that have waited for memory. */
+  readonly memoryWaits?: number;
   /** Number of times that this node took over a partition. */
   readonly claimed: number;
   /** Number of times that it handed one over to another node. */
@@ -90,6 +94,8 @@ export function newCounts(): ObjectCounts {
     objects: 0,
     watchedKeys: 0,
     loaded: 0,
+    memoryEvictions: 0,
+    memoryWaits: 0,
     claimed: 0,
     handedOver: 0,
     lost: 0,

@@ -24,12 +24,20 @@ export const OBJECTS_OPTIONS: OptionNames<ObjectsOptions> = {
 export const CLASS_OPTIONS: OptionNames<ClassOptions> = {
   ...OBJECTS_OPTIONS,
   doneOnReturn: true,
+  maxMemory: true,
 };
 
 /** Checks all options of `objects()`, and throws like {@linkcode checkObjectsOptions}. */
 export function checkClassOptions(options: ClassOptions): void {
   checkObjectsOptions(options);
-  const { doneOnReturn = false } = options;
+  const { doneOnReturn = false, maxMemory = Infinity } = options;
+  if (typeof maxMemory !== "number" || !(maxMemory >= 1e6)) {
+    throw new RangeError(
+      `Cannot use objects: maxMemory must be at least 1,000,000 bytes, not ${
+        quoted(maxMemory)
+      }`,
+    );
+  }
   if (typeof doneOnReturn === "boolean") return;
   throw new TypeError(
     `Cannot use objects: doneOnReturn must be true or false, not ${

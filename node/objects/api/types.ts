@@ -68,6 +68,13 @@ export interface ClassOptions extends ObjectsOptions {
    * @default {false}
    */
   readonly doneOnReturn?: boolean;
+  /**
+   * Memory for these objects on each node, in bytes. Beyond it, the least recently used idle ones are evicted. An object
+   * counts as 6 kB, 200 bytes for each row, and four times the length of its data.
+   *
+   * By default, all features of a node share a third of the heap, once half of the heap is in use.
+   */
+  readonly maxMemory?: number;
 }
 
 /** Names of the methods of a class that other nodes can call. */

@@ -15,6 +15,7 @@ import { senderOf } from "../outbox/targets.ts";
 import { StrandedItems } from "../outbox/stranded_items.ts";
 import { Alarms } from "../owner/alarms/alarms.ts";
 import { MethodErrors } from "../owner/calls/method_errors.ts";
+import type { MemoryBudget } from "../owner/memory/memory_budget.ts";
 import { OwnedPartition, type PartitionContext } from "../owner/partition.ts";
 import { sweepResults } from "../owner/results/result_sweep.ts";
 import { DiskPlacement } from "../placement/disk_placement.ts";
@@ -71,6 +72,7 @@ export interface ObjectHostContext {
   /** `true` if no other node can use the table. */
   readonly isAlone: boolean;
   readonly idle: number;
+  readonly memory: MemoryBudget;
   /** Maximum time that work of an object waits for the same other one, in ms. */
   readonly timeout: number;
   readonly acceptsLoss: boolean;
@@ -354,6 +356,7 @@ export class ObjectHost implements TableFollower {
       wallClock,
       random,
       nameOf,
+      memory: this.#context.memory,
       doneOnReturn: this.#context.doneOnReturn,
       logger: scope.logger,
       encoder: new Encoder(codec, scope.logger),

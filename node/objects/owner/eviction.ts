@@ -1,14 +1,17 @@
 /**
- * Decides which objects of a partition are evicted. Only an idle object is, for one of three reasons:
+ * Decides which objects of a partition are evicted. Only an idle object is, for one of these reasons:
  *
  * - Nobody has used it for a while.
+ * - It is the least recently used one of a memory budget that is exceeded.
  * - It is large, and its class needs the memory for other alarms.
  * - Its class is `SCANNED`, and it has had no second call.
  *
  * The replicas remove an evicted key without data, once no caller can ask for its results.
  */
 import type { Clock } from "@devts/routing";
+import { outsideRequest } from "../../common/async_context.ts";
 import { inParallel } from "../../common/in_parallel.ts";
+import type { ObjectCounts } from "../api/counters.ts";
 import { SCANNED } from "../api/keyed_object.ts";
 import { traitsOf } from "../built_in/traits.ts";
 import type { AntiEntropy } from "../replication/anti_entropy.ts";
@@ -17,6 +20,8 @@ import { compareVersions, NO_VERSION } from "../wire/object_versions.ts";
 import { isOk } from "../wire/replica.ts";
 import { SMALL_KEY } from "./alarms/alarm_memory.ts";
 import type { LiveObject } from "./live_object.ts";
+import { costOf, type MemoryBudget } from "./memory/memory_budget.ts";
+import { Residence } from "./memory/residence.ts";
 import type { ResultSweep } from "./results/result_sweep.ts";
 
 /** Number of objects of a {@linkcode SCANNED} class that wait for their second call. */
@@ -39,12 +44,16 @@ export interface EvictionContext {
   readonly Class: object;
   readonly clock: Clock;
   readonly quorum: Quorum;
+  readonly memory: MemoryBudget | undefined;
+  readonly counters: ObjectCounts;
   readonly antiEntropy: Pick<AntiEntropy, "diverged" | "removed">;
   readonly sweep: Pick<ResultSweep, "loaded" | "evicted">;
   /** The objects in memory. */
   readonly objects: Map<string, LiveObject>;
   /** The keys whose calls wait for a load or a lease. */
   readonly waiting: { has(key: string): boolean };
+  /** The keys whose load has not returned yet. */
+  readonly loading: { has(key: string): boolean };
   /** Loads a key until the next eviction. */
   load(key: string): Promise<LiveObject>;
 }
@@ -70,6 +79,7 @@ export class Eviction {
     // The segments that an object loads must not evict it, nor wait for it.
     const isMain = traitsOf(Class)?.restore?.key === object.key;
     if (SCANNED in Class && !isMain) this.#admitOnProbation(object);
+    this.#charge(object);
   }
 
   /** Notes that a call has found its object in memory. */
@@ -126,6 +136,43 @@ export class Eviction {
     });
   }
 
+  /** Counts an object in its memory budget. */
+  #charge(object: LiveObject): void {
+    const { Class, memory } = this.#context;
+    const { restore, lanes } = traitsOf(Class) ?? {};
+    // The main key of a queue or a topic bounds its own memory, and its workers would load it again at once.
+    if (!memory || restore && (restore.key ?? object.key) === object.key) {
+      return;
+    }
+    // Lanes have their own budget for large keys.
+    const maxCost = lanes ? costOf(SMALL_KEY) : Infinity;
+    memory.trim();
+    object.residence = new Residence(
+      memory,
+      object.store,
+      maxCost,
+      () => this.#crowdOut(object),
+    );
+  }
+
+  /** Begins or continues the eviction of an object whose memory is needed. Returns false if it is busy. */
+  #crowdOut(object: LiveObject): boolean {
+    const { waiting, loading, counters } = this.#context;
+    const { key } = object;
+    if (!object.isIdle || waiting.has(key) || loading.has(key)) return false;
+    if (object.used > -Infinity) counters.memoryEvictions++;
+    object.expire();
+    // The request that needs the memory is not that of this object.
+    outsideRequest(() => object.runOnIdle());
+    // Removing a stored empty key awaits its replicas, which only `clean` may do.
+    const evicted = object.isEmpty && isStored(object)
+      ? this.clean(-Infinity)
+      : this.#evict(object, -Infinity);
+    // If this fails, the regular eviction tries again.
+    evicted.catch(() => {});
+    return true;
+  }
+
   /** Evicts the oldest objects that were called once, to make room for another. */
   #admitOnProbation(object: LiveObject): void {
     const probation = this.#probation;
@@ -158,7 +205,7 @@ export class Eviction {
     const isNeeded = until > clock.now();
     const isRemoved = isEmpty && !isNeeded && isUnused() &&
       object.replicas.isComplete;
-    if (isRemoved) await this.#forget(object);
+    if (isRemoved && isStored(object)) await this.#forget(object);
     // The ownership may have ended meanwhile.
     if (!isUnused() || objects.get(key) !== object) return;
     if (isNeeded) this.#evicted.set(key, { until, isEmpty });
@@ -173,7 +220,6 @@ export class Eviction {
   /** Lets all replicas remove a deleted key. */
   async #forget({ key, replicas }: LiveObject): Promise<void> {
     const { version } = replicas.head;
-    if (compareVersions(version, NO_VERSION) === 0) return;
     const answers = await Promise.all(
       this.#context.quorum.members.map((host) =>
         this.#context.quorum.ask(
@@ -185,4 +231,8 @@ export class Eviction {
     if (answers.every(isOk)) this.#context.antiEntropy.removed();
     else this.#context.antiEntropy.diverged();
   }
+}
+
+function isStored({ replicas }: LiveObject): boolean {
+  return compareVersions(replicas.head.version, NO_VERSION) !== 0;
 }

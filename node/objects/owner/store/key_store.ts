@@ -181,6 +181,16 @@ export class KeyStore implements Store {
     this.size = this.#held;
   }
 
+  /** Length of the rows in memory, in bytes. */
+  get heldBytes(): number {
+    return this.#held;
+  }
+
+  /** Number of rows in memory. */
+  get heldRows(): number {
+    return this.#rows.size;
+  }
+
   /** Returns true if a row is in memory. */
   has(name: string): boolean {
     return this.#rows.has(name);

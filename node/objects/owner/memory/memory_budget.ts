@@ -1,0 +1,258 @@
+/**
+ * A scan of all keys, or many alarms, would fill the heap before any object has been unused for `idle`. So objects share
+ * a budget, and the least recently used idle ones are evicted when they exceed it. No runtime can measure an object,
+ * so its **cost** is an estimate from its rows.
+ *
+ * If all are busy, large loads wait. But a busy object may await the one that is to be loaded, even from another node.
+ * So a load that has waited for a while exceeds the budget, unless the heap is short.
+ */
+import type { Clock } from "@devts/routing";
+import { OutageError } from "../../replication/quorum.ts";
+import { type Heap, readHeap } from "./heap.ts";
+
+const MIB = 1_048_576;
+/** Costs up to which the default budget does not read the heap, and those that may be added between two readings. */
+const MIN_DEFAULT = 16 * MIB;
+const READ_AFTER = MIB;
+/** Interval of the checks while loads wait, and while the budget is only exceeded, in ms. */
+const URGENT = 10;
+const INTERVAL = 100;
+/** Time after which a load may exceed the budget, and after which it fails, in ms. A call then tries again. */
+const PATIENCE = 1_000;
+const MAX_WAIT = 5_000;
+/** Maximum number of objects that a load tries to evict, and that a check does. They block the event loop. */
+const PER_LOAD = 32;
+const PER_CHECK = 1_000;
+
+const NO_ROOM =
+  "calls and alarms wait for memory: the objects in it are busy, or still loading. Make fewer calls at a time, or raise `maxMemory` or the limit of the heap";
+
+/** Estimates the memory of an object with rows of some length, in bytes. Rows are held both encoded and decoded. */
+export function costOf(length: number, rows = 0): number {
+  return 6_000 + 200 * rows + 4 * length;
+}
+
+/** An object in a budget: a link in a ring, which is in the order of the last uses. */
+export class Resident {
+  cost = 0;
+  older: Resident = this;
+  newer: Resident = this;
+  /** Begins or continues its eviction. Returns false if the object is busy. */
+  readonly evict: () => boolean;
+
+  constructor(evict: () => boolean) {
+    this.evict = evict;
+  }
+
+  unlink(): void {
+    this.older.newer = this.newer;
+    this.newer.older = this.older;
+    this.older = this.newer = this;
+  }
+
+  moveBefore(other: Resident): void {
+    this.unlink();
+    this.older = other.older;
+    this.newer = other;
+    other.older = other.older.newer = this;
+  }
+}
+
+/** The feature of a load. */
+interface LoadingFeature {
+  readonly counters: { memoryWaits: number };
+  /** Logs a warning, unless there have been too many. */
+  misused?(message: string): void;
+}
+
+/** A load that waits. It resolves to false if there is no room in time. */
+interface Load extends PromiseWithResolvers<boolean> {
+  readonly cost: number;
+  readonly since: number;
+}
+
+export class MemoryBudget {
+  readonly #clock: Clock;
+  readonly #given: number | undefined;
+  readonly #readHeap: () => Heap;
+  /** Its `newer` is the least recently used object. */
+  readonly #ring = new Resident(() => false);
+  /** The objects whose eviction waits for `onIdle` or for the storage. They are not in the ring. */
+  readonly #leaving = new Set<Resident>();
+  /** The limits of calls and alarms bound their number. */
+  readonly #waiting = new Set<Load>();
+  /** The costs of all objects, of those that are leaving, of the loads under way, and of all since `#reading`. */
+  #total = 0;
+  #leavingCost = 0;
+  #loading = 0;
+  #added = 0;
+  #reading: Heap | null = null;
+  #isTrimming = false;
+  #cancelCheck: (() => void) | null = null;
+
+  /** `limit` is in bytes. By default, it is a third of the heap, and applies while the process uses more than half. */
+  constructor(clock: Clock, limit?: number, heap: () => Heap = readHeap) {
+    this.#clock = clock;
+    this.#given = limit;
+    this.#readHeap = heap;
+  }
+
+  /** Notes a use of an object. */
+  touch(resident: Resident): void {
+    if (this.#ring.older === resident) return;
+    this.#stay(resident);
+    resident.moveBefore(this.#ring);
+  }
+
+  /** Notes the cost of an object. That evicts nothing at once, as its method may be running. */
+  resize(resident: Resident, cost: number): void {
+    const growth = cost - resident.cost;
+    if (growth === 0) return;
+    resident.cost = cost;
+    this.#total += growth;
+    if (this.#leaving.has(resident)) this.#leavingCost += growth;
+    if (growth > 0 && (this.#added += growth) >= READ_AFTER) {
+      this.#reading = null;
+    }
+    this.#plan();
+  }
+
+  /** Notes that an object has left memory. */
+  remove(resident: Resident): void {
+    this.#stay(resident);
+    resident.unlink();
+    this.resize(resident, 0);
+  }
+
+  /** Evicts idle objects while the budget is exceeded. */
+  trim(attempts: number = PER_LOAD): void {
+    // An `onIdle` can call another object.
+    if (this.#isTrimming) return;
+    this.#isTrimming = true;
+    const ring = this.#ring;
+    let firstBusy: Resident | undefined;
+    while (
+      attempts-- > 0 &&
+      this.#isFull(this.#total + this.#loading - this.#leavingCost)
+    ) {
+      const oldest = ring.newer;
+      if (oldest === ring || oldest === firstBusy) break;
+      oldest.unlink();
+      this.#leaving.add(oldest);
+      this.#leavingCost += oldest.cost;
+      if (oldest.evict()) continue;
+      firstBusy ??= oldest;
+      this.touch(oldest);
+    }
+    this.#isTrimming = false;
+  }
+
+  /**
+   * Runs a load once there is room. The last one that is admitted may exceed the budget.
+   *
+   * @throws {OutageError} If there is no room for long.
+   */
+  async load<T>(
+    cost: number,
+    read: () => Promise<T>,
+    feature: LoadingFeature,
+  ): Promise<T> {
+    this.trim();
+    if (this.#waiting.size === 0 && this.#admits(0)) this.#loading += cost;
+    else {
+      const load = {
+        ...Promise.withResolvers<boolean>(),
+        cost,
+        since: this.#clock.now(),
+      };
+      this.#waiting.add(load);
+      feature.counters.memoryWaits++;
+      this.#plan();
+      if (!await load.promise) {
+        feature.misused?.(NO_ROOM);
+        throw new OutageError();
+      }
+    }
+    try {
+      return await read();
+    } finally {
+      this.#loading -= cost;
+    }
+  }
+
+  get #heap(): Heap {
+    if (this.#reading === null) this.#added = 0;
+    return this.#reading ??= this.#readHeap();
+  }
+
+  #exceeds(cost: number): boolean {
+    if (this.#given !== undefined) return cost > this.#given;
+    return cost > MIN_DEFAULT && cost > this.#heap.limit / 3;
+  }
+
+  #isFull(cost: number): boolean {
+    if (!this.#exceeds(cost)) return false;
+    if (this.#given !== undefined) return true;
+    const { used, external, limit } = this.#heap;
+    return used + external > limit / 2;
+  }
+
+  /** Returns true if a load that has waited for a time may begin. */
+  #admits(time: number): boolean {
+    // The heap does not show the loads under way.
+    if (this.#exceeds(2 * this.#loading)) return false;
+    if (!this.#isFull(this.#total + this.#loading)) return true;
+    return time >= PATIENCE && this.#heap.used < this.#heap.limit / 2;
+  }
+
+  #stay(resident: Resident): void {
+    if (this.#leavingCost > 0 && this.#leaving.delete(resident)) {
+      this.#leavingCost -= resident.cost;
+    }
+  }
+
+  #plan(): void {
+    const isUrgent = this.#waiting.size > 0;
+    if (isUrgent || this.#exceeds(this.#total)) {
+      this.#cancelCheck ??= this.#clock.after(
+        isUrgent ? URGENT : INTERVAL,
+        () => this.#check(),
+      );
+    } else if (this.#total === 0) {
+      this.#cancelCheck?.();
+      this.#cancelCheck = null;
+    }
+  }
+
+  #check(): void {
+    const now = this.#clock.now();
+    this.#reading = null;
+    for (const resident of this.#leaving) resident.evict();
+    this.trim(PER_CHECK);
+    for (const load of this.#waiting) {
+      if (this.#admits(now - load.since)) {
+        this.#loading += load.cost;
+        load.resolve(true);
+        this.trim();
+      } else if (now - load.since >= MAX_WAIT) load.resolve(false);
+      else break;
+      this.#waiting.delete(load);
+    }
+    this.#cancelCheck = null;
+    this.#plan();
+  }
+}
+
+const defaults = new WeakMap<object, MemoryBudget>();
+
+/** Returns a budget with a limit in bytes, or the default one, which the features of a node share. */
+export function budgetOf(
+  node: object,
+  clock: Clock,
+  limit: number | undefined,
+): MemoryBudget {
+  if (limit !== undefined) return new MemoryBudget(clock, limit);
+  const budget = defaults.get(node) ?? new MemoryBudget(clock);
+  defaults.set(node, budget);
+  return budget;
+}
