@@ -12,6 +12,7 @@ const PAGES = [
 ].map((name) => `guides/${name}`).concat(
   ["objects", "defined-objects", "topics", "state", "values", "postgres"]
     .map((name) => `reference/${name}`),
+  "deploy/scaling",
 );
 const CLOSE = "await node.close();";
 const IMPORT = /^import [^;]*;\n/gm;
@@ -62,6 +63,7 @@ function testOf({ name, prints }: Example, file: string, url: string): string {
     const lines: string[] = [];
     console.log = (...values) => void lines.push(format(...values));
     Deno.env.set("DATABASE_URL", ${JSON.stringify(url)});
+    Deno.env.set("SECOND_DATABASE_URL", ${JSON.stringify(`${url}_2`)});
     await import("./${file}");
     assertArrayIncludes(lines, ${JSON.stringify(prints)});
   });`;
@@ -83,6 +85,9 @@ Deno.test({
       const id = name.replaceAll(/\W/g, "_");
       if (program.includes("DATABASE_URL")) {
         await sql(server.url, `create database ${id}`);
+      }
+      if (program.includes("SECOND_DATABASE_URL")) {
+        await sql(server.url, `create database ${id}_2`);
       }
       await Deno.writeTextFile(
         `${cwd}/${id}.ts`,
