@@ -193,6 +193,17 @@ export class PostgresBackend implements DatabaseBackend {
     return this.#database.once(call("count_alarms", args, shape));
   }
 
+  peek(
+    ...[name, which, rows]: Parameters<Required<DatabaseBackend>["peek"]>
+  ): Promise<[string, number, Uint8Array | null][]> {
+    const [op, keys] = "keys" in which
+      ? ["peek_keys", { keys: which.keys.map(escape) }]
+      : ["latest_alarms", { ...which, after: escape(which.after) }];
+    const args = { feature: this.#featureOf(name), ...keys, ...rows };
+    const shape = array(tuple(escaped, number, nullable(bytes)));
+    return this.#database.once(call(op, args, shape));
+  }
+
   snapshot(token: string | null): ReturnType<typeof PostgresSnapshot.open> {
     return PostgresSnapshot.open(this.#forSnapshots, token);
   }

@@ -443,6 +443,22 @@ begin
     from jsonb_to_recordset(a->'items') item (i int, part int, since float8, after text, until float8)));
 end $$;
 
+CREATE FUNCTION devts.alarms_after(_feature text, _part integer, _since double precision, _after text, _until double precision) RETURNS json
+    LANGUAGE plpgsql STABLE
+    AS $$
+begin
+  return (
+    with later as (
+      select key, due from keys where feature = _feature and part = _part and due > _since and due <= _until
+      order by due limit 200),
+    edge as (select max(due) as due from later having count(*) = 200)
+    select coalesce(json_agg(json_build_array(key, due) order by due, key), '[]') from (
+      select key collate "C", _since as due from unnest(keys_due(_feature, _part, _since, _after, 200)) key
+      union all select key, due from later where due not in (select due from edge)
+      union all select key, due from edge, unnest(keys_due(_feature, _part, due, '', 200)) key
+      order by due, key limit 200) next);
+end $$;
+
 CREATE FUNCTION devts.attach(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$
@@ -576,7 +592,7 @@ begin
     when 'stage' then return stage(a);
     when 'page' then return whole_page(a);
     when 'list' then return list(a);
-    when 'alarms' then return alarms(a);
+    when 'alarms' then return next_alarms(a);
     when 'forget' then return forget(a);
     when 'read_register' then return read_register(a);
     when 'change_register' then return change_register(a);
@@ -616,6 +632,8 @@ begin
     when 'list_effects' then return list_effects();
     when 'sweep_effects' then return sweep_effects(a);
     when 'oldest_snapshot' then return oldest_snapshot();
+    when 'peek_keys' then return peek_keys(a, array(select jsonb_array_elements_text(a->'keys')));
+    when 'latest_alarms' then return latest_alarms(a);
   end case;
 end $_$;
 
@@ -957,6 +975,54 @@ CREATE FUNCTION devts.key_id(feature text, key text) RETURNS uuid
     AS $$
   select encode(substr(sha256(convert_to(length(feature) || ':' || feature || key, 'UTF8')), 1, 16), 'hex')::uuid $$;
 
+CREATE FUNCTION devts.keys_due(_feature text, _part integer, _due double precision, _after text, _limit integer) RETURNS text[]
+    LANGUAGE plpgsql STABLE
+    AS $$
+declare _few text[] = array(select key from keys where feature = _feature and part = _part and due = _due limit 500);
+begin
+  if cardinality(_few) < 500 then
+    return array(select key collate "C" from unnest(_few) key where key > _after collate "C" order by 1 limit _limit);
+  end if;
+  -- "due + 0" rules out the index of alarms.
+  return array(select key from keys where feature = _feature and part = _part and due + 0 = _due
+    and left(key, 500) >= left(_after, 500) and key > _after order by left(key, 500), key limit _limit);
+end $$;
+
+CREATE FUNCTION devts.latest_alarms(a jsonb) RETURNS json
+    LANGUAGE plpgsql STABLE
+    AS $$
+declare
+  _feature text = a->>'feature'; _limit int = a->>'limit'; _first int = a->>'part'; _last int = (a->>'parts')::int - 1;
+  _from float8; _until float8; _dues float8[]; _keys text[]; _all text[] = '{}';
+begin
+  for _from, _until in select span->>0, span->>1 from jsonb_array_elements(a->'ranges') span loop
+    _keys = '{}';
+    _dues = '{}';
+    for _part in _first.._last loop
+      exit when cardinality(_keys) >= _limit;
+      _keys = _keys || keys_due(_feature, _part, _until, case when _part = _first then a->>'after' else '' end, _limit);
+    end loop;
+    if cardinality(_keys) < _limit then
+      -- Each partition raises the bound for the next ones, so that most of them read only a few entries.
+      for _part in 0.._last loop
+        _dues = array(select unnest(_dues) union all (
+          select due from keys where feature = _feature and part = _part and due > _from and due < _until
+          order by due desc limit _limit) order by 1 desc limit _limit);
+        _from = coalesce(_dues[_limit], _from);
+      end loop;
+      _keys = _keys || array(select key from generate_series(0, _last) own, lateral (
+        select key from keys where feature = _feature and part = own and due > _from and due < _until
+        order by due desc limit _limit) later);
+      for _part in 0.._last loop
+        exit when cardinality(_keys) >= _limit;
+        _keys = _keys || keys_due(_feature, _part, _from, '', _limit - cardinality(_keys));
+      end loop;
+    end if;
+    _all = _all || _keys;
+  end loop;
+  return peek_keys(a, _all);
+end $$;
+
 CREATE FUNCTION devts.leave(a jsonb) RETURNS json
     LANGUAGE sql
     AS $$
@@ -1108,6 +1174,19 @@ begin
   return '[' || array_to_string(_results, ',', 'null') || ']';
 end $$;
 
+CREATE FUNCTION devts.next_alarms(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature';
+begin
+  return json_build_array(fences_of(a), (
+    select json_agg(coalesce((
+      select alarms_after(_feature, item.part, since, after, until) from (
+        select from keys where feature = _feature and part = item.part and due between since and until
+        order by due limit 1) one), '[]') order by i)
+    from jsonb_to_recordset(a->'items') item (i int, part int, since float8, after text, until float8)));
+end $$;
+
 CREATE FUNCTION devts.oldest_snapshot() RETURNS json
     LANGUAGE plpgsql
     AS $$ begin
@@ -1150,6 +1229,17 @@ begin
           where id = keys.id and slot > _after order by slot limit 10000) next) sized
       where before < 4194304)
     from keys where id = key_id(a->>'feature', a->>'key') and (epoch, n) = ((a->>'epoch')::bigint, (a->>'n')::bigint))));
+end $$;
+
+CREATE FUNCTION devts.peek_keys(a jsonb, _keys text[]) RETURNS json
+    LANGUAGE plpgsql STABLE
+    AS $$
+declare _feature text = a->>'feature'; _row text = a->>'row'; _unless text = a->>'unless';
+begin
+  return (select coalesce(json_agg(json_build_array(given, coalesce((select due from keys where id = own), 0), (
+      select encode(value, 'base64') from rows where id = own and slot = _row
+        and not exists (select from rows where id = own and slot = _unless)))), '[]')
+    from unnest(_keys) given, key_id(_feature, given) own);
 end $$;
 
 CREATE FUNCTION devts.publish(cluster text, topic text, data jsonb, key text DEFAULT NULL::text, id text DEFAULT NULL::text) RETURNS void
@@ -1753,6 +1843,7 @@ REVOKE ALL ON FUNCTION devts.add_job(cluster text, queue text, data jsonb, id te
 REVOKE ALL ON FUNCTION devts.add_job(cluster character varying, queue text, data json, id text, delay double precision, priority double precision, key text, attempts integer) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.admit(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.alarms(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.alarms_after(_feature text, _part integer, _since double precision, _after text, _until double precision) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.attach(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.beat(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.beat_with_inbox(a jsonb) FROM PUBLIC;
@@ -1776,6 +1867,8 @@ REVOKE ALL ON FUNCTION devts.heartbeat(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.held(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.is_live(inbox devts.relay_inboxes) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.key_id(feature text, key text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.keys_due(_feature text, _part integer, _due double precision, _after text, _limit integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.latest_alarms(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.leave(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.list_backlogs(a jsonb) FROM PUBLIC;
@@ -1788,9 +1881,11 @@ REVOKE ALL ON FUNCTION devts.load(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.load_text(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.look_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.many(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.next_alarms(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.oldest_snapshot() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.outbox_kind(_cluster text, _name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.page(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.peek_keys(a jsonb, _keys text[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster text, topic text, data jsonb, key text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster character varying, topic text, data json, key text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.put_job(a jsonb) FROM PUBLIC;

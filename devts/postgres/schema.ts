@@ -28,6 +28,7 @@ import { RESULTS } from "./migrations/005_results.ts";
 import { RETRIES, RETRYING_FUNCTION } from "./migrations/005_retries.ts";
 import { SNAPSHOTS } from "./migrations/005_snapshots.ts";
 import { WAITING } from "./migrations/005_waiting.ts";
+import { ALARMS } from "./migrations/006_alarms.ts";
 import { OLD_SNAPSHOTS } from "./migrations/006_snapshots.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
@@ -56,7 +57,7 @@ const FIFTH: readonly Part[] = [
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
 ];
-const SIXTH: readonly Part[] = [OLD_SNAPSHOTS];
+const SIXTH: readonly Part[] = [OLD_SNAPSHOTS, ALARMS];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];

@@ -82,6 +82,16 @@ export function rangeOf(
   return [LANES[filter] * LANE, alarmIn(LANES[filter], NEVER)];
 }
 
+/** Returns true if a filter selects a run. */
+export function isSelected(
+  { state, due }: RunSummary,
+  filter: RunFilter,
+  now: number,
+): boolean {
+  if (filter !== "overdue") return state === filter;
+  return state === "running" && due !== null && due <= now - OVERDUE;
+}
+
 /** What the owner knows of a run at its start. */
 export interface Origin {
   /** Tells the run from all others with its id. The ids of its steps derive from it. */

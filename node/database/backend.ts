@@ -89,6 +89,17 @@ export interface HeldSnapshot {
   readonly transactions: number;
 }
 
+/** Selects the latest alarms in each of some ranges. Keys with the same alarm are ordered by partition and key. */
+export interface LatestAlarms {
+  readonly ranges: readonly (readonly [from: number, until: number])[];
+  readonly limit: number;
+  /** Number of partitions. */
+  readonly parts: number;
+  /** The partition and the key after which the alarms at the end of a range begin. */
+  readonly part: number;
+  readonly after: string;
+}
+
 /** The connection of one node to the storage. */
 export interface DatabaseBackend {
   /** Names the storage in messages, without its password. */
@@ -126,6 +137,15 @@ export interface DatabaseBackend {
     suffix: string,
     ranges: readonly (readonly [number, number])[],
   ): Promise<[feature: string, counts: [count: number, lowest: number][]][]>;
+  /**
+   * Returns keys of a feature in one statement, in any order, each with its alarm and one row. A key that has the row
+   * `unless` gets no value.
+   */
+  peek?(
+    name: string,
+    keys: { readonly keys: readonly string[] } | LatestAlarms,
+    rows: { readonly row: string; readonly unless: string },
+  ): Promise<[key: string, alarm: number, value: Uint8Array | null][]>;
   /**
    * Takes a snapshot, or imports the one with a token. Resolves to `"other"` if that is of another database, and to
    * `"single"` if the client has no connection to spare.

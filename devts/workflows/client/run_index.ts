@@ -1,21 +1,37 @@
 /** Finds the runs in a state. The lane of a run's alarm is its state, so each owner reads a range of its alarms. */
 import type { Scope } from "@devts/node";
-import { startAfter } from "@devts/node/internal";
+import {
+  type DatabaseBackend,
+  decodeExact,
+  inParallel,
+  reasonOf,
+  startAfter,
+} from "@devts/node/internal";
 import type { Objects } from "@devts/node/objects";
-import { partitionOf } from "@devts/node/objects/internal";
+import { DATA, OUTBOX_ALARMS, partitionOf } from "@devts/node/objects/internal";
 import {
   type Count,
   type Health,
   healthOf,
   rangesAt,
 } from "../admin/health.ts";
-import { HANDLED, OVERDUE, type Range, rangeOf, RUN } from "../rows.ts";
-import type { Listed } from "../run/listing.ts";
+import {
+  FEATURE,
+  HANDLED,
+  HEAD,
+  isSelected,
+  type Range,
+  rangeOf,
+  RUN,
+} from "../rows.ts";
+import { type Listed, type Lookup, summaryIn } from "../run/listing.ts";
 import type { Runner } from "../run/runner.ts";
-import type { RunFilter, RunState, RunSummary } from "../types.ts";
+import type { RunFilter, RunSummary } from "../types.ts";
 
 /** Number of partitions that are asked at the same time, and of runs that are loaded. */
 const AT_ONCE = 32;
+/** Number of heads that `list` reads with one statement. */
+const PAGE = 200;
 /** Number of runs from which a count stops. */
 const MAX_COUNT = 100_000;
 /** Begins the keys by which calls reach the owner of a partition. They have no data. */
@@ -29,23 +45,30 @@ type Entry = readonly [key: string, alarm: number];
 export class RunIndex {
   readonly #scope: Scope;
   readonly #runners: Objects<Runner>;
+  readonly #backend: DatabaseBackend | undefined;
   /** A key in each partition. */
   #keys: readonly string[] = [];
   #counted: { readonly at: number; readonly health: Promise<Health> } | null =
     null;
 
-  constructor(scope: Scope, runners: Objects<Runner>) {
+  constructor(
+    scope: Scope,
+    runners: Objects<Runner>,
+    backend: DatabaseBackend | undefined,
+  ) {
+    this.#backend = backend;
     this.#scope = scope;
     this.#runners = runners;
+  }
+
+  get hasDatabase(): boolean {
+    return this.#backend?.peek !== undefined;
   }
 
   /** Iterates over some runs. It reads the head of each, as an index can be outdated. */
   async *list(filter: RunFilter): AsyncGenerator<RunSummary> {
     const now = this.#scope.wallClock();
-    const matches = ({ state, due }: RunSummary): boolean =>
-      filter === "overdue"
-        ? state === "running" && due !== null && due <= now - OVERDUE
-        : state === filter;
+    const matches = (run: RunSummary): boolean => isSelected(run, filter, now);
     if (filter !== "failed") {
       return yield* this.#list(rangeOf(filter, now), matches);
     }
@@ -61,28 +84,114 @@ export class RunIndex {
     range: Range,
     matches: (run: RunSummary) => boolean,
   ): AsyncGenerator<RunSummary> {
-    for await (const entries of this.#entries(range, true)) {
-      for (let at = 0; at < entries.length; at += AT_ONCE) {
-        const runs = await Promise.all(
-          entries.slice(at, at + AT_ONCE)
-            .map(([key, , run]) =>
-              run === undefined ? this.#runners.get(key).summary() : run
-            ),
+    const { hasDatabase } = this;
+    const size = hasDatabase ? PAGE : AT_ONCE;
+    for await (const entries of this.#entries(range, !hasDatabase)) {
+      for (let at = 0; at < entries.length; at += size) {
+        const runs = await this.summaries(
+          entries.slice(at, at + size),
+          !hasDatabase,
         );
         for (const run of runs) if (run && matches(run)) yield run;
       }
     }
   }
 
-  /** Returns the keys of the runs in some states, without loading any. */
-  async keysOf(states: readonly RunState[]): Promise<Set<string>> {
-    const keys = new Set<string>();
-    for (const state of states) {
-      for await (const entries of this.#entries(rangeOf(state, 0))) {
-        for (const [key] of entries) keys.add(key);
+  /**
+   * Returns the summary for each entry, or `null` if its run is gone. It asks a run itself only if the storage cannot
+   * tell. `isPeeked` says that the entries already have what the storage can tell.
+   */
+  async summaries(
+    entries: readonly Listed[],
+    isPeeked = false,
+  ): Promise<(RunSummary | null)[]> {
+    const keys = entries.map(([key]) => key);
+    const peeked = isPeeked || keys.length === 0
+      ? entries
+      : await this.peek({ keys }) ?? await this.#peekOnOwners(entries);
+    const runs = new Map(peeked.map(([key, , run]) => [key, run]));
+    const unknown = keys.filter((key) => runs.get(key) === undefined);
+    await inParallel(unknown, AT_ONCE, async (key) => {
+      runs.set(key, await this.#runners.get(key).summary());
+    });
+    return keys.map((key) => runs.get(key) ?? null);
+  }
+
+  /** Reads entries with one statement. Resolves to `null` without a database, or if that fails: owners wait out an outage. */
+  async peek(
+    which: Parameters<Required<DatabaseBackend>["peek"]>[1],
+  ): Promise<Listed[] | null> {
+    const { name, codec, logger } = this.#scope;
+    const rows = { row: DATA + HEAD, unless: DATA + OUTBOX_ALARMS };
+    const found = await this.#backend?.peek?.(`${name}/${FEATURE}`, which, rows)
+      .catch((error) =>
+        void logger.debug(
+          `a list of runs asks their owners: ${reasonOf(error)}`,
+        )
+      );
+    if (!found) return null;
+    return found.map(([key, alarm, head]) =>
+      head
+        ? [key, alarm, summaryIn(key, alarm, decodeExact(codec, head))]
+        : [key, alarm]
+    );
+  }
+
+  async #peekOnOwners(entries: readonly Listed[]): Promise<Listed[]> {
+    const count = await this.partitions();
+    const groups = Map.groupBy(entries, ([key]) => partitionOf(key, count));
+    const all: Listed[] = [];
+    await inParallel([...groups], AT_ONCE, async ([partition, left]) => {
+      while (left.length > 0) {
+        const page = await this.read(partition, startAfter(0), 0, {
+          entries: left.slice(0, AT_ONCE),
+        });
+        // An owner of 0.6.0 answers for the empty range. Delete in 0.8.0.
+        if (page.length === 0) return;
+        all.push(...page);
+        left.splice(0, page.length);
       }
+    });
+    return all;
+  }
+
+  /** Returns the number of partitions. */
+  async partitions(): Promise<number> {
+    return (await this.#partitionKeys()).length;
+  }
+
+  /** Asks the owner of a partition for its next entries, or for a lookup. */
+  async read(
+    partition: number,
+    after: Entry,
+    until: number,
+    ...lookup: [Lookup?]
+  ): Promise<readonly Listed[]> {
+    const keys = await this.#partitionKeys();
+    return await this.#runners.get(keys[partition] ?? INDEX).index(
+      partition,
+      after,
+      until,
+      false,
+      ...lookup,
+    );
+  }
+
+  /** Returns the next entries of a partition: all up to `until`, or at least `count`. */
+  async readAll(
+    partition: number,
+    after: Entry,
+    until: number,
+    count = Infinity,
+  ): Promise<Listed[]> {
+    const all: Listed[] = [];
+    while (all.length < count) {
+      const [key, alarm] = all.at(-1) ?? after;
+      const page = await this.read(partition, [key, alarm], until);
+      if (page.length === 0) break;
+      all.push(...page);
     }
-    return keys;
+    return all;
   }
 
   /** Returns the nonce of a run that is not done, or `null`. It loads no history. */

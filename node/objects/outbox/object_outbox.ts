@@ -11,7 +11,7 @@ import { MAX_ENTRIES, type Offer, type Sender } from "./sender.ts";
 import type { StuckItems } from "./stuck_items.ts";
 
 /** Name of the row with the {@linkcode Alarms}. A key has it while it has items. */
-const ALARMS = `${RESERVED}outbox`;
+export const ALARMS: string = `${RESERVED}outbox`;
 /** Begins the names of the items, in format 1. The name of their **lane** follows, which is mostly their address. */
 const ITEMS = `${RESERVED}outbox1/`;
 /** Name of the row with the position of the last item that a backup has. */

@@ -83,6 +83,18 @@ export class AlarmLanes {
   }
 
   /**
+   * Returns the alarms of a partition that the storage may lack, as it has that of an outbox instead.
+   *
+   * @throws {MovedError} As `read` does.
+   */
+  hidden(partition: number): Promise<readonly Alarm[]> {
+    return this.#with(
+      partition,
+      (own) => Promise.resolve(own.alarmsBehindOutboxes()),
+    );
+  }
+
+  /**
    * Returns one row of a key without loading it; `null` if the key is in memory, or no replica can do that.
    *
    * @throws {MovedError} As `read` does.
