@@ -19,6 +19,7 @@ import type { Driver } from "./driver.ts";
 import { PostgresEffects } from "./once/effects.ts";
 import { featureOf } from "./feature_names.ts";
 import { PostgresOutbox } from "./outbox.ts";
+import { postgresLabels } from "./labels.ts";
 import { Partitions } from "./partitions.ts";
 import { PostgresRelay, type RelayOptions } from "./relay/mod.ts";
 import { postgresReplica } from "./replica.ts";
@@ -212,6 +213,10 @@ export class PostgresBackend implements DatabaseBackend {
     const shape = nullable(tuple(string, string, number));
     const held = await this.#database.once(call("oldest_snapshot", {}, shape));
     return held && { holder: held[0], id: held[1], transactions: held[2] };
+  }
+
+  labels(name: string): ReturnType<typeof postgresLabels> {
+    return postgresLabels(this.#database, this.#featureOf(name));
   }
 
   ips(): readonly string[] {

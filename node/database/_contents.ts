@@ -29,6 +29,7 @@ export type SchemaFault =
   | "checks no fences"
   | "checks no stamps"
   | "checks no receipts"
+  | "searches without a commit"
   | "raises no versions"
   | "keeps its mark when a fence changes"
   | "renews leases without a commit";
@@ -178,6 +179,11 @@ export class Contents {
     const { number, lost, lostAt } = this.#instance;
     const cause = old.number === 0 ? "first" : "restart";
     return { number, cause, isNew, lost, lossAge: Math.abs(now - lostAt) };
+  }
+
+  partitionsOf(name: string): Partition[] {
+    return [...this.#partitions].filter(([id]) => id.startsWith(`${name} `))
+      .map(([, partition]) => partition);
   }
 
   partition(id: string): Partition {

@@ -21,6 +21,7 @@ import type {
   DatabaseReplica,
   Outage,
 } from "./backend.ts";
+import { memoryLabels } from "./_labels.ts";
 import { EMPTY_OUTBOX } from "./_outbox.ts";
 
 const OK = { ok: true } as const;
@@ -171,6 +172,15 @@ export class MemoryDatabase {
           const delay = this.slowWrites.get(id);
           return delay ? pause(clock, delay, signal) : null;
         }),
+      labels: (name) =>
+        memoryLabels((work) =>
+          once(
+            (contents) => work(contents.partitionsOf(name)),
+            this.faults.has("searches without a commit")
+              ? undefined
+              : `find ${name}`,
+          )
+        ),
       outbox: EMPTY_OUTBOX,
       close: (run) =>
         once(({ members }) => void members.delete(run)).catch(() => {}),

@@ -5,6 +5,7 @@
 import type { Scope } from "../behaviours/scope.ts";
 import type { Registers } from "../coordination/registers.ts";
 import type { Relay } from "../network/transports.ts";
+import type { LabelIndex } from "../objects/labels/label_index.ts";
 import type { Replica, SnapshotKeys } from "../objects/wire/replica.ts";
 import type { EffectStore } from "./effects.ts";
 import type { Instance } from "./instance.ts";
@@ -155,6 +156,8 @@ export interface DatabaseBackend {
   ): Promise<DatabaseSnapshot | "other" | "single">;
   /** Resolves to the oldest snapshot for which the storage keeps old versions of rows. */
   oldestSnapshot?(): Promise<HeldSnapshot | null>;
+  /** Returns the index of labels of the feature with a name. */
+  labels(name: string): LabelIndex;
   /** Returns the IP addresses of this machine. */
   ips(): readonly string[];
   /** Returns the registers of the coordination with a name. */

@@ -18,6 +18,7 @@ export {
   removeServer,
   type RemoveServerOptions,
 } from "./host/remove_server.ts";
+export type * from "./labels/types.ts";
 export { LogObject } from "./log/log_object.ts";
 export type * from "./log/types.ts";
 export { objects } from "./objects.ts";

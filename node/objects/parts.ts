@@ -46,6 +46,12 @@ import { offerKeys } from "./outbox/targets.ts";
 import { OldNodes } from "./peers/old_nodes.ts";
 import { offerRemoval } from "./host/remove_server.ts";
 import { SharedTable } from "./placement/shared_table.ts";
+import { labelServiceOf } from "./admin/label_service.ts";
+import { Finder } from "./client/finder.ts";
+import { HostsIndex } from "./client/hosts_index.ts";
+import { LabelRows } from "./client/label_rows.ts";
+import type { LabelIndex } from "./labels/label_index.ts";
+import type { LabelRules } from "./labels/label_rules.ts";
 import { Logs } from "./log/logs.ts";
 import type { ClassOptions, ObjectsOptions } from "./api/types.ts";
 import { Watches } from "./client/watches.ts";
@@ -60,6 +66,7 @@ export interface PartsSettings {
   readonly options: ClassOptions;
   readonly times: Partial<HostTimes>;
   readonly nameOf: NameOf;
+  readonly labels: LabelRules | null;
   /** `true` if `nameOf` hides the keys. */
   readonly hidesKeys: boolean;
   /** Resolves once a stand-in has closed the tables of these objects. */
@@ -107,11 +114,13 @@ interface CallerParts {
 export interface ObjectParts extends SharedParts, CallerParts {
   /** The replicas and the objects of this node; `null` if it only calls. */
   readonly host: ObjectHost | null;
+  /** `null` if the class has no labels. */
+  readonly finder: Finder | null;
 }
 
 /** Creates all parts, and lets them follow the table. */
 export function createParts(settings: PartsSettings): ObjectParts {
-  const { scope, Class } = settings;
+  const { scope, Class, labels } = settings;
   const oldNodes: OldNodes = new OldNodes({
     scope,
     isTransient: traitsOf(Class)?.isTransient === true,
@@ -125,14 +134,33 @@ export function createParts(settings: PartsSettings): ObjectParts {
   });
   const shared = sharedParts(settings, oldNodes);
   const { table, owners, servers, watches, followers } = shared;
-  const host = owners.host = hostOf(shared, () => caller.calls.opened());
+  const labelRows = new LabelRows(shared);
+  const labelIndex: LabelIndex = shared.database?.backend.labels(scope.name) ??
+    new HostsIndex({
+      ...shared,
+      labelRows,
+      askOwn: (query) => host?.searchLabels(query),
+    });
+  const host = owners.host = hostOf(
+    shared,
+    labelIndex,
+    () => caller.calls.opened(),
+  );
   shared.database?.backend.instance.follow((hasLost) => {
     if (hasLost) table.read();
   }, scope.signal);
   const caller = callerParts(shared);
   const all = [host, servers, caller.calls, owners, watches, followers];
   table.run(all.filter((one) => one !== null));
-  return { ...shared, ...caller, host };
+  const finder = labels &&
+    new Finder({
+      ...shared,
+      labels,
+      labelIndex,
+      labelRows,
+      relabeller: host?.relabeller,
+    });
+  return { ...shared, ...caller, host, finder };
 }
 
 /** Offers the objects to the outboxes of this node, and to the command line. */
@@ -150,6 +178,10 @@ export function offerServices(parts: ObjectParts): void {
       call(key, DELIVER, [delivery]) as Promise<DeliveryResult>,
   }));
   if (storage && !isDatabase(storage)) offerRemoval(scope, parts.table);
+  const { finder, labels, table } = parts;
+  if (finder && labels) {
+    labelServiceOf(scope).add({ scope, table, labels, finder });
+  }
   offerAdmin({
     ...parts,
     nameOf: parts.hidesKeys ? parts.nameOf : null,
@@ -199,11 +231,16 @@ function sharedParts(settings: PartsSettings, oldNodes: OldNodes): SharedParts {
   };
 }
 
-function hostOf(shared: SharedParts, onOpened: () => void): ObjectHost | null {
+function hostOf(
+  shared: SharedParts,
+  labelIndex: LabelIndex,
+  onOpened: () => void,
+): ObjectHost | null {
   const { scope, options, coordination, storage, methods } = shared;
   if (storage === undefined) return null;
   return new ObjectHost({
     ...shared,
+    labelIndex,
     storage,
     methods: new Set([...methods, DELIVER, DELIVERED]),
     replicaCount: options.copies ?? (coordination.isAlone ? 1 : 3),

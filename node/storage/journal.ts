@@ -28,6 +28,7 @@ const MAX_AGE = 60_000;
 const MAX_RECORD = 1_048_576;
 /** Number of rows of a checkpoint that a commit carries, beyond its own number of rows. */
 const SLICE = 1_024;
+const NO_BYTES = new Uint8Array(0);
 
 /** A checkpoint in progress. */
 interface Checkpoint {
@@ -71,14 +72,25 @@ export class JournaledTable implements RandomAccessTable {
     }
   }
 
-  /** Opens a table, and replays its records. */
+  /**
+   * Opens a table, and replays its records. `derived` names rows that releases before 0.7.0 do not keep true. They are
+   * deleted if such a release has committed since.
+   */
   static async open(
     table: RandomAccessTable,
     clock: Clock,
+    derived: readonly string[] = [],
   ): Promise<JournaledTable> {
     const journal = new JournaledTable(table, clock);
-    await journal.#replay();
-    if (journal.#records.length > 0) await journal.#storeAll([]);
+    const isOld = await journal.#replay();
+    const values = isOld ? await journal.get(derived) : [];
+    const deleted = derived.filter((_, i) => values[i]).map((key) => ({
+      key,
+      value: null,
+    }));
+    if (journal.#records.length + deleted.length > 0) {
+      await journal.#storeAll(deleted);
+    }
     return journal;
   }
 
@@ -158,9 +170,11 @@ export class JournaledTable implements RandomAccessTable {
     }
   }
 
-  async #replay(): Promise<void> {
+  /** Resolves to true if a release before 0.7.0 has made the last commit. */
+  async #replay(): Promise<boolean> {
     const [covered = null] = await this.#table.get([PREFIX]);
-    this.#last = covered ? numberOf(unpackRows(covered.slice())) : 0;
+    const checkpoint = covered ? unpackRows(covered.slice()) : [];
+    this.#last = numberOf(checkpoint);
     const records: (readonly StoredRow[])[] = [];
     for (let after = PREFIX;;) {
       const page = await this.#table.list(PREFIX, after);
@@ -176,6 +190,7 @@ export class JournaledTable implements RandomAccessTable {
       this.#last = numberOf(record);
       this.#changed.add(record.slice(1));
     }
+    return (records.at(-1) ?? checkpoint)[0]?.value === null;
   }
 
   /** Returns the value of a row that the table may not have yet; `undefined` if it has. */
@@ -289,9 +304,9 @@ function isLong(rows: readonly StoredRow[]): boolean {
   return length > MAX_RECORD;
 }
 
-/** Returns the first row of a record, which has its number. */
+/** Returns the first row of a record, which has its number. Releases before 0.7.0 write `null` as its value, and ignore that. */
 function numberRow(number: number): StoredRow {
-  return { key: String(number), value: null };
+  return { key: String(number), value: NO_BYTES };
 }
 
 function numberOf([first]: readonly StoredRow[]): number {

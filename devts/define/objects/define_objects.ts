@@ -1,6 +1,10 @@
 /** Implements `define.objects`. */
 import { quoted } from "@devts/node/internal";
-import { type CallOptions, objects } from "@devts/node/objects";
+import {
+  type CallOptions,
+  type ClassOptions,
+  objects,
+} from "@devts/node/objects";
 import {
   checkClassOptions,
   CLASS_OPTIONS,
@@ -20,17 +24,18 @@ import {
 import { type AnyClass, checkClass } from "./class_checks.ts";
 import { mountedClass } from "./mounted_class.ts";
 import type { DefineObjects } from "./types.ts";
+import type { Definition } from "../types.ts";
 
 interface Handle {
   get(key: string, options?: CallOptions): Partial<Record<string, Send>>;
 }
 
 /** Implements `define.objects`. */
-export const defineObjects: DefineObjects["objects"] = (
-  name,
-  Class,
-  options = {},
-) => {
+export const defineObjects: DefineObjects["objects"] = <D extends Definition>(
+  name: string,
+  Class: AnyClass,
+  options: ClassOptions = {},
+): D => {
   checkDefinition(name, options, CLASS_OPTIONS);
   checkCode(name, Class, "its class");
   checkClass(name, Class);

@@ -5,6 +5,9 @@
 import type {
   CallOptions,
   ClassOptions,
+  Labelled,
+  LabelOptions,
+  Labels,
   LogObject,
   LogObjects,
   Objects,
@@ -68,13 +71,14 @@ export interface ObjectsHandle<T extends DefinedObject>
 export interface LogObjectsHandle<T extends DefinedObject>
   extends ObjectsHandle<T>, Pick<LogObjects<T>, "read"> {}
 
-/** The result of `define.objects`. */
-export interface ObjectsDefinition<T extends DefinedObject> extends
-  Definition<
-    T extends LogObject<infer _, infer _E> ? LogObjectsHandle<T>
-      : ObjectsHandle<T>,
-    T["env"]
-  > {
+/** The result of `define.objects`. `Extra` has the further methods of its handle. */
+export interface ObjectsDefinition<T extends DefinedObject, Extra = unknown>
+  extends
+    Definition<
+      (T extends LogObject<infer _, infer _E> ? LogObjectsHandle<T>
+        : ObjectsHandle<T>) & Extra,
+      T["env"]
+    > {
   /** Names one object, for `publish`, `step.call` or `read`. */
   at(key: string): ObjectAddress<T>;
   /** The compiler's message for `publish` without a key. */
@@ -87,6 +91,12 @@ export interface ObjectsDefinition<T extends DefinedObject> extends
 
 /** The part of `define` for objects. */
 export interface DefineObjects {
+  /** Defines objects with labels, whose handle has `find` and `count`. The function `labels` gets the declared rows. */
+  objects<T extends DefinedObject, L extends Labels>(
+    name: string,
+    Class: new () => T,
+    options: ClassOptions & LabelOptions<L, Pick<T["store"], "get">>,
+  ): ObjectsDefinition<T, Labelled<L>>;
   /**
    * Defines objects, with the options of `objects()`. Each method that is not `async` is a transaction.
    *

@@ -48,6 +48,12 @@ export interface ObjectCounters {
   readonly hookErrors?: number;
   /** Number of times that `onAlarm` or `onIdle` has run for longer than the option `timeout`. */
   readonly slowHooks?: number;
+  /** Number of partitions of this node that it has yet to relabel. */
+  readonly unlabelledPartitions?: number;
+  /** Number of keys that this node has relabelled. */
+  readonly relabelled?: number;
+  /** Number of times that the function `labels` threw, or exceeded a limit. */
+  readonly labelErrors?: number;
   /** Number of times that an object could not pass on what it has published. Each is retried. */
   readonly publishErrors: number;
   /** Number of published items and durable calls that their targets do not take now. Later ones wait behind each. */
@@ -103,6 +109,9 @@ export function newCounts(): ObjectCounts {
     alarmErrors: 0,
     hookErrors: 0,
     slowHooks: 0,
+    unlabelledPartitions: 0,
+    relabelled: 0,
+    labelErrors: 0,
     publishErrors: 0,
     stuckItems: 0,
     droppedItems: 0,

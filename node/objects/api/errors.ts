@@ -95,3 +95,23 @@ export class LogError extends Error {
     this.reason = reason;
   }
 }
+
+/** Is thrown if a search for labels would be incomplete or slow. */
+export class SearchError extends Error {
+  static {
+    brand(this, "SearchError");
+  }
+
+  /**
+   * `incomplete`: the servers have not finished relabelling, so retry later or pass `partial: true`. `index`: the search
+   * needs the combined index that the message names.
+   */
+  readonly reason: "incomplete" | "index";
+
+  /** Creates the error. `message` is a sentence that names the feature. */
+  constructor(reason: SearchError["reason"], message: string) {
+    super(message);
+    this.name = "SearchError";
+    this.reason = reason;
+  }
+}

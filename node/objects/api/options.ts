@@ -1,4 +1,5 @@
 /** Checks the options of `objects()`, which jobs, sessions and other features pass on. */
+import { LABEL_OPTIONS, labelRulesOf } from "../labels/label_rules.ts";
 import type { OptionNames } from "../../behaviours/option_names.ts";
 import {
   checkStorage,
@@ -6,6 +7,7 @@ import {
   quoted,
   UNDEFINED_VOTERS,
 } from "../../common/options.ts";
+import type { LabelOptions } from "../labels/types.ts";
 import type { ClassOptions, ObjectsOptions } from "./types.ts";
 
 /** The names of the options that other features pass on to their objects. */
@@ -21,15 +23,19 @@ export const OBJECTS_OPTIONS: OptionNames<ObjectsOptions> = {
 };
 
 /** The names of all options of `objects()`. */
-export const CLASS_OPTIONS: OptionNames<ClassOptions> = {
+export const CLASS_OPTIONS: OptionNames<ClassOptions & LabelOptions> = {
   ...OBJECTS_OPTIONS,
+  ...LABEL_OPTIONS,
   doneOnReturn: true,
   maxMemory: true,
 };
 
 /** Checks all options of `objects()`, and throws like {@linkcode checkObjectsOptions}. */
-export function checkClassOptions(options: ClassOptions): void {
+export function checkClassOptions(
+  options: ClassOptions & Partial<LabelOptions>,
+): void {
   checkObjectsOptions(options);
+  labelRulesOf(options);
   const { doneOnReturn = false, maxMemory = Infinity } = options;
   if (typeof maxMemory !== "number" || !(maxMemory >= 1e6)) {
     throw new RangeError(

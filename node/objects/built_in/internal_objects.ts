@@ -1,11 +1,12 @@
 /** What the built-in features know of their objects, and applications do not. */
 import type { ServerMonitor } from "../client/server_monitor.ts";
 import type { KeyedObject } from "../api/keyed_object.ts";
+import type { Labelled } from "../labels/types.ts";
 import type { Objects } from "../api/types.ts";
 
 /** The result of the internal factories. */
 export interface InternalObjects<T extends KeyedObject<never>>
-  extends Objects<T> {
+  extends Objects<T>, Labelled {
   /** `null` unless this node has `callOnly`. */
   readonly servers: ServerMonitor | null;
   /** `true` while the objects cannot begin, as servers with an earlier version of the application lack them. */

@@ -34,6 +34,8 @@ import { traitsOf } from "../built_in/traits.ts";
 import { Uptime } from "../placement/uptime.ts";
 import { Encoder } from "../wire/encoded_values.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
+import type { HostAnswer, HostQuery } from "../wire/label_messages.ts";
+import { Relabeller, type RelabellerContext } from "./relabeller.ts";
 import { readName, SUSPECT } from "../wire/object_messages.ts";
 
 /** The numbers outside of tests. */
@@ -47,7 +49,7 @@ export const TIMES: HostTimes = {
 };
 
 /** What an {@linkcode ObjectHost} needs. */
-export interface ObjectHostContext {
+export interface ObjectHostContext extends RelabellerContext {
   readonly scope: Scope<ExchangeEvents>;
   readonly exchange: Exchange;
   readonly coordination: Coordination;
@@ -86,6 +88,7 @@ export interface ObjectHostContext {
 
 /** The objects that this node owns. */
 export class ObjectHost implements TableFollower {
+  readonly relabeller: Relabeller;
   readonly #context: ObjectHostContext;
   readonly #times: HostTimes;
   readonly #alarms: Alarms;
@@ -121,6 +124,7 @@ export class ObjectHost implements TableFollower {
       this.#times.maxAlarms,
       traitsOf(context.Class)?.lanes,
     );
+    this.relabeller = new Relabeller(context);
     this.#errors = new MethodErrors(scope);
     this.#outboxLog = new LogLimiter(scope.clock, 3, 60_000);
     this.#dropLog = new LogLimiter(scope.clock);
@@ -151,6 +155,7 @@ export class ObjectHost implements TableFollower {
     const { table, watches } = this.#context;
     const placement = this.#placement =
       await (this.#opening = this.#openPlacement());
+    if (this.#context.labels) await this.relabeller.open();
     const quorum = this.#quorumContext(placement);
     const uptime = this.#uptime = new Uptime(this.#context, placement);
     this.#ownership = new Ownership({
@@ -174,7 +179,9 @@ export class ObjectHost implements TableFollower {
         return own;
       },
       hasLongAlarms: traitsOf(this.#context.Class)?.lanes !== undefined,
+      mayAccept: (partition) => this.relabeller.mayAccept(partition),
       opened: () => {
+        this.relabeller.wake();
         this.#stranded?.opened();
         this.#context.onOpened();
       },
@@ -213,10 +220,17 @@ export class ObjectHost implements TableFollower {
     this.#placement?.follow(current);
     this.#ownership?.follow(current);
     this.#uptime?.check();
+    this.relabeller.wake();
   }
 
   amend(table: ObjectTable, before: ObjectTable | null): ObjectTable {
-    return this.#uptime?.amend(table, before) ?? table;
+    const marked = this.relabeller.amend(table, before);
+    return this.#uptime?.amend(marked, before) ?? marked;
+  }
+
+  /** Reads the index of labels on the disk of this host, if it has one. */
+  searchLabels(query: HostQuery): Promise<HostAnswer> | undefined {
+    return this.#placement?.searchLabels?.(query);
   }
 
   /** Notes that a member has turned out to be old, or is no longer. */
@@ -256,6 +270,7 @@ export class ObjectHost implements TableFollower {
       owned.filter((own) => isUnderReplicated(own, wanted)).length;
     counters.objects = owned.reduce((sum, { size }) => sum + size, 0);
     counters.stuckItems = owned.reduce((sum, { stuck }) => sum + stuck.size, 0);
+    counters.unlabelledPartitions = this.relabeller.unlabelled.length;
     counters.watchedKeys = watches.watchedKeys;
     counters.storageErrors = this.#placement?.storageErrors ?? 0;
   }
@@ -357,6 +372,9 @@ export class ObjectHost implements TableFollower {
       random,
       nameOf,
       memory: this.#context.memory,
+      labelling: this.#context.table.current?.freeze
+        ? undefined
+        : this.relabeller.labellingOf(partition),
       doneOnReturn: this.#context.doneOnReturn,
       logger: scope.logger,
       encoder: new Encoder(codec, scope.logger),

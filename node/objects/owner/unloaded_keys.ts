@@ -5,7 +5,7 @@ import { PAGE_BYTES } from "../cold/load.ts";
 import { endOf } from "../cold/rules.ts";
 import type { Quorum } from "../replication/quorum.ts";
 import { isAt, newestOf } from "../replication/replica_reads.ts";
-import { RESERVED } from "../built_in/reserved_rows.ts";
+import { LABELS, RESERVED } from "../built_in/reserved_rows.ts";
 import {
   type Answer,
   DATA,
@@ -74,7 +74,8 @@ export class UnloadedKey {
       [DATA + RESERVED, RESULT]
         .map((from) => this.#select({ from, to: endOf(from), ...limits })),
     );
-    return reserved && results ? [...reserved, ...results] : null;
+    const kept = reserved?.filter(([name]) => name !== DATA + LABELS);
+    return kept && results ? [...kept, ...results] : null;
   }
 
   async #select(selection: Selection): Promise<readonly Row[] | null> {

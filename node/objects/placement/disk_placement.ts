@@ -1,5 +1,14 @@
 /** Replicas on the disks of the hosts. A host with a replica of a partition owns it, unless those are stand-ins. */
 import { pause } from "@devts/routing/clock";
+import { MAX_NAME } from "../owner/store/key_store.ts";
+import { LABEL_ENTRIES } from "../wire/object_messages.ts";
+import {
+  type HostAnswer,
+  type HostQuery,
+  isHostQuery,
+  readJson,
+  writeJson,
+} from "../wire/label_messages.ts";
 import { LastingProblem } from "../../behaviours/lasting_problem.ts";
 import { majorityHas } from "../../common/majority.ts";
 import { copyCheckOf } from "../../coordination/copy_check.ts";
@@ -121,6 +130,10 @@ export class DiskPlacement implements Placement {
     this.#startEpoch = epochAt(scope.wallClock());
     this.#isRestored = context.acceptsLoss && disk.tableId !== "";
     serveReplica(exchange, disk.uid, disk);
+    exchange.on(LABEL_ENTRIES, async (reader) => {
+      const answer = await this.searchLabels(readJson(reader, isHostQuery));
+      return (to) => writeJson(to, answer);
+    });
   }
 
   /** Opens the disk. */
@@ -141,6 +154,16 @@ export class DiskPlacement implements Placement {
       onFailure: (error, verb) => scope.fault(error, `cannot ${verb} replicas`),
     });
     return new DiskPlacement(context, disk, table);
+  }
+
+  async searchLabels(query: HostQuery): Promise<HostAnswer> {
+    // The answer repeats its last position.
+    const room = this.#context.exchange.maxBody - 6 * MAX_NAME;
+    this.#disk.indexLabels();
+    return {
+      host: this.self,
+      page: await this.#disk.labels.search(query, room),
+    };
   }
 
   get storageErrors(): number {
@@ -243,7 +266,8 @@ export class DiskPlacement implements Placement {
     return false;
   }
 
-  follow({ id, hosts, removed, minEpoch = 0 }: ObjectTable): void {
+  follow({ id, hosts, removed, labels, minEpoch = 0 }: ObjectTable): void {
+    if (labels) this.#disk.indexLabels();
     if (minEpoch >= this.#startEpoch) this.#isRestored = false;
     if (removed?.includes(this.self)) this.#exclude(REMOVED, "warn");
     for (const host of this.#remotes.keys()) {

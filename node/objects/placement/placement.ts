@@ -10,6 +10,7 @@ import type { Whereabouts } from "../../coordination/snapshot_service.ts";
 import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
+import type { HostAnswer, HostQuery } from "../wire/label_messages.ts";
 import type { Replica, Term } from "../wire/replica.ts";
 import type { HostMonitor } from "./host_monitor.ts";
 import type { SharedTable } from "./shared_table.ts";
@@ -96,6 +97,9 @@ export interface Placement {
 
   /** Says why the keys of a partition must be whole in memory, as a clause that names the way out; otherwise `null`. */
   whyNotPartial(partition: number): string | null;
+
+  /** Reads the index of labels on the disk of this host. */
+  searchLabels?(query: HostQuery): Promise<HostAnswer>;
 
   /** Says where all keys are, for a snapshot. Without it, they are in the database. */
   whereabouts?(): Whereabouts;

@@ -29,6 +29,7 @@ import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { highestEpoch, withMinEpoch } from "./restore.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";
+import { withCheckedMarks } from "./table_labels.ts";
 
 /** Interval at which a node compares its table with another one, in ms, and the one while nothing changes. */
 const COMPARE = 2_000;
@@ -233,6 +234,7 @@ export class SharedTable {
         for (const one of this.#followers) {
           made = one.amend?.(made, old) ?? made;
         }
+        made = withCheckedMarks(made, old);
         return exchange.packer.pack(encodeTable(made, roomOf(made)));
       });
     } catch (error) {
@@ -251,7 +253,12 @@ export class SharedTable {
   #adopt(table: ObjectTable, isAgreed = false): void {
     const { current } = this;
     const isSame = current === null || table.id === current.id;
-    const isNewer = isSame ? table.number > this.number : isAgreed;
+    // A node of 0.6.0 passes on tables without their labels.
+    const addsLabels = table.number === this.number && table.labels &&
+      !current?.labels;
+    const isNewer = isSame
+      ? table.number > this.number || addsLabels
+      : isAgreed;
     const followers = this.#followers;
     if (!isNewer || followers.some((one) => one.accepts?.(table) === false)) {
       return;

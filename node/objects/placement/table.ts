@@ -5,6 +5,7 @@
  * A host is a node with the contents of its disk: `NODE#DISK`. A node with a new disk is another host.
  */
 import { hashText } from "../../common/hash.ts";
+import type { TableLabels } from "../labels/marks.ts";
 import type { Freeze } from "./freeze.ts";
 
 /** A partition: the keys of one part of all hashes. */
@@ -42,6 +43,8 @@ export interface ObjectTable {
   readonly freeze?: Freeze | undefined;
   /** Is missing after a change by 0.5.0. */
   readonly served?: Served | undefined;
+  /** Is missing while no partition is labelled: see `table_labels.ts`. */
+  readonly labels?: TableLabels | undefined;
 }
 
 /** The clock by which ids expire: see `uptime.ts`. All times are in ms since 1970. */

@@ -63,6 +63,7 @@ import {
   writtenPrefix,
 } from "./rows.ts";
 import { MAX_DATA } from "../owner/store/key_store.ts";
+import { INDEXED, IndexedTable } from "./indexed_table.ts";
 import { selectFrom } from "./select.ts";
 import { StagedChanges } from "./staged_changes.ts";
 
@@ -125,6 +126,8 @@ export class DiskReplica implements ComparableReplica {
   /** Number of the disk. A node with a new disk is another host. */
   readonly uid: number;
   readonly select: Replica["select"];
+  /** The index of labels, which has all changes that this host has acknowledged. */
+  readonly labels: IndexedTable;
   /** The id of the table that the replicas belong to; empty if there is none yet. */
   #tableId = "";
   /** See `original`. */
@@ -154,7 +157,8 @@ export class DiskReplica implements ComparableReplica {
   #inTurn = 0;
 
   private constructor(context: DiskReplicaContext, uid: number) {
-    this.#context = context;
+    this.labels = new IndexedTable(context.table, context);
+    this.#context = { ...context, table: this.labels };
     this.#isInMemory = context.table instanceof MemoryTable;
     this.uid = uid;
     this.#started = context.clock.now();
@@ -176,7 +180,7 @@ export class DiskReplica implements ComparableReplica {
     // A commit in memory is as cheap as a record of the journal.
     const table = context.table instanceof MemoryTable
       ? context.table
-      : await JournaledTable.open(context.table, context.clock);
+      : await JournaledTable.open(context.table, context.clock, [INDEXED]);
     const [identity = null] = await table.get([IDENTITY]);
     const reader = identity && new Reader(identity);
     const uid = reader?.u48() ?? 1 + Math.floor(random() * (2 ** 48 - 1));
@@ -230,6 +234,11 @@ export class DiskReplica implements ComparableReplica {
   async setOriginal(node: string): Promise<void> {
     this.#original = node;
     await this.#store([this.#identity()]);
+  }
+
+  /** Starts to build the index of labels, unless it is complete. */
+  indexLabels(): void {
+    this.labels.complete().catch((error) => this.#failedToRead(error));
   }
 
   /** Number of times that the disk has failed. */

@@ -9,6 +9,7 @@
  * - `a` PART `/` TIME `/` KEY: an alarm
  * - `c` PART: the version of the last comparison of all replicas
  * - `n` PART `/` KEY: a key that was written since then; the last version if it was deleted and forgotten
+ * - `l` … and `m`: the index of labels, see `indexed_table.ts`
  * - `j` …: the journal, see `storage/journal.ts`
  */
 import type { RandomAccessTable } from "../../storage/random_reads.ts";

@@ -43,6 +43,10 @@ export const FOLLOW = 43;
 export const UNFOLLOW = 44;
 export const PAGE = 45;
 export const COUNT_PAGES = 46;
+/** Asks a host for entries of its index of labels. Layout: `label_messages.ts`. */
+export const LABEL_ENTRIES = 47;
+/** Names a key. Its owner answers with the bytes of its row of labels, or `null`. */
+export const LABEL_ROW = 48;
 /** Asks the gateway of a node for events that a client has missed. Question and answer are text: see `devts/gateway`. */
 export const RESUME = 50;
 
@@ -63,6 +67,8 @@ export const FROM_GUESTS: ReadonlySet<number> = new Set(
     FOLLOW,
     UNFOLLOW,
     COUNT_PAGES,
+    LABEL_ENTRIES,
+    LABEL_ROW,
   ],
 );
 export const TO_GUESTS: ReadonlySet<number> = new Set([

@@ -3,16 +3,20 @@
  *
  * ```text
  * table      version u8 = 1 · id · number u48 · copies u8 · names u16 and strings · hosts u16 ·
- *            partitions u16 · partition … · [1 u8 · minEpoch u48 · leaving · removed · [freeze · [served]]]
+ *            partitions u16 · partition … · [1 u8 · minEpoch u48 · leaving · removed · [freeze · [served · [labels]]]]
  * partition  owner · epoch · last · copies · next
  * copies     length u8 · host …
  * leaving    length u16 · name …, and so is removed
  * freeze     position of the stage, from 1 on, u8 · id; or 0 u8
- * served     1 u8 · at u48 · expired u48 · until u48
+ * served     1 u8 · at u48 · expired u48 · until u48; or 0 u8
+ * labels     1 u8 · changed u48 · names and marks, as `leaving` · for each partition: mark, from 1 on · last
  * ```
  *
  * A host is the position of its name, from 1 on, or 0 for nobody. The first names are those of the
  * hosts in the table. Released nodes ignore the last part, and drop it when they change the table.
+ *
+ * A node of 0.6.0 could accept a handoff without changing the table, and so would leave a mark that is no longer true.
+ * So an owned partition with a mark has its `last` only in `labels`, and such a node has to claim it.
  */
 import type { Freeze } from "../placement/freeze.ts";
 import type { ObjectTable, PartitionEntry } from "../placement/table.ts";
@@ -67,34 +71,47 @@ export function writeTable(writer: Writer, table: ObjectTable): void {
     writer.u8(hosts.length);
     for (const host of hosts) writer.number(numbers.get(host) ?? 0);
   };
-  writer.u16(names.length);
-  for (const name of names) writer.text(name);
+  writeNames(writer, names);
   writer.u16(hosts.length);
   writer.u16(partitions.length);
-  for (const { owner, epoch, copies, next, last } of partitions) {
+  for (
+    const [n, { owner, epoch, copies, next, last }] of partitions.entries()
+  ) {
+    const isHidden = owner !== "" && typeof table.labels?.marks[n] === "string";
     writer.number(numbers.get(owner) ?? 0);
     writer.number(epoch);
-    writer.number(numbers.get(last) ?? 0);
+    writer.number(isHidden ? 0 : numbers.get(last) ?? 0);
     writeHosts(copies);
     writeHosts(next ?? []);
   }
-  const { minEpoch = 0, removed = [], freeze, served } = table;
+  const { minEpoch = 0, removed = [], freeze, served, labels } = table;
   const leaving = table.leaving?.filter((host) => hosts.includes(host)) ?? [];
-  if (minEpoch + leaving.length + removed.length === 0 && !freeze && !served) {
-    return;
-  }
+  const hasMore = freeze || served || labels;
+  if (minEpoch + leaving.length + removed.length === 0 && !hasMore) return;
   writer.u8(1);
   writer.u48(minEpoch);
-  for (const list of [leaving, removed]) {
-    writer.u16(list.length);
-    for (const name of list) writer.text(name);
-  }
-  if (freeze || served) writeFreeze(writer, freeze);
-  if (!served) return;
-  writer.u8(1);
-  for (const time of [served.at, served.expired, served.until]) {
+  writeNames(writer, leaving);
+  writeNames(writer, removed);
+  if (hasMore) writeFreeze(writer, freeze);
+  if (served || labels) writer.u8(served ? 1 : 0);
+  for (const time of served ? [served.at, served.expired, served.until] : []) {
     writer.u48(Math.max(0, Math.floor(time)));
   }
+  if (!labels) return;
+  const marks = [...new Set(labels.marks)].filter((mark) => mark !== null);
+  writer.u8(1);
+  writer.u48(labels.changed);
+  writeNames(writer, labels.names);
+  writeNames(writer, marks);
+  for (const [n, { last }] of partitions.entries()) {
+    writer.number(1 + marks.findIndex((mark) => mark === labels.marks[n]));
+    writer.number(numbers.get(last) ?? 0);
+  }
+}
+
+function writeNames(writer: Writer, names: readonly string[]): void {
+  writer.u16(names.length);
+  for (const name of names) writer.text(name);
 }
 
 /** Writes a freeze, or that there is none. */
@@ -160,5 +177,14 @@ export function readTable(reader: Reader): ObjectTable {
     expired: reader.u48(),
     until: reader.u48(),
   };
-  return { ...whole, ...freeze && { freeze }, ...served && { served } };
+  const plain = { ...whole, ...freeze && { freeze }, ...served && { served } };
+  if (reader.done || reader.u8() === 0) return plain;
+  const labels = { changed: reader.u48(), names: readNames() };
+  const known = readNames();
+  const marks: (string | null)[] = [];
+  for (const [n, entry] of partitions.entries()) {
+    marks.push(known[reader.number() - 1] ?? null);
+    partitions[n] = { ...entry, last: nameOf() };
+  }
+  return { ...plain, labels: { ...labels, marks } };
 }

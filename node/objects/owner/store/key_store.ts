@@ -12,7 +12,7 @@ import type { Logger } from "../../../types.ts";
 import type { ColdRows } from "../../cold/cold_rows.ts";
 import { DATA, type Row, type RowChanges } from "../../wire/replica.ts";
 import type { DefinedRules, RowFormat } from "../../built_in/defined_rules.ts";
-import { MAX_DATA, RESERVED } from "../../built_in/reserved_rows.ts";
+import { LABELS, MAX_DATA, RESERVED } from "../../built_in/reserved_rows.ts";
 import type { Sendable } from "../../api/sendable.ts";
 import type { WriteNumbers } from "../../replication/write_numbers.ts";
 import type { RowReads } from "./row_reads.ts";
@@ -212,6 +212,26 @@ export class KeyStore implements Store {
     if (this.undo.isOpen) this.#remember(name);
     this.restore(name, bytes);
     this.#changes.set(name, bytes);
+  }
+
+  /** Sets or deletes the row of labels. The caller writes the next version at once. */
+  setLabels(bytes: Uint8Array | null): void {
+    if (bytes) this.restore(LABELS, bytes);
+    else this.#remove(LABELS);
+    this.#changes.set(LABELS, bytes);
+  }
+
+  /** The part of `size` that labels take. It counts toward no limit. */
+  get labelBytes(): number {
+    const row = this.#rows.get(LABELS);
+    return row ? sizeOf(LABELS, row.bytes) : 0;
+  }
+
+  /** `true` if there is a row that is not reserved. */
+  get hasOwnRows(): boolean {
+    // A log can have a million reserved rows, which the index of names skips.
+    if (this.cold) return this.names("", { first: 1 }).length > 0;
+    return this.#rows.keys().some((name) => !name.startsWith(RESERVED));
   }
 
   /** Marks an error as a refusal, which undoes its method, and returns it. */
@@ -419,6 +439,7 @@ export class KeyStore implements Store {
     const freed = before ? sizeOf(name, before.bytes) : 0;
     const growth = sizeOf(name, bytes) - freed;
     if (growth <= 0 || this.size + growth <= MAX_DATA) return;
+    if (this.size - this.labelBytes + growth <= MAX_DATA) return;
     // Built-in classes limit the rows that they keep in memory.
     const fits = !this.#object.log || this.#held + growth <= MAX_DATA;
     if (this.cold?.isPartial && fits) return;

@@ -1,0 +1,281 @@
+/** Labels behave the same in memory, on SQLite and on PostgreSQL. */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { memoryStorage, type Storage } from "@devts/devts/storage";
+import { sqlite } from "@devts/devts/storage/sqlite";
+import {
+  KeyedObject,
+  type Labelled,
+  type LabelOptions,
+  type Labels,
+  objects,
+  type Where,
+} from "@devts/node/objects";
+import { LabelClient } from "@devts/node/objects/internal";
+import { eventually, Log } from "../../node/tests/_support.ts";
+import { TestDatabase } from "./_database.ts";
+import { postgres } from "./mod.ts";
+
+class Order extends KeyedObject {
+  /** Stores JSON, which keeps lone surrogates. */
+  put(json: string): void {
+    this.store.set("order", json);
+  }
+  refused(json: string): void {
+    this.put(json);
+    this.store.set<unknown>("other", undefined);
+  }
+  names(): string[] {
+    return this.store.entries().map(([name]) => name);
+  }
+  erase(): void {
+    this.store.clear();
+  }
+}
+
+const OPTIONS: LabelOptions = {
+  labels: (store): Labels =>
+    JSON.parse(store.get<string>("order") ?? '{"state":"new"}'),
+  indexes: [["state", "seller"]],
+};
+const TEXTS = [
+  "",
+  "a",
+  "a\0",
+  "a\uFFFD",
+  "a\uD800",
+  "a\x01",
+  'a"]x/',
+  "'; --",
+  "%",
+  "\\u0000",
+  "=,",
+  "😀".repeat(128),
+];
+
+async function keysOf(
+  orders: Labelled,
+  where: Where,
+  limit = 4,
+): Promise<string[]> {
+  const keys: string[] = [];
+  for (let after: string | null = ""; after !== null;) {
+    const page: Awaited<ReturnType<Labelled["find"]>> = await orders.find(
+      where,
+      { limit, after },
+    );
+    assert(page.items.length === limit || page.next === null);
+    keys.push(...page.items.map(({ key }) => key));
+    after = page.next;
+  }
+  assertEquals(await orders.count(where), keys.length);
+  return keys;
+}
+
+async function suite(
+  test: Deno.TestContext,
+  storage: () => Storage,
+): Promise<void> {
+  const listen = "tcp://127.0.0.1:0";
+  {
+    await using node = createNode({
+      cluster: "shop",
+      storage: storage(),
+      logLevel: "none",
+    });
+    const plain = node.use("orders", objects(Order));
+    await node.start({ listen });
+    await plain.get("old").put('{"state":"old"}');
+  }
+  const logger = new Log();
+  await using node = createNode({
+    cluster: "shop",
+    storage: storage(),
+    logger,
+  });
+  const orders = node.use("orders", objects(Order, OPTIONS));
+  await node.start({ listen });
+  const put = (key: string, labels: object): Promise<void> =>
+    orders.get(key).put(JSON.stringify(labels));
+
+  await test.step("stored objects get their labels", async () => {
+    await eventually(async () =>
+      !(await orders.find({ state: "old" }, { partial: true })).isPartial
+    );
+    assertEquals(await keysOf(orders, { state: "old" }), ["old"]);
+    assertEquals(await orders.get("old").names(), ["order"]);
+  });
+  await test.step("pages come newest first, with and without a combined index", async () => {
+    const all = Array.from(
+      { length: 120 },
+      (_, n) => ({
+        seller: n % 3,
+        state: n % 2 ? "open" : "paid",
+        rare: n % 17 === 0,
+        $time: 1_000 - n,
+      }),
+    );
+    await Promise.all(all.map((labels, n) => put(`o${n}`, labels)));
+    for (
+      const where of [
+        { seller: 1 },
+        { seller: 1, state: "open" },
+        { rare: true, state: "paid" },
+        { rare: false, seller: 2, state: "paid" },
+        { seller: 9, rare: true },
+      ]
+    ) {
+      const expected = all.flatMap((labels, n) =>
+        Object.entries(where).every(([name, value]) =>
+            Reflect.get(labels, name) === value
+          )
+          ? [`o${n}`]
+          : []
+      );
+      assertEquals(await keysOf(orders, where), expected);
+    }
+    assertEquals(await orders.count({ seller: "1" }, { max: 7 }), 7);
+  });
+  await test.step("labels follow changes, undo and erasure, and a cursor survives them", async () => {
+    const { next: after } = await orders.find({ seller: 0 }, { limit: 1 });
+    await orders.get("o0").erase();
+    await put("o3", { seller: 5 });
+    await assertRejects(() => orders.get("o6").refused('{"seller":5}'));
+    const { items } = await orders.find({ seller: 0 }, { limit: 1, after });
+    assertEquals(items, [{
+      key: "o6",
+      labels: { rare: false, seller: 0, state: "paid" },
+      time: 994,
+    }]);
+    assertEquals(await keysOf(orders, { seller: 5 }), ["o3"]);
+    assertEquals(await orders.count({ state: "new" }), 0);
+    assertEquals(await Array.fromAsync(orders.keys({ prefix: "o0" })), []);
+  });
+  await test.step("any text is a value of its own", async () => {
+    await Promise.all(
+      TEXTS.map((text, n) => put(`t\0é${n}`, { text, kind: "text", $time: 5 })),
+    );
+    for (const [n, text] of TEXTS.entries()) {
+      const { items } = await orders.find({ text });
+      assertEquals(items.map(({ key, labels }) => [key, labels.text]), [[
+        `t\0é${n}`,
+        text,
+      ]]);
+    }
+    assertEquals(
+      new Set(await keysOf(orders, { kind: "text" })).size,
+      TEXTS.length,
+    );
+  });
+  await test.step("an invalid label fails no write, and hides no other label", async () => {
+    await put("long", { seller: 7, text: "x".repeat(257) });
+    await orders.get("thrown").put("no JSON");
+    await put(
+      "many",
+      Object.fromEntries(Array.from({ length: 17 }, (_, n) => [`l${n}`, n])),
+    );
+    assertEquals((await keysOf(orders, { $error: true })).sort(), [
+      "long",
+      "many",
+      "thrown",
+    ]);
+    assertEquals(await keysOf(orders, { seller: 7 }), ["long"]);
+    assertEquals(orders.counters.labelErrors, 3);
+    assert(
+      logger.of("warn").some((line) =>
+        line.includes('cannot label Order "long"')
+      ),
+    );
+  });
+  await test.step("malformed searches are refused", async () => {
+    for (
+      const where of [{}, { seller: 1, state: undefined }, { seller: NaN }, {
+        "a=": 1,
+      }, { text: "x".repeat(257) }]
+    ) {
+      await assertRejects(
+        () => orders.find(where as Where),
+        TypeError,
+        'Cannot search "orders"',
+      );
+    }
+    for (const after of ["%", "abcd"]) {
+      await assertRejects(
+        () => orders.find({ seller: 1 }, { after }),
+        TypeError,
+        "next",
+      );
+    }
+    await assertRejects(
+      () => orders.find({ seller: 1 }, { limit: 1_001 }),
+      RangeError,
+    );
+  });
+  await test.step("tools search by the name of a feature", async () => {
+    await put("x", { buyer: "ada", $time: 2 });
+    await put("y", { buyer2: "ada", seller: "ada", $time: 3 });
+    const client = await LabelClient.of(node);
+    await eventually(async () =>
+      (await client.features())[0]?.names.includes("buyer") === true
+    );
+    const [feature] = await client.features();
+    assert(feature);
+    assertEquals(feature.labelled, feature.partitions);
+    assertEquals(
+      (await client.withValue(feature, "ada")).items.map(({ key }) => key),
+      ["y", "x"],
+    );
+    assertEquals<unknown>(
+      (await client.find(feature, { buyer: "ada" })).items,
+      [
+        await client.labelsOf(feature, "x"),
+      ],
+    );
+    assertEquals(await client.labelsOf(feature, "nobody"), null);
+    const unset: Record<string, unknown> = { seller: 1, buyer: undefined };
+    await assertRejects(
+      () => client.count(feature, unset as Where),
+      TypeError,
+      "buyer",
+    );
+  });
+}
+
+Deno.test("labels in memory", async (test) => {
+  const storage = memoryStorage();
+  await suite(test, () => storage);
+});
+
+Deno.test("labels on SQLite", async (test) => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  await suite(test, () => sqlite(`${folder}/shop.db`));
+});
+
+Deno.test("labels on PostgreSQL", async (test) => {
+  await using database = await TestDatabase.start();
+  await suite(test, () => postgres(database.source));
+  assertEquals(
+    await database.sql(
+      `select * from devts.labels where labels @> '{"buyer":"ada"}'`,
+    ),
+    [{
+      cluster: "shop",
+      name: "orders",
+      key: "x",
+      time: new Date(2),
+      labels: { buyer: "ada" },
+    }],
+  );
+  assertEquals(
+    await database.sql(`select "row" from devts.objects where key = 'x'`),
+    [{ row: "order" }],
+  );
+  assertEquals(
+    await database.sql("select from devts.label_entries where key = 'o0'"),
+    [],
+  );
+});

@@ -1,0 +1,405 @@
+/** Finds keys by their labels, in the same way on each storage. */
+import { pause } from "@devts/routing/clock";
+import { describeFreeze } from "../placement/freeze.ts";
+import {
+  checkOptionNames,
+  type OptionNames,
+} from "../../behaviours/option_names.ts";
+import type { Scope } from "../../behaviours/scope.ts";
+import { isRecord } from "../../wire/parts.ts";
+import { warnOnce } from "../../common/warnings.ts";
+import { reasonOf } from "../../errors.ts";
+import { ObjectError, SearchError, TimeoutError } from "../api/errors.ts";
+import { cursorOf, positionOf } from "../labels/cursors.ts";
+import type {
+  LabelEntry,
+  LabelIndex,
+  LabelMatches,
+} from "../labels/label_index.ts";
+import { ALL_LABELS, MAX_NAMES } from "../labels/marks.ts";
+import {
+  isLabelValue,
+  isLabelValues,
+  type LabelValues,
+  MAX_LABELS,
+  termOf,
+  termValues,
+  whyNoLabel,
+} from "../labels/row.ts";
+import type { LabelRules } from "../labels/label_rules.ts";
+import type {
+  CountOptions,
+  FindOptions,
+  Found,
+  FoundPage,
+  Labelled,
+  LabelValue,
+  Where,
+} from "../labels/types.ts";
+import { isKey } from "../owner/store/key_store.ts";
+import type { ExchangeEvents } from "../peers/exchange.ts";
+import type { SharedTable } from "../placement/shared_table.ts";
+import type { ObjectTable } from "../placement/table.ts";
+import { uncovered } from "../placement/table_labels.ts";
+import { NO_SERVER } from "./call_errors.ts";
+import type { LabelRows } from "./label_rows.ts";
+
+/** Maximum number of results of a page. */
+const MAX_PAGE = 1_000;
+/** Maximum number of entries of one step: if it intersects terms, and if it counts a single one. */
+const MAX_INTERSECTED = 2_000;
+const MAX_COUNTED = 50_000;
+/** Number of keys that a search may skip before it warns, and before it rejects. Each match allows some more. */
+const SKIPPED = { warning: 2_000, max: 20_000, perMatch: 10 };
+/** Time for which searches wait when a relabelling starts, in ms. That of a small feature is over by then. */
+const PATIENCE = 5_000;
+/** Pause before a retry, in ms. */
+const RETRY = 50;
+
+const FIND_OPTIONS: OptionNames<FindOptions> = {
+  limit: true,
+  after: true,
+  partial: true,
+  signal: true,
+};
+const COUNT_OPTIONS: OptionNames<CountOptions> = {
+  max: true,
+  partial: true,
+  signal: true,
+};
+
+export interface FinderContext {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly table: SharedTable;
+  readonly labels: LabelRules;
+  readonly labelIndex: LabelIndex;
+  readonly labelRows: LabelRows;
+  /** Time limit of a search, in ms. */
+  readonly timeout: number;
+  readonly relabeller: { readonly isChecking: boolean } | undefined;
+}
+
+/** The state of one call. */
+interface Search {
+  /** The labels that must be complete. */
+  readonly names: readonly string[];
+  readonly options: CountOptions;
+  readonly deadline: number;
+  isPartial: boolean;
+}
+
+/** The searches of one feature on one node. */
+export class Finder implements Labelled {
+  /** The name of the feature for users. */
+  readonly name: string;
+  readonly #context: FinderContext;
+  /** The start of each error. */
+  readonly #what: string;
+  /** When a search first met the current relabelling, in ms. */
+  #incompleteSince: number | null = null;
+
+  constructor(context: FinderContext) {
+    this.#context = context;
+    this.name = context.labels.name ?? context.scope.name;
+    this.#what = `Cannot search "${this.name}"`;
+  }
+
+  async find(where: Where, options: FindOptions = {}): Promise<FoundPage> {
+    const limit = this.#limitOf(options);
+    const labels = this.#checked(where);
+    const after = positionOf(options.after ?? "");
+    if (
+      after === null || after && !this.#context.labelIndex.position.test(after)
+    ) {
+      throw new TypeError(
+        `${this.#what}: after must be the \`next\` of a page`,
+      );
+    }
+    const search = this.#begin([...Object.keys(labels), "$time"], options);
+    // One further match shows whether there is a next page.
+    const { entries } = await this.#collect(
+      search,
+      labels,
+      after,
+      limit + 1,
+      true,
+    );
+    const last = entries.length > limit ? entries[limit - 1] : undefined;
+    return {
+      items: entries.slice(0, limit).map((entry) => this.#found(entry)),
+      next: last ? cursorOf(last.position) : null,
+      isPartial: search.isPartial,
+    };
+  }
+
+  async count(where: Where, options: CountOptions = {}): Promise<number> {
+    checkOptionNames(this.#what, options, COUNT_OPTIONS);
+    const { max = Infinity } = options;
+    if (max !== Infinity && !(Number.isInteger(max) && max > 0)) {
+      throw new RangeError(`${this.#what}: max must be a positive integer`);
+    }
+    const labels = this.#checked(where);
+    const search = this.#begin([...Object.keys(labels), "$time"], options);
+    const { count } = await this.#collect(search, labels, "", max, false);
+    return Math.min(count, max);
+  }
+
+  /** Returns the newest keys that have a value in any label. There is no next page. */
+  async withValue(
+    value: LabelValue,
+    options: Omit<FindOptions, "after"> = {},
+  ): Promise<FoundPage> {
+    const limit = this.#limitOf(options);
+    const search = this.#begin(ALL_LABELS, options);
+    const names = isLabelValue(value)
+      ? await this.#step(
+        search,
+        () =>
+          this.#context.labelIndex.namesOf(
+            termValues([value]),
+            search.isPartial,
+          ),
+      )
+      : [];
+    if (names.length > MAX_NAMES) {
+      throw new RangeError(
+        `${this.#what}: more than ${MAX_NAMES} labels have this value; name one of them`,
+      );
+    }
+    const found = new Map<string, Found>();
+    for (const name of names) {
+      const { entries } = await this.#collect(
+        search,
+        { [name]: value },
+        "",
+        limit,
+        true,
+      );
+      for (const entry of entries) found.set(entry.key, this.#found(entry));
+    }
+    const items = [...found.values()].sort((a, b) => b.time - a.time).slice(
+      0,
+      limit,
+    );
+    return { items, next: null, isPartial: search.isPartial };
+  }
+
+  /** Returns the labels of a key, from its owner; `null` if it has none. */
+  async labelsOf(id: string): Promise<Found | null> {
+    const key = this.#context.labels.prefix + id;
+    if (!isKey(key)) return null;
+    const row = await this.#step(
+      this.#begin([], { partial: true }),
+      () => this.#context.labelRows.read(key),
+    );
+    return row && this.#found({ key, row });
+  }
+
+  #limitOf(options: FindOptions): number {
+    checkOptionNames(this.#what, options, FIND_OPTIONS);
+    const { limit = 50 } = options;
+    if (Number.isInteger(limit) && limit >= 1 && limit <= MAX_PAGE) {
+      return limit;
+    }
+    throw new RangeError(`${this.#what}: limit must be 1 to ${MAX_PAGE}`);
+  }
+
+  /** Refuses `undefined` too: without that label, a search would return the keys of all tenants. */
+  #checked(where: unknown): LabelValues {
+    const all = isRecord(where) ? Object.entries(where) : [];
+    for (const [name, value] of all) {
+      const why = name === "$error" && value === true
+        ? null
+        : whyNoLabel(name, value);
+      if (why) throw new TypeError(`${this.#what}: ${why}`);
+    }
+    if (isLabelValues(where) && all.length > 0 && all.length <= MAX_LABELS) {
+      return { ...where };
+    }
+    throw new TypeError(
+      `${this.#what}: pass an object with 1 to ${MAX_LABELS} labels`,
+    );
+  }
+
+  #begin(names: readonly string[], options: CountOptions): Search {
+    const { scope, timeout } = this.#context;
+    if (typeof (options.partial ?? false) !== "boolean") {
+      throw new TypeError(`${this.#what}: partial must be true or false`);
+    }
+    return {
+      names,
+      options,
+      deadline: scope.clock.now() + timeout,
+      isPartial: false,
+    };
+  }
+
+  #found({ key, row: { labels, time } }: Omit<LabelEntry, "position">): Found {
+    return { key: key.slice(this.#context.labels.prefix.length), labels, time };
+  }
+
+  /** Reads the index step by step, until it has `wanted` matches or all of them. */
+  async #collect(
+    search: Search,
+    labels: LabelValues,
+    start: string,
+    wanted: number,
+    hasRows: boolean,
+  ): Promise<Omit<LabelMatches, "end">> {
+    const entries: LabelEntry[] = [];
+    let [count, skipped, stride] = [0, 0, wanted];
+    for (let after = start;; stride *= 4) {
+      const left = wanted - count;
+      const page = await this.#step(search, async (table) => {
+        const terms = this.#termsOf(labels, table);
+        const isSingle = terms.length === 1;
+        const size = isSingle
+          ? Math.min(hasRows ? stride : left, MAX_COUNTED)
+          : Math.min(stride, MAX_INTERSECTED);
+        const rows = hasRows ? Math.min(stride, MAX_PAGE + 1) : 0;
+        const matches = await this.#context.labelIndex.read({
+          terms,
+          after,
+          size,
+          rows,
+        }, search.isPartial);
+        return { ...matches, skipped: isSingle ? 0 : size - matches.count };
+      });
+      if (hasRows) entries.push(...page.entries);
+      count += page.count;
+      if (count >= wanted || page.end === null) return { count, entries };
+      skipped += page.skipped;
+      this.#checkWork(labels, skipped - SKIPPED.perMatch * count);
+      after = page.end;
+    }
+  }
+
+  /** Returns few terms that cover some labels. It uses a combined index only once all keys are in it. */
+  #termsOf(labels: LabelValues, table: ObjectTable): string[] {
+    const { indexes, mark } = this.#context.labels;
+    const left = new Set(Object.keys(labels));
+    const usable = indexes
+      .filter((names) => names.every((name) => left.has(name)))
+      .filter((names) => uncovered(table, mark, [names.join()]) === 0)
+      .sort((a, b) => b.length - a.length);
+    const terms: string[] = [];
+    for (const names of [...usable, ...Array.from(left, (name) => [name])]) {
+      if (names.some((name) => left.has(name))) {
+        terms.push(termOf(names, labels));
+      }
+      for (const name of names) left.delete(name);
+    }
+    return terms;
+  }
+
+  #checkWork(labels: LabelValues, skipped: number): void {
+    if (skipped <= SKIPPED.warning) return;
+    const names = Object.keys(labels).sort();
+    const isDeclared = this.#context.labels.indexes.some((index) =>
+      index.join() === names.join()
+    );
+    const advice = isDeclared
+      ? "their index is still being built"
+      : `add ${JSON.stringify(names)} to the option \`indexes\``;
+    const why = `keys that have only some of its labels; ${advice}`;
+    warnOnce(
+      this.#context.scope,
+      advice,
+      `a search has skipped more than ${SKIPPED.warning} ${why}. Searches reject at ${SKIPPED.max}`,
+    );
+    if (skipped <= SKIPPED.max) return;
+    throw new SearchError(
+      "index",
+      `${this.#what}: the search has skipped more than ${SKIPPED.max} ${why}`,
+    );
+  }
+
+  /** Retries a read until it is known to be complete, or the search accepts that it is not. */
+  async #step<T>(
+    search: Search,
+    read: (table: ObjectTable) => Promise<T>,
+  ): Promise<T> {
+    const { clock, signal } = this.#context.scope;
+    for (let why = "it has too many matches; pass `max`";;) {
+      search.options.signal?.throwIfAborted();
+      if (signal.aborted) {
+        throw new ObjectError("closed", `${this.#what}: it is closed`);
+      }
+      if (clock.now() > search.deadline) {
+        throw new TimeoutError(`${this.#what} in time: ${why}`);
+      }
+      try {
+        const result = await this.#attempt(search, read);
+        if (result) return result.value;
+        why = "its labels or replicas keep changing";
+      } catch (error) {
+        why = reasonOf(error);
+        if (error instanceof SearchError && search.options.partial) {
+          search.isPartial = true;
+          continue;
+        }
+        if (error instanceof SearchError) this.#checkPatience(search, why);
+        await pause(clock, RETRY, signal);
+      }
+    }
+  }
+
+  #checkPatience({ deadline }: Search, why: string): void {
+    const now = this.#context.scope.clock.now();
+    this.#incompleteSince ??= now;
+    if (now + RETRY < Math.min(this.#incompleteSince + PATIENCE, deadline)) {
+      return;
+    }
+    throw new SearchError(
+      "incomplete",
+      `${this.#what}: results could be missing, as ${why}. Retry later, or pass \`partial: true\``,
+    );
+  }
+
+  /** Resolves to `null` if the marks or the replicas have changed since the table that this node knew. */
+  async #attempt<T>(
+    search: Search,
+    read: (table: ObjectTable) => Promise<T>,
+  ): Promise<{ readonly value: T } | null> {
+    const { labels: { mark }, relabeller, table } = this.#context;
+    const before = table.current?.partitions.length
+      ? table.current
+      : await table.read();
+    if (!before?.partitions.length) throw new Error(NO_SERVER);
+    if (search.isPartial) return { value: await read(before) };
+    if (relabeller?.isChecking) {
+      throw new Error("this server is checking the stored labels");
+    }
+    const missing = uncovered(before, mark, search.names);
+    const [result] = await Promise.allSettled(
+      missing === 0 ? [read(before)] : [],
+    );
+    const after = await table.read();
+    if (result?.status === "rejected") throw result.reason;
+    if (!after) throw new Error("its database or its voters do not answer");
+    if (after.number < before.number && after.id === before.id) {
+      throw new Error("its table has lost changes");
+    }
+    const isSame = after.id === before.id &&
+      after.labels?.changed === before.labels?.changed &&
+      uncovered(after, mark, search.names) === missing;
+    if (!isSame) return null;
+    if (!result) {
+      throw new SearchError("incomplete", whyIncomplete(after, missing));
+    }
+    if (uncovered(after, mark, ALL_LABELS) === 0) this.#incompleteSince = null;
+    return result;
+  }
+}
+
+function whyIncomplete(
+  { partitions: { length }, freeze }: ObjectTable,
+  missing: number,
+): string {
+  const progress = `only ${
+    length - missing
+  } of ${length} partitions have these labels yet`;
+  return freeze
+    ? `${progress}, and ${describeFreeze(freeze)}`
+    : `${progress}. The servers relabel the others once all have the same \`labels\` and \`labelVersions\` as this node`;
+}

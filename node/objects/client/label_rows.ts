@@ -1,0 +1,64 @@
+/** Reads the committed labels of one key from its owner. No method runs. */
+import { LABELS } from "../built_in/reserved_rows.ts";
+import { decodeRow, type LabelRow } from "../labels/row.ts";
+import { isKey } from "../owner/store/key_store.ts";
+import { nodeOf, partitionOf } from "../placement/table.ts";
+import { nullIfUnavailable, OutageError } from "../replication/quorum.ts";
+import { LABEL_ROW, readName, writeName } from "../wire/object_messages.ts";
+import type { KeyListsContext } from "./key_lists.ts";
+
+/** Time in which an owner must answer, in ms. */
+const TIMEOUT = 5_000;
+
+type Context = Pick<
+  KeyListsContext,
+  "scope" | "exchange" | "table" | "owned" | "owners"
+>;
+
+/** Asks owners for rows of labels, and answers other nodes. */
+export class LabelRows {
+  readonly #context: Context;
+
+  constructor(context: Context) {
+    this.#context = context;
+    context.exchange.on(LABEL_ROW, async (reader) => {
+      const key = readName(reader);
+      const own = isKey(key) ? await this.#own(key) : null;
+      return own && ((to) => to.bytesOrNull(own.bytes));
+    });
+  }
+
+  /** Resolves to `null` if the key has no labels. Rejects if its owner does not answer. */
+  async read(key: string): Promise<LabelRow | null> {
+    const { scope, table, owners } = this.#context;
+    const partition = this.#partitionOf(key);
+    if (
+      nodeOf(table.current?.partitions[partition]?.owner ?? "") === scope.id
+    ) {
+      const own = await this.#own(key);
+      if (own) return decodeRow(own.bytes);
+    } else {
+      const answer = await owners.ask(
+        partition,
+        LABEL_ROW,
+        (to) => writeName(to, key),
+        TIMEOUT,
+      );
+      if (answer) return decodeRow(answer.bytesOrNull());
+    }
+    throw new OutageError();
+  }
+
+  async #own(key: string): Promise<{ bytes: Uint8Array | null } | null> {
+    return await this.#context.owned.get(this.#partitionOf(key))
+      ?.access(key, ({ store }) => ({ bytes: store.bytesOf(LABELS) }))
+      .catch(nullIfUnavailable) ?? null;
+  }
+
+  #partitionOf(key: string): number {
+    return partitionOf(
+      key,
+      this.#context.table.current?.partitions.length || 1,
+    );
+  }
+}

@@ -1,0 +1,353 @@
+/** Keeps the marks of this host's partitions true, and relabels those whose mark is not its own: see `../labels/README.md`. */
+import { pause } from "@devts/routing/clock";
+import type { Scope } from "../../behaviours/scope.ts";
+import { Sleep } from "../../common/sleep.ts";
+import { warnEvery } from "../../common/warnings.ts";
+import { reasonOf } from "../../errors.ts";
+import type { ObjectCounts } from "../api/counters.ts";
+import type { LabelIndex } from "../labels/label_index.ts";
+import {
+  covers,
+  type Mark,
+  markUnder,
+  MAX_NAMES,
+  withMixed,
+} from "../labels/marks.ts";
+import type { LabelRules } from "../labels/label_rules.ts";
+import type { Labelling } from "../owner/labeller.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
+import type { ExchangeEvents } from "../peers/exchange.ts";
+import type { SharedTable } from "../placement/shared_table.ts";
+import { nodeOf, type ObjectTable } from "../placement/table.ts";
+import { markAt, withMarks } from "../placement/table_labels.ts";
+import { MovedError, OutageError } from "../replication/quorum.ts";
+import type { KeyHead } from "../wire/replica.ts";
+
+/** Maximum number of keys that a host relabels in a second. */
+const RATE = 2_000;
+/** Number of partitions that are scanned at the same time. */
+const PARTITIONS = 8;
+/** A batch of a scan ends at this number of keys or of bytes. */
+const BATCH = { keys: 32, size: 1_048_576 };
+/** Number of keys that a host checks when it gets partitions, the number in each, and their maximum length in bytes. */
+const SAMPLE = { keys: 64, each: 8, size: 65_536 };
+/** Time after the start for which searches wait for the first sample, in ms. */
+const FIRST_SAMPLE = 3_000;
+/** Pause after a failure, and without work, in ms. */
+const RETRY = 500;
+const IDLE = 3_600_000;
+/** Interval between equal warnings, in ms. */
+const WARN = 60_000;
+
+export interface RelabellerContext {
+  readonly scope: Scope<ExchangeEvents>;
+  readonly table: SharedTable;
+  readonly owned: ReadonlyMap<number, OwnedPartition>;
+  readonly counters: ObjectCounts;
+  readonly labels: LabelRules | null;
+  readonly labelIndex: LabelIndex;
+}
+
+/** The labels of the partitions that this host owns. A host without labels has one too, as its writes void the marks. */
+export class Relabeller {
+  readonly #context: RelabellerContext;
+  readonly #mark: Mark;
+  readonly #sleep = new Sleep();
+  /** Partitions in which this process has labelled all keys. */
+  readonly #scanned = new WeakSet<OwnedPartition>();
+  /** For each unfinished scan, the last key that it has labelled. */
+  readonly #progress = new WeakMap<OwnedPartition, string>();
+  readonly #sampled = new WeakSet<OwnedPartition>();
+  readonly #seen = new Set<string>();
+  /** Labels that have changed without a new version, until the table says so. */
+  readonly #outdated = new Set<string>();
+  /** `true` once the storage indexes what is written. */
+  #isIndexed = false;
+  #isDue = false;
+  #isRelabelling = false;
+  /** Time until which searches wait for the first sample, and the time of the next batch, in ms. */
+  #sampleUntil = 0;
+  #nextBatch = 0;
+
+  constructor(context: RelabellerContext) {
+    this.#context = context;
+    this.#mark = context.labels?.mark ?? null;
+  }
+
+  /** Starts the background work. Call it before this host claims a partition. */
+  async open(): Promise<void> {
+    const { labels, scope } = this.#context;
+    if (!labels) return;
+    await this.#attempt(() => this.#openIndex());
+    this.#sampleUntil = scope.clock.now() + FIRST_SAMPLE;
+    this.#run(labels);
+  }
+
+  /** Looks for work, as the table or the partitions have changed. */
+  wake(): void {
+    this.#isDue = true;
+    this.#sleep.wake();
+  }
+
+  /** `true` while this host has reason to doubt the marks. Its own searches then wait. */
+  get isChecking(): boolean {
+    return this.#outdated.size > 0 ||
+      this.#context.scope.clock.now() < this.#sampleUntil;
+  }
+
+  /** The partitions of this host that lack its mark. */
+  get unlabelled(): OwnedPartition[] {
+    const { labels, owned, table } = this.#context;
+    if (!labels) return [];
+    return [...owned.values()].filter(({ quorum }) =>
+      markAt(table.current, quorum.partition) !== labels.mark
+    );
+  }
+
+  /** Weakens the marks of this host's partitions, in the same change of the table that claims them. */
+  amend(table: ObjectTable, before: ObjectTable | null): ObjectTable {
+    if (!table.labels && this.#mark === null) return table;
+    return withMarks(table, (mark, { owner }, n) => {
+      if (nodeOf(owner) !== this.#context.scope.id) return mark;
+      const isEmpty = before?.partitions[n]?.epoch === 0 && this.#isIndexed;
+      return isEmpty ? this.#mark : markUnder(mark, this.#mark);
+    });
+  }
+
+  /** Does the same before this host accepts a handoff. Resolves to false if that fails. */
+  mayAccept(partition: number): true | Promise<boolean> {
+    const { table } = this.#context;
+    const mark = markAt(table.current, partition);
+    return mark === markUnder(mark, this.#mark) ||
+      table.change((current) => current && { ...current });
+  }
+
+  /** Returns what the objects of a partition need. */
+  labellingOf(partition: number): Labelling {
+    const { labels, counters, scope } = this.#context;
+    return {
+      rules: labels,
+      seen: (names) => {
+        for (const name of names) {
+          if (this.#seen.has(name) || this.#seen.size >= MAX_NAMES) continue;
+          this.#seen.add(name);
+          this.wake();
+        }
+      },
+      outdated: (title, names) => this.#noteOutdated(partition, title, names),
+      failed(title, why): void {
+        counters.labelErrors++;
+        warnEvery(
+          scope,
+          WARN,
+          "labels failed",
+          `cannot label ${title}, so searches can miss it; find({ $error: true }) lists all such keys: ${why}`,
+        );
+      },
+    };
+  }
+
+  #noteOutdated(
+    partition: number,
+    title: string,
+    names: readonly string[],
+  ): void {
+    const { owned, scope, table } = this.#context;
+    const mark = markAt(table.current, partition);
+    const unexpected = names.filter((name) =>
+      name !== "$error" && covers(mark, this.#mark ?? "", [name])
+    );
+    if (unexpected.length === 0) return;
+    warnEvery(
+      scope,
+      WARN,
+      "labels outdated",
+      `${title} had outdated labels (${
+        unexpected.join(", ")
+      }), so searches may have been wrong: raise \`labelVersions\` when you add or change a label, and derive labels only from stored data`,
+    );
+    // This process has stored them. So its function is not deterministic, and another scan would not help.
+    const own = owned.get(partition);
+    if (own && this.#scanned.has(own)) return;
+    const isFirst = this.#outdated.size === 0;
+    for (const name of unexpected) {
+      if (this.#outdated.size <= MAX_NAMES) this.#outdated.add(name);
+    }
+    // The loop may be in a long scan. It retries if this fails.
+    if (isFirst) this.#attempt(() => this.#record());
+    this.wake();
+  }
+
+  async #run(rules: LabelRules): Promise<void> {
+    const { clock, signal, draining } = this.#context.scope;
+    while (!signal.aborted && !draining.aborted) {
+      this.#isDue = false;
+      const results = [
+        await this.#attempt(() => this.#sample(rules)),
+        await this.#attempt(() => this.#scanSome(rules)),
+        await this.#attempt(() => this.#record()),
+      ];
+      if (results.includes(false)) await pause(clock, RETRY, signal);
+      else if (!this.#isDue) await this.#sleep.take(clock, IDLE, signal);
+    }
+  }
+
+  /** Resolves to false if some work has failed. */
+  async #attempt(work: () => Promise<void>): Promise<boolean> {
+    const { scope } = this.#context;
+    try {
+      await work();
+      return true;
+    } catch (error) {
+      const isExpected = error instanceof MovedError ||
+        error instanceof OutageError;
+      if (!isExpected && !scope.signal.aborted) {
+        warnEvery(
+          scope,
+          WARN,
+          "relabel",
+          `cannot relabel yet, and will retry: ${reasonOf(error)}`,
+        );
+      }
+      return false;
+    }
+  }
+
+  async #openIndex(): Promise<void> {
+    if (!this.#isIndexed) await this.#context.labelIndex.open?.();
+    this.#isIndexed = true;
+  }
+
+  /** Loads a few keys of new partitions. Each load checks the stored labels, and so notices a changed function. */
+  async #sample({ prefix }: LabelRules): Promise<void> {
+    const { owned, scope } = this.#context;
+    const fresh = [...owned.values()].filter((own) =>
+      isServing(own) && !this.#sampled.has(own)
+    );
+    let left = SAMPLE.keys;
+    for (let at = 0; at < fresh.length && left > 0; at += PARTITIONS) {
+      await Promise.all(
+        fresh.slice(at, at + PARTITIONS).map(async (own) => {
+          const heads = (await own.heads(prefix, "")).filter(([, { size }]) =>
+            size <= SAMPLE.size
+          );
+          const step = Math.ceil(heads.length / SAMPLE.each);
+          const offset = Math.floor(scope.random() * step);
+          const some = heads.filter((_, i) => i % step === offset);
+          left -= some.length;
+          await Promise.all(some.map(([key]) => own.access(key, () => {})));
+        }),
+      );
+    }
+    for (const own of fresh) this.#sampled.add(own);
+    if (fresh.length > 0) this.#sampleUntil = 0;
+  }
+
+  /** Scans the next partitions that lack the mark of this host. */
+  async #scanSome(rules: LabelRules): Promise<void> {
+    const { scope: { logger }, table } = this.#context;
+    const due = (): OwnedPartition[] =>
+      this.unlabelled.filter((own) =>
+        isServing(own) && !this.#scanned.has(own)
+      );
+    // A node of 0.6.0 passes on tables without their marks.
+    if (due().length > 0 && !table.current?.labels) await table.read();
+    const all = due();
+    if (this.#isRelabelling !== all.length > 0) {
+      this.#isRelabelling = all.length > 0;
+      logger.info(
+        this.#isRelabelling
+          ? `relabels the keys of ${all.length} partitions`
+          : "has no more keys to relabel",
+      );
+    }
+    if (all.length === 0) return;
+    await this.#openIndex();
+    const results = await Promise.all(
+      all.slice(0, PARTITIONS).map((own) =>
+        this.#attempt(() => this.#scan(own, rules))
+      ),
+    );
+    if (results.includes(false)) throw new OutageError();
+    this.#isDue = true;
+  }
+
+  async #scan(own: OwnedPartition, { prefix }: LabelRules): Promise<void> {
+    const { counters, scope: { clock, signal }, table } = this.#context;
+    // Without a mark, a row may be older than the index of the storage.
+    const isForced = markAt(table.current, own.quorum.partition) === null;
+    for (;;) {
+      const heads = await own.heads(prefix, this.#progress.get(own) ?? "");
+      if (heads.length === 0) return void this.#scanned.add(own);
+      for (const keys of batchesOf(heads)) {
+        const wait = Math.max(0, this.#nextBatch - clock.now());
+        this.#nextBatch = clock.now() + wait + 1_000 * keys.length / RATE;
+        if (wait > 0) await pause(clock, wait, signal);
+        await Promise.all(
+          keys.map((key) =>
+            own.access(key, (object) => object.relabel(isForced))
+          ),
+        );
+        await own.clean(-Infinity);
+        counters.relabelled += keys.length;
+        this.#progress.set(own, keys.at(-1) ?? "");
+      }
+    }
+  }
+
+  /** Writes to the table what this host has found out. */
+  async #record(): Promise<void> {
+    const { table } = this.#context;
+    const outdated = [...this.#outdated];
+    const edit = (current: ObjectTable | null): ObjectTable | null => {
+      const next = current && this.#withFindings(current, outdated);
+      return next === current && outdated.length === 0
+        ? null
+        : next && { ...next };
+    };
+    if (edit(table.current) && !await table.change(edit)) {
+      await table.read();
+      throw new OutageError();
+    }
+    for (const name of outdated) this.#outdated.delete(name);
+  }
+
+  #withFindings(table: ObjectTable, outdated: readonly string[]): ObjectTable {
+    const next = withMarks(table, (mark, { epoch }, n) => {
+      const own = this.#context.owned.get(n);
+      const isDone = own && this.#scanned.has(own) &&
+        own.quorum.epoch === epoch;
+      return isDone ? this.#mark : withMixed(mark, outdated);
+    });
+    const { labels } = next;
+    if (!labels) return next;
+    // A label that was relabelled may be gone. Each host that has seen it adds it again.
+    const replaced = new Set(
+      table.labels?.marks.filter((mark, n) => mark !== labels.marks[n]),
+    );
+    const kept = labels.names.filter((name) =>
+      [...replaced].every((mark) => covers(mark, this.#mark ?? "", [name]))
+    );
+    const names = [...new Set([...kept, ...this.#seen])].slice(0, MAX_NAMES)
+      .sort();
+    return names.join() === labels.names.join()
+      ? next
+      : { ...next, labels: { ...labels, names } };
+  }
+}
+
+function isServing(own: OwnedPartition): boolean {
+  return !own.isFrozen && !own.quorum.isLost;
+}
+
+function* batchesOf(heads: readonly KeyHead[]): Generator<string[]> {
+  const keys: string[] = [];
+  let size = 0;
+  for (const [key, head] of heads) {
+    size += head.size;
+    if (keys.push(key) < BATCH.keys && size < BATCH.size) continue;
+    yield keys.splice(0);
+    size = 0;
+  }
+  if (keys.length > 0) yield keys;
+}
