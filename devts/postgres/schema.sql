@@ -152,6 +152,33 @@ CREATE TABLE devts.instance (
     CONSTRAINT instance_one_check CHECK (one)
 );
 
+CREATE TABLE devts.label_entries (
+    value uuid NOT NULL,
+    id uuid NOT NULL,
+    "time" bigint NOT NULL,
+    names text NOT NULL COLLATE pg_catalog."C",
+    key text NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0.02', autovacuum_vacuum_insert_scale_factor='0.02');
+
+CREATE VIEW devts.labels AS
+ SELECT split_part(keys.feature, '/'::text, 1) AS cluster,
+    regexp_replace(substr(keys.feature, (strpos(keys.feature, '/'::text) + 1)), '/workflow$'::text, ''::text) AS name,
+        CASE
+            WHEN (keys.feature ~~ '%/%/workflow'::text) THEN substr(keys.key, 5)
+            ELSE keys.key
+        END AS key,
+    to_timestamp((((labelled.label_row -> 'time'::text))::double precision / (1000)::double precision)) AS "time",
+    (labelled.label_row -> 'labels'::text) AS labels
+   FROM (devts.keys
+     JOIN ( SELECT rows.id,
+                CASE
+                    WHEN (rows.slot = 'd￿devts/labels'::text) THEN (convert_from(rows.value, 'UTF8'::name))::jsonb
+                    ELSE NULL::jsonb
+                END AS label_row
+           FROM devts.rows
+          WHERE (rows.slot = 'd￿devts/labels'::text)) labelled USING (id));
+
 CREATE TABLE devts.mark (
     one boolean NOT NULL,
     mark uuid NOT NULL,
@@ -183,7 +210,7 @@ CREATE VIEW devts.objects AS
     devts.decoded(rows.value) AS value
    FROM (devts.keys
      JOIN devts.rows USING (id))
-  WHERE (rows.slot ~~ 'd%'::text);
+  WHERE ((rows.slot ~~ 'd%'::text) AND (rows.slot <> 'd￿devts/labels'::text));
 
 CREATE TABLE devts.pieces (
     id uuid NOT NULL,
@@ -260,6 +287,9 @@ ALTER TABLE ONLY devts.instance
 
 ALTER TABLE ONLY devts.keys
     ADD CONSTRAINT keys_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY devts.label_entries
+    ADD CONSTRAINT label_entries_pkey PRIMARY KEY (value, names, "time", id);
 
 ALTER TABLE ONLY devts.mark
     ADD CONSTRAINT mark_pkey PRIMARY KEY (one);
@@ -631,6 +661,9 @@ begin
     when 'find_effects' then return find_effects(a);
     when 'list_effects' then return list_effects();
     when 'sweep_effects' then return sweep_effects(a);
+    when 'use_labels' then return use_labels();
+    when 'find_labels' then return find_labels(a);
+    when 'name_labels' then return name_labels(a);
     when 'oldest_snapshot' then return oldest_snapshot();
     when 'peek_keys' then return peek_keys(a, array(select jsonb_array_elements_text(a->'keys')));
     when 'latest_alarms' then return latest_alarms(a);
@@ -881,6 +914,45 @@ begin
   where outbox.cluster = find_job.cluster and outbox.queue = find_job.queue and outbox.id = find_job.id;
 end $$;
 
+CREATE FUNCTION devts.find_labels(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare
+  _feature text = a->>'feature'; _time bigint = a->'time'; _id uuid = a->>'id'; _size int = a->'size'; _rows int = a->'rows';
+  _count int = jsonb_array_length(a->'terms'); _term text; _values uuid[]; _names text[]; _value uuid; _name text;
+  _best int; _end_time bigint; _end_id uuid; _last_time bigint; _last_id uuid; _end json;
+begin
+  for i in 1.._count loop
+    _term = a->'terms'->>(i - 1); _value = key_id(_feature, substr(_term, strpos(_term, '=') + 1)); _name = split_part(_term, '=', 1);
+    _values[i] = _value; _names[i] = _name;
+    if _count > 1 or _rows = 0 then
+      select time, id into _last_time, _last_id from label_entries where value = _value and names = _name and (time, id) < (_time, _id)
+        order by time desc, id desc offset _size - 1 limit 1;
+    end if;
+    _last_time = coalesce(_last_time, -1); _last_id = coalesce(_last_id, _id);
+    if i = 1 or (_last_time, _last_id) < (_end_time, _end_id) then
+      _best = i; _end_time = _last_time; _end_id = _last_id;
+    end if;
+  end loop;
+  _value = _values[_best]; _name = _names[_best];
+  if _end_time >= 0 then _end = json_build_array(_end_time, _end_id); end if;
+  if _rows = 0 then
+    return (select json_build_array(count(*), '[]'::json, _end) from label_entries entry
+      where value = _value and names = _name and (time, id) < (_time, _id) and (time, id) >= (_end_time, _end_id)
+        and (_count = 1 or not exists (select from generate_series(1, _count) other where other <> _best and (
+          select true from label_entries where value = _values[other] and names = _names[other] and time = entry.time and id = entry.id) is null)));
+  end if;
+  return (select json_build_array(0, coalesce(json_agg(json_build_array(time, id, key,
+      (select convert_from(value, 'UTF8') from rows where id = page.id and slot = E'd\uFFFFdevts/labels'))), '[]'), _end)
+    from (select time, id, key from label_entries entry
+      where value = _value and names = _name and (time, id) < (_time, _id) and (time, id) >= (_end_time, _end_id)
+        and (_count = 1 or not exists (select from generate_series(1, _count) other where other <> _best and (
+          select true from label_entries where value = _values[other] and names = _names[other] and time = entry.time and id = entry.id) is null))
+      order by time desc, id desc limit _rows) page);
+end $$;
+
 CREATE FUNCTION devts.find_results(a jsonb) RETURNS json
     LANGUAGE plpgsql
     AS $$
@@ -959,6 +1031,30 @@ declare _feature text = a->>'feature'; _holder text = a->>'holder';
 begin
   return (select json_build_array(coalesce(array_agg(part), '{}'), coalesce(array_agg(epoch), '{}')) from fences
     where feature = _feature and holder = _holder);
+end $$;
+
+CREATE FUNCTION devts.index_labels() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'devts', 'pg_temp'
+    AS $$
+declare
+  _old jsonb = convert_from(old.value, 'UTF8'); _new jsonb = convert_from(new.value, 'UTF8');
+  _id uuid = coalesce(new.id, old.id); _was bigint = _old->'time'; _time bigint = _new->'time';
+  _feature text; _key text; _term text;
+begin
+  select feature, key into _feature, _key from keys where id = _id;
+  for i in 0..coalesce(jsonb_array_length(_old->'terms'), 0) - 1 loop
+    _term = _old->'terms'->>i;
+    continue when _was = _time and _new->'terms' ? _term;
+    delete from label_entries where value = key_id(_feature, substr(_term, strpos(_term, '=') + 1)) and names = split_part(_term, '=', 1) and time = _was and id = _id;
+  end loop;
+  for i in 0..coalesce(jsonb_array_length(_new->'terms'), 0) - 1 loop
+    _term = _new->'terms'->>i;
+    -- A row that is stored again unchanged gets all its entries, as it may be older than the triggers.
+    continue when _was = _time and _old->'terms' ? _term and old.value <> new.value;
+    insert into label_entries values (key_id(_feature, substr(_term, strpos(_term, '=') + 1)), _id, _time, split_part(_term, '=', 1), _key) on conflict do nothing;
+  end loop;
+  return null;
 end $$;
 
 CREATE FUNCTION devts.is_live(inbox devts.relay_inboxes) RETURNS boolean
@@ -1172,6 +1268,20 @@ begin
   end loop;
   if _seals then perform change_mark(null); end if;
   return '[' || array_to_string(_results, ',', 'null') || ']';
+end $$;
+
+CREATE FUNCTION devts.name_labels(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    AS $$
+declare _value uuid = key_id(a->>'feature', a->>'values'); _name text = ''; _all text[] = '{}';
+begin
+  for i in 0..64 loop
+    select names into _name from label_entries where value = _value and names > _name order by names limit 1;
+    exit when not found;
+    _all = _all || _name;
+  end loop;
+  return to_json(_all);
 end $$;
 
 CREATE FUNCTION devts.next_alarms(a jsonb) RETURNS json
@@ -1712,6 +1822,18 @@ begin
   end if;
 end $$;
 
+CREATE FUNCTION devts.use_labels() RETURNS json
+    LANGUAGE plpgsql
+    SET lock_timeout TO '200'
+    AS $$ begin
+  if not exists (select from pg_trigger where tgrelid = 'rows'::regclass and tgname = 'add_labels') then
+    create trigger add_labels after insert or update on rows for each row when (new.slot = E'd\uFFFFdevts/labels') execute function index_labels();
+    create trigger drop_labels after delete on rows for each row when (old.slot = E'd\uFFFFdevts/labels') execute function index_labels();
+  end if;
+  return 'null';
+exception when duplicate_object then return 'null';
+end $$;
+
 CREATE FUNCTION devts.void_before(_number bigint, _features jsonb) RETURNS void
     LANGUAGE plpgsql
     AS $$ begin
@@ -1861,10 +1983,12 @@ REVOKE ALL ON FUNCTION devts.effect(args text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.fences_of(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_job(cluster text, queue text, id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.find_labels(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_results(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.forget(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.heartbeat(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.held(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.index_labels() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.is_live(inbox devts.relay_inboxes) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.key_id(feature text, key text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.keys_due(_feature text, _part integer, _due double precision, _after text, _limit integer) FROM PUBLIC;
@@ -1881,6 +2005,7 @@ REVOKE ALL ON FUNCTION devts.load(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.load_text(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.look_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.many(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.name_labels(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.next_alarms(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.oldest_snapshot() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.outbox_kind(_cluster text, _name text) FROM PUBLIC;
@@ -1914,6 +2039,7 @@ REVOKE ALL ON FUNCTION devts.take_jobs(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.take_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unlist_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.use_labels() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.void_before(_number bigint, _features jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.whole_page(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.with_effects(a jsonb) FROM PUBLIC;
