@@ -584,6 +584,11 @@ function nodeInternals(
     addressesAt: (ips) => network.addressesAt(ips),
     linkClosedAt: (id) => network.linkClosedAt(id),
     isUnannounced: (id) => services.recipients.isUnannounced(id),
+    mayHandle: (id, name) =>
+      id === context.id
+        ? services.interest.ownNames().includes(name)
+        : !services.interest.knows(id) ||
+          services.interest.table.mayHandle(id, name),
     releaseOf: (id) => services.interest.releaseOf(id),
     followHandlers: (follower, signal) =>
       services.interest.follow(follower, signal),

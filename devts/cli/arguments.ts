@@ -35,6 +35,7 @@ export const FLAGS: readonly string[] = [
   "freeze",
   "overwrite",
   "ignore-tables",
+  "yes",
 ];
 
 /** Matches values that begin with "-" as options do: numbers, and 1 of 64 public keys. */
@@ -97,7 +98,7 @@ export function readArguments(given: readonly string[]): Arguments {
   const names = [...OPTIONS.keys()];
   // The parser reads every value but "false" as true.
   const valued = given.find((arg) =>
-    /^--(freeze|overwrite|ignore-tables)=(?!(true|false)$)/.test(arg)
+    /^--(freeze|overwrite|ignore-tables|yes)=(?!(true|false)$)/.test(arg)
   );
   if (valued) {
     throw new UsageError(`The option ${valued.split("=")[0]} takes no value`);

@@ -31,6 +31,7 @@ import { remove } from "./remove.ts";
 import { type ClusterView, inspectorOf } from "../inspect/cluster.ts";
 import { servePage } from "../inspect/server.ts";
 import { readPrivateText } from "../compose/key_files.ts";
+import { FEATURE_COMMANDS } from "./stored_features.ts";
 import { STUCK_COMMANDS } from "./stuck.ts";
 import { TOPIC_COMMANDS } from "./topics.ts";
 import { warnOfIgnored } from "./surplus_options.ts";
@@ -94,6 +95,7 @@ const COMMANDS: readonly SessionCommand[] = [
   ...TOPIC_COMMANDS,
   ...WORKFLOW_COMMANDS,
   ...STUCK_COMMANDS,
+  ...FEATURE_COMMANDS,
   ...BACKUP_COMMANDS,
   {
     name: "emit",

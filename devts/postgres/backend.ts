@@ -10,6 +10,7 @@ import {
   type Outage,
   PREFIX,
   type SharedLease,
+  type StoredFeatures,
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
 import { type Admission, OTHERS } from "./admission.ts";
@@ -39,6 +40,7 @@ import {
   tuple,
 } from "./results.ts";
 import { PostgresSnapshot, type SnapshotContext } from "./snapshot.ts";
+import { postgresFeatures } from "./stored_features.ts";
 
 /** Number of changes of the registers of a feature that can commit at the same time. */
 const LANES = 16;
@@ -68,6 +70,7 @@ export class PostgresBackend implements DatabaseBackend {
   readonly instance: Instance;
   readonly lease: SharedLease;
   readonly outbox: PostgresOutbox;
+  readonly features: StoredFeatures;
   readonly effects: PostgresEffects;
   readonly relay: PostgresRelay;
   readonly #driver: Driver;
@@ -92,6 +95,7 @@ export class PostgresBackend implements DatabaseBackend {
     this.instance = this.#database.instance;
     this.lease = this.#database.lease;
     this.outbox = new PostgresOutbox(this.#database, schema, context);
+    this.features = postgresFeatures(this.#database, context.cluster);
     this.effects = new PostgresEffects(
       this.#database,
       schema,

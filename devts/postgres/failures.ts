@@ -90,6 +90,7 @@ const KNOWN: readonly Known[] = [
     "passing",
     "Raise max_connections, lower the option `connections`, or use a pooler",
   ],
+  [/^22DV1 /, "statement", "See `devts features list`"],
   [
     /^(?:22|54)\w{3} /,
     "statement",

@@ -110,6 +110,13 @@ CREATE TABLE devts.admissions (
 )
 WITH (fillfactor='20');
 
+CREATE TABLE devts.deletions (
+    feature text NOT NULL,
+    part integer,
+    terms text[] NOT NULL,
+    sources bytea[] NOT NULL
+);
+
 CREATE TABLE devts.effect_rounds (
     source bytea NOT NULL,
     round bigint NOT NULL
@@ -270,6 +277,9 @@ WITH (fillfactor='20');
 ALTER TABLE ONLY devts.admissions
     ADD CONSTRAINT admissions_pkey PRIMARY KEY (cluster, ticket);
 
+ALTER TABLE ONLY devts.deletions
+    ADD CONSTRAINT deletions_pkey PRIMARY KEY (feature);
+
 ALTER TABLE ONLY devts.effect_rounds
     ADD CONSTRAINT effect_rounds_pkey PRIMARY KEY (source);
 
@@ -341,6 +351,10 @@ CREATE INDEX outbox_waiting ON devts.outbox USING btree (cluster, queue, n) WHER
 CREATE INDEX result_keys_feature_part_left_idx ON devts.result_keys USING btree (feature, part, "left"(key, 500));
 
 CREATE TRIGGER list_result AFTER INSERT ON devts.rows FOR EACH ROW WHEN ((new.slot >= 'r'::text)) EXECUTE FUNCTION devts.list_result();
+
+CREATE TRIGGER refuse_deleted BEFORE INSERT ON devts.fences FOR EACH ROW EXECUTE FUNCTION devts.refuse_deleted();
+
+CREATE TRIGGER refuse_deleted BEFORE INSERT ON devts.registers FOR EACH ROW EXECUTE FUNCTION devts.refuse_deleted();
 
 CREATE TRIGGER unlist_result AFTER DELETE ON devts.rows REFERENCING OLD TABLE AS deleted_rows FOR EACH STATEMENT EXECUTE FUNCTION devts.unlist_result();
 
@@ -667,6 +681,13 @@ begin
     when 'oldest_snapshot' then return oldest_snapshot();
     when 'peek_keys' then return peek_keys(a, array(select jsonb_array_elements_text(a->'keys')));
     when 'latest_alarms' then return latest_alarms(a);
+    when 'feature_names' then return feature_names(a);
+    when 'has_objects' then return to_json(exists (select from fences where feature = a->>'feature'));
+    when 'feature_keys' then return feature_keys(a);
+    when 'feature_rows' then return feature_rows(a);
+    when 'feature_version' then return to_json(feature_version(a));
+    when 'detach_feature' then return detach_feature(a);
+    when 'purge_feature' then return purge_feature(a);
   end case;
 end $_$;
 
@@ -789,6 +810,50 @@ CREATE FUNCTION devts.decoded(b bytea) RETURNS jsonb
 exception when others then return null;
 end $$;
 
+CREATE FUNCTION devts.detach_feature(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $_$
+declare
+  _feature text = a->>'feature'; _prefix text = a->>'prefix'; _name text = substr(_feature, length(_prefix) + 1);
+  _names text[] = array(select jsonb_array_elements_text(a->'names')); _cluster text = a->>'cluster';
+  _queue text = regexp_replace(_name, '/[^/]*$', ''); _head uuid = key_id(_feature, 'head');
+  _number int; _server text; _waiting bigint; _sources bytea[] = '{}'; _source bytea = ''; _of int;
+begin
+  set local lock_timeout = '4s';
+  perform pg_advisory_xact_lock(hashtextextended('devts delete ' || current_schema || ' ' || _feature, 0));
+  perform from fences where feature = _feature order by part for update;
+  if feature_version(a) <> a->>'version' then return '["used", ""]'; end if;
+  select id into _server from members where cluster = _cluster and seen > now() - interval '1 minute' and not a->'cleared' ? id;
+  if found then return json_build_array('server', _server); end if;
+  _number = sole_number(_feature);
+  if _number is not null then
+    select count(*) into _waiting from outbox where cluster = _cluster and queue = _queue and error is null;
+    if _waiting > 0 then return json_build_array('outbox', _waiting::text); end if;
+    delete from outbox where cluster = _cluster and queue = _queue and error is not null;
+    loop
+      select substring(uuid_send(id) for 6), feature into _source, _of from effects where substring(uuid_send(id) for 6) > _source order by 1 limit 1;
+      exit when not found;
+      if _of = _number then _sources = _sources || _source; end if;
+    end loop;
+  end if;
+  -- A round that stays would fence a later consumer of the same name.
+  delete from effect_rounds where source = any (_sources || array(
+    select substr(receipt_hash(_feature, consumer), 5, 6) from (
+      select substr(slot, 11) from rows where id = _head and slot > 'dconsumer/' and slot < 'dconsumer0'
+      union
+      select jsonb_path_query(decoded(value), '$[*]') #>> '{}' from rows where id = _head and slot = 'dremoved') known (consumer)));
+  with deleted as (delete from fences where feature = _feature returning holder || ' ' || epoch as term)
+  insert into deletions values (_feature, 0, array(select distinct term from deleted), _sources)
+    on conflict (feature) do update set part = 0, terms = excluded.terms, sources = _sources;
+  delete from registers where feature = any (_names);
+  delete from register_floors where feature = any (_names);
+  -- The feature may have kept its table of owners in a coordination of the application.
+  update registers set value = null, version = nextval('versions')
+    where feature = any (array(select feature from register_floors where starts_with(feature, _prefix)))
+      and key > 'v/objects/' and key < 'v/objects0' and regexp_replace(key, '^v/objects/(/[^/]+/)?', '') = _name;
+  return change_mark('null');
+end $_$;
+
 CREATE FUNCTION devts.effect(args text) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'devts', 'pg_temp'
@@ -866,6 +931,70 @@ begin
     return 'null';
   end case;
 end $_$;
+
+CREATE FUNCTION devts.feature_keys(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare _feature text = a->>'feature'; _part int = a->>'part'; _after text collate "C" = a->>'after';
+begin
+  if a->'hasObjects' = 'false' then
+    return to_json(array(select json_build_array(0, key, length(key) + length(value), 0) from registers
+      where feature = _feature and key > _after and value is not null and left(key, 2) in ('j/', 'v/') order by key limit 1000));
+  end if;
+  return to_json(array(
+    select json_build_array(part, key, size, greatest(due, 0)) from keys
+    where feature = _feature and (part, left(key, 500)) >= (_part, left(_after, 500)) and (part, key) > (_part, _after)
+    order by part, left(key, 500), key limit 1000));
+end $$;
+
+CREATE FUNCTION devts.feature_names(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _prefix text = a->>'prefix';
+begin
+  return json_build_array(
+    array(select substr(feature, length(_prefix) + 1) from (select feature from register_floors union select fenced_features()) stored
+      where starts_with(feature, _prefix)),
+    array(select substr(feature, length(_prefix) + 1) from deletions where starts_with(feature, _prefix) and part is not null));
+end $$;
+
+CREATE FUNCTION devts.feature_rows(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare _prefix text = a->>'prefix'; _after text = slot_of(a->>'after'); _id uuid; _row record; _rows json[] = '{}'; _room int = 1e6;
+begin
+  for i in 0..jsonb_array_length(a->'keys') - 1 loop
+    _id = key_id(a->>'feature', a->'keys'->>i);
+    for _row in select * from rows where id = _id and slot >= _prefix and slot > _after and slot < _prefix || chr(1114111) order by slot loop
+      _rows = array_append(_rows, json_build_array(i, coalesce(_row.long_name, _row.slot), encode(_row.value, 'base64')));
+      _room = _room - 1000 - length(_row.value);
+      if _room <= 0 then return to_json(_rows); end if;
+    end loop;
+    _after = '';
+  end loop;
+  return to_json(_rows);
+end $$;
+
+CREATE FUNCTION devts.feature_version(a jsonb) RETURNS text
+    LANGUAGE plpgsql
+    AS $$
+declare _names text[] = array(select jsonb_array_elements_text(a->'names'));
+begin
+  return concat((select max(version) from registers where feature = any (_names)), ' ',
+    (select sum(epoch) from fences where feature = any (_names)));
+end $$;
+
+CREATE FUNCTION devts.fenced_features() RETURNS SETOF text
+    LANGUAGE sql STABLE
+    AS $$
+  with recursive found (feature) as (
+    select min(feature) from fences
+    union all
+    select (select min(feature) from fences where feature > found.feature) from found where feature is not null)
+  select feature from found where feature is not null $$;
 
 CREATE FUNCTION devts.fences_of(a jsonb) RETURNS json
     LANGUAGE plpgsql
@@ -1399,6 +1528,37 @@ CREATE FUNCTION devts.publish(cluster character varying, topic text, data json, 
   perform publish(cluster::text, topic, data::jsonb, key, id);
 end $_$;
 
+CREATE FUNCTION devts.purge_feature(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare _feature text = a->>'feature'; _part int; _sources bytea[]; _ids uuid[]; _count int; _bytes bigint; _number int;
+begin
+  -- A statement that comes late must not touch a later feature of the same name.
+  select part, sources into _part, _sources from deletions where feature = _feature and part is not null for update;
+  if not found then return 'null'; end if;
+  select array_agg(id), min(part) into _ids, _part from (
+    select id, part from keys where feature = _feature and part >= _part order by part limit 500) next;
+  if _ids is not null then
+    with deleted as (
+      delete from rows where ctid = any (array(select ctid from rows where id = any (_ids) limit 2000))
+      returning length(slot) + length(value) as size)
+    select count(*), coalesce(sum(size), 0) into _count, _bytes from deleted;
+    if _count < 2000 then delete from keys where id = any (_ids); end if;
+    update deletions set part = _part where feature = _feature and part < _part;
+    return to_json(_bytes);
+  end if;
+  _number = sole_number(_feature);
+  delete from effects where id = any (array(
+    select id from effects where substring(uuid_send(id) for 6) = any (_sources) and feature = _number limit 5000));
+  if found then return '0'; end if;
+  delete from effect_tallies where feature = _number;
+  delete from pieces where feature = _feature;
+  update deletions set part = null, sources = '{}' where feature = _feature;
+  return 'null';
+end $$;
+
 CREATE FUNCTION devts.put_job(a jsonb) RETURNS json
     LANGUAGE sql
     AS $$
@@ -1456,6 +1616,12 @@ CREATE FUNCTION devts.read_register(a jsonb) RETURNS json
     '[null, 0]');
 end $$;
 
+CREATE FUNCTION devts.receipt_hash(_feature text, _consumer text) RETURNS bytea
+    LANGUAGE sql STABLE
+    AS $_$
+  select sha256(convert_to(to_json(array_remove(array[replace(replace(parts[1], '%2F', '/'), '%25', '%'), parts[2], _consumer], null))::text, 'UTF8'))
+  from regexp_match(_feature, '^([^/]*)/(.*)/(?:jobs|topic|workflow)$') parts where parts is not null $_$;
+
 CREATE FUNCTION devts.record_admission(a jsonb) RETURNS void
     LANGUAGE plpgsql
     AS $$ begin
@@ -1463,6 +1629,25 @@ CREATE FUNCTION devts.record_admission(a jsonb) RETURNS void
       nullif(a #> '{admission,proofs}', 'null'), clock_timestamp())
     on conflict (cluster, ticket) do update set run = excluded.run, proofs = excluded.proofs, seen = excluded.seen;
 end $$;
+
+CREATE FUNCTION devts.refuse_deleted() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'devts', 'pg_temp'
+    AS $_$
+declare _feature text = new.feature; _term text; _deletion deletions;
+begin
+  if tg_table_name = 'fences' then _term = new.holder || ' ' || new.epoch;
+  else _feature = regexp_replace(_feature, '/table$', '');
+  end if;
+  perform pg_advisory_xact_lock_shared(hashtextextended('devts delete ' || current_schema || ' ' || _feature, 0));
+  select * into _deletion from deletions where feature = _feature;
+  if _deletion.part is not null then
+    raise sqlstate '22DV1' using message = format('%s is being deleted, and can be used once that has finished', _feature);
+  elsif _term = any (_deletion.terms) then
+    raise sqlstate '22DV1' using message = format('%s was deleted while this server was away: restart it', _feature);
+  end if;
+  return new;
+end $_$;
 
 CREATE FUNCTION devts.relay(a jsonb) RETURNS json
     LANGUAGE plpgsql
@@ -1683,6 +1868,12 @@ begin
     select key, value from registers where feature = _feature and key >= _prefix and key > _after
       and starts_with(key, _prefix) and value is not null order by key limit 200) next);
 end $$;
+
+CREATE FUNCTION devts.sole_number(_feature text) RETURNS integer
+    LANGUAGE sql STABLE
+    AS $$
+  select ('x' || encode(own, 'hex'))::bit(32)::int from substr(receipt_hash(_feature, null), 1, 4) own
+  where not exists (select from fenced_features() other where other <> _feature and substr(receipt_hash(other, null), 1, 4) = own) $$;
 
 CREATE FUNCTION devts.stage(a jsonb) RETURNS json
     LANGUAGE plpgsql
@@ -1979,7 +2170,13 @@ REVOKE ALL ON FUNCTION devts.count_alarms(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_waiting(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.detach_feature(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.effect(args text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.feature_keys(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.feature_names(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.feature_rows(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.feature_version(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.fenced_features() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.fences_of(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_job(cluster text, queue text, id text) FROM PUBLIC;
@@ -2013,12 +2210,15 @@ REVOKE ALL ON FUNCTION devts.page(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.peek_keys(a jsonb, _keys text[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster text, topic text, data jsonb, key text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.publish(cluster character varying, topic text, data json, key text, id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.purge_feature(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.put_job(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.put_rows(_ids uuid[], _rows jsonb[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.read_mark() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.read_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.read_register(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.receipt_hash(_feature text, _consumer text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.record_admission(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.refuse_deleted() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.relay(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.relay_with_exits(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.remove_inbox(a jsonb) FROM PUBLIC;
@@ -2032,6 +2232,7 @@ REVOKE ALL ON FUNCTION devts.select_rows(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.slot_of(name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.snapshot_keys(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.snapshot_registers(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.sole_number(_feature text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.stage(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.sweep_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.sweep_relay() FROM PUBLIC;

@@ -31,6 +31,7 @@ import { WAITING } from "./migrations/005_waiting.ts";
 import { ALARMS } from "./migrations/006_alarms.ts";
 import { OLD_SNAPSHOTS } from "./migrations/006_snapshots.ts";
 import { LABELS } from "./migrations/006_labels.ts";
+import { FEATURES } from "./migrations/006_features.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -58,7 +59,7 @@ const FIFTH: readonly Part[] = [
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
 ];
-const SIXTH: readonly Part[] = [LABELS, OLD_SNAPSHOTS, ALARMS];
+const SIXTH: readonly Part[] = [LABELS, OLD_SNAPSHOTS, ALARMS, FEATURES];
 
 /** The functions that applications call in their own transactions. */
 const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];

@@ -60,6 +60,8 @@ export interface NodeInternals {
   linkClosedAt(id: string): number | null;
   /** Returns true if this node reaches another one, and does not know yet which events it handles. */
   isUnannounced(id: string): boolean;
+  /** Returns false only if a node, also this one, is known to have no handler for exactly this full name. */
+  mayHandle(id: string, name: string): boolean;
   /** Returns the release that a node has announced, or `null`. Only `releases.ts` compares it. */
   releaseOf(id: string): string | null;
   /** Reports each other node that announces which events it handles, until the signal aborts. */

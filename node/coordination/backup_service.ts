@@ -110,6 +110,11 @@ export class BackupService {
     this.snapshots = new SnapshotService(scope);
   }
 
+  /** The registers of all coordinations of the application. */
+  get registers(): Registers[] {
+    return Array.from(this.#all.values(), ({ registers }) => registers);
+  }
+
   /** Offers the registers of a coordination, until its scope ends. */
   add(scope: Pick<Scope, "name" | "defer">, offer: Offer): void {
     this.#all.set(scope.name, offer);

@@ -11,6 +11,7 @@ import type { EffectStore } from "./effects.ts";
 import type { Instance } from "./instance.ts";
 import type { Outbox, OutboxReader } from "./outbox.ts";
 import type { SharedLease } from "./shared_lease.ts";
+import type { StoredFeatures } from "./stored_features.ts";
 
 /** The last heartbeat of a node. */
 export interface Heartbeat {
@@ -111,6 +112,8 @@ export interface DatabaseBackend {
   /** Commits renew it. Without it, each feature renews its own leases. */
   readonly lease?: SharedLease;
   readonly outbox: Outbox;
+  /** Missing if it cannot list and delete features. */
+  readonly features?: StoredFeatures;
   /** Missing if applications cannot run transactions in it. */
   readonly effects?: EffectStore;
   /** Does no I/O until the node listens on it. */

@@ -45,6 +45,7 @@ import type { DeliveryResult } from "./outbox/inbox.ts";
 import { offerKeys } from "./outbox/targets.ts";
 import { OldNodes } from "./peers/old_nodes.ts";
 import { offerRemoval } from "./host/remove_server.ts";
+import { offerStorages } from "./inventory/service.ts";
 import { SharedTable } from "./placement/shared_table.ts";
 import { labelServiceOf } from "./admin/label_service.ts";
 import { Finder } from "./client/finder.ts";
@@ -182,6 +183,7 @@ export function offerServices(parts: ObjectParts): void {
   if (finder && labels) {
     labelServiceOf(scope).add({ scope, table, labels, finder });
   }
+  offerStorages(scope, parts.options.storage);
   offerAdmin({
     ...parts,
     nameOf: parts.hidesKeys ? parts.nameOf : null,

@@ -1,5 +1,6 @@
 import { withBackwardList } from "./backward_lists.ts";
-import { type SnapshotSource, withSnapshots } from "./snapshots.ts";
+import { type Catalog, CATALOGS } from "./catalog.ts";
+import { withSnapshots } from "./snapshots.ts";
 import { SortedRows } from "./sorted_rows.ts";
 import {
   type Storage,
@@ -14,6 +15,8 @@ import { VOLATILE } from "./volatile.ts";
 interface TableContents {
   readonly rows: SortedRows;
   isOpen: boolean;
+  /** Number of the last time that it was opened, among those of all tables. */
+  opening?: number;
 }
 
 /**
@@ -37,7 +40,8 @@ interface TableContents {
  */
 export function memoryStorage(): Storage {
   const tables = new Map<string, TableContents>();
-  const source = snapshotsOf(tables);
+  const source = catalogOf(tables);
+  let openings = 0;
   let owner: string | null = null;
   const storage: Storage = {
     open({ cluster, name }: StoredIdentity): Promise<StoredTable> {
@@ -48,24 +52,39 @@ export function memoryStorage(): Storage {
           `Cannot open the storage for cluster "${cluster}": it belongs to cluster "${owner}"`,
         );
       }
-      const contents = tables.get(`t:${name}`) ??
+      const contents: TableContents = tables.get(`t:${name}`) ??
         { rows: new SortedRows(), isOpen: false };
       if (contents.isOpen) {
         return refuse("busy", `Cannot open "${name}": it is open already`);
       }
       contents.isOpen = true;
+      contents.opening = ++openings;
       tables.set(`t:${name}`, contents);
       return Promise.resolve(withSnapshots(new MemoryTable(contents), source));
     },
   };
   VOLATILE.add(storage);
+  CATALOGS.set(storage, () => source);
   return storage;
 }
 
-function snapshotsOf(
-  tables: ReadonlyMap<string, TableContents>,
-): SnapshotSource {
+function catalogOf(tables: Map<string, TableContents>): Catalog {
+  let id: string | undefined;
   return {
+    get id() {
+      return id ??= crypto.randomUUID();
+    },
+    names: () =>
+      Promise.resolve([[...tables.keys()].map((key) => key.slice(2)), []]),
+    versionOf(name) {
+      const contents = tables.get(`t:${name}`);
+      return contents?.isOpen ? null : contents?.opening ?? 0;
+    },
+    detach(_, names) {
+      for (const name of names) tables.delete(`t:${name}`);
+      return Promise.resolve();
+    },
+    purge: () => Promise.resolve(null),
     snapshot() {
       const copies = new Map(
         tables.entries().map(([name, { rows }]) => [name, rows.copy()]),

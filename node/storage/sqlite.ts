@@ -7,14 +7,11 @@ import { CallSite, see } from "../common/call_sites.ts";
 import { WatchedPromise } from "../common/watched_promise.ts";
 import { reasonOf } from "../errors.ts";
 import { withBackwardList } from "./backward_lists.ts";
+import { type Catalog, CATALOGS, type TableNames } from "./catalog.ts";
 import { AFTER_CLEAN_EXIT } from "./clean_exits.ts";
 import { CommitQueue } from "./commit_queue.ts";
 import { packRows, unpackRows } from "./packed.ts";
-import {
-  type SnapshotSource,
-  type StorageSnapshot,
-  withSnapshots,
-} from "./snapshots.ts";
+import { type StorageSnapshot, withSnapshots } from "./snapshots.ts";
 import { onCleanExit } from "./sqlite_exit.ts";
 import {
   type Answer,
@@ -101,7 +98,7 @@ export function sqlite(path: string): SqliteStorage {
   }
   const key = fileKey(path);
   const usedAt = see(new CallSite().line());
-  return {
+  const storage: SqliteStorage = {
     async open(identity, logger): Promise<StoredTable> {
       let file = files.get(key);
       while (file?.closing) {
@@ -120,16 +117,23 @@ export function sqlite(path: string): SqliteStorage {
       );
     },
   };
+  if (path !== ":memory:") CATALOGS.set(storage, () => files.get(key));
+  return storage;
 }
 
 /** Open files, shared by all storages with the same path. */
 const files = new Map<string, SqliteFile>();
 
 /** An open file. It closes with the last of its tables. */
-class SqliteFile implements SnapshotSource {
+class SqliteFile implements Catalog {
+  readonly id = crypto.randomUUID();
   readonly #path: string;
   readonly #key: string;
   readonly #open = new Set<string>();
+  /** Number of times that each table was opened. */
+  readonly #openings = new Map<string, number>();
+  /** Settles once the tables of a deleted feature are out of the way. */
+  #detaching: Promise<unknown> | null = null;
   readonly #thread = startThread();
   readonly #ignoreExit = onCleanExit(() => this.#recordExit());
   /** Resolves once the file is closed and may be opened again. */
@@ -175,6 +179,8 @@ class SqliteFile implements SnapshotSource {
       );
     }
     this.#open.add(name);
+    this.#openings.set(name, (this.#openings.get(name) ?? 0) + 1);
+    if (this.#detaching) await this.#detaching;
     let followsExit: boolean;
     try {
       const path = this.#path;
@@ -197,6 +203,32 @@ class SqliteFile implements SnapshotSource {
     withBackwardList(table, (...range) => this.#list({ name }, ...range, true));
     // A second connection to this path would get another database.
     return this.#path === ":memory:" ? table : withSnapshots(table, this);
+  }
+
+  names(): Promise<TableNames> {
+    return this.#askForJson({ op: "names" }, "read");
+  }
+
+  versionOf(table: string): number | null {
+    return this.#open.has(table) ? null : this.#openings.get(table) ?? 0;
+  }
+
+  async detach(feature: string, tables: readonly string[]): Promise<void> {
+    const detached = this.#ask({ op: "detach", feature, tables }, "write");
+    this.#detaching = Promise.allSettled([this.#detaching, detached]).then(
+      () => {},
+    );
+    await detached;
+  }
+
+  purge(feature: string): Promise<number | null> {
+    return this.#askForJson({ op: "purge", feature }, "write");
+  }
+
+  async #askForJson<T>(question: Question, verb: string): Promise<T> {
+    const bytes = await this.#ask(question, verb) ?? undefined;
+    // The worker runs the same release.
+    return JSON.parse(new TextDecoder().decode(bytes)) as T;
   }
 
   async snapshot(): Promise<StorageSnapshot> {

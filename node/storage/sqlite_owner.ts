@@ -159,6 +159,12 @@ export class FileOwner {
     for (const name of tables) insert.run(EXIT + name, this.#claim);
   }
 
+  /** Deletes what `recordExit` has stored about some tables. */
+  forgetExit(tables: readonly string[]): void {
+    const remove = this.database.prepare("DELETE FROM devts WHERE key = ?");
+    for (const name of tables) remove.run(EXIT + name);
+  }
+
   /** Returns true if the previous process has exited with code 0 while it had a table open. */
   followsExit(table: string): boolean {
     return this.#exitedWith.includes(EXIT + table);

@@ -12,6 +12,7 @@ import { explain, type Failure, failureOf, Refusal } from "./sqlite_errors.ts";
 import { checkPages, isLarge, pragma } from "./sqlite_format.ts";
 import { builtIn } from "./sqlite_locks.ts";
 import { checkCluster, FileOwner } from "./sqlite_owner.ts";
+import { detach, namesIn, purge, tableOf } from "./sqlite_tables.ts";
 
 /** Number of rows that one statement sets, as each statement has a fixed cost. */
 const BATCH = 32;
@@ -61,7 +62,13 @@ export type Question =
     /** Becomes 1 afterwards. A process that exits receives no more messages. */
     readonly done: Int32Array;
   }
-  | { readonly op: "close" };
+  | {
+    readonly op: "detach";
+    readonly feature: string;
+    readonly tables: readonly string[];
+  }
+  | { readonly op: "purge"; readonly feature: string }
+  | { readonly op: "names" | "close" };
 
 /** A table as it is, or as it is in the snapshot with a number. */
 export interface TableName {
@@ -193,6 +200,21 @@ export class SqliteDatabase {
             apply(session.statementsOf(name), rows);
           }
         });
+      case "names":
+        return jsonOf(namesIn(this.#opened().database));
+      case "detach":
+        return this.#commit(({ database }) => {
+          this.#owned().forgetExit(question.tables);
+          detach(database, question.feature, question.tables);
+          // The prepared statements have the old names.
+          this.#session = null;
+        });
+      case "purge": {
+        let bytes: number | null = null;
+        return this.#commit(({ database }) =>
+          bytes = purge(database, question.feature)
+        ).then(() => jsonOf(bytes));
+      }
       case "backup":
         return this.#backUp(question.path);
       case "snapshot":
@@ -345,6 +367,10 @@ export class SqliteDatabase {
   }
 }
 
+function jsonOf(value: unknown): Uint8Array<ArrayBuffer> {
+  return new TextEncoder().encode(JSON.stringify(value));
+}
+
 function prepare(database: DatabaseSync, name: string): Statements {
   const table = tableOf(database, name);
   const put = (rows: number): string =>
@@ -410,18 +436,6 @@ function shrink(database: DatabaseSync, free: number): void {
   } catch {
     // The rows are committed already. On a full disk, it may fail.
   }
-}
-
-/**
- * Returns the quoted name of the table of a state. SQLite ignores case in names of tables, so a state whose
- * name differs from an earlier one only in case gets a table that is named by its bytes.
- */
-function tableOf(opened: DatabaseSync, name: string): string {
-  const usual = `state:${name}`;
-  const row = opened.prepare(
-    "SELECT name = ? AS isOwn, hex(?) AS bytes FROM sqlite_master WHERE name = ? COLLATE NOCASE",
-  ).get(usual, name, usual);
-  return quoted(!row || row.isOwn ? usual : `state-hex:${row.bytes}`);
 }
 
 function read(
@@ -607,10 +621,6 @@ async function sync(path: string, flags: string): Promise<void> {
   } finally {
     await file.close();
   }
-}
-
-function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
 }
 
 /** The part of a worker's global scope that this module uses. */

@@ -13,7 +13,7 @@ import type { StuckItems } from "./stuck_items.ts";
 /** Name of the row with the {@linkcode Alarms}. A key has it while it has items. */
 export const ALARMS: string = `${RESERVED}outbox`;
 /** Begins the names of the items, in format 1. The name of their **lane** follows, which is mostly their address. */
-const ITEMS = `${RESERVED}outbox1/`;
+export const ITEMS: string = `${RESERVED}outbox1/`;
 /** Name of the row with the position of the last item that a backup has. */
 const SAVED = `${RESERVED}saved`;
 
@@ -460,6 +460,7 @@ function positionOf(row: string): string {
   return row.slice(row.lastIndexOf("/") + 1);
 }
 
-function laneOfRow(row: string): string {
+/** Returns the lane of an item by the name of its row. */
+export function laneOfRow(row: string): string {
   return decodeURIComponent(row.slice(ITEMS.length, row.lastIndexOf("/")));
 }
