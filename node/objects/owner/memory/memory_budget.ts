@@ -187,7 +187,10 @@ export class MemoryBudget {
 
   #exceeds(cost: number): boolean {
     if (this.#given !== undefined) return cost > this.#given;
-    return cost > MIN_DEFAULT && cost > this.#heap.limit / 3;
+    if (cost <= MIN_DEFAULT) return false;
+    const { used, limit } = this.#heap;
+    // Many small values, or fields, take far more than their estimate.
+    return cost > limit / (used > limit * 3 / 4 ? 12 : 3);
   }
 
   #isFull(cost: number): boolean {

@@ -133,6 +133,11 @@ Deno.test("the default budget applies only while the heap is short, and a load w
   assertMatch(logger.of("warn").join(), /wait for memory/);
   isIdle = true;
   assertEquals(await load(), 0);
+  // The estimate is within the budget, but the heap is almost full.
+  heap.used = 2.5e8;
+  budget.touch(resident);
+  budget.resize(resident, 5e7);
+  assertEquals(await load(), 0);
 });
 
 Deno.test("a budget in the wrong unit is refused", () => {
