@@ -22,6 +22,7 @@ export function jobOf<T, R>(
     ...replyTo && { parent: parentOf(replyTo) },
     ...handling && { handling },
     key: job.key,
+    ...job.group && { group: job.group },
     priority: job.priority,
     error,
     added,

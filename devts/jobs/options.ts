@@ -34,6 +34,7 @@ const MAX_BYTES = 256 * 2 ** 20;
 export interface QueueRules extends RetryRules {
   readonly concurrency: number;
   readonly perKey: number;
+  readonly fair: boolean;
   readonly rate: Rate | null;
   readonly ratePerKey: Rate | null;
   readonly lease: number;
@@ -49,6 +50,7 @@ export interface QueueRules extends RetryRules {
 export const OPTIONS: OptionNames<JobsOptions> = {
   concurrency: true,
   perKey: true,
+  fair: true,
   rate: true,
   ratePerKey: true,
   attempts: true,
@@ -67,6 +69,7 @@ export const JOB_OPTIONS: OptionNames<Omit<AddOptions, "transaction">> = {
   delay: true,
   priority: true,
   key: true,
+  group: true,
   attempts: true,
   backoff: true,
   runTimeout: true,
@@ -132,7 +135,7 @@ export const FILTERS: readonly JobFilter[] = [
  */
 export function rulesOf(options: JobsOptions): QueueRules {
   const { concurrency = Infinity, perKey = 1, attempts = 3 } = options;
-  const { backoff = 1_000, lease = 30_000, maxJobs } = options;
+  const { backoff = 1_000, lease = 30_000, maxJobs, fair = false } = options;
   const { keep = 3_600_000, keepFailed = 604_800_000 } = options;
   const { runTimeout = Infinity, rate = null, ratePerKey = null } = options;
   const what = "Cannot use jobs: ";
@@ -162,9 +165,11 @@ export function rulesOf(options: JobsOptions): QueueRules {
   if (maxJobs !== undefined) checkNumber(`${what}maxJobs`, maxJobs, 1);
   checkRate(`${what}rate`, rate);
   checkRate(`${what}ratePerKey`, ratePerKey);
+  checkChoice(`${what}fair`, fair, [true, false]);
   return {
     concurrency,
     perKey,
+    fair,
     rate,
     ratePerKey,
     attempts,
@@ -215,6 +220,16 @@ export function checkJob(what: string, options: AddOptions): void {
     );
   }
   checkRetryOptions(`${what}its `, options);
+}
+
+/** @throws {TypeError} If the group of a job is malformed. `what` starts the message. */
+export function checkGroup(what: string, group: string | undefined): void {
+  if (group === undefined) return;
+  checkText(`${what}its group`, group, 0);
+  // The outbox could not store it.
+  if (group.includes("\0")) {
+    throw new TypeError(`${what}its group must not contain U+0000`);
+  }
 }
 
 /** @throws {TypeError} If an argument of a method that takes effect at once is a transaction, or has one. */

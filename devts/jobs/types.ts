@@ -44,6 +44,13 @@ export interface JobsOptions extends ObjectsOptions {
    * @default {1}
    */
   readonly perKey?: number;
+  /**
+   * Lets tenants take turns, so that the backlog of one delays no other. The tenant of a job is its `group`, or else
+   * its `key`. A `priority` then orders only the jobs of one tenant.
+   *
+   * @default {false}
+   */
+  readonly fair?: boolean;
   /** Rate limit for all nodes together, such as `{ limit: 10, window: 1_000 }`. Retries count, too. */
   readonly rate?: Rate;
   /**
@@ -114,6 +121,8 @@ export interface AddOptions {
   readonly priority?: number;
   /** Jobs with the same key share the limits `perKey` and `ratePerKey`, such as all mails to one user. */
   readonly key?: string;
+  /** The tenant of the job in a queue with `fair`, if that is not its key. While a key has unfinished jobs, further ones share their tenant. */
+  readonly group?: string;
   /** Overrides {@linkcode JobsOptions.attempts}. */
   readonly attempts?: number;
   /** Overrides {@linkcode JobsOptions.backoff}. */
@@ -268,6 +277,8 @@ export interface Job<T, R> {
   readonly key: string;
   /** Priority of the job. */
   readonly priority: number;
+  /** Its `group`, if it has one. */
+  readonly group?: string;
   /** Data of the job; `null` once it is done. */
   readonly data: T | null;
   /** Result of the handler, or `null`. */

@@ -400,6 +400,34 @@ begin
   return pg_current_xact_id()::text;
 end $_$;
 
+CREATE FUNCTION devts.add_group_job(cluster text, queue text, "group" text, data jsonb, id text DEFAULT NULL::text, delay double precision DEFAULT NULL::double precision, priority double precision DEFAULT NULL::double precision, key text DEFAULT NULL::text, attempts integer DEFAULT NULL::integer) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $_$
+declare _n bigint;
+begin
+
+  declare _stack text; _home regnamespace;
+  begin
+    get diagnostics _stack = pg_context;
+    _home = to_regnamespace(substring(split_part(_stack, chr(10), 1) from '("[^"]+"|[[:alnum:]_$]+)[.][a-z_0-9]+[(]'));
+    if _home <> coalesce(to_regnamespace(quote_ident(current_schema)), 0) then
+      raise invalid_schema_definition using message = format(
+        'the schema %s was renamed. Start a server on it, or run the SQL of "devts schema --schema %1$s"', _home);
+    end if;
+  end;
+
+  if length("group") > 100 then
+    raise invalid_parameter_value using message = 'Cannot add the job: its group must have at most 100 characters';
+  end if;
+  id = add_job(cluster, queue, data, id, delay, priority, key, attempts);
+  _n = currval('versions');
+  update outbox set options = options || jsonb_strip_nulls(jsonb_build_object('group', "group"))
+    where (outbox.cluster, outbox.queue, n) = (add_group_job.cluster, add_group_job.queue, _n);
+  return id;
+end $_$;
+
 CREATE FUNCTION devts.add_job(cluster text, queue text, data jsonb, id text DEFAULT NULL::text, delay double precision DEFAULT NULL::double precision, priority double precision DEFAULT NULL::double precision, key text DEFAULT NULL::text, attempts integer DEFAULT NULL::integer) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'devts', 'pg_temp'
@@ -2152,6 +2180,7 @@ begin
 end $$;
 
 REVOKE ALL ON FUNCTION devts.add_encoded(args text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.add_group_job(cluster text, queue text, "group" text, data jsonb, id text, delay double precision, priority double precision, key text, attempts integer) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.add_job(cluster text, queue text, data jsonb, id text, delay double precision, priority double precision, key text, attempts integer) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.add_job(cluster character varying, queue text, data json, id text, delay double precision, priority double precision, key text, attempts integer) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.admit(a jsonb) FROM PUBLIC;

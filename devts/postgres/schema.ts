@@ -29,6 +29,7 @@ import { RETRIES, RETRYING_FUNCTION } from "./migrations/005_retries.ts";
 import { SNAPSHOTS } from "./migrations/005_snapshots.ts";
 import { WAITING } from "./migrations/005_waiting.ts";
 import { ALARMS } from "./migrations/006_alarms.ts";
+import { GROUPING_FUNCTION, GROUPS } from "./migrations/006_groups.ts";
 import { OLD_SNAPSHOTS } from "./migrations/006_snapshots.ts";
 import { LABELS } from "./migrations/006_labels.ts";
 import { FEATURES } from "./migrations/006_features.ts";
@@ -59,10 +60,20 @@ const FIFTH: readonly Part[] = [
   // Last, as it blocks writes to the outbox until the commit.
   WAITING,
 ];
-const SIXTH: readonly Part[] = [LABELS, OLD_SNAPSHOTS, ALARMS, FEATURES];
+const SIXTH: readonly Part[] = [
+  LABELS,
+  OLD_SNAPSHOTS,
+  ALARMS,
+  FEATURES,
+  GROUPS,
+];
 
 /** The functions that applications call in their own transactions. */
-const WRITING_FUNCTIONS = [...ADDING_FUNCTIONS, ...PUBLISHING_FUNCTIONS];
+const WRITING_FUNCTIONS = [
+  ...ADDING_FUNCTIONS,
+  ...PUBLISHING_FUNCTIONS,
+  GROUPING_FUNCTION,
+];
 
 /** The other functions that change data. */
 const SERVER_FUNCTIONS = [

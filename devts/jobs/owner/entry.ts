@@ -31,6 +31,10 @@ export interface Entry
   readonly isSuspect: boolean;
   /** `true` if it has failed, and its parent has handled that. */
   readonly isHandled: boolean;
+  /** Its group, or else its key. */
+  readonly group: string;
+  /** The tenant in whose turns an open job starts; `null` without `fair`, and until a rebuild has reached the job. */
+  tenant: string | null;
   /** `gone` once the job has changed, or has left memory. Orders drop such entries lazily. */
   status: JobStatus | "gone";
   place: Place;
@@ -76,6 +80,8 @@ export function entryOf(id: string, job: JobRow, length: number): Entry {
     // 0.5.0 stores no start at a loss, so such a job would not keep its place in its key.
     isSuspect: job.losses >= SUSPECT && job.started !== undefined,
     isHandled: handlingOf(job) === "handled",
+    group: job.group || key,
+    tenant: null,
     status: place === "blocked" ? "ready" : place,
     place,
     storedPlace: place,

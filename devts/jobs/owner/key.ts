@@ -19,6 +19,7 @@ export interface KeyRow {
   readonly blocked: readonly [fresh: number, retries: number];
   readonly front: Position | null;
   readonly wake: Position | null;
+  readonly tenant?: readonly [name: string, jobs: number];
 }
 
 /** A key that has open jobs in memory, or a state that outlasts them. */
@@ -32,6 +33,9 @@ export class Key {
   hasStrayAttempt = false;
   /** Number of its open jobs that have had an attempt, including cold ones. */
   retries = 0;
+  /** With `fair`: the tenant of all its open jobs, which therefore keep their order, and their number including cold ones. */
+  tenant = "";
+  tenanted = 0;
   /** Its blocked jobs: those without an attempt, and the retries. A reservation stops only the first lane. */
   lanes: readonly [Order<Entry>, Order<Entry>] | null = null;
   /** Position of a job of this key that is not blocked, and starts before all that are. */
@@ -59,7 +63,8 @@ export class Key {
 
   /** `true` if the key has a state that does not follow from the jobs in memory. */
   get hasState(): boolean {
-    return this.retries > 0 || this.starts !== null || this.hasBlocked;
+    return this.retries > 0 || this.starts !== null || this.hasBlocked ||
+      this.tenanted > 0;
   }
 
   /** Returns the lane of the retries, or that of the other jobs. */
@@ -84,6 +89,7 @@ export class Key {
       blocked: [lanes?.[0].total ?? 0, lanes?.[1].total ?? 0],
       front: this.hasBlocked ? this.front : null,
       wake: wake && [wake.at, wake.number],
+      ...this.tenanted > 0 && { tenant: [this.tenant, this.tenanted] },
     };
   }
 
@@ -92,6 +98,7 @@ export class Key {
     const { retries, blocked, front, wake } = this.stored = row;
     this.retries = retries;
     this.front = front;
+    [this.tenant, this.tenanted] = row.tenant ?? ["", 0];
     this.wake = wake && { key: this, at: wake[0], number: wake[1] };
     for (const [lane, count] of blocked.entries()) {
       if (count > 0) this.lane(lane === 1).horizon.cold = count;

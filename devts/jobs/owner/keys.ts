@@ -39,6 +39,8 @@ export interface KeysOwner {
   readKey(name: string): KeyRow | undefined;
   /** Returns true if stored keys may have been reviewed under other options. */
   hasUnreviewed(): boolean;
+  /** Returns true if the tenants in the rows of keys are outdated. */
+  hasOutdatedTenants(): boolean;
   /** Makes a blocked job ready. */
   unblock(entry: Entry): void;
 }
@@ -81,6 +83,7 @@ export class Keys {
     const row = this.#owner.readKey(name);
     if (row) {
       key.restore(row);
+      if (this.#owner.hasOutdatedTenants()) key.tenanted = 0;
       // A retry may be the front only because it had reserved the key.
       if (key.retries > 0 && this.#owner.hasUnreviewed()) key.front = null;
       if (key.wake) this.wakes.admit(key.wake);
@@ -114,11 +117,25 @@ export class Keys {
   }
 
   /** Counts an open job that comes into memory, with `change` 1, or leaves it, with -1. */
-  count({ key: name, isRetry }: Entry, change: 1 | -1, isCold: boolean): void {
+  count(
+    { key: name, isRetry, tenant }: Entry,
+    change: 1 | -1,
+    isCold: boolean,
+  ): void {
     const key = this.get(name);
     key.cached += change;
     if (isRetry && !isCold) key.retries += change;
+    if (tenant !== null && !isCold && change < 0) key.tenanted--;
     this.touch(key);
+  }
+
+  /** Returns the tenant of an open job, and counts the job for it unless it was cold. */
+  tenantOf({ key: name, group }: Entry, isCold: boolean): string {
+    if (name === "") return group;
+    const key = this.get(name);
+    if (!isCold && key.tenanted++ === 0) key.tenant = group;
+    this.touch(key);
+    return key.tenant;
   }
 
   /** Counts an attempt that starts, with `change` 1, or ends, with -1. */

@@ -1,16 +1,18 @@
 /**
  * The order in which waiting jobs start: by priority, then by age. Some wait for their time, and some for
- * their key.
+ * their key. With `fair`, that order holds within each tenant.
  */
 import type { Entry } from "./entry.ts";
 import type { Keys } from "./keys.ts";
 import { BY_DUE, BY_TURN, Order } from "./order.ts";
 import { JOB_WEIGHT } from "./sizes.ts";
+import type { Tenants } from "./tenants.ts";
 
 /** The waiting jobs. */
 export class ReadyQueue {
-  /** The ready jobs that are not blocked. */
+  /** The ready jobs that are not blocked, unless `tenants` has them. */
   readonly turns = new Order(BY_TURN);
+  tenants: Tenants | null = null;
   readonly delays = new Order(BY_DUE);
   /** Weight of the suspects that `peek` has last passed, if only cold jobs follow them; otherwise 0. */
   passedInVain = 0;
@@ -31,9 +33,26 @@ export class ReadyQueue {
   }
 
   /** Returns the order that holds a waiting job. */
-  orderOf({ place, key, isRetry }: Entry): Order<Entry> {
+  orderOf({ place, key, isRetry, tenant }: Entry): Order<Entry> {
     if (place === "blocked") return this.#keys.get(key).lane(isRetry);
-    return place === "delayed" ? this.delays : this.turns;
+    if (place === "delayed") return this.delays;
+    return this.tenants?.get(tenant ?? "") ?? this.turns;
+  }
+
+  /** Lets tenants take turns from now on. */
+  share(tenants: Tenants): void {
+    const { turns } = this;
+    this.tenants = tenants;
+    turns.horizon.cold = 0;
+    for (let next = turns.first; next; next = turns.first) {
+      turns.shift();
+      this.orderOf(next).admit(next);
+    }
+  }
+
+  /** The order from which the next job starts. */
+  get #current(): Order<Entry> {
+    return this.tenants?.current ?? this.turns;
   }
 
   /** Adds a job that is `ready` or `delayed`, and chooses its place. */
@@ -48,7 +67,7 @@ export class ReadyQueue {
   /** Adds a ready job without asking its key. */
   addTurn(entry: Entry): void {
     entry.place = "ready";
-    this.turns.add(entry);
+    this.orderOf(entry).add(entry);
     this.#moved(entry);
   }
 
@@ -70,14 +89,15 @@ export class ReadyQueue {
   peek(): Entry | undefined {
     const keys = this.#keys;
     while (keys.review()) {
-      const next = this.turns.first;
+      const turns = this.#current;
+      const next = turns.first;
       if (!next) return undefined;
       if (next.key !== "" && !keys.admits(next)) {
-        this.turns.shift();
+        turns.shift();
         keys.block(next);
         this.#moved(next);
       } else if (next.isSuspect && this.#passed) {
-        this.turns.shift();
+        turns.shift();
         this.#passed.push(next);
       } else return next;
     }
@@ -91,10 +111,10 @@ export class ReadyQueue {
       return use();
     } finally {
       this.#passed = null;
-      this.passedInVain = this.turns.needsRead
+      this.passedInVain = this.#current.needsRead
         ? passed.reduce((sum, { size }) => sum + JOB_WEIGHT + size, 0)
         : 0;
-      for (const entry of passed) this.turns.add(entry);
+      for (const entry of passed) this.orderOf(entry).add(entry);
     }
   }
 }

@@ -15,7 +15,7 @@ import {
 import { JobList } from "./job_list.ts";
 import { Keys, type KeysContext } from "./keys.ts";
 import { Limits } from "./limits.ts";
-import { KEY } from "./long/index_rows.ts";
+import { COMPLETE, KEY, OUTDATED } from "./long/index_rows.ts";
 import type { Indexes } from "./long/indexes.ts";
 import { Horizon } from "./order.ts";
 import { ReadyQueue } from "./ready_queue.ts";
@@ -29,6 +29,7 @@ import {
   type WorkerRow,
 } from "../rows.ts";
 import { JOB_WEIGHT } from "./sizes.ts";
+import { Tenants } from "./tenants.ts";
 import type { JobFilter, JobStatus } from "../types.ts";
 import { type Assignment, Workers } from "./worker_table.ts";
 
@@ -98,6 +99,7 @@ export class JobTable {
     this.keys = new Keys(store, {
       readKey: (name) => this.indexes?.readKey(name),
       hasUnreviewed: () => !!this.indexes?.totals.unreviewed,
+      hasOutdatedTenants: () => this.#tenanted === OUTDATED,
       unblock: (entry) => this.ready.addTurn(entry),
     }, context);
     this.ready = new ReadyQueue(
@@ -108,7 +110,8 @@ export class JobTable {
     this.aborted = new AbortedAttempts(store, this.keys, context.now);
     this.limits = new Limits(store.cold, context);
     if (indexes) this.#restorePart(rows, indexes);
-    else this.#restoreAll(rows);
+    if (this.#tenanted === COMPLETE) this.#share();
+    if (!indexes) this.#restoreAll(rows);
     for (const name of rows.workers) {
       this.#restoreWorker(name, store.get<WorkerRow>(WORKER + name) ?? []);
     }
@@ -252,6 +255,7 @@ export class JobTable {
   assign(entry: Entry, worker: string, started: number, key = entry.key): void {
     this.#setStatus(entry, "running");
     this.ready.remove(entry);
+    this.ready.tenants?.served(entry.tenant ?? "");
     this.workers.add(worker, entry.id, key, started);
     if (key !== "") this.keys.countRunning(key, 1);
     if (entry.place !== "blocked") return;
@@ -335,6 +339,30 @@ export class JobTable {
     });
     const { waiting, done, failed, cancelled } = this.#lists;
     for (const list of [waiting, done, failed, cancelled]) list.compact();
+  }
+
+  /** Adds the open jobs up to a number to the index of tenants. Those that it lacks must be in memory. */
+  addTenants(through: number): void {
+    this.flush();
+    for (const entry of this.#open.from(this.#tenanted, false, () => true)) {
+      if (entry.number > through) break;
+      entry.tenant = this.keys.tenantOf(entry, false);
+      this.indexes?.addTenant(entry);
+    }
+    this.indexes?.setTenanted(through);
+    if (through === COMPLETE) this.#share();
+  }
+
+  /** The number up to which open jobs have tenants. */
+  get #tenanted(): number {
+    return this.indexes?.totals.tenanted ??
+      (this.#context.rules.fair ? COMPLETE : 0);
+  }
+
+  #share(): void {
+    const { cold } = this.#store;
+    const { page } = this.#context.sizes;
+    this.ready.share(new Tenants(() => cold?.isPartial ? page : Infinity));
   }
 
   #restoreAll({ jobs, rates }: StoredRows<Entry>): void {
@@ -434,6 +462,9 @@ export class JobTable {
   #list(entry: Entry, isCold: boolean): void {
     const { id, key, status, ended } = entry;
     if (key !== "" && ended === 0) this.keys.count(entry, 1, isCold);
+    if (ended === 0 && entry.number <= this.#tenanted) {
+      entry.tenant = this.keys.tenantOf(entry, isCold);
+    }
     this.entries.set(id, entry);
     if (entry.isHandled) this.#handled++;
     if (status !== "gone") this.#lists[status].add(entry);

@@ -10,6 +10,7 @@ import type {
 
 /** The options of a modelled queue. */
 export interface ModelRules {
+  readonly fair: boolean;
   readonly perKey: number;
   readonly ratePerKey?: Rate;
   readonly attempts: number;
@@ -75,6 +76,14 @@ export class Model {
   startable(): ModelJob[] {
     return this.list("ready").filter((job) => this.#admits(job))
       .sort((a, b) => b.priority - a.priority || a.number - b.number);
+  }
+
+  /** Returns the job that a fair queue may start in place of a given one: the next of its key, or else that job itself. */
+  firstBeside(id: string | null): ModelJob | undefined {
+    const { key } = this.jobs.get(id ?? "") ?? {};
+    return this.startable().find((job) =>
+      key ? job.key === key : job.id === id
+    );
   }
 
   #admits({ key, attempts }: ModelJob): boolean {

@@ -32,8 +32,9 @@ export interface Coverage {
 export async function runQueue(
   parts: QueueParts,
   seed: number,
+  fair = false,
 ): Promise<Coverage> {
-  const world = new World(parts, seed);
+  const world = new World(parts, seed, fair);
   try {
     return await world.run();
   } catch (cause) {
@@ -55,16 +56,19 @@ class World {
   readonly #attempts = new Map<string, (isDone: boolean) => Promise<void>>();
   /** `true` if every other crash is a deploy that relaxes or tightens the options for keys. */
   readonly #changesRules: boolean;
+  readonly #hasGroups: boolean;
   #queue!: Jobs<string, string>;
   #wasLong = false;
   #crashes = 0;
 
-  constructor(parts: QueueParts, seed: number) {
+  constructor(parts: QueueParts, seed: number, fair: boolean) {
+    this.#hasGroups = fair;
     this.#random = seededRandom(seed);
     this.#changesRules = seed % 4 === 2;
     const rules: ModelRules = {
       perKey: this.#pick([1, 1, 2]),
       ...this.#pick([{}, { ratePerKey: { limit: 2, window: 4_500 } }]),
+      fair,
       attempts: 2,
       backoff: 3_000,
       keep: 5_500,
@@ -132,6 +136,7 @@ class World {
       const rate = rules.ratePerKey;
       this.model.rules = {
         ...rules,
+        fair: this.#hasGroups && !rules.fair,
         perKey: 3 - rules.perKey,
         ...rate && { ratePerKey: { ...rate, limit: 5 - rate.limit } },
       };
@@ -159,6 +164,7 @@ class World {
       const options: AddOptions = {
         ...id === undefined ? {} : { id, replace: this.#random() < 0.4 },
         key: sameKey ?? this.#pick([...KEYS, `k${this.#int(20)}`]),
+        ...this.#hasGroups && { group: this.#pick(KEYS) },
         priority: this.#pick([0, 0, 0, 1, -0.5]),
         delay: this.#pick([0, 0, 0, 1_000, 5_000, 12_000]),
       };
@@ -202,8 +208,11 @@ class World {
     const worker = this.#work();
     const end = clock.now() + (next ? 5_000 : QUIET / 4);
     await clock.passUntil(() => worker.started !== null || clock.now() >= end);
-    assertEquals(worker.started, next?.id ?? null);
-    if (next) this.model.start(next);
+    const job = this.model.rules.fair
+      ? this.model.firstBeside(worker.started) ?? next
+      : next;
+    assertEquals(worker.started, job?.id ?? null);
+    if (job) this.model.start(job);
     else await this.#settle(worker.close());
   }
 

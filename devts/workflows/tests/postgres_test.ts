@@ -200,6 +200,34 @@ Deno.test({
     assertEquals((await web.get("other"))?.input, { a: 2, b: 1 });
   });
 
+  await test.step("a job gets its group from steps, transactions and SQL", async () => {
+    await using shop = new Shop(database);
+    const { node } = await shop.serve("worker");
+    const exports = define.jobs("exports", (_: number, { id }) => id, {
+      fair: true,
+    });
+    const reports = define.workflow("reports", async (step) => {
+      await step.do(
+        "publish",
+        ({ publish }) => publish(exports, 1, { id: "published", group: "a" }),
+      );
+      return await step.call("export", exports, 2, { group: "b" });
+    });
+    const app = mount(node, { exports, reports });
+    const called = await app.reports.result(await app.reports.start());
+    await shop.transaction((transaction) =>
+      app.exports.add(3, { id: "added", group: "Infinity", transaction })
+    );
+    await shop.sql(
+      "select devts.add_group_job('shop', 'exports', 'd', '4', id => 'sql')",
+    );
+    await eventually(async () => await app.exports.get("published") !== null);
+    const all = await Promise.all(
+      ["published", called, "added", "sql"].map((id) => app.exports.get(id)),
+    );
+    assertEquals(all.map((job) => job?.group), ["a", "b", "Infinity", "d"]);
+  });
+
   await test.step("a step can return the result of a query", async () => {
     await using shop = new Shop(database);
     const storage = postgres(shop.pool, { schema: shop.schema });

@@ -29,6 +29,7 @@ import { type Found, readList, readOldest } from "./lists.ts";
 import { childrenIn } from "../children.ts";
 import { newJobs, touchedBy } from "./needs.ts";
 import { Reader, type Unread } from "./reader.ts";
+import { TenantIndex } from "./tenant_index.ts";
 
 /** Time after which work that has failed is tried again, also by the next owner, in ms. */
 const RETRY = 1_000;
@@ -67,6 +68,7 @@ export class JobCache {
     this.#context = context;
     this.#evictAbove = context.sizes.spare;
     const reader = this.#reader = new Reader(cold, jobs, context);
+    const tenants = new TenantIndex(queue, reader, context);
     const read =
       (index: string, { horizon }: Pick<Unread, "horizon">): Work => () =>
         reader.extend([{ index, horizon }], index === WAKE ? "keys" : "jobs");
@@ -79,13 +81,16 @@ export class JobCache {
       () => wakes.needsRead && wake(read(WAKE, wakes)),
       () => !!jobs.indexes?.totals.unreviewed && wake(() => this.#reviewKeys()),
       () => unread.size > 0 && (() => this.#readLanes()),
+      () => tenants.rebuild(),
+      () => tenants.findParked(),
+      () => tenants.readJobs(),
       () => this.#lacksLead() && (() => this.#readAhead()),
       () => turns.needsRead && read(TURN, turns),
       () =>
         ready.passedInVain > 0 &&
         ready.passedInVain < SUSPECT_WINDOWS * context.sizes.window && (() => {
           ready.passedInVain = 0;
-          return read(TURN, turns)();
+          return (tenants.readJobs(true) || read(TURN, turns))();
         }),
       () => delays.needsRead && read(DUE, delays),
       ...(["done", "failed", "cancelled"] as const).map((status) => () => {
@@ -93,7 +98,8 @@ export class JobCache {
         return horizon.cold > 0 && !jobs.oldest(status) &&
           read(listOf(status), { horizon });
       }),
-      () => this.#isShort() && (() => dropIndexes(queue)),
+      () =>
+        this.#isShort() && !tenants.isRebuilding && (() => dropIndexes(queue)),
     ];
     cold.follow({
       needs: (method, args) => this.#needs(method, args),

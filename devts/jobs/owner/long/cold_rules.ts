@@ -60,7 +60,9 @@ export function coldRules(codec: Codec, rules: QueueRules): ColdRules {
         ...jobsOf(rows, codec).filter(countsInKey).map(({ key }) => key),
         ...withPrefix(rows, KEY_RATE).map(([key]) => key),
       ].map((key) => KEY + key),
-    derive: (store, rows) => derive(store, rows, { codec, rules }),
+    // The first owner builds the index of tenants, as that needs the jobs in their order.
+    derive: (store, rows) =>
+      derive(store, rows, { codec, rules: { ...rules, fair: false } }),
   };
 }
 

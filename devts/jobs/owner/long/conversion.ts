@@ -66,6 +66,7 @@ export function dropIndexes(queue: CachedQueue): Promise<void> {
 
 function forgetIndexes({ jobs }: CachedQueue): void {
   jobs.indexes = null;
+  jobs.ready.tenants?.becomeWhole();
   for (const entry of jobs.entries.values()) entry.indexedSize = 0;
   for (const key of jobs.keys.all.values()) key.stored = null;
 }

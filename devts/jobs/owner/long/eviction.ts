@@ -13,7 +13,7 @@ const BY_NUMBER: Omit<Sorting<Entry>, "has"> = {
   compare: (a, b) => a.number - b.number,
 };
 
-/** Evicts all but a `window` of weight of each order. The lanes of all keys share one. Ready jobs that were read `ahead` stay. */
+/** Evicts all but a `window` of weight of each order. The lanes of all keys share one, and so do all tenants. Ready jobs that were read `ahead` stay. */
 export function evict(
   store: KeyStore,
   cold: ColdRows,
@@ -22,6 +22,7 @@ export function evict(
   ahead: number,
 ): void {
   jobs.flush();
+  jobs.ready.tenants?.trim();
   evictJobs(cold, jobs, window, ahead);
   jobs.flush();
   evictKeys(jobs, window);
@@ -41,6 +42,8 @@ function evictJobs(
   window: number,
   ahead: number,
 ): void {
+  const { tenants } = jobs.ready;
+  const current = tenants?.current;
   const orders = Map.groupBy(
     jobs.entries.values().filter(({ status }) => status !== "running"),
     (entry) => jobs.horizonOf(entry),
@@ -64,6 +67,15 @@ function evictJobs(
     // The lead, and the read that has completed it.
     if (first.place === "ready") room += 1.5 * ahead;
     let forSuspects = first.place === "ready" ? SUSPECT_WINDOWS * window : 0;
+    if (first.place === "ready" && tenants) {
+      const tenant = tenants.get(first.tenant ?? "");
+      room = tenants.ring.has(tenant) ? room / tenants.ring.size : 0;
+      // Only the current tenant needs a job whatever its size.
+      if (tenant !== current) {
+        room -= entries.reduce((max, { size }) => Math.max(max, size), 0);
+        forSuspects = 0;
+      }
+    }
     for (const entry of entries.sort(compare)) {
       const isKept = room > 0 && horizon.covers(rankOf(entry), entry.number);
       const weight = JOB_WEIGHT + entry.size;

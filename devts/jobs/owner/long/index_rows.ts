@@ -5,6 +5,7 @@
  * | row                    | holds                                      | rank         | serves             |
  * | ---------------------- | ------------------------------------------ | ------------ | ------------------ |
  * | `x/turn/`              | ready jobs that are not blocked            | priority     | starts, and `list` |
+ * | `x/tenant/HASH/NAME/`  | the same by tenant, with `fair`            | priority     | starts             |
  * | `x/lane/KEY/LANE/`     | blocked jobs                               | priority     | starts             |
  * | `x/due/`               | delayed jobs                               | time         | delays and retries |
  * | `x/ready/`             | ready jobs with a priority, or blocked     | 0            | `list`             |
@@ -17,6 +18,7 @@
  *
  * A job that runs keeps the rows that it had while it waited.
  */
+import { partitionOf } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
 import type { JobFilter } from "../../types.ts";
 import type { Entry, JobBytes, Place } from "../entry.ts";
@@ -25,6 +27,7 @@ import { BY_TURN, type Position } from "../order.ts";
 /** Prefixes of row names. */
 export const INDEX = "x/";
 export const TURN = "x/turn/";
+export const TENANT = "x/tenant/";
 export const DUE = "x/due/";
 export const FIRST = "x/first/";
 export const SINCE = "x/since/";
@@ -32,6 +35,10 @@ export const WAKE = "x/wake/";
 export const KEY = "x/key/";
 /** Name of the row with the totals. */
 export const TOTALS = "totals";
+
+/** Special values of {@linkcode Totals.tenanted}. */
+export const OUTDATED = -1;
+export const COMPLETE: number = Number.MAX_SAFE_INTEGER;
 
 /** The number of indexed jobs at each place, and what else a new owner must know without reading them. */
 export interface Totals extends Record<Place, number> {
@@ -47,6 +54,8 @@ export interface Totals extends Record<Place, number> {
   keyRules: string;
   /** The name after which key rows still await a review, as those options or the clock have changed; `null` if none do. */
   unreviewed: string | null;
+  /** The number up to which the index of tenants has the open jobs: see `tenant_index.ts`. It is missing without that index. */
+  tenanted?: number | undefined;
   bytes: JobBytes;
   /**
    * Number of the failed jobs that are handled, with the values of `failed` and `last` for which it holds. An owner of
@@ -92,6 +101,21 @@ export function laneOf(key: string, isRetry: boolean): string {
   return `x/lane/${key.length}:${key}/${Number(isRetry)}/`;
 }
 
+/** Returns the prefix of the turns of a tenant. Without the hash, a search would never catch up with rising names. */
+export function turnsOf(tenant: string): string {
+  return `${TENANT}${
+    hex(partitionOf(tenant, 2 ** 16), 4)
+  }/${tenant.length}:${tenant}/`;
+}
+
+/** Returns the tenant in the name of such a row. */
+export function tenantIn(name: string): string {
+  return name.slice(
+    name.indexOf(":") + 1,
+    name.lastIndexOf("/", name.lastIndexOf("/") - 1),
+  );
+}
+
 /** Returns the names of the index rows of a job at a place. */
 export function indexRowsOf(entry: Entry, place: Place): string[] {
   const { number, priority, due } = entry;
@@ -106,6 +130,9 @@ export function indexRowsOf(entry: Entry, place: Place): string[] {
   const names = [nameAt(order, BY_TURN.rankOf(entry), number)];
   if (isBlocked || priority !== 0) {
     names.push(nameAt(listOf("ready"), 0, number));
+  }
+  if (!isBlocked && entry.tenant !== null) {
+    names.push(nameAt(turnsOf(entry.tenant), BY_TURN.rankOf(entry), number));
   }
   if (due > 0) names.push(nameAt(SINCE, due, number));
   return names;

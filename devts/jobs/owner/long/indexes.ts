@@ -13,14 +13,20 @@ import {
 } from "../entry.ts";
 import type { Key, KeyRow } from "../key.ts";
 import {
+  COMPLETE,
   handledOf,
   indexRowsOf,
   KEY,
   nameAt,
+  OUTDATED,
+  TENANT,
   TOTALS,
   type Totals,
   WAKE,
 } from "./index_rows.ts";
+
+/** Ends the `keyRules` of an owner with `fair`. Any other owner, also one of 0.6.0, replaces them. */
+const FAIR = ",fair";
 
 const EMPTY: Omit<Totals, "keyRules"> = {
   ready: 0,
@@ -62,12 +68,14 @@ export class Indexes {
   constructor(
     store: KeyStore,
     cold: ColdRows,
-    { codec, rules: { perKey, ratePerKey } }: IndexesContext,
+    { codec, rules: { perKey, ratePerKey, fair } }: IndexesContext,
   ) {
     const stored = store.get<Totals>(TOTALS);
-    const keyRules = [perKey, ratePerKey?.limit, ratePerKey?.window].join();
+    const keyRules = [perKey, ratePerKey?.limit, ratePerKey?.window].join() +
+      (fair ? FAIR : "");
     this.totals = { ...stored ?? EMPTY, keyRules };
     this.totals.bytes = { ...this.totals.bytes };
+    this.totals.tenanted = tenantedAfter(stored, fair);
     this.handled = handledOf(this.totals);
     this.#store = store;
     this.#cold = cold;
@@ -81,6 +89,19 @@ export class Indexes {
   reviewAfter(name: string | null): void {
     this.totals.unreviewed = name;
     this.#isChanged = true;
+  }
+
+  setTenanted(through: number | undefined): void {
+    this.totals.tenanted = through;
+    this.#isChanged = true;
+  }
+
+  /** Completes the rows of an indexed job that has just got its tenant. */
+  addTenant(entry: Entry): void {
+    const name = indexRowsOf(entry, entry.storedPlace).find((one) =>
+      one.startsWith(TENANT)
+    );
+    if (name) this.#cold.put(name, this.#codec.encode(entry.id));
   }
 
   /** `false` if a key that is not in memory has no rows, so that nothing needs to be read. */
@@ -183,6 +204,16 @@ export class Indexes {
     this.totals[entry.storedPlace]--;
     if (entry.isHandled && this.handled > 0) this.handled--;
   }
+}
+
+/** Returns the {@linkcode Totals.tenanted} with which a new owner begins. */
+function tenantedAfter(
+  stored: Totals | undefined,
+  fair: boolean,
+): number | undefined {
+  if (!stored) return fair ? COMPLETE : undefined;
+  if (fair && stored.keyRules.endsWith(FAIR)) return stored.tenanted;
+  return fair || stored.tenanted !== undefined ? OUTDATED : undefined;
 }
 
 /** Returns the sum of sizes in which a job at a place counts. */

@@ -8,7 +8,7 @@ import { rowsOfKey } from "./cold_rules.ts";
 import { nameAt, positionOf } from "./index_rows.ts";
 
 /** Number of rows in the first read of an order. Each further one doubles it, until an eviction undoes a read. */
-const FIRST_READ = 8;
+export const FIRST_READ = 8;
 
 /** A row of an index: its name, and the id or the key that it holds. */
 export type IndexRow = readonly [name: string, value: string];
@@ -27,6 +27,8 @@ export interface Unread {
   readonly horizon: Horizon;
   /** Minimum number of items to read, also beyond a page. */
   readonly least?: number;
+  /** `true` if only the end of its index shows that no item is cold. */
+  readonly isUncounted?: boolean;
 }
 
 /** Reads for a long queue. Nothing may be evicted while one of its methods runs. */
@@ -132,7 +134,8 @@ export class Reader {
   }
 
   /** Lets the queue go on if an index has fewer rows than were counted, as after a `delete` in SQL. */
-  #checkEnd({ index, horizon }: Unread): void {
+  #checkEnd({ index, horizon, isUncounted }: Unread): void {
+    if (isUncounted) horizon.cold = 0;
     if (horizon.cold <= 0) return;
     this.#context.warn(
       `the index ${
