@@ -1,5 +1,5 @@
 /**
- * A complete application: sessions, a limit of logins, carts, a queue of mails with a schedule, a topic of
+ * A complete application: sessions, a limit of logins, carts, orders, a queue of mails with a schedule, a topic of
  * reviews, a support room for each customer, the dashboard, and a graceful shutdown. If a server fails, its customers continue at
  * the others. Start three, each in a terminal of its own:
  *
@@ -7,6 +7,8 @@
  * deno run -A examples/shop.ts 1 # and the same with 2 and 3
  * curl -c cookies -d user=ada http://127.0.0.1:8001/login
  * curl -b cookies -d id=1 -d article=tea http://127.0.0.1:8002/cart
+ * curl -b cookies -d id=first http://127.0.0.1:8002/cart/order
+ * curl -b cookies http://127.0.0.1:8003/api/objects/orders
  * curl -b cookies --json '["Hello"]' http://127.0.0.1:8003/api/objects/rooms/ada/say
  * ```
  *
@@ -77,6 +79,17 @@ class Cart extends KeyedObject {
   }
 }
 
+type OrderData = { customer: string; state: string };
+
+/** The state of one order. */
+class Order extends KeyedObject {
+  place(customer: string): void {
+    if (!this.store.get("order")) {
+      this.store.set("order", { customer, state: "open" });
+    }
+  }
+}
+
 /** The conversation of a customer with the support. */
 class Room extends KeyedObject<string> {
   say(line: string): void {
@@ -110,6 +123,13 @@ const node = createNode({
 exitOnSignal(node);
 const rule = { limit: 20, window: 60_000 };
 const carts = node.use("carts", objects(Cart));
+// Its labels list the orders of a customer, without a table.
+const orders = node.use(
+  "orders",
+  objects(Order, {
+    labels: (store) => store.get<OrderData>("order"),
+  }),
+);
 // With a storage, the limit is strict: not even a crash lets one more login through.
 const logins = node.use("logins", rateLimit({ ...rule, storage }));
 const store = node.use("sessions", sessions());
@@ -122,6 +142,7 @@ const reviews = node.use("reviews", topic({ schema: Review }));
 const api = gateway({
   authorize: (_, { session }: Request) => session.user,
   objects: {
+    orders: { objects: orders, find: (user) => ({ customer: user }) },
     rooms: {
       objects: rooms,
       watch: (user, key) => key === user,
@@ -191,8 +212,9 @@ app.post("/cart", async ({ session, body }, response) => {
 app.post("/cart/order", async ({ session, body }, response) => {
   const to = session.user!;
   await carts.get(to).order(String(body.id));
-  // With this id, a repeated request sends one mail.
+  // With this id, a repeated request places one order, and sends one mail.
   const id = JSON.stringify([to, body.id]);
+  await orders.get(id).place(to);
   await mails.add({ to, text: "Thank you for your order" }, { id });
   response.sendStatus(204);
 });

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import type { FoundPage } from "@devts/devts/objects";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { Servers } from "../examples/tests/_servers.ts";
 
@@ -30,6 +31,18 @@ class Customer {
     this.cookie = response.headers.get("set-cookie")?.split(";")[0] ??
       this.cookie;
     return response.status;
+  }
+
+  /** Returns the keys of the customer's orders. */
+  async orders(after = ""): Promise<string[]> {
+    const response = await this.#servers.fetch(
+      `/api/objects/orders?after=${after}`,
+      { headers: { cookie: this.cookie } },
+    );
+    const { items, next }: FoundPage = await response.json();
+    return items.map(({ key }) => key).concat(
+      next ? await this.orders(next) : [],
+    );
   }
 
   async items(): Promise<Record<string, { order: string | null }> | number> {
@@ -99,6 +112,11 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
   for (const customer of customers) {
     const items = await customer.items();
     assertEquals(Object.keys(items).sort(), added.get(customer.name)?.sort());
+    const ordered = Object.keys(items).filter((name) => name.endsWith("5"))
+      .map((name) =>
+        JSON.stringify([customer.name, name.slice("item/".length)])
+      );
+    assertEquals((await customer.orders()).sort(), ordered.sort());
   }
   for (const { end } of logins) {
     const minute = logins.filter(({ begin }) =>

@@ -22,6 +22,7 @@ import {
 import { causeInCluster } from "./failure_cause.ts";
 import { freezesOf } from "./freezes.ts";
 import { readInput } from "./input.ts";
+import { FIND_COMMAND } from "./find.ts";
 import { JOB_COMMANDS } from "./jobs.ts";
 import { readValue, writeMap } from "./map_file.ts";
 import { OBJECT_COMMANDS } from "./objects.ts";
@@ -90,6 +91,7 @@ const COMMANDS: readonly SessionCommand[] = [
       "retires a storage server for good, running or not, and waits until\nevery key has its replicas again; pass the whole ID",
     run: remove,
   },
+  FIND_COMMAND,
   ...OBJECT_COMMANDS,
   ...JOB_COMMANDS,
   ...TOPIC_COMMANDS,

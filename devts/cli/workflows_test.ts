@@ -7,6 +7,7 @@ import {
 } from "@devts/devts/workflows";
 import { memoryStorage } from "@devts/node/storage";
 import { eventually } from "../../node/tests/_support.ts";
+import { ClusterWorkflows } from "../admin/workflows.ts";
 import { type Result, run } from "./_run.ts";
 
 Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to them", async () => {
@@ -205,4 +206,39 @@ Deno.test("`workflows patches` says whether a run needs an old branch, also one 
   await orders.send("old", "paid");
   await orders.result("old");
   assertMatch((await patches()).out, /^fraud +0 +1 +no run needs/m);
+});
+
+Deno.test("a search for patches reports its progress, and stops with its caller", async () => {
+  await using node = createNode({
+    cluster: "shop",
+    logLevel: "none",
+    storage: memoryStorage(),
+  });
+  let replays: number | null = null;
+  const flow = node.use(
+    "flow",
+    workflow((step) => {
+      // The first replay takes longer than a request may work.
+      if (replays !== null && replays++ === 0) {
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+      }
+      return step.waitFor(`${step.patched("new")}`);
+    }),
+  );
+  await node.listen("tcp://127.0.0.1:0");
+  await Promise.all(Array.from({ length: 50 }, () => flow.start()));
+  await eventually(async () =>
+    (await flow.find({ state: "running" })).items.filter(({ due }) =>
+      due === null
+    ).length === 50
+  );
+  const all = node.use("tool", (scope) => new ClusterWorkflows(scope));
+  replays = 0;
+  await assertRejects(
+    () => all.patches("flow", 10_000, (runs) => assert(runs === 0, "gone")),
+    Error,
+    "gone",
+  );
+  const { patches } = await all.patches("flow", 10_000, () => {});
+  assertEquals([patches[0]?.newRuns, replays], [50, 16 + 50]);
 });

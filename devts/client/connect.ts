@@ -6,6 +6,7 @@ import { Transport } from "./transport.ts";
 import type {
   ClientOptions,
   LogReadOptions,
+  PageOptions,
   ReadOptions,
   Watcher,
 } from "./types.ts";
@@ -83,6 +84,20 @@ export function connect(url: string | URL, options: ClientOptions): object {
     return transport.call({ path, body: [body] });
   }
 
+  function find(
+    path: string,
+    where: object = {},
+    { limit, after, signal }: PageOptions = {},
+  ): Promise<unknown> {
+    const query = new URLSearchParams({
+      // JSON would drop a label that is `undefined`, which the gateway must refuse.
+      where: JSON.stringify(where, (_, value: unknown) => value ?? null),
+      ...limit !== undefined && { limit: String(limit) },
+      ...after && { after },
+    });
+    return transport.call({ path: `${path}?${query}`, signal });
+  }
+
   async function awaitResult(
     what: "job" | "run",
     path: string,
@@ -125,6 +140,10 @@ export function connect(url: string | URL, options: ClientOptions): object {
       async start(data: unknown, more?: object): Promise<unknown> {
         return (await submit(pathOf("workflows", name), data, more)).id;
       },
+      find: (where?: object, more?: PageOptions) =>
+        find(pathOf("objects", name), where, more),
+      findRuns: (where?: object, more?: PageOptions) =>
+        find(pathOf("workflows", name), where, more),
       run: (id: string) => runOf(name, id),
       async emit(data: unknown): Promise<void> {
         await transport.call({

@@ -226,6 +226,41 @@ export interface WorkflowClient<I, R, M> {
   run(id: string): RunClient<R, M>;
 }
 
+/** Options of a search. */
+export interface PageOptions {
+  /**
+   * Maximum number of results, from 1 to 100.
+   *
+   * @default {50}
+   */
+  readonly limit?: number | undefined;
+  /** The `next` of the previous page. */
+  readonly after?: string | null | undefined;
+  /** Aborts the request. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Returns a page of the results with some labels, and with those that the gateway adds. The newest is first, and `next` is `null` on the last page. */
+export type Find<W, Item> = (
+  where?: W,
+  options?: PageOptions,
+) => Promise<{ readonly items: readonly Item[]; readonly next: string | null }>;
+
+/** The search of a route for objects or runs, if it has the rule `find`. */
+export type FindClient<Route> = Route extends {
+  find: unknown;
+  objects: {
+    find(where: infer W): Promise<{ items: readonly (infer Item)[] }>;
+  };
+} ? { readonly find: Find<W, Item> }
+  : Route extends {
+    find: unknown;
+    workflow: {
+      find(where: infer W): Promise<{ items: readonly (infer Run)[] }>;
+    };
+  } ? { readonly findRuns: Find<W, Omit<Run, "due" | "error" | "handling">> }
+  : unknown;
+
 /** The data of each message that the route of a workflow lists. */
 export type MessagesOf<Route> = Route extends { messages: infer M } ? {
     [N in keyof M]: M[N] extends { data: infer S } ? Input<S>
@@ -287,6 +322,7 @@ export type Client<D, X = false> =
   & (D extends { objects: infer O } ? {
       readonly [N in keyof O]:
         & ((key: string) => ObjectClient<O[N], X>)
+        & FindClient<O[N]>
         & (O[N] extends {
           read: unknown;
           objects: { read(key: string): AsyncIterable<{ data: infer T }> };
@@ -323,11 +359,13 @@ export type Client<D, X = false> =
           start(input: infer I): unknown;
           result(id: string): Promise<infer R>;
         };
-      } ? WorkflowClient<
-          W[N] extends { data: infer S } ? Input<S> : I,
-          Result<R, X>,
-          MessagesOf<W[N]>
-        >
+      } ?
+          & WorkflowClient<
+            W[N] extends { data: infer S } ? Input<S> : I,
+            Result<R, X>,
+            MessagesOf<W[N]>
+          >
+          & FindClient<W[N]>
         : never;
     }
     : unknown)

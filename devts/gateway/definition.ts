@@ -6,6 +6,7 @@ import type { StandardSchema } from "@devts/node";
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import type {
   CallOptions,
+  Labelled,
   LogReadOptions,
   WatchHandler,
 } from "@devts/node/objects";
@@ -25,7 +26,7 @@ export interface Method {
 }
 
 export interface ListedObjects {
-  readonly objects: {
+  readonly objects: Pick<Labelled, "find"> & {
     get(key: string, options?: CallOptions): object;
     watch(key: string, handler: WatchHandler<unknown, unknown>): Disposable;
     read(key: string, options: LogReadOptions): LogReader<unknown>;
@@ -35,6 +36,7 @@ export interface ListedObjects {
   readonly watch: Rule | undefined;
   /** Is set only if the class has a log. */
   readonly read: Rule | undefined;
+  readonly find: Rule | undefined;
   readonly call: Rule | undefined;
   readonly methods: ReadonlyMap<string, Method>;
 }
@@ -64,6 +66,7 @@ export interface ListedMessage {
 export interface ListedWorkflow {
   readonly workflow: KnownWorkflow;
   readonly start: Rule | undefined;
+  readonly find: Rule | undefined;
   readonly get: Rule | undefined;
   readonly data: StandardSchema | undefined;
   readonly messages: ReadonlyMap<string, ListedMessage>;
@@ -176,10 +179,11 @@ function firstSegment(
 }
 
 function listedObjects(path: string, route: unknown): ListedObjects {
-  const { objects, watch, read, call, methods } = fieldsOf(path, route, {
+  const { objects, watch, read, find, call, methods } = fieldsOf(path, route, {
     objects: "object",
     watch: "function?",
     read: "function?",
+    find: "function?",
     call: "function?",
     methods: "object?",
   });
@@ -194,6 +198,11 @@ function listedObjects(path: string, route: unknown): ListedObjects {
     if (listed.has(name)) refuse(`${path}.methods.${name} needs another name`);
   }
   const rule = watch ?? read;
+  if (find && listed.size > 0 && !rule && !call) {
+    refuse(
+      `${path}.methods need the rule call, as find does not limit the keys that a user can call`,
+    );
+  }
   const maySee = rule && ((user: unknown, key: unknown) => rule(user, key));
   // The types of the options describe the rest of it.
   const checked = objects as ListedObjects["objects"];
@@ -208,6 +217,7 @@ function listedObjects(path: string, route: unknown): ListedObjects {
     objects: checked,
     watch,
     read,
+    find,
     call: call ?? maySee,
     methods: listed,
   };
@@ -270,6 +280,7 @@ function listedWorkflow(path: string, route: unknown): ListedWorkflow {
   const { workflow, messages, ...rules } = fieldsOf(path, route, {
     workflow: "object",
     start: "function?",
+    find: "function?",
     get: "function?",
     data: "schema?",
     messages: "object?",

@@ -2,6 +2,7 @@
 import type { StandardSchema } from "@devts/node";
 import { describedBy, isPromise, propertiesOf } from "@devts/node/internal";
 import { type Definition, JOB_OPTIONS, type Method } from "./definition.ts";
+import { MAX_FOUND } from "./find_routes.ts";
 import { MAX_ARGUMENTS, MAX_JOB_WAIT, MAX_KEY } from "./input.ts";
 import { MAX_CLIENT, MODES } from "./watch_routes.ts";
 
@@ -91,6 +92,25 @@ const JOB = objectOf({
   progress: {},
   attempts: { type: "integer" },
 });
+const NUMBER = { type: "number" };
+const LABELS = {
+  type: "object",
+  additionalProperties: { type: ["string", "number", "boolean"] },
+};
+const FIND_PARAMETERS = [
+  { name: "where", in: "query", content: jsonOf(LABELS) },
+  {
+    name: "limit",
+    in: "query",
+    schema: { type: "integer", minimum: 1, maximum: MAX_FOUND },
+  },
+  {
+    name: "after",
+    in: "query",
+    description: "The `next` of the previous page.",
+    schema: STRING,
+  },
+];
 
 type Paths = Record<string, object>;
 
@@ -121,7 +141,15 @@ export function openApiOf(definition: Definition, prefix: string): object {
 function objectPaths({ objects }: Definition, schemas: Schemas): Paths {
   const paths: Paths = {};
   const key = [inPath("key", { ...STRING, minLength: 1, maxLength: MAX_KEY })];
-  for (const [name, { methods, watch, read }] of objects) {
+  for (const [name, { methods, watch, read, find }] of objects) {
+    if (find) {
+      paths[`/objects/${encodeURIComponent(name)}`] = {
+        get: findOperation(`${name}.objects.find`, {
+          key: STRING,
+          time: NUMBER,
+        }),
+      };
+    }
     const base = `/objects/${encodeURIComponent(name)}/{key}`;
     for (const [method, listed] of methods) {
       paths[`${base}/${encodeURIComponent(method)}`] = {
@@ -215,13 +243,25 @@ function topicPaths({ topics }: Definition, schemas: Schemas): Paths {
 function workflowPaths({ workflows }: Definition, schemas: Schemas): Paths {
   const paths: Paths = {};
   const { id } = JOB_OPTIONS;
-  for (const [name, { start, get, data, messages }] of workflows) {
+  for (const [name, { start, get, find, data, messages }] of workflows) {
     const base = `/workflows/${encodeURIComponent(name)}`;
     if (start) {
       paths[base] = {
         post: operation(`${name}.start`, [IDEMPOTENCY_KEY], {
           200: answerOf("The run has started.", objectOf({ id: STRING })),
         }, submissionOf({ data: schemas.describe(data), id })),
+      };
+    }
+    if (find) {
+      const run = {
+        id: STRING,
+        state: STRING,
+        started: NUMBER,
+        ended: { type: ["number", "null"] },
+      };
+      paths[base] = {
+        ...paths[base],
+        get: findOperation(`${name}.runs.find`, run),
       };
     }
     if (!start && !get) continue;
@@ -263,6 +303,14 @@ function eventPaths({ events }: Definition, schemas: Schemas): Paths {
     };
   }
   return paths;
+}
+
+function findOperation(id: string, item: object): object {
+  const items = { type: "array", items: objectOf({ ...item, labels: LABELS }) };
+  const page = objectOf({ items, next: { type: ["string", "null"] } });
+  return operation(id, FIND_PARAMETERS, {
+    200: answerOf("A page of results, newest first.", page),
+  });
 }
 
 function operation(

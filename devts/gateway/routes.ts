@@ -2,6 +2,7 @@
 import { dataSchemaOf } from "@devts/node/internal";
 import { demand } from "./access.ts";
 import { Refusal } from "./errors.ts";
+import { findObjects, findRuns } from "./find_routes.ts";
 import { type Answer, json } from "./http.ts";
 import { inputFor, type Target, validated } from "./input.ts";
 import { addJob, getJob } from "./job_routes.ts";
@@ -21,6 +22,8 @@ export function route(
   const { definition } = shared;
   const [kind, name = "", key = "", method = ""] = segments;
   switch (`${kind} ${segments.length}`) {
+    case "objects 2":
+      return findObjects(request, listed(definition.objects.get(name)), query);
     case "objects 4":
       // A method may have this name, too.
       if (method === "log" && incoming.method === "GET") {
@@ -42,8 +45,12 @@ export function route(
       listed(key === "events" ? definition.topics.get(name)?.read : undefined);
       request.expect("GET");
       return readTopic(shared, incoming, caller, name, query);
-    case "workflows 2":
-      return startRun(request, listed(definition.workflows.get(name)));
+    case "workflows 2": {
+      const runs = listed(definition.workflows.get(name));
+      return runs.find && incoming.method === "GET"
+        ? findRuns(request, runs, query)
+        : startRun(request, runs);
+    }
     case "workflows 3":
       return getRun(
         request,

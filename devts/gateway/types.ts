@@ -24,6 +24,16 @@ export interface CheckedMethod<O, U> {
 /** The type that `get` of some objects returns. */
 export type HandleOf<S> = S extends { get(key: string): infer O } ? O : never;
 
+/** The labels by which some objects or runs can be found. */
+export type WhereOf<S> = S extends { find(where: infer W): unknown } ? W
+  : never;
+
+/** Decides on a search for the labels `W`. It returns labels that each result must also have, or `true` to allow any result. */
+export type FindRule<U, W> = (
+  user: U,
+  where: W,
+) => W | Awaited<Verdict> | Promise<W | Awaited<Verdict>>;
+
 /** The part of a class of objects that clients can reach. */
 export interface ObjectsRoute<S, U> {
   /** The result of `node.use(name, objects(Class))`. */
@@ -32,6 +42,8 @@ export interface ObjectsRoute<S, U> {
   readonly watch?: (user: U, key: string) => Verdict;
   /** Decides who may read the whole log of a key, if the class extends `LogObject`. Without it, nobody may. */
   readonly read?: (user: U, key: string) => Verdict;
+  /** Decides who may find keys by their labels, and see all their labels. Without it, nobody may. */
+  readonly find?: FindRule<U, WhereOf<S>>;
   /**
    * Decides who may call a listed method of a key.
    *
@@ -124,6 +136,8 @@ export interface WorkflowRoute<W, U> {
   readonly start?: (user: U, input: RunInputOf<W>) => Verdict;
   /** Decides who may reach a run that another user, or the application, has started. */
   readonly get?: (user: U, id: string) => Verdict;
+  /** Decides who may find runs, including those of others, and see all their labels. Without it, nobody may. */
+  readonly find?: FindRule<U, WhereOf<W>>;
   /** A Standard Schema for the input. */
   readonly data?: StandardSchema<unknown, RunInputOf<W>>;
   /** The messages that clients can send, by their name in `step.waitFor`. */

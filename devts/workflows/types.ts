@@ -1,6 +1,15 @@
 /** Public types of `workflow()`. */
 import type { Effects } from "../work/attempts/effect_types.ts";
-import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
+import type {
+  CountOptions,
+  FindOptions,
+  FoundPage,
+  Labels,
+  LabelSettings,
+  ObjectCounters,
+  ObjectsOptions,
+  Where,
+} from "@devts/node/objects";
 import type { PostgresTransaction } from "../postgres/transactions.ts";
 import type { RunError } from "../work/attempts/stored_errors.ts";
 import type { IfConverted, Stored } from "../work/attempts/stored_type.ts";
@@ -314,6 +323,8 @@ export interface StepRecord {
 export interface Run<I, R> extends RunSummary {
   /** The step that has started it with {@linkcode Step.call}. */
   readonly parent?: RunParent;
+  /** Its labels, if the workflow has the option `labels`. */
+  readonly labels?: Where;
   /** The input of `start`. */
   readonly input: I;
   /** What the function has returned, once the run is done. */
@@ -442,3 +453,54 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
   /** Hands the runs of this node over to others, and ends the feature. Unlike at a drain, steps that run get only a second. */
   close(): Promise<void>;
 }
+
+/** Up to 15 labels of a run. devts adds its `state`, and orders runs by their starts. */
+export type RunLabels = Labels & {
+  readonly state?: never;
+  readonly $time?: never;
+};
+
+/** The labels of a workflow that declares none. */
+export type NoLabels = Record<never, never>;
+
+/** The options of a workflow that let its runs be found. */
+export interface RunLabelOptions<I, L> extends
+  LabelSettings<
+    // `L` has its default until the parameters of the functions have their types.
+    keyof L extends never ? Labels : NoInfer<L> & { readonly state: RunState }
+  > {
+  /** Returns the labels of a run. They must depend only on the arguments. */
+  readonly labels?:
+    | ((input: I, id: string) => L | null | undefined)
+    | undefined;
+}
+
+/** Selects runs by their state and their labels. `overdue` allows no labels beside it. */
+export type RunWhere<L = Labels> = Where<L> & { readonly state?: RunFilter };
+
+/** One result of a search. */
+export interface FoundRun<L = Labels> extends RunSummary {
+  /** Its labels. A search for a state alone has none if that is `overdue`, or while the servers relabel. */
+  readonly labels: Where<L>;
+}
+
+/** A page of runs. */
+export interface RunPage<L = Labels> extends Omit<FoundPage, "items"> {
+  /** The runs, newest first. Those that change meanwhile can make a page short, so only `next` shows the end. */
+  readonly items: readonly FoundRun<L>[];
+}
+
+/** The methods that select runs. They reject with a `SearchError` if they could miss a run, or need an index. */
+export interface RunSearch<L = Labels> {
+  /**
+   * Returns a page of the runs with a state and labels, the latest start first. Without the option `labels`, runs that
+   * have ended are ordered by their ends, and more than 1,000 open ones by the time of their next work.
+   */
+  find(where: RunWhere<L>, options?: FindOptions): Promise<RunPage<L>>;
+  /** Counts the runs with a state and labels. Its cost grows with the result. */
+  count(where: RunWhere<L>, options?: CountOptions): Promise<number>;
+}
+
+/** The result of {@linkcode workflow}. `L` has the labels of its runs. */
+export interface SearchableWorkflow<I, R, M = unknown, L = NoLabels>
+  extends Workflow<I, R, M>, RunSearch<L> {}

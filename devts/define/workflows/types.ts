@@ -1,6 +1,10 @@
 /** Public types of `define.workflow`. */
 import type {
   ChildRunOptions,
+  NoLabels,
+  RunLabelOptions,
+  RunLabels,
+  RunSearch,
   StartOptions,
   Step,
   StepContext,
@@ -36,8 +40,8 @@ export interface SendOptions extends EarlyOptions {
 }
 
 /** The handle of a defined workflow. */
-export interface DefinedWorkflow<I, R, M>
-  extends Omit<Workflow<I, R, M>, "send"> {
+export interface DefinedWorkflow<I, R, M, L = NoLabels>
+  extends Omit<Workflow<I, R, M>, "send">, RunSearch<L> {
   /**
    * Starts a run, and resolves to its id once the start is committed. A second start with that id and an equal input
    * does nothing.
@@ -80,8 +84,8 @@ export interface RunAddress<M> {
 }
 
 /** The result of `define.workflow`. */
-export interface WorkflowDefinition<I, R, M, Env>
-  extends Definition<DefinedWorkflow<I, R, M>, Env> {
+export interface WorkflowDefinition<I, R, M, Env, L = NoLabels>
+  extends Definition<DefinedWorkflow<I, R, M, L>, Env> {
   /** The signature of `publish` for it. */
   readonly "~publish": Use<WithData<I, { readonly id?: string }>, void>;
   /** The signature of `step.call` for it. */
@@ -153,9 +157,9 @@ export interface DefinedStep<Env = unknown, M = NoMessages>
 /** The part of `define` for workflows. */
 export interface DefineWorkflow<Env> {
   /** Defines a workflow. Cancellation is permanent, and a wrong use of `step` fails the run, whatever the function catches. */
-  workflow<I = void, R = void, M = NoMessages>(
+  workflow<I = void, R = void, M = NoMessages, L extends RunLabels = NoLabels>(
     name: string,
     run: (step: DefinedStep<Env, M>, input: I) => R | PromiseLike<R>,
-    options?: WorkflowOptions,
-  ): WorkflowDefinition<I, Stored<R>, M, Env>;
+    options?: WorkflowOptions & RunLabelOptions<NoInfer<I>, L>,
+  ): WorkflowDefinition<I, Stored<R>, M, Env, L>;
 }

@@ -1,5 +1,5 @@
 /** Recognises workflows, without loading their code. */
-import type { RunState, Workflow } from "../types.ts";
+import type { RunSearch, RunState, Workflow } from "../types.ts";
 
 /** The property of each workflow. It is global, as bundlers may load two copies of devts. */
 export const WORKFLOW: unique symbol = Symbol.for("devts.workflow");
@@ -15,7 +15,7 @@ export interface RunOutcome {
 }
 
 /** A workflow, with what only devts uses of it. */
-export interface KnownWorkflow extends Workflow<unknown, unknown> {
+export interface KnownWorkflow extends Workflow<unknown, unknown>, RunSearch {
   /** Resolves to `null` if there is no run. */
   [OUTCOME](id: string): Promise<RunOutcome | null>;
 }

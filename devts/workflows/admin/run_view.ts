@@ -1,5 +1,6 @@
 /** A run as the command line and the dashboard get it: it fits into a message, and its data is JSON. */
 import { withoutBuffers } from "@devts/node/internal";
+import type { Where } from "@devts/node/objects";
 import type { Run, RunParent, RunSummary, StepRecord } from "../types.ts";
 
 /** Maximum length of the result of a step, and of the input and the result of the run, in characters. */
@@ -15,6 +16,8 @@ export interface StepView extends Omit<StepRecord, "result"> {
 
 export interface RunView extends RunSummary {
   readonly parent?: RunParent;
+  /** Is missing without `hasData`. */
+  readonly labels?: Where;
   readonly input: string;
   readonly result: string;
   /** The last report, also without `hasData`; missing if there is none. */
@@ -37,7 +40,7 @@ export interface ViewOptions {
 }
 
 export function viewOf(
-  { unread: _, progress: reported, ...run }: Run<unknown, unknown>,
+  { unread: _, progress: reported, labels, ...run }: Run<unknown, unknown>,
   { count, hasData, room, now }: ViewOptions,
 ): RunView {
   const data = (value: unknown, max: number): string =>
@@ -68,6 +71,7 @@ export function viewOf(
   const omitted = run.steps.length - steps.length;
   return {
     ...run,
+    ...hasData && labels && { labels },
     input,
     result,
     ...progress && { progress },

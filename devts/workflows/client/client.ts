@@ -7,10 +7,14 @@ import {
   warnOfUnknown,
 } from "@devts/node/internal";
 import {
+  type CountOptions,
+  type FindOptions,
+  type Labelled,
   ObjectError,
   type Objects,
   type Remote,
   TimeoutError,
+  type Where,
 } from "@devts/node/objects";
 import {
   ADDRESSEE,
@@ -41,6 +45,8 @@ import type { Retried, RunEvent, Runner } from "../run/runner.ts";
 import type {
   Run,
   RunFilter,
+  RunPage,
+  RunSearch,
   RunSummary,
   StartOptions,
   Workflow,
@@ -49,12 +55,14 @@ import type {
 import { errorFor, isSameInput, readValue } from "../values.ts";
 import { addresseeOf } from "./addressee.ts";
 import { readRun } from "./history.ts";
+import { RunFinder } from "./run_finder.ts";
 import type { RunIndex } from "./run_index.ts";
 import { outboxRowOf } from "./starts.ts";
 
 /** The parts of a workflow on one node. */
 export interface ClientContext extends WorkflowContext {
-  readonly runners: Objects<Runner>;
+  readonly runners: Objects<Runner> & Labelled;
+  readonly hasLabels: boolean;
   readonly index: RunIndex;
   /** `null` unless the runs are in a database. */
   readonly pump: OutboxPump | null;
@@ -64,7 +72,7 @@ export interface ClientContext extends WorkflowContext {
   readonly timeout: number;
 }
 
-export class WorkflowClient<I, R> implements Workflow<I, R> {
+export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
   readonly [WORKFLOW] = true;
   readonly [ADDRESSEE]: Addressee;
   readonly name: string;
@@ -303,6 +311,14 @@ export class WorkflowClient<I, R> implements Workflow<I, R> {
     checkChoice(what, filter, FILTERS);
     if (filter === "running") await pump?.flush();
     yield* index.list(filter);
+  }
+
+  find(where: Where, options?: FindOptions): Promise<RunPage> {
+    return this.#forProgram(new RunFinder(this.#context).find(where, options));
+  }
+
+  count(where: Where, options?: CountOptions): Promise<number> {
+    return this.#forProgram(new RunFinder(this.#context).count(where, options));
   }
 
   cancel(id: string, ...others: unknown[]): Promise<boolean> {

@@ -1,5 +1,6 @@
 /** Reads a run with its history, in the form for applications. */
 import type { Remote } from "@devts/node/objects";
+import { decodeRow } from "@devts/node/objects/internal";
 import type { Payloads } from "../../work/attempts/payloads.ts";
 import {
   arrivalOf,
@@ -18,6 +19,7 @@ import {
   type StoredValue,
   titleOf,
 } from "../rows.ts";
+import { ownLabels } from "../run/labels.ts";
 import type { Runner } from "../run/runner.ts";
 import type { Run, RunState, StepChild, StepRecord } from "../types.ts";
 import { readValue, resultOf } from "../values.ts";
@@ -27,7 +29,7 @@ export async function readRun(
   runner: Remote<Runner>,
   payloads: Payloads,
 ): Promise<Run<unknown, unknown> | null> {
-  const first = await runner.rows("");
+  const first = await runner.rows("", true);
   if (!first) return null;
   const rows = new Map(first.rows);
   for (let page = first; !page.isLast;) {
@@ -52,9 +54,11 @@ export async function readRun(
     .concat(steps.flatMap(([, step]) => keptBy(step) ?? []))
     .sort((a, b) => arrivalOf(a.row) < arrivalOf(b.row) ? -1 : 1);
   const { summary } = first;
+  const labels = decodeRow(first.labels)?.labels;
   return {
     ...summary,
     ...first.parent && { parent: first.parent },
+    ...labels && { labels: ownLabels(labels) },
     input: readValue(payloads, { bytes }),
     result: result && readValue(payloads, result),
     ...progress && { progress: readValue(payloads, progress.value) },

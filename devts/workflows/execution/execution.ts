@@ -412,7 +412,7 @@ export class Execution {
   #checkSize(): boolean {
     const { store, inbox } = this.#run;
     const { maxBytes } = this.#context.rules;
-    if (store.size - inbox.bytes <= maxBytes) return true;
+    if (store.size - store.labelBytes - inbox.bytes <= maxBytes) return true;
     const message =
       `the run has more than ${maxBytes} bytes: store large results elsewhere, or ${SUCCESSOR}`;
     this.#fail({ name: "RangeError", message });

@@ -5,8 +5,8 @@ import { type TestClock, testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
 import { TEST_TIME } from "@devts/node/internal";
 import { Log } from "../../../node/tests/_support.ts";
-import type { Step, Workflow, WorkflowOptions } from "../mod.ts";
-import { LIMITS, type Limits, rulesOf } from "../options.ts";
+import type { RunSearch, Step, Workflow } from "../mod.ts";
+import { type AllOptions, LIMITS, type Limits, rulesOf } from "../options.ts";
 import { LENIENT, type RuleSet } from "../rule_sets.ts";
 import type { Controls } from "../run/context.ts";
 import { workflowWith } from "../workflow.ts";
@@ -34,9 +34,9 @@ export class Lab implements AsyncDisposable {
   /** Drains the server, and starts another one on its storage. */
   async deploy<I = void, R = void>(
     run: (step: Step, input: I, controls: Controls) => R | PromiseLike<R>,
-    options: WorkflowOptions = {},
+    options: AllOptions = {},
     limits: Partial<Limits> = {},
-  ): Promise<Workflow<I, R>> {
+  ): Promise<Workflow<I, R> & RunSearch> {
     await this.node?.drain();
     const node = this.node = createNode({
       cluster: "test",

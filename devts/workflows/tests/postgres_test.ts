@@ -12,6 +12,7 @@ import { backup, restore } from "@devts/devts/backup";
 import { define, type DefinedStep, mount } from "@devts/devts/define";
 import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
+import { search } from "@devts/devts/search";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { testClock } from "@devts/devts/testing";
 import { eventually, Log } from "../../../node/tests/_support.ts";
@@ -26,9 +27,11 @@ import {
   workflow,
   WorkflowError,
 } from "../mod.ts";
-import { LIMITS } from "../options.ts";
+import { LIMITS, rulesOf } from "../options.ts";
+import { workflowWith } from "../workflow.ts";
 import { rangeOf } from "../rows.ts";
 import { DAY, HOUR, idsOf } from "./_lab.ts";
+import { foundIds } from "./_pages.ts";
 
 /** A schema, and the servers of an application on it. */
 class Shop extends AsyncDisposableStack {
@@ -226,6 +229,86 @@ Deno.test({
       ["published", called, "added", "sql"].map((id) => app.exports.get(id)),
     );
     assertEquals(all.map((job) => job?.group), ["a", "b", "Infinity", "d"]);
+  });
+
+  await test.step("a page of runs is one statement, also if many have the same alarm", async () => {
+    await using shop = new Shop(database);
+    const { node, orders } = await shop.serve("worker");
+    const web = await shop.serve("web");
+    await Promise.all(
+      Array.from(
+        { length: 60 },
+        async () => orders.result(await orders.start("tea")),
+      ),
+    );
+    const reads: string[] = [];
+    shop.before = (_, operation) =>
+      /latest|peek|select/.test(operation) && reads.push(operation);
+    const ends = new Map(
+      await Array.fromAsync(
+        web.orders.list("done"),
+        ({ id, ended }) => [id, ended] as const,
+      ),
+    );
+    assertEquals(reads.splice(0), ["peek_keys", "peek_keys"]);
+    const ids = await foundIds(web.orders, { state: "done" });
+    assertEquals(reads, Array(9).fill("latest_alarms"));
+    assertEquals(ids.toSorted(), [...ends.keys()].sort());
+    assertEquals(
+      ids.map((id) => ends.get(id)),
+      [...ends.values()].sort().reverse(),
+    );
+
+    const rules = rulesOf({}, { ...LIMITS, partitions: 1, maxSorted: 10 });
+    const waits = node.use(
+      "waits",
+      workflowWith<void, unknown>((step) => step.waitFor("go"), {}, rules),
+    );
+    const all = await Promise.all(
+      Array.from({ length: 520 }, () => waits.start()),
+    );
+    await eventually(async () =>
+      (await shop.sql(
+        `select from devts.keys where due = ${rangeOf("running", 0)[1]}`,
+      )).length === all.length
+    );
+    assertEquals(await idsOf(waits, "running"), all.sort());
+    assertEquals(await foundIds(waits, { state: "running" }, 100), all);
+    await waits.close();
+    await assertRejects(
+      () => search(web.node, "x"),
+      Error,
+      '"waits" (it has stored data',
+    );
+  });
+
+  await test.step("runs are found from their commit on, and while their outboxes wait", async () => {
+    await using shop = new Shop(database);
+    const { node } = await shop.serve("worker");
+    const mails = node.use("mails", jobs({ maxJobs: 1 }));
+    await mails.add(null);
+    const code = (step: Step, _: string) =>
+      step.do("mail", ({ publish }) => publish(mails, null));
+    const plain = node.use("plain", workflow(code));
+    const labelled = node.use(
+      "labelled",
+      workflow(code, { labels: (buyer) => ({ buyer }) }),
+    );
+    await plain.start("ada", { id: "a" });
+    await shop.transaction((transaction) =>
+      labelled.start("ada", { id: "a", transaction })
+    );
+    assertEquals(
+      (await labelled.find({ buyer: "ada" })).items.map(({ id }) => id),
+      ["a"],
+    );
+    for (const flow of [plain, labelled]) {
+      await flow.result("a");
+      assertEquals([
+        await foundIds(flow, { state: "done" }),
+        await foundIds(flow, { state: "running" }),
+      ], [["a"], []]);
+    }
   });
 
   await test.step("a step can return the result of a query", async () => {

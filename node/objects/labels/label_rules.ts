@@ -125,7 +125,8 @@ export function rowOf(
   };
   for (const name of given) {
     const value = result[name];
-    const why = whyNoLabel(name, value);
+    // A workflow passes the failure of its function as `$error`, and so keeps the state of the run.
+    const why = name === "$error" ? String(value) : whyNoLabel(name, value);
     if (why !== null) refuse(why);
     else if (isLabelValue(value)) labels[name] = value;
   }

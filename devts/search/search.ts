@@ -1,0 +1,224 @@
+/** Asks each feature of a cluster for a key and for the value of a label, and notes each place that it could not search. */
+import type { Node } from "@devts/node";
+import {
+  checkOptionNames,
+  type OptionNames,
+  quoted,
+  reasonOf,
+  unlessAborted,
+  unusedFeaturesOf,
+} from "@devts/node/internal";
+import type { Found } from "@devts/node/objects";
+import {
+  AdminClient,
+  type Feature,
+  LabelClient,
+  type LabelledFeature,
+  SearchError,
+  whyNoLabel,
+} from "@devts/node/objects/internal";
+import {
+  checkChoice,
+  checkCount,
+  checkNumber,
+} from "../work/attempts/checks.ts";
+import { findKey, type Place, placeOf } from "./keys.ts";
+import type { Match, SearchGap, SearchOptions, SearchResult } from "./types.ts";
+
+const WHAT = "Cannot search the cluster";
+const OPTIONS: OptionNames<SearchOptions> = {
+  limit: true,
+  partial: true,
+  timeout: true,
+  signal: true,
+};
+/** Maximum number of matches in a feature. */
+export const MAX_LIMIT = 100;
+/** Time in which a server names its unused features, in ms. */
+const UNUSED_TIMEOUT = 2_000;
+/** Matches the stored features that have nothing to find: topics, and the counts of rate limits. */
+const UNSEARCHED = /\/(?:topic|counts|alone [^/]+)$/;
+
+/**
+ * Finds the objects, runs and jobs that have a text as their key, their id or the value of a label. `name=value` also
+ * selects one label. The node needs no features of its own. Sessions and the messages of topics are not searched.
+ *
+ * @returns Rejects with a {@linkcode SearchError} if matches could be missing, unless `partial` is true.
+ */
+export async function search<E extends object>(
+  node: Node<E>,
+  text: string,
+  options: SearchOptions = {},
+): Promise<SearchResult> {
+  checkOptionNames(WHAT, options, OPTIONS);
+  const { limit = 20, partial = false, timeout = 30_000 } = options;
+  if (typeof text !== "string") throw new TypeError(`${WHAT}: pass a string`);
+  checkCount(`${WHAT}: limit`, limit, 1);
+  checkNumber(`${WHAT}: limit`, limit, 1, MAX_LIMIT);
+  checkNumber(`${WHAT}: timeout`, timeout, 1, 2 ** 31 - 1, " of ms");
+  checkChoice(`${WHAT}: partial`, partial, [true, false]);
+  const late = new AbortController();
+  const signal = AbortSignal.any([late.signal, options.signal ?? late.signal]);
+  const admin = await AdminClient.of(node, { timeout, signal });
+  const labels = await LabelClient.of(node, { timeout, signal });
+  const cancel = admin.scope.clock.after(
+    timeout,
+    () => late.abort(new Error(`a server has not answered in ${timeout} ms`)),
+  );
+  const result = await new Search({
+    admin,
+    labels,
+    text,
+    limit,
+    partial,
+    signal,
+  }).run().finally(cancel);
+  options.signal?.throwIfAborted();
+  if (partial || result.gaps.length === 0) return result;
+  const gaps = result.gaps.map(describeGap).join("; ");
+  throw new SearchError(
+    "incomplete",
+    `${WHAT}: ${gaps}. Retry later, or pass \`partial: true\``,
+  );
+}
+
+/** Returns a clause that names a gap and its cause. */
+export function describeGap({ feature, reason }: SearchGap): string {
+  return `matches could be missing${
+    feature && ` in ${quoted(feature)}`
+  } (${reason})`;
+}
+
+/** Returns the match for a result of the index of labels. */
+export function matchOf(place: Place, { key, labels }: Found): Match {
+  if (place.kind !== "run") return { ...place, key, labels };
+  const { state, ...own } = labels;
+  return { ...place, key, labels: own, state: String(state) };
+}
+
+interface SearchContext {
+  readonly admin: AdminClient;
+  readonly labels: LabelClient;
+  readonly text: string;
+  readonly limit: number;
+  readonly partial: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** One call of {@linkcode search}. */
+class Search {
+  readonly #context: SearchContext;
+  /** The first reason for each feature. */
+  readonly #gaps = new Map<string, string>();
+  readonly #truncated: string[] = [];
+
+  constructor(context: SearchContext) {
+    this.#context = context;
+  }
+
+  async run(): Promise<SearchResult> {
+    const { admin, labels } = this.#context;
+    const [features, labelled] = await Promise.all([
+      this.#orGap("", admin.features()),
+      this.#orGap("", labels.features()),
+    ]);
+    const unserved = features && this.#orGap("", this.#noteUnserved(features));
+    const items = await Promise.all(
+      (features ?? []).map((one) =>
+        this.#searchIn(
+          one,
+          labelled?.find(({ feature }) => feature === one.name),
+        )
+      ),
+    );
+    await unserved;
+    const gaps = Array.from(
+      this.#gaps,
+      ([feature, reason]) => ({ feature, reason }),
+    );
+    return { items: items.flat(), truncated: this.#truncated.sort(), gaps };
+  }
+
+  async #searchIn(
+    stored: Feature,
+    labelled: LabelledFeature | undefined,
+  ): Promise<Match[]> {
+    const { admin, labels, text, limit } = this.#context;
+    const place = placeOf(stored);
+    if (!place) return [];
+    // This comes first, as it lets the starts in the outbox become runs.
+    const exact = await this.#orGap(
+      place.feature,
+      findKey(admin, stored, place, text),
+    );
+    if (!labelled) return exact ? [exact] : [];
+    const [own, found] = await Promise.all([
+      exact && this.#orGap(place.feature, labels.labelsOf(labelled, text)),
+      this.#orGap(place.feature, this.#byLabel(labelled)),
+    ]);
+    const matches = new Map<string, Match>();
+    if (exact) {
+      matches.set(text, {
+        ...exact,
+        labels: own ? matchOf(place, own).labels : {},
+      });
+    }
+    for (const one of found ?? []) {
+      if (!matches.has(one.key)) matches.set(one.key, matchOf(place, one));
+    }
+    if (matches.size > limit) this.#truncated.push(place.feature);
+    return [...matches.values()].slice(0, limit);
+  }
+
+  /** Returns the newest keys with the text in a label: more than `limit`, if there are that many. */
+  async #byLabel(feature: LabelledFeature): Promise<Found[]> {
+    const { labels, text, limit, partial } = this.#context;
+    const options = { limit: limit + 1, partial };
+    const [, name = "", value = ""] = /^(\w+)=(.*)$/s.exec(text) ?? [];
+    const pages = await Promise.all([
+      labels.withValue(feature, text, options),
+      ...whyNoLabel(name, value)
+        ? []
+        : [labels.find(feature, { [name]: value }, options)],
+    ]);
+    if (pages.some(({ isPartial }) => isPartial)) {
+      this.#note(feature.name, "the servers are still relabelling it");
+    }
+    return pages.flatMap(({ items }) => items).sort((a, b) => b.time - a.time);
+  }
+
+  /** Notes the stored features whose servers are all down, or that are retired. */
+  async #noteUnserved(served: readonly Feature[]): Promise<void> {
+    const { admin } = this.#context;
+    const [stored, unused] = await Promise.all([
+      admin.stored(),
+      unusedFeaturesOf(admin.scope).all(UNUSED_TIMEOUT),
+    ]);
+    // The outbox names its rows as those of queues, also if they wait for a topic or a workflow.
+    const baseOf = (name: string): string =>
+      name.replace(/\/(?:jobs|topic|workflow)$/, "");
+    const known = new Set(served.map(({ name }) => baseOf(name)));
+    const names = unused.filter(({ kind }) => kind !== "state").map((
+      { name },
+    ) => name).concat(stored);
+    for (const name of names) {
+      if (known.has(baseOf(name)) || UNSEARCHED.test(name)) continue;
+      this.#note(
+        baseOf(name),
+        "it has stored data, but no running server uses it; see `devts features list`",
+      );
+    }
+  }
+
+  /** Resolves to `null` after it has noted a failure. */
+  #orGap<T>(feature: string, work: Promise<T>): Promise<T | null> {
+    return unlessAborted(work, this.#context.signal).catch((error) => {
+      this.#note(feature, reasonOf(error));
+      return null;
+    });
+  }
+
+  #note(feature: string, reason: string): void {
+    if (!this.#gaps.has(feature)) this.#gaps.set(feature, reason);
+  }
+}

@@ -1,0 +1,138 @@
+/** Finds and counts runs: by the index of labels, or else by that of alarms, which knows only their states. */
+import {
+  checkOptionNames,
+  propertiesOf,
+  unlessAborted,
+} from "@devts/node/internal";
+import {
+  type CountOptions,
+  type FindOptions,
+  type Labelled,
+  SearchError,
+  type Where,
+} from "@devts/node/objects";
+import {
+  checkChoice,
+  checkCount,
+  checkNumber,
+} from "../../work/attempts/checks.ts";
+import type { OutboxPump } from "../../work/outbox/pump.ts";
+import { FILTERS, RUN } from "../rows.ts";
+import { ownLabels } from "../run/labels.ts";
+import type { RunFilter, RunPage } from "../types.ts";
+import {
+  isStateCursor,
+  pageInState,
+  type StateContext,
+} from "./state_pages.ts";
+
+/** Maximum number of runs in a page. */
+const MAX_PAGE = 1_000;
+
+const FIND_OPTIONS = { limit: true, after: true, partial: true, signal: true };
+const COUNT_OPTIONS = { max: true, partial: true, signal: true };
+
+export interface FinderContext extends StateContext {
+  readonly runners: Labelled;
+  readonly pump: OutboxPump | null;
+}
+
+export class RunFinder {
+  readonly #context: FinderContext;
+  /** The start of each error. */
+  readonly #what: string;
+
+  constructor(context: FinderContext) {
+    this.#context = context;
+    this.#what = `Cannot search "${context.scope.name}"`;
+  }
+
+  async find(where: Where, options: FindOptions = {}): Promise<RunPage> {
+    checkOptionNames(this.#what, options, FIND_OPTIONS);
+    const { limit = 50, after = null, signal } = options;
+    checkCount(`${this.#what}: limit`, limit, 1);
+    checkNumber(`${this.#what}: limit`, limit, 1, MAX_PAGE);
+    const filter = await this.#prepare(where, signal);
+    if (!filter) return await this.#byLabels(where, options);
+    if (this.#isLabelled(filter) && !isStateCursor(after)) {
+      if (after) return await this.#byLabels(where, options);
+      // The alarms are complete while the servers relabel.
+      const page = await this.#byLabels(where, { ...options, partial: true });
+      if (!page.isPartial) return page;
+    }
+    const { runs, next } = await unlessAborted(
+      pageInState(this.#context, filter, limit, after),
+      signal,
+    );
+    return {
+      items: runs.map((run) => ({ ...run, labels: {} })),
+      next,
+      isPartial: false,
+    };
+  }
+
+  async count(where: Where, options: CountOptions = {}): Promise<number> {
+    const { runners, index } = this.#context;
+    checkOptionNames(this.#what, options, COUNT_OPTIONS);
+    const { max = Infinity, signal } = options;
+    if (max !== Infinity) checkCount(`${this.#what}: max`, max, 1);
+    const filter = await this.#prepare(where, signal);
+    if (!filter) return await runners.count(where, options);
+    try {
+      if (this.#isLabelled(filter)) return await runners.count(where, options);
+    } catch (error) {
+      if (!(error instanceof SearchError)) throw error;
+    }
+    let count = 0;
+    for await (const _ of index.list(filter)) {
+      signal?.throwIfAborted();
+      if (++count >= max) break;
+    }
+    return count;
+  }
+
+  /** Checks a search, and lets the committed starts become runs. Returns its state if it has no other label. */
+  async #prepare(
+    where: Where,
+    signal: AbortSignal | undefined,
+  ): Promise<RunFilter | undefined> {
+    const { hasLabels, pump } = this.#context;
+    const { state, ...others } = propertiesOf(where);
+    const hasOthers = Object.keys(others).length > 0;
+    if (state !== undefined || !hasOthers) {
+      const known = FILTERS.filter((one) => !hasOthers || one !== "overdue");
+      checkChoice(`${this.#what}: the state`, state, known);
+    }
+    if (hasOthers && !hasLabels) {
+      throw new TypeError(
+        `${this.#what} by more than its state: pass the option \`labels\` to the workflow`,
+      );
+    }
+    signal?.throwIfAborted();
+    if (pump && (state ?? "running") === "running") {
+      await unlessAborted(pump.flush(), signal);
+    }
+    return FILTERS.find((one) => !hasOthers && one === state);
+  }
+
+  #isLabelled(filter: RunFilter): boolean {
+    return this.#context.hasLabels && filter !== "overdue";
+  }
+
+  async #byLabels(where: Where, options: FindOptions): Promise<RunPage> {
+    const { runners, index } = this.#context;
+    const page = await runners.find(where, options);
+    const runs = await unlessAborted(
+      index.summaries(page.items.map(({ key }) => [RUN + key, 0])),
+      options.signal,
+    );
+    const items = page.items.flatMap(({ labels, time }, at) => {
+      const run = runs[at];
+      // The run may have changed since, and another one may have taken its id.
+      const isSame = run && Math.floor(run.started) === time &&
+        run.state === (where.state ?? run.state);
+      return isSame ? { ...run, labels: ownLabels(labels) } : [];
+    });
+    return { ...page, items };
+  }
+}

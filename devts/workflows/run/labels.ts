@@ -1,0 +1,55 @@
+/** The labels of a run: its state, and those of its input. Their time is its start. */
+import { describeThrown, isRecord } from "@devts/node/internal";
+import type { Labels, Where } from "@devts/node/objects";
+import {
+  type LabelRules,
+  labelRulesOf,
+  MAX_LABELS,
+} from "@devts/node/objects/internal";
+import type { Payloads } from "../../work/attempts/payloads.ts";
+import type { AllOptions } from "../options.ts";
+import { HEAD, type Head, INPUT, RUN } from "../rows.ts";
+import { readValue } from "../values.ts";
+
+/** Returns `null` for a workflow without labels, whose runs pay for no index. */
+export function runLabelRules(
+  name: string,
+  options: AllOptions,
+  payloads: Payloads,
+): LabelRules | null {
+  function ofInput(bytes: Uint8Array, id: string): Labels {
+    try {
+      // The application names the type of the input.
+      const own =
+        options.labels?.(readValue(payloads, { bytes }) as never, id) || {};
+      Promise.resolve(own).catch(() => {});
+      const isValid = isRecord(own) && !("state" in own) && !("$time" in own) &&
+        Object.keys(own).length < MAX_LABELS;
+      return isValid ? own : {
+        $error: `the function must not be async, and must return up to ${
+          MAX_LABELS - 1
+        } labels, without state and $time`,
+      };
+    } catch (error) {
+      // The run must still be found by its state.
+      return { $error: describeThrown(error) };
+    }
+  }
+  const rules = options.labels && labelRulesOf({
+    ...options,
+    labels(store, id) {
+      const [head, input] = [
+        store.get<Head>(HEAD),
+        store.get<Uint8Array>(INPUT),
+      ];
+      return head && input &&
+        { ...ofInput(input, id), state: head.state, $time: head.started };
+    },
+  });
+  return rules ? { ...rules, prefix: RUN, name } : null;
+}
+
+/** Returns the stored labels of a run without its state, which is a field of its own. */
+export function ownLabels({ state: _, ...labels }: Where): Where {
+  return labels;
+}
