@@ -7,6 +7,7 @@ import {
 } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { client } from "@devts/devts/client";
+import { memoryRegisters } from "@devts/node/coordination";
 import { gateway } from "@devts/devts/gateway";
 import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
@@ -54,6 +55,7 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
   await checkout.start({ order: "o1", buyer: "ada" }, { id: "c" });
   await assertRejects(() => checkout.result("c"));
   await using other = createNode(options);
+  await other.listen("tcp://127.0.0.1:0");
   await other.join(address);
   const cli = (...args: string[]) =>
     run("find", ...args, "--join", address, "--cluster", "shop");
@@ -231,7 +233,7 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
   });
 
   await test.step("a feature that cannot be searched is named", async () => {
-    other.use("stock", objects(Order, { voters: [node.id] }));
+    other.use("stock", objects(Order, { registers: memoryRegisters() }));
     await assertRejects(
       () => search(other, "o1"),
       SearchError,

@@ -20,6 +20,7 @@ export type Place = Pick<Match, "kind" | "feature">;
 export function placeOf({ name, methods, isSecret }: Feature): Place | null {
   const [, feature = name, inner] =
     methods === null && /^(.*)\/(jobs|workflow|topic)$/s.exec(name) || [];
+  // A queue also reports its only key as secret.
   if (inner ? inner === "topic" : isSecret) return null;
   return { feature, kind: inner === "jobs" ? "job" : inner ? "run" : "object" };
 }
