@@ -76,3 +76,25 @@ const old = node.use("old", objects(Old));
 const mails = node.use("mails", jobs<string>());
 // @ts-expect-error: wrong data from a handler: `to parameter of type 'string'`
 mails.work((_, { publish }) => publish(mails, 5));
+
+const priced = define.objects("priced", Stock, {
+  labels: (store) => ({ price: store.get("price"), note: store.get("note/1") }),
+  indexes: [["price", "note"]],
+  labelVersions: { note: 1 },
+});
+const shop = mount(node, { priced, stock }, { env: { bonus: 1 } });
+(await shop.priced.find({ price: 1 })).items[0]?.labels.note?.toUpperCase();
+// @ts-expect-error: a misspelled label: `'prise' does not exist`
+shop.priced.find({ prise: 1 });
+// @ts-expect-error: a label of a wrong type: `'string' is not assignable to type 'number'`
+shop.priced.count({ price: "1" });
+// @ts-expect-error: a search without labels: `'find' does not exist`
+shop.stock.find({ price: 1 });
+// @ts-expect-error: a misspelled row in labels: `'"prise"' is not assignable`
+define.objects("a", Stock, { labels: (rows) => ({ p: rows.get("prise") }) });
+// @ts-expect-error: a misspelled label in an index: `'"c"' is not assignable`
+objects(Old, { labels: () => ({ a: 1, b: 2 }), indexes: [["a", "c"]] });
+// @ts-expect-error: a misspelled label with a version: `'c' does not exist`
+objects(Old, { labels: () => ({ a: 1 }), labelVersions: { c: 1 } });
+// @ts-expect-error: a date as a label: `'Date' is not assignable`
+objects(Old, { labels: () => ({ a: new Date() }) });

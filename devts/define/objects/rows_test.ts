@@ -217,3 +217,29 @@ testDefined(
     assertEquals(await app.flow.result(id), []);
   },
 );
+
+testDefined(
+  "labels derive from migrated rows, and follow the undo of a method",
+  async (world) => {
+    const deploy = deploysOf(world);
+    const before = await deploy();
+    const old = mount(before, { released });
+    await before.start();
+    await old.released.get("tea").set("price", 2.5);
+    const labelled = define.objects("products", Product, {
+      labels: (store, key) => ({ price: store.get("price"), initial: key[0] }),
+    });
+    const node = await deploy();
+    const { labelled: all } = mount(node, { labelled });
+    await node.start();
+    assertEquals(await all.count({ price: 250, initial: "t" }), 1);
+    await all.get("tea").raise(1);
+    await assertRejects(() => all.get("tea").raise(0.5));
+    assertEquals(
+      (await all.find({ initial: "t" })).items[0]?.labels.price,
+      251,
+    );
+    await all.get("tea").use("clear");
+    assertEquals(await all.count({ initial: "t" }), 0);
+  },
+);

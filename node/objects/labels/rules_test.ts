@@ -1,0 +1,268 @@
+/** The rules of labels that the simulation does not reach: those of the table's format, of limits, and of costs. */
+import {
+  assert,
+  assertEquals,
+  assertGreater,
+  AssertionError,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
+import {
+  importMutant,
+  type Mutation,
+} from "../../coordination/tests/_mutant.ts";
+import { memoryStorage } from "../../storage/memory.ts";
+import { pass, passFor, passUntil } from "../../tests/_support.ts";
+import { World } from "../../tests/_world.ts";
+import {
+  KeyedObject,
+  type LabelOptions,
+  objects,
+  SearchError,
+} from "../mod.ts";
+import { internalObjects } from "../objects.ts";
+import type { ObjectTable, PartitionEntry } from "../placement/table.ts";
+import { withCheckedMarks } from "../placement/table_labels.ts";
+import { entriesOf, labelKey } from "../replica/label_entries.ts";
+import { idOf } from "../replica/rows.ts";
+import { decodeTable, encodeTable } from "../wire/object_table.ts";
+import { labelRulesOf } from "./label_rules.ts";
+import { encodeRow, termOf } from "./row.ts";
+
+const PARTS = { withCheckedMarks, encodeTable };
+const ENTRY: PartitionEntry = {
+  owner: "a#1",
+  epoch: 2,
+  copies: ["a#1"],
+  next: null,
+  last: "b#1",
+};
+const TABLE: ObjectTable = {
+  id: "t",
+  number: 5,
+  copies: 1,
+  hosts: ["a#1", "b#1"],
+  partitions: [ENTRY],
+  minEpoch: 0,
+  leaving: [],
+  removed: [],
+  labels: { changed: 3, names: ["state"], marks: ["state:1"] },
+};
+
+function next(change: Partial<PartitionEntry>): ObjectTable {
+  return { ...TABLE, number: 6, partitions: [{ ...ENTRY, ...change }] };
+}
+
+const RULES: Record<string, Mutation & { check(parts: typeof PARTS): void }> = {
+  "a node of 0.6.0 sees no handoff of a marked partition": {
+    only: ["wire/"],
+    file: "object_table.ts",
+    code: "isHidden ? 0 :",
+    fault: "",
+    check({ encodeTable }) {
+      const bytes = encodeTable(TABLE);
+      assertEquals(decodeTable(bytes), TABLE);
+      const { length } = encodeTable({ ...TABLE, labels: undefined });
+      assertEquals(decodeTable(bytes.subarray(0, length)).partitions, [{
+        ...ENTRY,
+        last: "",
+      }]);
+    },
+  },
+  "a move of replicas repeats the searches that run": {
+    only: ["placement/"],
+    file: "table_labels.ts",
+    code: "table.partitions.some(hasMoved) ||",
+    fault: "",
+    check({ withCheckedMarks }) {
+      assertEquals(
+        withCheckedMarks(next({ epoch: 3 }), TABLE).labels?.changed,
+        3,
+      );
+      assertEquals(
+        withCheckedMarks(next({ copies: ["b#1"] }), TABLE).labels?.changed,
+        6,
+      );
+    },
+  },
+  "lost replicas void the mark": {
+    only: ["placement/"],
+    file: "table_labels.ts",
+    code: "|| hasLost",
+    fault: "",
+    check({ withCheckedMarks }) {
+      assertEquals(
+        withCheckedMarks(next({ epoch: 3, copies: ["b#1"] }), TABLE).labels,
+        undefined,
+      );
+    },
+  },
+};
+
+for (const [name, { check, ...fault }] of Object.entries(RULES)) {
+  Deno.test(name, async () => {
+    check(PARTS);
+    const mutant = await importMutant(
+      { ...fault, folder: "../../objects/" },
+      fault.file,
+    );
+    assertThrows(() => check({ ...PARTS, ...mutant }), AssertionError);
+  });
+}
+
+const OPTIONS: LabelOptions = {
+  labels: (store) => ({ state: store.get<string>("state") }),
+};
+
+/** One server, which each start replaces. */
+class Shop extends World {
+  readonly storage = memoryStorage();
+  /** The constructors and hooks that have run. */
+  readonly ran: string[] = [];
+  stop = (): Promise<void> => Promise.resolve();
+
+  async start(options: Partial<LabelOptions>, timeout = 30_000) {
+    await this.stop();
+    const { ran } = this;
+    class Order extends KeyedObject {
+      readonly number = ran.push("new");
+      put(state: string, alarm: number | null = null): void {
+        this.store.set("state", state);
+        this.setAlarm(alarm);
+      }
+      remove(): void {
+        this.store.delete("state");
+      }
+      override onAlarm(): void {
+        ran.push(`alarm of ${this.key}`);
+      }
+    }
+    const { node, log } = this.add("a", {
+      storage: this.storage,
+      voters: ["a"],
+    });
+    const orders = node.use(
+      "orders",
+      internalObjects(
+        Order,
+        { timeout },
+        { partitions: 4 },
+        undefined,
+        labelRulesOf(options),
+      ),
+    );
+    this.stop = () => this.wait(node.close());
+    await this.wait(node.start());
+    return { orders, log };
+  }
+
+  wait<T>(promise: Promise<T>): Promise<T> {
+    return passFor(this.clock, promise);
+  }
+}
+
+Deno.test("relabelling has a bounded rate, shows its progress, and runs no code of the class", async () => {
+  await using shop = new Shop();
+  const { orders: plain } = await shop.start({});
+  await shop.wait(
+    Promise.all(
+      Array.from({ length: 2_000 }, (_, n) => plain.get(`${n}`).put("open")),
+    ),
+  );
+  await shop.wait(plain.get("7").put("open", Date.UTC(2026, 0, 1) + 60_000));
+  shop.ran.length = 0;
+  const { orders } = await shop.start(OPTIONS, 200);
+  await passUntil(shop.clock, () => orders.counters.relabelled !== 0);
+  const start = shop.clock.now();
+  const where = { state: "open" };
+  const error = await assertRejects(
+    () => shop.wait(orders.count(where)),
+    SearchError,
+    "only 0 of 4 partitions",
+  );
+  assertEquals([error.reason, orders.counters.unlabelledPartitions], [
+    "incomplete",
+    4,
+  ]);
+  const page = await shop.wait(orders.find(where, { partial: true }));
+  assertEquals([page.isPartial, page.items.length], [true, 50]);
+  await passUntil(shop.clock, () => orders.counters.unlabelledPartitions === 0);
+  assertGreater(shop.clock.now() - start, 950);
+  assertEquals(await shop.wait(orders.count(where)), 2_000);
+  assertEquals([orders.counters.objects, shop.ran], [0, []]);
+  await pass(shop.clock, 60_000);
+  assertEquals(shop.ran, ["new", "alarm of 7"]);
+});
+
+Deno.test("the first search after a start waits for the check of stored labels", async () => {
+  await using shop = new Shop();
+  const before = await shop.start(OPTIONS);
+  await shop.wait(before.orders.get("a").put("open"));
+  const { orders, log } = await shop.start({
+    labels: () => ({ state: "open", region: "eu" }),
+  });
+  assertEquals(await shop.wait(orders.count({ region: "eu" })), 1);
+  assert(
+    log.of("warn").some((line) => line.includes("outdated labels (region)")),
+  );
+});
+
+Deno.test("labels do not keep a key alive, also after the option is removed", async () => {
+  await using shop = new Shop();
+  const before = await shop.start(OPTIONS);
+  for (const key of ["a", "b"]) {
+    await shop.wait(before.orders.get(key).put("open"));
+  }
+  await shop.wait(before.orders.get("a").remove());
+  const { orders } = await shop.start({});
+  await shop.wait(orders.get("b").remove());
+  assertEquals(await shop.wait(Array.fromAsync(orders.keys())), []);
+});
+
+Deno.test("a search for two common labels names its index, and a rare label needs none", async () => {
+  await using shop = new Shop();
+  const first = await shop.start(OPTIONS);
+  await shop.wait(first.orders.count({ state: "open" }));
+  await shop.stop();
+  const table = await shop.storage.open({ cluster: "test", name: "orders" });
+  await table.commit(
+    Array.from({ length: 50_000 }, (_, time) => {
+      const labels = time === 0
+        ? { a: 1, rare: 1 }
+        : { [time % 2 ? "a" : "b"]: 1 };
+      const terms = Object.keys(labels).map((name) => termOf([name], labels));
+      return entriesOf(
+        labelKey(idOf(0, `${time}`)),
+        encodeRow({ time, labels, terms }),
+      );
+    }).flat().map((key) => ({ key, value: new Uint8Array(0) })),
+  );
+  await table.close();
+  const { orders } = await shop.start(OPTIONS);
+  const error = await assertRejects(
+    () => shop.wait(orders.find({ b: 1, a: 1 })),
+    SearchError,
+    'add ["a","b"] to',
+  );
+  assertEquals(error.reason, "index");
+  assertEquals(await shop.wait(orders.count({ a: 1, rare: 1 })), 1);
+  assertEquals(await shop.wait(orders.count({ a: 1 })), 25_001);
+});
+
+Deno.test("malformed options of labels are refused", () => {
+  const all: object[] = [
+    { labels: {} },
+    { labels: undefined, indexes: [] },
+    { indexes: ["a", "b"] },
+    { indexes: [["a", "a"]] },
+    { labelVersions: 2 },
+    { labelVersions: { a: "2" } },
+  ];
+  for (const options of all) {
+    assertThrows(
+      () => objects(class extends KeyedObject {}, { ...OPTIONS, ...options }),
+      TypeError,
+      "Cannot use labels",
+    );
+  }
+});
