@@ -6,6 +6,7 @@ import { backup, restore } from "@devts/devts/backup";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
+import { internalObjects } from "@devts/node/objects/factories/internal";
 
 class Order extends KeyedObject {
   put(state: string | null): void {
@@ -32,7 +33,8 @@ const labelled = hasLabels === "true"
     }),
   )
   : null;
-const orders = labelled ?? node.use("orders", objects(Order));
+// The first server decides the number of partitions. Few make deploys quick.
+const orders = labelled ?? node.use("orders", internalObjects(Order, {}, { partitions: 12 }));
 
 const commands: Record<string, (args: never) => unknown> = {
   start: (options: { listen: string; join: string[] }) =>

@@ -49,8 +49,11 @@ begin
 end $$;
 
 -- The first feature with labels adds the triggers, as their conditions cost each write time. It gives way to writes.
-create function use_labels() returns json language plpgsql set lock_timeout = 200 as $$ begin
+create function use_labels() returns json language plpgsql set lock_timeout = 2000 as $$ begin
   if not exists (select from pg_trigger where tgrelid = 'rows'::regclass and tgname = 'add_labels') then
+    -- This lock interrupts autovacuum. Writes do not wait behind it, as they do behind that of the next statement.
+    lock table rows in share update exclusive mode;
+    set local lock_timeout = 200;
     create trigger add_labels after insert or update on rows for each row when (new.slot = ${SLOT}) execute function index_labels();
     create trigger drop_labels after delete on rows for each row when (old.slot = ${SLOT}) execute function index_labels();
   end if;

@@ -1,5 +1,7 @@
 /** Finds keys by their labels, in the same way on each storage. */
 import { pause } from "@devts/routing/clock";
+import { warnOfSlowSearch } from "../labels/label_warnings.ts";
+import { Sleep } from "../../common/sleep.ts";
 import { describeFreeze } from "../placement/freeze.ts";
 import {
   checkOptionNames,
@@ -7,7 +9,6 @@ import {
 } from "../../behaviours/option_names.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { isRecord } from "../../wire/parts.ts";
-import { warnOnce } from "../../common/warnings.ts";
 import { reasonOf } from "../../errors.ts";
 import { ObjectError, SearchError, TimeoutError } from "../api/errors.ts";
 import { cursorOf, positionOf } from "../labels/cursors.ts";
@@ -26,7 +27,7 @@ import {
   termValues,
   whyNoLabel,
 } from "../labels/row.ts";
-import type { LabelRules } from "../labels/label_rules.ts";
+import { type LabelRules, MAX_COMBINED } from "../labels/label_rules.ts";
 import type {
   CountOptions,
   FindOptions,
@@ -53,6 +54,8 @@ const MAX_COUNTED = 50_000;
 const SKIPPED = { warning: 2_000, max: 20_000, perMatch: 10 };
 /** Time for which searches wait when a relabelling starts, in ms. That of a small feature is over by then. */
 const PATIENCE = 5_000;
+/** Maximum number of searches that wait for the storage. */
+const MAX_RUNNING = 1_000;
 /** Pause before a retry, in ms. */
 const RETRY = 50;
 
@@ -71,6 +74,7 @@ const COUNT_OPTIONS: OptionNames<CountOptions> = {
 export interface FinderContext {
   readonly scope: Scope<ExchangeEvents>;
   readonly table: SharedTable;
+  readonly counters: { refusedCalls: number };
   readonly labels: LabelRules;
   readonly labelIndex: LabelIndex;
   readonly labelRows: LabelRows;
@@ -97,6 +101,7 @@ export class Finder implements Labelled {
   readonly #what: string;
   /** When a search first met the current relabelling, in ms. */
   #incompleteSince: number | null = null;
+  #running = 0;
 
   constructor(context: FinderContext) {
     this.#context = context;
@@ -298,19 +303,15 @@ export class Finder implements Labelled {
     const isDeclared = this.#context.labels.indexes.some((index) =>
       index.join() === names.join()
     );
+    const some = names.length > MAX_COMBINED ? `${MAX_COMBINED} of ` : "";
     const advice = isDeclared
       ? "their index is still being built"
-      : `add ${JSON.stringify(names)} to the option \`indexes\``;
-    const why = `keys that have only some of its labels; ${advice}`;
-    warnOnce(
-      this.#context.scope,
-      advice,
-      `a search has skipped more than ${SKIPPED.warning} ${why}. Searches reject at ${SKIPPED.max}`,
-    );
+      : `add ${some}${JSON.stringify(names)} to the option \`indexes\``;
+    warnOfSlowSearch(this.#context.scope, advice);
     if (skipped <= SKIPPED.max) return;
     throw new SearchError(
       "index",
-      `${this.#what}: the search has skipped more than ${SKIPPED.max} ${why}`,
+      `${this.#what}: the search has skipped more than ${SKIPPED.max} keys that have only some of its labels; ${advice}`,
     );
   }
 
@@ -325,11 +326,18 @@ export class Finder implements Labelled {
       if (signal.aborted) {
         throw new ObjectError("closed", `${this.#what}: it is closed`);
       }
-      if (clock.now() > search.deadline) {
+      if (clock.now() >= search.deadline) {
         throw new TimeoutError(`${this.#what} in time: ${why}`);
       }
+      if (this.#running >= MAX_RUNNING) {
+        this.#context.counters.refusedCalls++;
+        throw new ObjectError(
+          "full",
+          `${this.#what}: ${MAX_RUNNING} searches are already waiting for the storage`,
+        );
+      }
       try {
-        const result = await this.#attempt(search, read);
+        const result = await this.#inTime(search, this.#attempt(search, read));
         if (result) return result.value;
         why = "its labels or replicas keep changing";
       } catch (error) {
@@ -344,10 +352,33 @@ export class Finder implements Labelled {
     }
   }
 
+  /** Rejects if the search times out or is aborted first. The work counts as running until it settles. */
+  async #inTime<T>(
+    { deadline, options }: Search,
+    work: Promise<T>,
+  ): Promise<T> {
+    const { clock, signal } = this.#context.scope;
+    const sleep = new Sleep();
+    let isSettled = false;
+    const settled = (): void => {
+      this.#running--;
+      isSettled = true;
+      sleep.wake();
+    };
+    this.#running++;
+    work.then(settled, settled);
+    await sleep.take(clock, deadline - clock.now(), options.signal ?? signal);
+    if (isSettled) return await work;
+    throw new Error("its storage or its voters do not answer");
+  }
+
   #checkPatience({ deadline }: Search, why: string): void {
-    const now = this.#context.scope.clock.now();
+    const { scope, timeout } = this.#context;
+    const now = scope.clock.now();
     this.#incompleteSince ??= now;
-    if (now + RETRY < Math.min(this.#incompleteSince + PATIENCE, deadline)) {
+    if (
+      now < Math.min(this.#incompleteSince + PATIENCE, deadline - timeout / 2)
+    ) {
       return;
     }
     throw new SearchError(
@@ -367,10 +398,10 @@ export class Finder implements Labelled {
       : await table.read();
     if (!before?.partitions.length) throw new Error(NO_SERVER);
     if (search.isPartial) return { value: await read(before) };
-    if (relabeller?.isChecking) {
+    const missing = uncovered(before, mark, search.names);
+    if (missing === 0 && relabeller?.isChecking) {
       throw new Error("this server is checking the stored labels");
     }
-    const missing = uncovered(before, mark, search.names);
     const [result] = await Promise.allSettled(
       missing === 0 ? [read(before)] : [],
     );

@@ -108,6 +108,11 @@ export class HostsIndex implements LabelIndex {
       );
     const enough = Promise.withResolvers<void>();
     const hosts = new Set(partitions.flatMap(({ copies }) => copies));
+    if (hosts.size === 0) {
+      throw new Error(
+        "the keys are in a database; pass it to this node as `storage`",
+      );
+    }
     const all = Promise.all(Array.from(hosts, async (host) => {
       const answer = await this.#ask(
         nodeOf(host),

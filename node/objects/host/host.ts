@@ -318,7 +318,10 @@ export class ObjectHost implements TableFollower {
     const database = connectionOf(context.scope, context.storage);
     if (database) {
       this.#instance = database.backend.instance;
-      const onLoss = (): void => this.#ownership?.loseAll();
+      const onLoss = (): void => {
+        this.relabeller.storageLost();
+        this.#ownership?.loseAll();
+      };
       return DatabasePlacement.open({ ...context, onLoss }, database);
     }
     return DiskPlacement.open({

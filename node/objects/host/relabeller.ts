@@ -1,9 +1,12 @@
 /** Keeps the marks of this host's partitions true, and relabels those whose mark is not its own: see `../labels/README.md`. */
 import { pause } from "@devts/routing/clock";
+import {
+  warnOfFailedLabels,
+  warnOfFailedScan,
+  warnOfOutdatedLabels,
+} from "../labels/label_warnings.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { Sleep } from "../../common/sleep.ts";
-import { warnEvery } from "../../common/warnings.ts";
-import { reasonOf } from "../../errors.ts";
 import type { ObjectCounts } from "../api/counters.ts";
 import type { LabelIndex } from "../labels/label_index.ts";
 import {
@@ -32,12 +35,10 @@ const BATCH = { keys: 32, size: 1_048_576 };
 /** Number of keys that a host checks when it gets partitions, the number in each, and their maximum length in bytes. */
 const SAMPLE = { keys: 64, each: 8, size: 65_536 };
 /** Time after the start for which searches wait for the first sample, in ms. */
-const FIRST_SAMPLE = 3_000;
+const FIRST_SAMPLE = 5_000;
 /** Pause after a failure, and without work, in ms. */
 const RETRY = 500;
 const IDLE = 3_600_000;
-/** Interval between equal warnings, in ms. */
-const WARN = 60_000;
 
 export interface RelabellerContext {
   readonly scope: Scope<ExchangeEvents>;
@@ -83,6 +84,11 @@ export class Relabeller {
     this.#run(labels);
   }
 
+  /** Notes that the database has lost commits, which may include the creation of its index. */
+  storageLost(): void {
+    this.#isIndexed = false;
+  }
+
   /** Looks for work, as the table or the partitions have changed. */
   wake(): void {
     this.#isDue = true;
@@ -91,8 +97,13 @@ export class Relabeller {
 
   /** `true` while this host has reason to doubt the marks. Its own searches then wait. */
   get isChecking(): boolean {
-    return this.#outdated.size > 0 ||
-      this.#context.scope.clock.now() < this.#sampleUntil;
+    const { scope, table } = this.#context;
+    if (this.#outdated.size > 0) return true;
+    // If other servers own all partitions, this one has nothing to check yet.
+    return scope.clock.now() < this.#sampleUntil &&
+      table.current?.partitions.some(({ owner }) =>
+          !scope.members.has(nodeOf(owner))
+        ) === true;
   }
 
   /** The partitions of this host that lack its mark. */
@@ -137,12 +148,7 @@ export class Relabeller {
       outdated: (title, names) => this.#noteOutdated(partition, title, names),
       failed(title, why): void {
         counters.labelErrors++;
-        warnEvery(
-          scope,
-          WARN,
-          "labels failed",
-          `cannot label ${title}, so searches can miss it; find({ $error: true }) lists all such keys: ${why}`,
-        );
+        warnOfFailedLabels(scope, title, why);
       },
     };
   }
@@ -158,14 +164,7 @@ export class Relabeller {
       name !== "$error" && covers(mark, this.#mark ?? "", [name])
     );
     if (unexpected.length === 0) return;
-    warnEvery(
-      scope,
-      WARN,
-      "labels outdated",
-      `${title} had outdated labels (${
-        unexpected.join(", ")
-      }), so searches may have been wrong: raise \`labelVersions\` when you add or change a label, and derive labels only from stored data`,
-    );
+    warnOfOutdatedLabels(scope, title, unexpected);
     // This process has stored them. So its function is not deterministic, and another scan would not help.
     const own = owned.get(partition);
     if (own && this.#scanned.has(own)) return;
@@ -202,12 +201,7 @@ export class Relabeller {
       const isExpected = error instanceof MovedError ||
         error instanceof OutageError;
       if (!isExpected && !scope.signal.aborted) {
-        warnEvery(
-          scope,
-          WARN,
-          "relabel",
-          `cannot relabel yet, and will retry: ${reasonOf(error)}`,
-        );
+        warnOfFailedScan(scope, error);
       }
       return false;
     }

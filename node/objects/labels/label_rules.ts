@@ -17,7 +17,7 @@ import type { LabelOptions, LabelValue } from "./types.ts";
 
 const MAX_INDEXES = 8;
 /** Maximum number of labels in a combined index. */
-const MAX_COMBINED = 4;
+export const MAX_COMBINED = 4;
 const MAX_VERSIONS = 32;
 
 /** The names of the options of labels. */

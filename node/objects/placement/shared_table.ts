@@ -305,9 +305,11 @@ function isBefore(
  * Returns the length that a table keeps at the voters, in bytes: enough for other hosts, owners and
  * replicas. If it grew, a lost host could not be replaced while other values fill the voters.
  */
-function roomOf({ hosts, partitions, minEpoch }: ObjectTable): number {
+function roomOf({ hosts, partitions, minEpoch, labels }: ObjectTable): number {
+  const forLabels = labels ? 2 * partitions.length + 1_024 : 0;
   const perPartition = minEpoch ? 16 : 10;
-  return hosts.join("").length + perPartition * partitions.length + 512;
+  return hosts.join("").length + perPartition * partitions.length + 512 +
+    forLabels;
 }
 
 /** Applies edits one after the other. Returns `null` if none changes the table. */
