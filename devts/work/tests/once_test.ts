@@ -1269,7 +1269,8 @@ async function check(server: Postgres, rule: Rule, fault?: Fault) {
   const schema = fault?.length === 2 ? "planted" : "devts";
   if (fault?.length === 2) {
     const parts = migrationSql(schema).split(fault[0]);
-    if (parts.length !== 2) throw new Error(`The schema lacks ${fault[0]}`);
+    // Each migration repeats the operations of earlier ones.
+    if (parts.length < 2) throw new Error(`The schema lacks ${fault[0]}`);
     await sql(
       server.url,
       `drop schema if exists planted cascade; ${parts.join(fault[1])}`,
