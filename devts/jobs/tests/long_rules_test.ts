@@ -454,6 +454,10 @@ const RULES: Readonly<
     passSuspects,
     { file: "cache.ts", code: "ready.passedInVain > 0", fault: "false" },
   ],
+  "19: so do the jobs of a tenant": [
+    (start) => passSuspects((options) => start({ ...options, fair: true })),
+    { file: "cache.ts", code: "tenants.readJobs(true)", fault: "false" },
+  ],
   "19: these suspects are not evicted": [
     passSuspects,
     {
