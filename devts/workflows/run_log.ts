@@ -72,7 +72,7 @@ export class RunLog {
     }`;
     this.#reportStep(step, thrown, isLast);
     if (isLast) {
-      this.#failures.warn("failed", `${title} has failed: it ${text}`);
+      this.#failures.passOn(`${title} has failed: it ${text}`);
     } else this.#failures.warn("retried", `${title} ${text}`);
   }
 
@@ -118,12 +118,14 @@ export class RunLog {
     isBlocked: boolean,
     error: RunError,
     thrown: unknown,
+    isAwaited: boolean,
   ): void {
     const is = isBlocked ? "is blocked" : "has failed";
-    this.#failures.warn(
-      "failed",
-      `the run ${quoted(run)} ${is}: ${error.stack ?? error.message}`,
-    );
+    const line = `the run ${quoted(run)} ${is}: ${
+      error.stack ?? error.message
+    }`;
+    if (isAwaited && !isBlocked) this.#failures.passOn(line);
+    else this.#failures.warn("failed", line);
     this.#reportRun(run, thrown ?? errorOf(error), !isBlocked);
   }
 

@@ -3,6 +3,7 @@
  * For a user, each can be a second mail or a second charge. A crash interrupts thousands alike, so only the first of a
  * minute get lines of their own.
  */
+import { setBounded } from "../common/bounded.ts";
 import { LogLimiter } from "../common/log_limiter.ts";
 import type { Scope } from "./scope.ts";
 import { perNode } from "./scope_internals.ts";
@@ -24,6 +25,18 @@ export type RepeatReason = keyof typeof REASONS;
 
 type RepeatScope = Pick<Scope, "name" | "clock" | "logger" | "defer">;
 
+/** Maximum number of handlers of a feature that are known to use `once`. Repeats of others stay warnings. */
+const MAX_HANDLERS = 256;
+const handlersWithOnce = new WeakMap<object, Map<string, true>>();
+
+/** Notes that a handler uses `once` on this node. `handler` names a consumer or a step, and is empty for a queue. */
+export function noteOnce(scope: object, handler: string): void {
+  const handlers = handlersWithOnce.get(scope) ?? new Map<string, true>();
+  if (handlers.has(handler)) return;
+  handlersWithOnce.set(scope, handlers);
+  setBounded(handlers, handler, true, MAX_HANDLERS);
+}
+
 /** The interrupted attempts of one feature that this node has learned of. */
 export class Repeats {
   readonly counts: Record<RepeatReason, number> = {
@@ -33,12 +46,16 @@ export class Repeats {
     failover: 0,
   };
   readonly #scope: RepeatScope;
-  readonly #limiter: LogLimiter;
+  /** Harmless repeats must not use up the lines of the others. */
+  readonly #limiters: Readonly<Record<"info" | "warn", LogLimiter>>;
 
   constructor(scope: RepeatScope) {
     const all = repeatsOf(scope);
     this.#scope = scope;
-    this.#limiter = new LogLimiter(scope.clock, MAX_LINES, WINDOW);
+    this.#limiters = {
+      info: new LogLimiter(scope.clock, MAX_LINES, WINDOW),
+      warn: new LogLimiter(scope.clock, MAX_LINES, WINDOW),
+    };
     all.add(this);
     scope.defer(() => void all.delete(this));
   }
@@ -48,13 +65,26 @@ export class Repeats {
     return this.#scope.name;
   }
 
-  /** Notes an attempt. `title` names its item, such as `the job "a"`. One that has stopped by design is no warning. */
-  add(title: string, reason: RepeatReason, isPlanned = false): void {
+  /**
+   * Notes an attempt. `title` names its item, such as `the job "a"`. It is no warning if the attempt has stopped by
+   * design, or if its handler uses `once`.
+   */
+  add(
+    title: string,
+    reason: RepeatReason,
+    { isPlanned = false, handler = "" }: {
+      readonly isPlanned?: boolean;
+      readonly handler?: string;
+    } = {},
+  ): void {
+    const isHarmless = isPlanned ||
+      handlersWithOnce.get(this.#scope)?.has(handler);
+    const level = isHarmless ? "info" : "warn";
     this.counts[reason]++;
-    const omitted = this.#limiter.pass();
+    const omitted = this.#limiters[level].pass();
     if (omitted === null) return;
     const more = omitted === 0 ? "" : ` (and ${omitted} more before it)`;
-    this.#scope.logger[isPlanned ? "info" : "warn"](
+    this.#scope.logger[level](
       `${title} may run again, as ${REASONS[reason]}${more}`,
     );
   }

@@ -281,5 +281,6 @@ function taskOf(id: string, job: JobRow, data: Uint8Array): Task {
     maxAttempts: job.maxAttempts,
     runTimeout: job.runTimeout,
     trace: job.trace,
+    ...job.awaitsVerdict && { isAwaited: true },
   };
 }

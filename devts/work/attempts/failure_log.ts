@@ -1,5 +1,6 @@
 /** Logs the attempts that fail. A bug fails thousands alike, so only the first of a minute get lines of their own. */
 import type { Scope } from "@devts/node";
+import { LogLimiter } from "@devts/node/internal";
 
 /** Length of a window, in ms. */
 const WINDOW = 60_000;
@@ -26,6 +27,7 @@ export interface FailureWords {
 export class FailureLog {
   readonly #scope: Pick<Scope, "clock" | "logger" | "signal">;
   readonly #words: FailureWords;
+  readonly #passedOn: LogLimiter;
   #counts: Record<Kind, number> = { retried: 0, failed: 0 };
   #lastOmitted = "";
   #cancelWindow: (() => void) | null = null;
@@ -36,6 +38,7 @@ export class FailureLog {
   ) {
     this.#scope = scope;
     this.#words = words;
+    this.#passedOn = new LogLimiter(scope.clock, MAX_MESSAGES, WINDOW);
     scope.signal.addEventListener("abort", () => this.#endWindow());
   }
 
@@ -47,6 +50,14 @@ export class FailureLog {
     }
     if (++this.#counts[kind] <= MAX_MESSAGES) logger.warn(message);
     else this.#lastOmitted = message;
+  }
+
+  /** Logs a failure that goes to a run. That is no warning: the run either handles it, or fails and warns itself. */
+  passOn(message: string): void {
+    const omitted = this.#passedOn.pass();
+    if (omitted === null) return;
+    const more = omitted === 0 ? "" : ` (and ${omitted} more before it)`;
+    this.#scope.logger.info(message + more);
   }
 
   #endWindow(): void {

@@ -14,7 +14,11 @@ import { createNode } from "@devts/devts";
 import { backup, restore } from "@devts/devts/backup";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
-import type { EffectAnswer, EffectRequest } from "@devts/node/internal";
+import {
+  type EffectAnswer,
+  type EffectRequest,
+  repeatsOf,
+} from "@devts/node/internal";
 import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
 import { eventually, Log } from "../../../node/tests/_support.ts";
 import { metricsOf } from "../../inspect/metrics.ts";
@@ -778,6 +782,19 @@ const RULES: Readonly<Record<string, Rule>> = {
       ["this.#reliesOn(report)", "true", "topic", "group.ts"],
       ["!this.#context.rely(commit)", "false", "workflow", "attempt.ts"],
     ],
+  },
+
+  "a repeat of a handler with once is no warning": {
+    async check(shop) {
+      await (await sellThree(shop, Promise.resolve()))();
+      for (const repeats of shop.node.use("repeats", repeatsOf)) {
+        const handler = repeats.name === "queue" ? "" : "sell";
+        repeats.add("safe", "exit", { handler });
+        repeats.add("plain", "exit", { handler: "other" });
+      }
+      const warned = shop.log.of("warn").join().match(/\w+(?= may run again)/g);
+      assertEquals(warned, ["plain", "plain", "plain"]);
+    },
   },
 
   "a success that an owner has not committed at a failover does not count": {

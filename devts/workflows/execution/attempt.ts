@@ -11,6 +11,7 @@ import type { AttemptEnd } from "../../work/attempts/metrics.ts";
 import { awaitingAt } from "../depth.ts";
 import {
   isUnderWay,
+  nameOfStep,
   type Origin,
   RUN,
   type StoredValue,
@@ -169,6 +170,7 @@ export class Attempt {
           tag: tagOf(nonce),
           hash: digestOf(`${nonce} ${key}`),
         }],
+        step: nameOfStep(key),
         age: () => wallClock() - began,
       }),
     );

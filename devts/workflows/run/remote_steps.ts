@@ -9,6 +9,7 @@ import {
   isUnderWay,
   LOSSES,
   type Losses,
+  nameOfStep,
   STEP,
   type StepRow,
   type StoredValue,
@@ -193,7 +194,9 @@ export class RemoteSteps {
       returned = order === row.order ? result : undefined;
       if (!abandoned) continue;
       hasLost = true;
-      this.#context.repeats.add(titleOfStep(run.id, key), abandoned);
+      this.#context.repeats.add(titleOfStep(run.id, key), abandoned, {
+        handler: nameOfStep(key),
+      });
     }
     if (steps.size === 0) this.#all.delete(executor.epoch);
     run.changed(hasLost);
