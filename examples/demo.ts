@@ -13,6 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createNode, type Node } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { map } from "@devts/devts/state";
+import { purchaseOf } from "./demo_orders.ts";
 import type { Events } from "./demo_server.ts";
 import type { Arguments, Usage } from "./lib/arguments.ts";
 import { interrupted, run } from "./lib/program.ts";
@@ -21,6 +22,8 @@ const IDS = ["a", "b", "c"];
 const CUSTOMERS = 300;
 /** Number of customers who order at the same time. */
 const AT_ONCE = 10;
+/** Number of T-shirts that are ordered before the dashboard opens. */
+const SHIRTS = 25;
 
 async function play(node: Node<Events>, servers: Servers): Promise<void> {
   console.log("Three servers start, each with its own SQLite file.");
@@ -102,11 +105,22 @@ async function count(
 async function keep(node: Node<Events>, servers: Servers): Promise<void> {
   console.log("\nThe killed server restarts, and the sale goes on.");
   await Promise.all(IDS.map((id) => servers.start(id)));
+  for (let n = 1; n <= SHIRTS; n++) await node.call("shirt", purchaseOf(n));
+  const credential = crypto.randomUUID();
+  const dashboard = inspect(node, {
+    credential,
+    redact: (name, value) => name === "email" ? "***" : value,
+  });
   const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
-  const { port } = Deno.serve(options, inspect(node)).addr;
-  console.log(`The dashboard is at http://127.0.0.1:${port}/ until Ctrl-C.`);
-  for (let customer = CUSTOMERS + 1;; customer++) {
-    await node.deliver("order", `customer-${customer}`);
+  const { port } = Deno.serve(options, dashboard).addr;
+  console.log(
+    `The shop now also sells T-shirts. Until Ctrl-C, its dashboard is at
+  http://demo:${credential}@127.0.0.1:${port}/
+One T-shirt has not arrived: search for order-17, find out why, and retry it.`,
+  );
+  for (let n = 1;; n++) {
+    await node.deliver("order", `customer-${CUSTOMERS + n}`);
+    await node.call("shirt", purchaseOf(SHIRTS + n));
     await sleep(200);
   }
 }
@@ -132,7 +146,15 @@ class Servers implements AsyncDisposable {
     });
     const script = import.meta.resolve("./demo_server.ts");
     const child = new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", script, id, this.folder, ...this.#node.addresses],
+      args: [
+        "run",
+        "-A",
+        script,
+        id,
+        this.folder,
+        ...this.#node.addresses,
+        ...Deno.args,
+      ],
       stdin: "piped",
     }).spawn();
     this.#processes.set(id, child);

@@ -9,12 +9,14 @@ import { define, DefinedObject, mount } from "@devts/devts/define";
 import { inspect } from "@devts/devts/inspect";
 import { map } from "@devts/devts/state";
 import { sqlite } from "@devts/devts/storage/sqlite";
+import { type Purchase, shop } from "./demo_orders.ts";
 
 /** The events between the servers and `demo.ts`. */
 export interface Events {
   started(pid: number): void;
   price(concert: string): number | undefined;
   order(customer: string): void;
+  shirt(purchase: Purchase): void;
   owner(): string;
   count(): { seats: number; runs: number };
 }
@@ -73,6 +75,10 @@ const node = createNode<Events>({
 });
 const prices = node.use("prices", map<number>());
 const app = mount(node, { concerts, sales, purchases, mails, report });
+if (Deno.args.includes("--keep")) {
+  const { orders } = mount(node, shop);
+  node.on("shirt", (one) => orders.get(one.order).place(one));
+}
 inspect(node); // reports to the dashboard
 
 // Its input ends with demo.ts, even if that is killed.

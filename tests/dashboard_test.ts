@@ -59,9 +59,11 @@ Deno.test({
     );
   const hasOneProblem = (): Promise<void> =>
     browser.until(
-      `document.getElementById("outages").children.length === 1 && document.getElementById("problems-section").hidden`,
+      `document.getElementById("outages").children.length === 1 && !document.getElementById("problems")`,
     );
+  await browser.press("header a", "Nodes");
   await shows("nodes", /web@[^]*worker@/);
+  await browser.press("header a", "Application");
 
   await worker.node.close();
   await shows("outages", /No worker is running\s+The last one, worker@/);

@@ -2,12 +2,14 @@
  * Bundles the scripts that servers send to browsers into string constants: `deno task generate`.
  *
  * A string survives whatever bundles the server, while the text of a function does not. The results are
- * committed, as a checkout and JSR have no build step. The lockfile pins esbuild, so they are the same everywhere.
+ * committed, as a checkout and JSR have no build step. The lockfile pins esbuild and Preact, so they are the same everywhere.
  *
  * @module
  */
 import { fileURLToPath } from "node:url";
 import { build, type BuildOptions, stop } from "esbuild";
+// The import makes Deno download the package.
+import "preact";
 import { ROOT } from "./members.ts";
 
 interface Script {
@@ -19,6 +21,10 @@ interface Script {
   readonly options: BuildOptions;
 }
 
+const PREACT_LICENCE = await Deno.readTextFile(
+  new URL("../LICENSE", import.meta.resolve("preact")),
+);
+
 const SCRIPTS: readonly Script[] = [{
   path: "devts/gateway/client_script.generated.ts",
   name: "CLIENT_SCRIPT",
@@ -29,10 +35,20 @@ const SCRIPTS: readonly Script[] = [{
   path: "devts/inspect/page/script.generated.ts",
   name: "PAGE_SCRIPT",
   about: "The script of the dashboard.",
-  entry: `import { runPage } from "./devts/inspect/page/script.ts";
-    runPage(document, window);`,
-  // It is not minified, so that git can merge most changes.
-  options: { format: "iife" },
+  entry: 'import "./devts/inspect/ui/main.tsx";',
+  options: {
+    format: "iife",
+    minify: true,
+    lineLimit: 120,
+    jsx: "automatic",
+    banner: { js: `/*! This script includes Preact.\n\n${PREACT_LICENCE}*/` },
+    // There is no node_modules in which esbuild could find them.
+    alias: Object.fromEntries(
+      ["preact", "preact/hooks", "preact/jsx-runtime"].map((
+        name,
+      ) => [name, fileURLToPath(import.meta.resolve(name))]),
+    ),
+  },
 }];
 
 /** Returns the text that each generated file should have, by its path. */

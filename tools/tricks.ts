@@ -213,7 +213,6 @@ export const ALLOWED: readonly Allowed[] = [
   ["devts/gateway/mod.ts", "patch", 1, OWN],
   ["devts/gateway/openapi.ts", "patch", 1, OWN],
   ["devts/gateway/users.ts", "patch", 1, OWN],
-  ["devts/inspect/page/workflows.ts", "patch", 1, OWN],
   ["devts/inspect/telemetry.ts", "patch", 1, OWN],
   ["devts/work/attempts/results.ts", "patch", 1, OWN],
   ["node/common/brand.ts", "patch", 1, OWN],

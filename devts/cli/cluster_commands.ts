@@ -165,7 +165,7 @@ const COMMANDS: readonly SessionCommand[] = [
     options: ["port", "credential"],
     isReadOnly: true,
     about:
-      "shows the dashboard until Ctrl-C, on --port N; with the password in\n--credential FILE, it also retries jobs and shows rows",
+      "shows the dashboard until Ctrl-C, on --port N; with the password in\n--credential FILE, it also shows data and offers actions",
     run: page,
   },
   {

@@ -2,6 +2,7 @@
  * Decides which requests `inspect` answers. With a credential, it answers those that send it.
  * Without one, it answers only requests from this machine.
  */
+import { quoted } from "@devts/node/internal";
 import { secretCommand } from "@devts/protocol/secret";
 
 /** Minimum length of a credential, in characters. */
@@ -34,8 +35,8 @@ export function guardOf(credential: string | undefined): Guard {
   }
   const expected = digest(credential);
   return async ({ headers }) => {
-    const given = credentialIn(headers.get("authorization") ?? "");
-    if (given !== null && isEqual(await digest(given), await expected)) {
+    const given = loginIn(headers)?.credential;
+    if (given !== undefined && isEqual(await digest(given), await expected)) {
       return null;
     }
     return new Response("The dashboard needs the credential of `inspect`.\n", {
@@ -51,11 +52,9 @@ export function guardOf(credential: string | undefined): Guard {
  */
 function refuseRemote(
   request: Request,
-  { remoteAddr }: ConnectionInfo,
+  info: ConnectionInfo,
 ): Promise<Response | null> {
-  const remote = remoteAddr !== undefined && "hostname" in remoteAddr
-    ? String(remoteAddr.hostname)
-    : null;
+  const remote = remoteOf(info);
   const { hostname } = new URL(request.url);
   if (remote !== null && isLocal(remote) && isLocal(hostname)) {
     return Promise.resolve(null);
@@ -73,15 +72,44 @@ function isLocal(host: string): boolean {
     .test(host);
 }
 
-/** Returns the credential of an `Authorization` header: a bearer token, or a password. */
-function credentialIn(header: string): string | null {
-  const [, scheme = "", value = ""] = /^(\w+) +(.+)$/.exec(header) ?? [];
-  if (scheme.toLowerCase() === "bearer") return value;
+function remoteOf({ remoteAddr }: ConnectionInfo): string | null {
+  return remoteAddr !== undefined && "hostname" in remoteAddr
+    ? String(remoteAddr.hostname)
+    : null;
+}
+
+/** Returns true if a browser has sent a request for a page of another origin. */
+export function isForeign({ headers, url }: Request): boolean {
+  const site = headers.get("sec-fetch-site");
+  if (site) return site !== "same-origin";
+  // Browsers send that header only over HTTPS and to localhost.
+  const origin = headers.get("origin");
+  if (!origin) return false;
+  const hosts = [new URL(url).host, headers.get("x-forwarded-host")];
+  return !URL.canParse(origin) || !hosts.includes(new URL(origin).host);
+}
+
+/** Names the sender of a request for the log. Users choose their names freely. */
+export function senderOf({ headers }: Request, info: ConnectionInfo): string {
+  const { user, credential } = loginIn(headers) ?? {};
+  const remote = remoteOf(info);
+  // Some people paste the credential into both fields.
+  const name = user && user !== credential ? quoted(user) : "a user";
+  return remote ? `${name} at ${remote}` : name;
+}
+
+/** Reads the `Authorization` header, which has a bearer token, or a name and a password. */
+function loginIn(
+  headers: Headers,
+): { readonly user: string; readonly credential: string } | null {
+  const [, scheme = "", value = ""] =
+    /^(\w+) +(.+)$/.exec(headers.get("authorization") ?? "") ?? [];
+  if (scheme.toLowerCase() === "bearer") return { user: "", credential: value };
   if (scheme.toLowerCase() !== "basic") return null;
   try {
     const bytes = Uint8Array.from(atob(value), (char) => char.charCodeAt(0));
-    const [, ...password] = new TextDecoder().decode(bytes).split(":");
-    return password.join(":");
+    const [user = "", ...password] = new TextDecoder().decode(bytes).split(":");
+    return { user, credential: password.join(":") };
   } catch {
     return null;
   }

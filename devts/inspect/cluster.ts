@@ -3,8 +3,10 @@ import type { Behaviour, Node } from "@devts/node";
 import {
   type BacklogReader,
   backlogReader,
+  describeUnused,
   type Repeats,
   repeatsOf,
+  unusedFeaturesOf,
 } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
 import {
@@ -72,7 +74,9 @@ export interface ClusterView {
   readonly known?: readonly KnownNode[];
   /** The backlogs that are not known to be empty. */
   readonly trends?: readonly Trend[];
-  /** `true` if the dashboard has a credential, so that it may retry jobs and read rows. */
+  /** A sentence about each stored feature that no server uses, if there are any. */
+  readonly unused?: readonly string[];
+  /** `true` if the dashboard has a credential, so that it shows data and offers actions. */
   readonly canRetry?: boolean;
 }
 
@@ -111,6 +115,7 @@ function inspectorBehaviour<E extends object>(
     const queues = new ClusterQueues(scope);
     const topics = new ClusterTopics(scope);
     const workflows = new ClusterWorkflows(scope);
+    const unusedFeatures = unusedFeaturesOf(scope);
     const { trends, profiles, catchUp, start } = recorderOf(
       scope,
       async () => (await read()).trends ?? [],
@@ -119,11 +124,12 @@ function inspectorBehaviour<E extends object>(
     const readNow = async (): Promise<ClusterView> => {
       start();
       const outbox = tryOutbox(scope, TIMEOUT);
-      const [{ nodes, alarms }, all, logs, flows] = await Promise.all([
+      const [{ nodes, alarms }, all, logs, flows, unused] = await Promise.all([
         readNodes().then(withAlarms),
         queues.read(outbox),
         topics.read(TIMEOUT, outbox),
         workflows.read(TIMEOUT, MAX_COUNTS_AGE, outbox),
+        unusedFeatures.all(TIMEOUT),
         catchUp(),
       ]);
       return {
@@ -131,6 +137,8 @@ function inspectorBehaviour<E extends object>(
         queues: all,
         topics: logs,
         workflows: flows,
+        ...unused.length > 0 &&
+          { unused: unused.map((one) => describeUnused(one)) },
         known: profiles.all(),
         trends: trends.of([
           ...queueBacklogs(all),

@@ -1,81 +1,165 @@
-/** The requests of the dashboard that retry failed work or read runs. None returns the input or the result of a run. */
-import { checkChoice } from "../work/attempts/checks.ts";
-import { FILTERS } from "../workflows/rows.ts";
-import type { Inspector } from "./cluster.ts";
+/**
+ * The routes that read or change features. Those that begin with `ui.` serve only the dashboard of the same release, and
+ * all need a credential. The others are released, and stay as they are.
+ */
+import type { ActionName } from "../admin/actions.ts";
+import { readBody } from "./body.ts";
+import { act, logged } from "./data/actions.ts";
+import { job, jobs } from "./data/jobs.ts";
+import { object, objects, rows, stuck } from "./data/objects.ts";
+import { publicRun, publicRuns, run, runs } from "./data/runs.ts";
+import { matches } from "./data/search.ts";
+import { type Query, Refusal, type Source, TIMEOUT } from "./data/source.ts";
+import { letters, messages } from "./data/topics.ts";
 
-/** Time for an answer about runs, in ms. */
-const TIMEOUT = 10_000;
-/** Number of runs in a list, and of steps on a timeline. */
-const MAX_RUNS = 20;
-const MAX_STEPS = 200;
-const RETRIED = "Retried.\n";
+const READERS = {
+  "ui.job": job,
+  "ui.jobs": jobs,
+  "ui.letters": letters,
+  "ui.matches": matches,
+  "ui.messages": messages,
+  "ui.object": object,
+  "ui.objects": objects,
+  "ui.run": run,
+  "ui.runs": runs,
+  "ui.stuck": stuck,
+};
+
+type Readers = typeof READERS & {
+  run: typeof publicRun;
+  runs: typeof publicRuns;
+};
+
+/** The JSON with which each route answers. */
+export type Answers = {
+  readonly [R in keyof Readers]: Awaited<ReturnType<Readers[R]>>;
+};
 
 /** The work of a request, and the words of its errors. */
-export interface Action {
+export interface Work {
   /** The words after "Cannot" if `run` rejects. */
   readonly attempted: string;
-  /** The response if `run` resolves to `null`. */
-  readonly missing: string;
+  /** The words after "To" in the refusal without a credential; `null` if it needs none. */
+  readonly guarded: string | null;
   /** Resolves to the response: a string, or an object that is sent as JSON. */
-  run(): Promise<string | object | null>;
+  run(): Promise<string | object>;
 }
 
-/** Returns the retry that a URL asks for, or `null`. `items` is the noun in a refusal, such as "jobs". */
-export function retryOf(
-  { queues, topics, workflows }: Inspector,
-  { pathname, searchParams }: URL,
-): Action & { readonly items: string } | null {
+/** A change, with the value that its request must have in the header `x-devts`. Forms of other sites cannot send that. */
+export interface Change extends Work {
+  readonly guarded: string;
+  readonly header: "retry" | "action";
+}
+
+/** Returns the work of a GET request, or `null` if there is no such route. */
+export function readingOf(
+  source: Source,
+  route: string,
+  parameters: URLSearchParams,
+): Work | null {
+  const get = (name: string): string => parameters.get(name) ?? "";
+  const query: Query = {
+    name: get("name"),
+    id: get("id"),
+    state: get("state"),
+    filter: get("filter"),
+    after: get("after"),
+  };
+  if (route === "rows") {
+    return {
+      attempted: "read the rows",
+      guarded: "read rows",
+      run: () => rows(source, { ...query, id: get("key") }),
+    };
+  }
+  if (route === "run" || route === "runs") {
+    const read = route === "run" ? publicRun : publicRuns;
+    return {
+      attempted: "read the runs",
+      guarded: null,
+      run: () => read(source, { ...query, name: get("workflow") }),
+    };
+  }
+  const [, read] = Object.entries(READERS).find(([name]) => name === route) ??
+    [];
+  if (!read) return null;
+  return {
+    attempted: "read the data",
+    guarded: "read data",
+    run: () => read(source, query),
+  };
+}
+
+/** Returns the work of a POST request, or `null` if there is no such route. `who` names its sender in the log. */
+export function changeOf(
+  source: Source,
+  request: Request,
+  who: string,
+): Change | null {
+  const { pathname, searchParams } = new URL(request.url);
+  const { queues, topics, workflows } = source.inspector;
   const get = (name: string): string => searchParams.get(name) ?? "";
+  const retry = async (
+    action: ActionName,
+    args: string[],
+    missing: string,
+    perform: () => Promise<unknown>,
+  ): Promise<string> => {
+    if (await logged(source, who, action, args, perform)) return "Retried.\n";
+    throw new Refusal(404, missing);
+  };
   const [, queue, job] = /\/retry\/([^/]+)\/([^/]+)$/.exec(pathname) ?? [];
   if (queue !== undefined && job !== undefined) {
     return {
-      items: "jobs",
+      header: "retry",
+      guarded: "retry jobs",
       attempted: "retry the job",
-      missing: "There is no such failed job.\n",
-      async run() {
+      run() {
         const [name, id] = [decodeURIComponent(queue), decodeURIComponent(job)];
-        return await queues.retry(name, id) ? RETRIED : null;
+        return retry(
+          "jobs retry",
+          [name, id],
+          "There is no such failed job.",
+          () => queues.retry(name, id),
+        );
       },
     };
   }
   if (pathname.endsWith("/retry-messages")) {
+    const [topic, consumer] = [get("topic"), get("consumer")];
     return {
-      items: "messages",
+      header: "retry",
+      guarded: "retry messages",
       attempted: "retry the dead letters",
-      missing: "There are no such dead letters.\n",
-      run: async () =>
-        await topics.retry(get("topic"), get("consumer")) > 0 ? RETRIED : null,
+      run: () =>
+        retry(
+          "topics retry",
+          [topic, consumer],
+          "There are no such dead letters.",
+          () => topics.retry(topic, consumer),
+        ),
     };
   }
-  if (!pathname.endsWith("/retry-run")) return null;
-  const request = { workflow: get("workflow"), id: get("id") };
+  if (pathname.endsWith("/retry-run")) {
+    const [workflow, id] = [get("workflow"), get("id")];
+    return {
+      header: "retry",
+      guarded: "retry runs",
+      attempted: "retry the run",
+      run: () =>
+        retry(
+          "workflows retry",
+          [workflow, id],
+          "There is no such failed or blocked run.",
+          () => workflows.ask("retry", { workflow, id }, TIMEOUT),
+        ).then(() => ({})),
+    };
+  }
+  if (!pathname.endsWith("/ui.action")) return null;
   return {
-    items: "runs",
-    attempted: "retry the run",
-    missing: "There is no such failed or blocked run.\n",
-    run: async () => await workflows.ask("retry", request, TIMEOUT) ? {} : null,
-  };
-}
-
-/** Returns the action that lists runs, or shows one. */
-export function readingOf(
-  { workflows }: Inspector,
-  route: "runs" | "run",
-  query: URLSearchParams,
-): Action {
-  const [workflow = "", id = "", filter = ""] = ["workflow", "id", "state"]
-    .map((name) => query.get(name) ?? "");
-  return {
-    attempted: "read the runs",
-    missing: "There is no such run.\n",
-    run() {
-      if (route === "run") {
-        const request = { workflow, id, count: MAX_STEPS, hasData: false };
-        return workflows.ask("show", request, TIMEOUT);
-      }
-      checkChoice("the state", filter, FILTERS);
-      const request = { workflow, filter, count: MAX_RUNS };
-      return workflows.ask("list", request, TIMEOUT);
-    },
+    header: "action",
+    guarded: "use actions",
+    attempted: "perform the action",
+    run: async () => await act(source, await readBody(request.body ?? []), who),
   };
 }

@@ -30,14 +30,21 @@ import {
   warnOfUnknown,
 } from "@devts/node/internal";
 import { isLeaving } from "../compose/shutdown.ts";
-import { type ConnectionInfo, guardOf } from "./access.ts";
-import { inspectorOf } from "./cluster.ts";
-import { type Action, readingOf, retryOf } from "./feature_routes.ts";
+import { type ConnectionInfo, guardOf, isForeign, senderOf } from "./access.ts";
+import { overview } from "./data/overview.ts";
+import { Refusal, Source } from "./data/source.ts";
+import { jsonValue, type Redact } from "./data/values.ts";
+import {
+  type Change,
+  changeOf,
+  readingOf,
+  type Work,
+} from "./feature_routes.ts";
 import { metricsOf } from "./metrics.ts";
 import { pageResponse } from "./page/page.ts";
-import { jsonValue, rowsOf } from "./rows.ts";
 
 export type { ConnectionInfo } from "./access.ts";
+export type { Redact, RedactContext } from "./data/values.ts";
 
 /** Options of {@linkcode inspect}. */
 export interface InspectOptions {
@@ -49,9 +56,16 @@ export interface InspectOptions {
    * @default {none}
    */
   readonly credential?: string;
+  /**
+   * Replaces values before they leave this server, such as `(name, value) => name === "email" ? "***" : value`. Keys
+   * and ids are always shown.
+   *
+   * @default {none}
+   */
+  readonly redact?: Redact;
 }
 
-const OPTIONS: OptionNames<InspectOptions> = { credential: true };
+const OPTIONS: OptionNames<InspectOptions> = { credential: true, redact: true };
 
 /**
  * Handles a request to a node. Fits `Deno.serve`, and servers that pass a standard `Request`.
@@ -63,8 +77,8 @@ export type InspectHandler = (
 ) => Promise<Response>;
 
 /**
- * Returns a handler that shows a node and its cluster. With a credential, the dashboard can also retry
- * failed jobs, messages and runs, and shows the rows of objects. Otherwise it changes nothing. Routes may have a prefix, such as
+ * Returns a handler that shows a node and its cluster. With a credential, the dashboard also searches and
+ * shows the data of objects, jobs, messages and runs, and offers actions. Otherwise it changes nothing. Routes may have a prefix, such as
  * `/devts/health`:
  *
  * | route | response |
@@ -79,7 +93,7 @@ export type InspectHandler = (
  * The dashboard shows details of the nodes that call this function, whether or not they serve the
  * handler. One of them reads the backlogs of the cluster every 15 s, so that the dashboard can show their trend.
  *
- * @throws {TypeError} If the credential has fewer than 16 characters, or if the node has a
+ * @throws {TypeError} If the credential has fewer than 16 characters, if `redact` is no function, or if the node has a
  * behaviour of another kind with the name `inspect`.
  */
 export function inspect<E extends object>(
@@ -88,16 +102,22 @@ export function inspect<E extends object>(
 ): InspectHandler {
   warnOfUnknown(loggerOf(node), options, OPTIONS);
   const refusal = guardOf(options.credential);
-  const inspector = inspectorOf(node);
+  if (options.redact !== undefined && typeof options.redact !== "function") {
+    throw new TypeError(
+      "Cannot inspect: `redact` must be a function of a name and a value",
+    );
+  }
+  const hasCredential = options.credential !== undefined;
+  const source = new Source(node, options.redact);
   return async (request, info = {}) => {
-    const url = new URL(request.url);
-    const { pathname, searchParams } = url;
+    const { pathname, searchParams } = new URL(request.url);
     const [, target] = /\/explain\/([^/]+)$/.exec(pathname) ?? [];
     const route = pathname.slice(pathname.lastIndexOf("/") + 1);
-    const retry = request.method === "POST" && retryOf(inspector, url);
-    if (retry) {
-      return await refusal(request, info) ??
-        retryRefusal(request, options, retry.items) ?? await respond(retry);
+    const change = request.method === "POST" &&
+      changeOf(source, request, senderOf(request, info));
+    if (change) {
+      return await refusal(request, info) ?? changeRefusal(request, change) ??
+        await respond(change, hasCredential);
     }
     if (request.method !== "GET" && request.method !== "HEAD") {
       const headers = { allow: "GET, HEAD" };
@@ -119,73 +139,59 @@ export function inspect<E extends object>(
         return pageResponse();
       case "metrics":
         return text(await metricsOf(node), "text/plain; version=0.0.4");
-      case "rows":
-        return await rows(node, searchParams, options);
-      case "runs":
-      case "run":
-        return await respond(readingOf(inspector, route, searchParams));
       case "members":
         return json([...node.members.values()]);
       case "topology":
         return json(node.topology());
       case "cluster":
-        return json({
-          ...await inspector.read(),
-          canRetry: options.credential !== undefined,
-        });
-      default:
-        return text("Not found.\n", "text/plain", 404);
+        return json({ ...await overview(source), canRetry: hasCredential });
     }
+    const reading = readingOf(source, route, searchParams);
+    return reading
+      ? await respond(reading, hasCredential)
+      : text("Not found.\n", "text/plain", 404);
   };
 }
 
-/** Returns `null` if a request may retry. Without a credential, any site in a browser on this machine could do it. */
-function retryRefusal(
-  { headers }: Request,
-  { credential }: InspectOptions,
-  what: string,
+/** Refuses a change that another site may have sent, as a browser adds the credential to its requests too. */
+function changeRefusal(
+  request: Request,
+  { header, guarded }: Change,
 ): Response | null {
-  if (credential !== undefined && headers.get("x-devts") === "retry") {
-    return null;
-  }
+  const hasHeader = request.headers.get("x-devts") === header;
+  // An application may have opened the released routes to another origin, with CORS.
+  if (header === "retry") return hasHeader ? null : needsCredential(guarded);
+  if (hasHeader && !isForeign(request)) return null;
+  const why =
+    "Refused: the request comes from another origin. A proxy must pass on the Host header, or set X-Forwarded-Host.\n";
+  return text(why, "text/plain", 403);
+}
+
+function needsCredential(what: string): Response {
   return text(
-    `To retry ${what}, pass a credential to inspect().\n`,
+    `To ${what}, pass a credential to inspect().\n`,
     "text/plain",
     403,
   );
 }
 
-async function respond({ attempted, missing, run }: Action): Promise<Response> {
+async function respond(
+  { attempted, guarded, run }: Work,
+  hasCredential: boolean,
+): Promise<Response> {
+  if (guarded !== null && !hasCredential) return needsCredential(guarded);
   try {
     const answer = await run();
-    if (!answer) return text(missing, "text/plain", 404);
     return typeof answer === "string" ? text(answer) : json(answer);
   } catch (error) {
     return failure(attempted, error);
   }
 }
 
-async function rows<E extends object>(
-  node: Node<E>,
-  query: URLSearchParams,
-  { credential }: InspectOptions,
-): Promise<Response> {
-  if (credential === undefined) {
-    const why = "To read rows, pass a credential to inspect().\n";
-    return text(why, "text/plain", 403);
-  }
-  try {
-    const [name, key] = [query.get("name") ?? "", query.get("key") ?? ""];
-    const found = await rowsOf(node, name, key, query.get("after") || null);
-    return "error" in found
-      ? text(`${found.error}\n`, "text/plain", found.status)
-      : json(found);
-  } catch (error) {
-    return failure("read the rows", error);
-  }
-}
-
 function failure(attempted: string, error: unknown): Response {
+  if (error instanceof Refusal) {
+    return text(`${error.message}\n`, "text/plain", error.status);
+  }
   const isMalformed = error instanceof TypeError || error instanceof URIError;
   const message = `Cannot ${attempted}: ${reasonOf(error)}\n`;
   return text(message, "text/plain", isMalformed ? 400 : 503);

@@ -34,9 +34,14 @@ export interface KnownNode extends Profile {
   readonly address: string;
   /** Time since it has left or failed, in ms; `null` while it is a member. */
   readonly goneFor: number | null;
+  /** Of a node that has gone: the time since this one saw it join, in ms. */
+  readonly joinedFor?: number;
 }
 
-type Entry = Omit<KnownNode, "goneFor"> & { readonly goneAt: number | null };
+type Entry = Omit<KnownNode, "goneFor" | "joinedFor"> & {
+  readonly goneAt: number | null;
+  readonly joinedAt?: number;
+};
 
 /** Reads the profile of another node. */
 export function readProfile(value: unknown): Profile {
@@ -61,7 +66,10 @@ export class Profiles {
   constructor(scope: Pick<Scope, "id" | "clock" | "members" | "onSystem">) {
     this.#scope = scope;
     for (const member of scope.members.values()) this.locate(member);
-    scope.onSystem("join", (member) => this.locate(member));
+    scope.onSystem("join", (member) => {
+      this.locate(member);
+      this.#change(member.id, { joinedAt: scope.clock.now() });
+    });
     scope.onSystem("update", (member) => this.locate(member));
     scope.onSystem("leave", ({ member: { id } }) => {
       this.#change(id, { goneAt: scope.clock.now() });
@@ -94,10 +102,15 @@ export class Profiles {
     for (const [id, { goneAt }] of this.#entries) {
       if (now - (goneAt ?? now) > MAX_AGE) this.#entries.delete(id);
     }
-    return Array.from(this.#entries.values(), ({ goneAt, ...node }) => ({
-      ...node,
-      goneFor: goneAt === null ? null : Math.round(now - goneAt),
-    }));
+    return Array.from(
+      this.#entries.values(),
+      ({ goneAt, joinedAt, ...node }) => ({
+        ...node,
+        ...goneAt !== null && joinedAt !== undefined &&
+          { joinedFor: Math.round(now - joinedAt) },
+        goneFor: goneAt === null ? null : Math.round(now - goneAt),
+      }),
+    );
   }
 
   /** Records the address of a present node. */

@@ -1,7 +1,17 @@
 /** Serves the dashboard from the command line. `node:http` works in all runtimes. */
 import type { Node } from "@devts/node";
 import { createServer, type IncomingMessage } from "node:http";
+import { readBody } from "./body.ts";
 import { inspect, type InspectOptions } from "./mod.ts";
+
+/** The headers that the handler reads. */
+const HEADERS = [
+  "authorization",
+  "origin",
+  "sec-fetch-site",
+  "x-devts",
+  "x-forwarded-host",
+];
 
 /** A web server on this machine. Disposing it closes all connections. */
 export interface PageServer extends Disposable {
@@ -41,20 +51,21 @@ export async function servePage<E extends object>(
 /** Passes a request of `node:http` to a handler. */
 async function answer(
   handler: ReturnType<typeof inspect>,
-  { url = "/", method = "GET", headers, socket }: IncomingMessage,
+  message: IncomingMessage,
 ): Promise<
   { status: number; headers: Iterable<[string, string]>; body: string }
 > {
+  const { url = "/", method = "GET", headers, socket } = message;
   const host = `http://${headers.host ?? "localhost"}`;
-  const passed = {
-    authorization: headers.authorization ?? "",
-    "x-devts": String(headers["x-devts"] ?? ""),
-  };
+  const passed = Object.fromEntries(
+    HEADERS.map((name) => [name, String(headers[name] ?? "")]),
+  );
   let request: Request;
   try {
     request = new Request(url.startsWith("/") ? host + url : url, {
       method,
       headers: passed,
+      body: method === "POST" ? await readBody(message) : null,
     });
   } catch {
     return { status: 400, headers: [], body: "The request is malformed.\n" };

@@ -43,6 +43,14 @@ const SHOWN = [
   "refused",
 ] satisfies readonly (keyof NodeCounters)[];
 
+/** The counters of features on the dashboard. */
+const TOTALS = ["calls", "doneRuns", "unlabelledPartitions"] as const;
+
+/** Some counters of a feature on one node. */
+export type Totals =
+  & { readonly name: string }
+  & Readonly<Partial<Record<typeof TOTALS[number], number>>>;
+
 /** The view that a node sends of itself. */
 export interface NodeView {
   readonly profile: Profile;
@@ -75,6 +83,8 @@ export interface NodeView {
   /** The cause of that, or `""`, and its duration in ms. */
   readonly databaseError: string;
   readonly outageTime: number;
+  /** A sentence about a snapshot that slows the writes to its database, if there is one. */
+  readonly oldSnapshot?: string;
   /** The state of each class of objects on the node. */
   readonly objects: readonly {
     readonly name: string;
@@ -100,6 +110,8 @@ export interface NodeView {
     /** The largest objects in memory, with their length in bytes. */
     readonly largest: readonly (readonly [key: string, size: number])[];
   }[];
+  /** Nodes of 0.6.0 send none. */
+  readonly totals?: readonly Totals[];
   readonly warnings: readonly {
     readonly level: string;
     readonly message: string;
@@ -124,6 +136,9 @@ export function viewOf<E extends object>(
   const events = report.events.toSorted((a, b) =>
     Number(a.handlers > 0) - Number(b.handlers > 0) || b.sent - a.sent
   );
+  const features = report.behaviours.filter(({ counters }) =>
+    "ownedPartitions" in counters
+  ).slice(0, MAX_LISTED);
   return {
     profile: readProfile({ host: hostOfProcess(), pid: process.pid, role }),
     state: report.state,
@@ -150,9 +165,13 @@ export function viewOf<E extends object>(
     ),
     databaseError: textIn(failing?.outage?.reason),
     outageTime: failing?.counters.outageTime ?? 0,
-    objects: report.behaviours
-      .filter(({ counters }) => "ownedPartitions" in counters)
-      .slice(0, MAX_LISTED)
+    ...snapshotIn(
+      databases.find((one) => one.snapshots.old)?.snapshots.old?.problem,
+    ),
+    totals: features.map(({ name, counters }) =>
+      totalsIn({ ...counters, name })
+    ),
+    objects: features
       .map(({ name, counters, largest = [], overdueAlarms }) => ({
         name,
         partitions: numberIn(counters["partitions"]),
@@ -256,6 +275,8 @@ export function readView(text: unknown): NodeView | null {
         return [textIn(key), numberIn(size)] as const;
       }),
     })),
+    ...snapshotIn(view["oldSnapshot"]),
+    totals: listIn(view["totals"]).map(propertiesOf).map(totalsIn),
     warnings: listIn(view["warnings"]).map(propertiesOf).map((
       { level, message, age },
     ) => ({
@@ -299,6 +320,21 @@ function countersIn(counters: Properties): NodeView["counters"] {
   return Object.fromEntries(
     SHOWN.map((name) => [name, numberIn(counters[name])]),
   );
+}
+
+function snapshotIn(value: unknown): { readonly oldSnapshot?: string } {
+  const oldSnapshot = textIn(value);
+  return oldSnapshot ? { oldSnapshot } : {};
+}
+
+function totalsIn(counters: Properties): Totals {
+  const counts = TOTALS.map((name) =>
+    [name, numberIn(counters[name])] as const
+  );
+  return {
+    name: textIn(counters["name"]),
+    ...Object.fromEntries(counts.filter(([, count]) => count > 0)),
+  };
 }
 
 function stuckIn(value: unknown): { readonly stuck?: number } {

@@ -11,6 +11,12 @@ export interface Browser extends AsyncDisposable {
   readonly ended: Promise<never>;
   /** Runs an expression in the page until its value is true. */
   until(expression: string): Promise<void>;
+  /** Waits until the text of the first element for a selector matches. */
+  shows(selector: string, pattern: RegExp): Promise<void>;
+  /** Presses keys. `\r` is Enter. */
+  type(keys: string): Promise<void>;
+  /** Waits for an element with a text, focuses it, and presses Enter. */
+  press(selector: string, text?: string): Promise<void>;
   /** Returns a picture of the whole page, as a PNG. */
   picture(width?: number): Promise<Uint8Array>;
 }
@@ -55,8 +61,26 @@ export async function openPage(
     throw new Error(`Chromium ended: ${text.slice(-2_000)}`);
   });
   ended.catch(() => {});
-  return {
+  const browser: Browser = {
     ended,
+    shows: (selector, pattern) =>
+      browser.until(
+        `${pattern}.test(document.querySelector(${
+          JSON.stringify(selector)
+        }).innerText)`,
+      ),
+    type: (keys) => Promise.race([type(profile, keys), ended]),
+    async press(selector, text = "") {
+      await browser.until(
+        `[...document.querySelectorAll(${
+          JSON.stringify(selector)
+        })].some((one) =>
+        one.innerText.includes(${
+          JSON.stringify(text)
+        }) && (one.focus(), document.activeElement === one))`,
+      );
+      await browser.type("\r");
+    },
     until: (expression) => Promise.race([until(profile, expression), ended]),
     picture: (width) => Promise.race([picture(profile, width), ended]),
     async [Symbol.asyncDispose]() {
@@ -67,6 +91,7 @@ export async function openPage(
       await Deno.remove(profile, { recursive: true });
     },
   };
+  return browser;
 }
 
 /** Asks the page of a browser by the protocol of its developer tools. */
@@ -84,6 +109,24 @@ async function until(profile: string, expression: string): Promise<void> {
     else setTimeout(ask, 50);
   };
   await isTrue;
+  const closed = new Promise((resolve) => socket.onclose = resolve);
+  socket.close();
+  await closed;
+}
+
+async function type(profile: string, keys: string): Promise<void> {
+  const socket = new WebSocket(await addressOfPage(profile));
+  await new Promise((resolve) => socket.onopen = resolve);
+  for (const text of keys) {
+    const key = text === "\r"
+      ? { key: "Enter", windowsVirtualKeyCode: 13 }
+      : { key: text };
+    const params = { type: "keyDown", text, ...key };
+    socket.send(
+      JSON.stringify({ id: 1, method: "Input.dispatchKeyEvent", params }),
+    );
+    await new Promise((resolve) => socket.onmessage = resolve);
+  }
   const closed = new Promise((resolve) => socket.onclose = resolve);
   socket.close();
   await closed;

@@ -66,13 +66,10 @@ await using server = Deno.serve(
 );
 await using browser = await openPage(
   findChromium() ?? "chromium",
-  `http://127.0.0.1:${server.addr.port}/`,
+  `http://127.0.0.1:${server.addr.port}/#/workflows/onboarding/ada`,
   ["--hide-scrollbars", `--window-size=${WIDTH},300`],
 );
 await browser.until(`document.querySelector("#timeline .bar")`);
-await browser.until(
-  `document.querySelectorAll("header, #facts, main > :not(#workflows-section)").forEach((one) => one.style.display = "none") ?? true`,
-);
 await Deno.writeFile(
   new URL(`../../${PICTURE}`, import.meta.url),
   await browser.picture(WIDTH),

@@ -62,6 +62,8 @@ Deno.test("demo.ts --keep serves a dashboard until it is interrupted", async () 
   for (const name of ["concerts", "sales", "mails", "purchases"]) {
     assertMatch(cluster, new RegExp(`"${name}"`));
   }
+  const order = await fetch(`${url}ui.object?name=orders&id=order-17`);
+  assertMatch(await order.text(), /linus.*\*\*\*.*placed/);
   demo.process.kill("SIGINT");
   await demo.exits(0);
 });

@@ -64,6 +64,6 @@ Deno.test({
     assertStringIncludes(page, "No node handles the event");
     assertStringIncludes(page, "&lt;img/src=x/onerror=");
     assertStringIncludes(page, "&lt;script&gt;document.title");
-    assertStringIncludes(page, '<strong class="">3</strong>');
+    assertStringIncludes(page, "<dt>nodes</dt><dd>3</dd>");
   },
 });

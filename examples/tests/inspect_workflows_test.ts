@@ -47,25 +47,29 @@ Deno.test({
   const page = inspect(web, { credential });
   await using server = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen() {} },
-    page,
+    // Retries also work behind a proxy that hides the host. Over plain HTTP, browsers do not say the site.
+    ({ url, method, headers }) =>
+      page(
+        new Request(url.replace("127.0.0.1", "localhost"), {
+          method,
+          headers: [...headers].filter(([name]) => name !== "sec-fetch-site"),
+        }),
+      ),
   );
   const base = `127.0.0.1:${server.addr.port}`;
   await using browser = await openPage(
     chromium ?? "",
     `http://name:${credential}@${base}/`,
   );
-  const shows = (id: string, pattern: RegExp): Promise<void> =>
-    browser.until(
-      `${pattern}.test(document.getElementById("${id}").innerText)`,
-    );
-  const click = (selector: string): Promise<void> =>
-    browser.until(`(document.querySelector("${selector}").click(), true)`);
-  await shows("problems", /orders has 1 blocked run: its code.*1 failed run/s);
-  await shows("run", /blocked.*its history has step.do/s);
-  await click("#workflows td:nth-child(3) button");
-  await shows("run", /orders \/ <s>7<\/s>\s+failed.*<i>no stock<\/i>/s);
-  await shows("run", /Progress: "<u>packed<\/u>"/);
-  await shows("timeline", /3 d.*<b>mail<\/b>.*timed out after 3 d.*ship/s);
+  const { shows, press } = browser;
+  await shows("#problems", /orders has 1 blocked run: its code.*1 failed run/s);
+  await press("#problems a");
+  await shows("#runs", /its history has step.do/);
+  await press("#runs .tabs a", "failed");
+  await press("#runs td a", "<s>7</s>");
+  await shows("main", /<s>7<\/s>\s+failed.*<i>no stock<\/i>/s);
+  await shows("main", /Progress\s+"<u>packed<\/u>"/);
+  await shows("#timeline", /3 d.*<b>mail<\/b>.*timed out after 3 d.*ship/s);
   await browser.until(`document.querySelector(".is-waited").clientWidth > 50`);
 
   const path = `run?workflow=orders&id=${encodeURIComponent("<s>7</s>")}`;
@@ -81,6 +85,7 @@ Deno.test({
   assertEquals((await page(post)).status, 403);
 
   isFixed = true;
-  await click("#run h3 button");
-  await shows("run", /\sdone\s/);
+  await press("main button", "Retry");
+  await press("dialog button", "Retry");
+  await shows(".title", /\sdone\s/);
 });

@@ -2,1749 +2,531 @@
 // Written by `deno task generate`. Run that again after a change of the sources, or a merge conflict here.
 
 /** The script of the dashboard. */
-export const PAGE_SCRIPT: string = `(() => {
-  // devts/inspect/commands.ts
-  function isCommand(id) {
-    return /^cli-[0-9a-f]{8}$/.test(id);
-  }
+export const PAGE_SCRIPT: string = `/*! This script includes Preact.
 
-  // devts/inspect/page/names.ts
-  var GENERATED = /^[0-9a-f]{32}$/;
-  function plainName(id) {
-    if (isCommand(id)) return "the command line";
-    return GENERATED.test(id) ? id.slice(0, 8) : id;
-  }
-  function rolesOf(known) {
-    const hasTiers = known.some(({ role }) => role === "web");
-    return new Map(known.map(({ id, role }) => [
-      id,
-      role === "worker" && !hasTiers ? "server" : role
-    ]));
-  }
-  function namesOf(known) {
-    const roles = rolesOf(known);
-    const namesakes = /* @__PURE__ */ new Map();
-    for (const node of known.filter(({ id }) => GENERATED.test(id))) {
-      const role = roles.get(node.id) || "node";
-      const place = node.host || node.address;
-      const name = place === "" ? \`\${role} \${plainName(node.id)}\` : place.split(/[^a-z]/).includes(role) ? place : \`\${role}@\${place}\`;
-      namesakes.set(name, [...namesakes.get(name) ?? [], node]);
-    }
-    const names = /* @__PURE__ */ new Map();
-    for (const [name, all] of namesakes) {
-      const present = all.filter(({ goneFor }) => goneFor === null);
-      for (const node of all) {
-        const rivals = (node.goneFor === null ? present : all).filter((other) => other !== node);
-        const hasOwnPid = node.pid > 0 && rivals.every(({ pid }) => pid !== node.pid);
-        const suffix = hasOwnPid ? \`[\${node.pid}]\` : \`[\${node.id.slice(0, 6)}]\`;
-        names.set(node.id, rivals.length > 0 ? name + suffix : name);
-      }
-    }
-    return names;
-  }
+The MIT License (MIT)
 
-  // devts/inspect/page/elements.ts
-  var ID = /("?)\\b(cli-[0-9a-f]{6,}|[0-9a-f]{32})\\b\\1/g;
-  function pageElements(document2, base) {
-    let names = /* @__PURE__ */ new Map();
-    function find(id) {
-      const element = document2.getElementById(id);
-      if (element === null) throw new Error(\`The page has no element "\${id}"\`);
-      return element;
-    }
-    function make(tag, className, ...children) {
-      const element = document2.createElement(tag);
-      element.className = className;
-      element.append(...children);
-      return element;
-    }
-    function nameOf(id) {
-      return names.get(id) ?? plainName(id);
-    }
-    function nodeName(id) {
-      const name = make("a", "id", nameOf(id));
-      name.title = names.has(id) ? \`\${nameOf(id)}
-\${id}\` : id;
-      name.href = \`\${base}explain/\${encodeURIComponent(id)}\`;
-      return name;
-    }
-    function named(text) {
-      const isNode = (id) => names.has(id) || isCommand(id);
-      const parts = [];
-      let done = 0;
-      for (const { 0: all, 2: id = "", index } of text.matchAll(ID)) {
-        if (!isNode(id)) continue;
-        parts.push(text.slice(done, index), nodeName(id));
-        done = index + all.length;
-      }
-      return [...parts, text.slice(done)];
-    }
-    function rounded(value) {
-      const digits = value > 0 && value < 10 ? 1 : 0;
-      return value.toLocaleString("en", { maximumFractionDigits: digits });
-    }
-    function counted(count, noun) {
-      return \`\${rounded(count)} \${noun}\${count === 1 ? "" : "s"}\`;
-    }
-    function size(bytes) {
-      if (bytes < 1024) return \`\${bytes} B\`;
-      if (bytes < 1048576) return \`\${rounded(bytes / 1024)} KB\`;
-      if (bytes < 2 ** 30) return \`\${rounded(bytes / 1048576)} MB\`;
-      return \`\${rounded(bytes / 2 ** 30)} GB\`;
-    }
-    function time(ms) {
-      const seconds = Math.floor(ms / 1e3);
-      if (seconds < 60) return \`\${seconds} s\`;
-      if (seconds < 3600) return \`\${Math.floor(seconds / 60)} min\`;
-      if (seconds < 86400) return \`\${Math.floor(seconds / 3600)} h\`;
-      return \`\${Math.floor(seconds / 86400)} d\`;
-    }
-    function table(id, heads, rows, empty) {
-      if (rows.length === 0) {
-        find(id).replaceChildren(...empty ? [make("p", "empty", empty)] : []);
-        return;
-      }
-      const isNumber = (text) => typeof text === "string" && /^[\\d–]/.test(text);
-      const head = make(
-        "tr",
-        "",
-        ...heads.map(
-          (text, at) => make("th", isNumber(rows[0]?.[at] ?? "") ? "number" : "", text)
-        )
-      );
-      const body = rows.map(
-        (row) => make(
-          "tr",
-          "",
-          ...row.map((cell) => make("td", isNumber(cell) ? "number" : "", cell))
-        )
-      );
-      find(id).replaceChildren(
-        make("table", "", make("thead", "", head), make("tbody", "", ...body))
-      );
-    }
-    return {
-      know: (nodes) => void (names = namesOf(nodes)),
-      find,
-      make,
-      nameOf,
-      nodeName,
-      named,
-      rounded,
-      counted,
-      size,
-      time,
-      table
-    };
-  }
+Copyright (c) 2015-present Jason Miller
 
-  // devts/admin/columns.ts
-  function tableOf(items, columns, format) {
-    const rows = items.map(
-      (item) => Object.values(columns).map((valueOf) => format(valueOf(item)))
-    );
-    return [Object.keys(columns), rows];
-  }
-  function noteOf(hasServer, figures) {
-    return !hasServer ? "no server" : figures ? "" : "no answer";
-  }
+Permission is hereby granted, free of charge, to any person obtaining a copy
+of this software and associated documentation files (the "Software"), to deal
+in the Software without restriction, including without limitation the rights
+to use, copy, modify, merge, publish, distribute, sublicense, and/or sell
+copies of the Software, and to permit persons to whom the Software is
+furnished to do so, subject to the following conditions:
 
-  // devts/inspect/page/features.ts
-  var PageFeatures = class {
-    #elements;
-    #ask;
-    #now;
-    /** The value of each counter at the last view. */
-    #before = /* @__PURE__ */ new Map();
-    constructor(elements, ask, now) {
-      this.#elements = elements;
-      this.#ask = ask;
-      this.#now = now;
-    }
-    /** Fills an element with a row for each item. */
-    table(id, all, columns) {
-      const { rounded, table } = this.#elements;
-      const [heads, rows] = tableOf(
-        all,
-        columns,
-        (value) => typeof value === "number" ? rounded(value) : value ?? "\\u2013"
-      );
-      table(id, heads, rows, "");
-    }
-    /** Returns a name, followed by a note in small letters. */
-    title(name, note) {
-      const { make } = this.#elements;
-      const small = make("small", "", note && \` \${note}\`);
-      return make("span", "", make("b", "name", name), small);
-    }
-    /** Returns the first line of an error. Its tooltip has all lines. */
-    error(title) {
-      const { make, named } = this.#elements;
-      const [message = ""] = title.split("\\n");
-      return Object.assign(make("span", "", ...named(message)), { title });
-    }
-    /** Returns by how much a counter has risen per second since the last call, or \`null\` at the first one. */
-    rate(counter, count) {
-      const [last, at] = [this.#before.get(counter), this.#now()];
-      this.#before.set(counter, { count, at });
-      if (!last) return null;
-      return Math.max(0, count - last.count) / ((at - last.at) / 1e3);
-    }
-    /** Returns a button that posts to a route, and shows the reason if that fails. The route is built at the click, as encoding a name can throw. */
-    retryButton(text, route, onRetried) {
-      const button = this.#elements.make("button", "", text);
-      const init = { method: "POST", headers: { "x-devts": "retry" } };
-      button.onclick = () => this.#ask(route(), init).then(
-        () => onRetried(button),
-        (error) => button.textContent = error.message
-      );
-      return button;
-    }
-    /** Returns the problem that a feature does not answer. */
-    noAnswer(kind, name) {
-      const title = this.#elements.make("b", "name", name);
-      const parts = [\`The \${kind} \`, title, " does not answer"];
-      return { isSevere: true, symptom: "unavailable", parts };
-    }
-  };
-  function outboxProblems(problem) {
-    const text = problem?.replace(/^t/, "T");
-    return text ? [{ isSevere: true, symptom: "delay", parts: [text] }] : [];
-  }
+The above copyright notice and this permission notice shall be included in all
+copies or substantial portions of the Software.
 
-  // devts/inspect/page/history.ts
-  function pageHistory() {
-    let before = /* @__PURE__ */ new Map();
-    function rate(id, uptime, value, old = 0) {
-      const last = before.get(id);
-      if (last === void 0 || uptime <= last.uptime) return 0;
-      return Math.max(0, value - old) * 1e3 / (uptime - last.uptime);
-    }
-    return {
-      get hasRates() {
-        return before.size > 0;
-      },
-      rateOf(id, { uptime, counters }, counter) {
-        const old = before.get(id)?.counters[counter];
-        return rate(id, uptime, counters[counter] ?? 0, old);
-      },
-      eventRate: (id, { uptime }, name, sent) => rate(id, uptime, sent, before.get(id)?.events.get(name)),
-      remember({ nodes }) {
-        before = new Map(
-          nodes.flatMap(
-            ({ id, view }) => view === null ? [] : [[id, {
-              uptime: view.uptime,
-              counters: view.counters,
-              events: new Map(view.events.map(({ name, sent }) => [name, sent]))
-            }]]
-          )
-        );
-      }
-    };
-  }
+THE SOFTWARE IS PROVIDED "AS IS", WITHOUT WARRANTY OF ANY KIND, EXPRESS OR
+IMPLIED, INCLUDING BUT NOT LIMITED TO THE WARRANTIES OF MERCHANTABILITY,
+FITNESS FOR A PARTICULAR PURPOSE AND NONINFRINGEMENT. IN NO EVENT SHALL THE
+AUTHORS OR COPYRIGHT HOLDERS BE LIABLE FOR ANY CLAIM, DAMAGES OR OTHER
+LIABILITY, WHETHER IN AN ACTION OF CONTRACT, TORT OR OTHERWISE, ARISING FROM,
+OUT OF OR IN CONNECTION WITH THE SOFTWARE OR THE USE OR OTHER DEALINGS IN THE
+SOFTWARE.
+*/
+(()=>{var Pe,S,Ct,zn,X,kt,Nt,Pt,Qe,ve,_e,Rt,et,Xe,Ze,Ot,Se={},Ce=[],Jn=/acit|ex(?:s|g|n|p|$)|rph|grid|ows|mnc|ntw|ine[ch]|zoo|^ord|itera/i,
+Re=Array.isArray;function Q(e,t){for(var n in t)e[n]=t[n];return e}function tt(e){e&&e.parentNode&&e.parentNode.removeChild(
+e)}function Gn(e,t,n){var r,s,i,u={};for(i in t)i=="key"?r=t[i]:i=="ref"?s=t[i]:u[i]=t[i];if(arguments.length>2&&(u.children=
+arguments.length>3?Pe.call(arguments,2):n),typeof e=="function"&&e.defaultProps!=null)for(i in e.defaultProps)u[i]===void 0&&
+(u[i]=e.defaultProps[i]);return ke(e,u,r,s,null)}function ke(e,t,n,r,s){var i={type:e,props:t,key:n,ref:r,__k:null,__:null,
+__b:0,__e:null,__c:null,constructor:void 0,__v:s??++Ct,__i:-1,__u:0};return s==null&&S.vnode!=null&&S.vnode(i),i}function w(e){return e.children}function xe(e,t){this.props=e,this.context=t}function oe(e,t){if(t==null)return e.__?oe(
+e.__,e.__i+1):null;for(var n;t<e.__k.length;t++)if((n=e.__k[t])!=null&&n.__e!=null)return n.__e;return typeof e.type=="f\\
+unction"?oe(e):null}function Qn(e){if(e.__P&&e.__d){var t=e.__v,n=t.__e,r=[],s=[],i=Q({},t);i.__v=t.__v+1,S.vnode&&S.vnode(
+i),nt(e.__P,i,t,e.__n,e.__P.namespaceURI,32&t.__u?[n]:null,r,n??oe(t),!!(32&t.__u),s),i.__v=t.__v,i.__.__k[i.__i]=i,Mt(r,
+i,s),t.__e=t.__=null,i.__e!=n&&$t(i)}}function $t(e){if((e=e.__)!=null&&e.__c!=null)return e.__e=e.__c.base=null,e.__k.some(
+function(t){if(t!=null&&t.__e!=null)return e.__e=e.__c.base=t.__e}),$t(e)}function Ye(e){(!e.__d&&(e.__d=!0)&&X.push(e)&&
+!Ne.__r++||kt!=S.debounceRendering)&&((kt=S.debounceRendering)||Nt)(Ne)}function Ne(){try{for(var e,t=1;X.length;)X.length>
+t&&X.sort(Pt),e=X.shift(),t=X.length,Qn(e)}finally{X.length=Ne.__r=0}}function Tt(e,t,n,r,s,i,u,c,a,l,f){var p,d,g,h,m,_,
+y=r&&r.__k||Ce,b=t.length;for(a=Xn(n,t,y,a,b),p=0;p<b;p++)(g=n.__k[p])!=null&&(d=g.__i!=-1&&y[g.__i]||Se,g.__i=p,_=nt(e,
+g,d,s,i,u,c,a,l,f),h=g.__e,g.ref&&d.ref!=g.ref&&(d.ref&&rt(d.ref,null,g),f.push(g.ref,g.__c||h,g)),m==null&&h!=null&&(m=
+h),4&g.__u?(a=Ft(g,a,e),d.__e&&(d.__e=null)):typeof g.type=="function"&&_!==void 0?a=_:h&&(a=h.nextSibling),g.__u&=-7);return n.
+__e=m,a}function Xn(e,t,n,r,s){var i,u,c,a,l,f=n.length,p=f,d=0;for(e.__k=new Array(s),i=0;i<s;i++)(u=t[i])!=null&&typeof u!=
+"boolean"&&typeof u!="function"?(typeof u=="string"||typeof u=="number"||typeof u=="bigint"||u.constructor==String?u=e.__k[i]=
+ke(null,u,null,null,null):Re(u)?u=e.__k[i]=ke(w,{children:u},null,null,null):u.constructor===void 0&&u.__b>0?u=e.__k[i]=
+ke(u.type,u.props,u.key,u.ref?u.ref:null,u.__v):e.__k[i]=u,a=i+d,u.__=e,u.__b=e.__b+1,c=null,(l=u.__i=Zn(u,n,a,p))!=-1&&
+(p--,(c=n[l])&&(c.__u|=2)),c==null||c.__v==null?(l==-1&&(s>f?d--:s<f&&d++),typeof u.type!="function"&&(u.__u|=4)):l!=a&&
+(l==a-1?d--:l==a+1?d++:(l>a?d--:d++,u.__u|=4))):e.__k[i]=null;if(p)for(i=0;i<f;i++)(c=n[i])!=null&&(2&c.__u)==0&&(c.__e==
+r&&(r=oe(c)),At(c,c));return r}function Ft(e,t,n){var r,s;if(typeof e.type=="function"){for(r=e.__k,s=0;r&&s<r.length;s++)
+r[s]&&(r[s].__=e,t=Ft(r[s],t,n));return t}e.__e!=t&&(t&&e.type&&!t.parentNode&&(t=oe(e)),t=n.insertBefore(e.__e,t||null));
+do t=t&&t.nextSibling;while(t!=null&&t.nodeType==8);return t}function Zn(e,t,n,r){var s,i,u,c=e.key,a=e.type,l=t[n],f=l!=null&&(2&l.__u)==0;if(l===null&&c==null||f&&c==l.key&&a==l.type)
+return n;if(r>(f?1:0)){for(s=n-1,i=n+1;s>=0||i<t.length;)if((l=t[u=s>=0?s--:i++])!=null&&(2&l.__u)==0&&c==l.key&&a==l.type)
+return u}return-1}function xt(e,t,n){t[0]=="-"?e.setProperty(t,n??""):e[t]=n==null?"":typeof n!="number"||Jn.test(t)?n:n+
+"px"}function we(e,t,n,r,s){var i,u;e:if(t=="style")if(typeof n=="string")e.style.cssText=n;else{if(typeof r=="string"&&
+(e.style.cssText=r=""),r)for(t in r)n&&t in n||xt(e.style,t,"");if(n)for(t in n)r&&n[t]==r[t]||xt(e.style,t,n[t])}else if(t[0]==
+"o"&&t[1]=="n")i=t!=(t=t.replace(Rt,"$1")),u=t.toLowerCase(),t=u in e||t=="onFocusOut"||t=="onFocusIn"?u.slice(2):t.slice(
+2),e.l||(e.l={}),e.l[t+i]=n,n?r?n[_e]=r[_e]:(n[_e]=et,e.addEventListener(t,i?Ze:Xe,i)):e.removeEventListener(t,i?Ze:Xe,i);else{
+if(s=="http://www.w3.org/2000/svg")t=t.replace(/xlink(H|:h)/,"h").replace(/sName$/,"s");else if(t!="width"&&t!="height"&&
+t!="href"&&t!="list"&&t!="form"&&t!="tabIndex"&&t!="download"&&t!="rowSpan"&&t!="colSpan"&&t!="role"&&t!="popover"&&t in
+e)try{e[t]=n??"";break e}catch{}typeof n=="function"||(n==null||n===!1&&t[4]!="-"?e.removeAttribute(t):e.setAttribute(t,
+t=="popover"&&n==1?"":n))}}function St(e){return function(t){if(this.l){var n=this.l[t.type+e];if(t[ve]==null)t[ve]=et++;else if(t[ve]<
+n[_e])return;return n(S.event?S.event(t):t)}}}function nt(e,t,n,r,s,i,u,c,a,l){var f,p,d,g,h,m,_,y,b,A,ne,re,me,vt,be,Ge,
+q=t.type;if(t.constructor!==void 0)return null;128&n.__u&&(a=!!(32&n.__u),i=[c=t.__e=n.__e]),(f=S.__b)&&f(t);e:if(typeof q==
+"function"){p=u.length;try{if(b=t.props,A=q.prototype&&q.prototype.render,ne=(f=q.contextType)&&r[f.__c],re=f?ne?ne.props.
+value:f.__:r,n.__c?y=(d=t.__c=n.__c).__=d.__E:(A?t.__c=d=new q(b,re):(t.__c=d=new xe(b,re),d.constructor=q,d.render=er),
+ne&&ne.sub(d),d.state||(d.state={}),d.__n=r,g=d.__d=!0,d.__h=[],d._sb=[]),A&&d.__s==null&&(d.__s=d.state),A&&q.getDerivedStateFromProps!=
+null&&(d.__s==d.state&&(d.__s=Q({},d.__s)),Q(d.__s,q.getDerivedStateFromProps(b,d.__s))),h=d.props,m=d.state,d.__v=t,g)A&&
+q.getDerivedStateFromProps==null&&d.componentWillMount!=null&&d.componentWillMount(),A&&d.componentDidMount!=null&&d.__h.
+push(d.componentDidMount);else{if(A&&q.getDerivedStateFromProps==null&&b!==h&&d.componentWillReceiveProps!=null&&d.componentWillReceiveProps(
+b,re),t.__v==n.__v||!d.__e&&d.shouldComponentUpdate!=null&&d.shouldComponentUpdate(b,d.__s,re)===!1){t.__v!=n.__v&&(d.props=
+b,d.state=d.__s,d.__d=!1),t.__e=n.__e,t.__k=n.__k,t.__k.some(function(le){le&&(le.__=t)}),Ce.push.apply(d.__h,d._sb),d._sb=
+[],d.__h.length&&u.push(d),c=oe(n);break e}d.componentWillUpdate!=null&&d.componentWillUpdate(b,d.__s,re),A&&d.componentDidUpdate!=
+null&&d.__h.push(function(){d.componentDidUpdate(h,m,_)})}if(d.context=re,d.props=b,d.__P=e,d.__e=!1,me=S.__r,vt=0,A)d.state=
+d.__s,d.__d=!1,me&&me(t),f=d.render(d.props,d.state,d.context),Ce.push.apply(d.__h,d._sb),d._sb=[];else do d.__d=!1,me&&
+me(t),f=d.render(d.props,d.state,d.context),d.state=d.__s;while(d.__d&&++vt<25);d.state=d.__s,d.getChildContext!=null&&(r=
+Q(Q({},r),d.getChildContext())),A&&!g&&d.getSnapshotBeforeUpdate!=null&&(_=d.getSnapshotBeforeUpdate(h,m)),be=f!=null&&f.
+type===w&&f.key==null?Lt(f.props.children):f,c=Tt(e,Re(be)?be:[be],t,n,r,s,i,u,c,a,l),d.base=t.__e,t.__u&=-161,d.__h.length&&
+u.push(d),y&&(d.__E=d.__=null)}catch(le){if(u.length=p,t.__v=null,a||i!=null){if(le.then){for(t.__u|=a?160:128;c&&c.nodeType==
+8&&c.nextSibling;)c=c.nextSibling;i!=null&&(i[i.indexOf(c)]=null),t.__e=c}else if(i!=null)for(Ge=i.length;Ge--;)tt(i[Ge])}else
+t.__e=n.__e;t.__k==null&&(t.__k=n.__k||[]),le.then||Vt(t),S.__e(le,t,n)}}else i==null&&t.__v==n.__v?(t.__k=n.__k,t.__e=n.
+__e):c=t.__e=Yn(n.__e,t,n,r,s,i,u,a,l);return(f=S.diffed)&&f(t),128&t.__u?void 0:c}function Vt(e){e&&(e.__c&&(e.__c.__e=
+!0),e.__k&&e.__k.some(Vt))}function Mt(e,t,n){for(var r=0;r<n.length;r++)rt(n[r],n[++r],n[++r]);S.__c&&S.__c(t,e),e.some(
+function(s){try{e=s.__h,s.__h=[],e.some(function(i){i.call(s)})}catch(i){S.__e(i,s.__v)}})}function Lt(e){return typeof e!=
+"object"||e==null||e.__b>0?e:Re(e)?e.map(Lt):e.constructor!==void 0?null:Q({},e)}function Yn(e,t,n,r,s,i,u,c,a){var l,f,
+p,d,g,h,m,_=n.props||Se,y=t.props,b=t.type;if(b=="svg"?s="http://www.w3.org/2000/svg":b=="math"?s="http://www.w3.org/199\\
+8/Math/MathML":s||(s="http://www.w3.org/1999/xhtml"),i!=null){for(l=0;l<i.length;l++)if((g=i[l])&&"setAttribute"in g==!!b&&
+(b?g.localName==b:g.nodeType==3)){e=g,i[l]=null;break}}if(e==null){if(b==null)return document.createTextNode(y);e=document.
+createElementNS(s,b,y.is&&y),c&&(S.__m&&S.__m(t,i),c=!1),i=null}if(b==null)_===y||c&&e.data==y||(e.data=y);else{if(i=b==
+"textarea"&&y.defaultValue!=null?null:i&&Pe.call(e.childNodes),!c&&i!=null)for(_={},l=0;l<e.attributes.length;l++)_[(g=e.
+attributes[l]).name]=g.value;for(l in _)g=_[l],l=="dangerouslySetInnerHTML"?p=g:l=="children"||l in y||l=="value"&&"defa\\
+ultValue"in y||l=="checked"&&"defaultChecked"in y||we(e,l,null,g,s);for(l in y)g=y[l],l=="children"?d=g:l=="dangerouslyS\\
+etInnerHTML"?f=g:l=="value"?h=g:l=="checked"?m=g:c&&typeof g!="function"||_[l]===g||we(e,l,g,_[l],s);if(f)c||p&&(f.__html==
+p.__html||f.__html==e.innerHTML)||(e.innerHTML=f.__html),t.__k=[];else if(p&&(e.innerHTML=""),Tt(t.type=="template"?e.content:
+e,Re(d)?d:[d],t,n,r,b=="foreignObject"?"http://www.w3.org/1999/xhtml":s,i,u,i?i[0]:n.__k&&oe(n,0),c,a),i!=null)for(l=i.length;l--;)
+tt(i[l]);c&&b!="textarea"||(l="value",b=="progress"&&h==null?e.removeAttribute("value"):h!=null&&(h!==e[l]||b=="progress"&&
+!h||b=="option"&&h!=_[l])&&we(e,l,h,_[l],s),l="checked",m!=null&&m!=e[l]&&we(e,l,m,_[l],s))}return e}function rt(e,t,n){
+try{if(typeof e=="function"){var r=typeof e.__u=="function";r&&e.__u(),r&&t==null||(e.__u=e(t))}else e.current=t}catch(s){
+S.__e(s,n)}}function At(e,t,n){var r,s;if(S.unmount&&S.unmount(e),(r=e.ref)&&(r.current&&r.current!=e.__e||rt(r,null,t)),
+(r=e.__c)!=null){if(r.componentWillUnmount)try{r.componentWillUnmount()}catch(i){S.__e(i,t)}r.base=r.__P=r.__n=null}if(r=
+e.__k)for(s=0;s<r.length;s++)r[s]&&At(r[s],t,n||typeof e.type!="function");n||tt(e.__e),e.__c=e.__=e.__e=void 0}function er(e,t,n){
+return this.constructor(e,n)}function Et(e,t,n){var r,s,i,u;t==document&&(t=document.documentElement),S.__&&S.__(e,t),s=
+(r=typeof n=="function")?null:n&&n.__k||t.__k,i=[],u=[],nt(t,e=(!r&&n||t).__k=Gn(w,null,[e]),s||Se,Se,t.namespaceURI,!r&&
+n?[n]:s?null:t.firstChild?Pe.call(t.childNodes):null,i,!r&&n?n:s?s.__e:t.firstChild,r,u),Mt(i,e,u),e.props.children=null}function It(e){function t(n){var r,s;return this.getChildContext||(r=new Set,(s={})[t.__c]=this,this.getChildContext=function(){
+return s},this.componentWillUnmount=function(){r=null},this.shouldComponentUpdate=function(i){this.props.value!=i.value&&
+r.forEach(function(u){u.__e=!0,Ye(u)})},this.sub=function(i){r.add(i);var u=i.componentWillUnmount;i.componentWillUnmount=
+function(){r&&r.delete(i),u&&u.call(i)}}),n.children}return t.__c="__cC"+Ot++,t.__=e,t.Provider=t.__l=(t.Consumer=function(n,r){
+return n.children(r)}).contextType=t,t}Pe=Ce.slice,S={__e:function(e,t,n,r){for(var s,i,u;t=t.__;)if((s=t.__c)&&!s.__)try{
+if((i=s.constructor)&&i.getDerivedStateFromError!=null&&(s.setState(i.getDerivedStateFromError(e)),u=s.__d),s.componentDidCatch!=
+null&&(s.componentDidCatch(e,r||{}),u=s.__d),u)return s.__E=s}catch(c){e=c}throw e}},Ct=0,zn=function(e){return e!=null&&
+e.constructor===void 0},xe.prototype.setState=function(e,t){var n;n=this.__s!=null&&this.__s!=this.state?this.__s:this.__s=
+Q({},this.state),typeof e=="function"&&(e=e(Q({},n),this.props)),e&&Q(n,e),e!=null&&this.__v&&(t&&this._sb.push(t),Ye(this))},
+xe.prototype.forceUpdate=function(e){this.__v&&(this.__e=!0,e&&this.__h.push(e),Ye(this))},xe.prototype.render=w,X=[],Nt=
+typeof Promise=="function"?Promise.prototype.then.bind(Promise.resolve()):setTimeout,Pt=function(e,t){return e.__v.__b-t.
+__v.__b},Ne.__r=0,Qe=Math.random().toString(8),ve="__d"+Qe,_e="__a"+Qe,Rt=/(PointerCapture)$|Capture$/i,et=0,Xe=St(!1),Ze=
+St(!0),Ot=0;var ue,C,ot,jt,$e=0,zt=[],N=S,Dt=N.__b,Wt=N.__r,Ut=N.diffed,Bt=N.__c,Ht=N.unmount,qt=N.__;function Te(e,t){N.__h&&N.__h(
+C,e,$e||t),$e=0;var n=C.__H||(C.__H={__:[],__h:[]});return e>=n.__.length&&n.__.push({}),n.__[e]}function W(e){return $e=
+1,tr(Xt,e)}function tr(e,t,n){var r=Te(ue++,2);if(r.t=e,!r.__c&&(r.__=[n?n(t):Xt(void 0,t),function(c){var a=r.__N?r.__N[0]:
+r.__[0],l=r.t(a,c);a!==l&&(r.__N=[l,r.__[1]],r.__c.setState({}))}],r.__c=C,!C.__f)){var s=function(c,a,l){if(!r.__c.__H)
+return!0;var f=!1,p=r.__c.props!==c;if(r.__c.__H.__.some(function(g){if(g.__N){f=!0;var h=g.__[0];g.__=g.__N,g.__N=void 0,
+h!==g.__[0]&&(p=!0)}}),i){var d=i.call(this,c,a,l);return f?d||p:d}return!f||p};C.__f=!0;var i=C.shouldComponentUpdate,u=C.
+componentWillUpdate;C.componentWillUpdate=function(c,a,l){if(this.__e){var f=i;i=void 0,s(c,a,l),i=f}u&&u.call(this,c,a,
+l)},C.shouldComponentUpdate=s}return r.__N||r.__}function se(e,t){var n=Te(ue++,4);!N.__s&&Qt(n.__H,t)&&(n.__=e,n.u=t,C.__h.push(n))}function Jt(e){return $e=5,nr(function(){
+return{current:e}},[])}function nr(e,t){var n=Te(ue++,7);return Qt(n.__H,t)&&(n.__=e(),n.__H=t,n.__h=e),n.__}function Gt(e){var t=C.context[e.__c],n=Te(ue++,9);return n.c=e,t?(n.__==null&&(n.__=!0,t.sub(C)),t.props.value):e.__}function rr(){for(var e;e=zt.shift();){var t=e.__H;if(e.__P&&t)try{t.__h.some(Oe),t.__h.some(st),t.__h=[]}catch(n){t.__h=
+[],N.__e(n,e.__v)}}}N.__b=function(e){C=null,Dt&&Dt(e)},N.__=function(e,t){e&&t.__k&&t.__k.__m&&(e.__m=t.__k.__m),qt&&qt(
+e,t)},N.__r=function(e){Wt&&Wt(e),ue=0;var t=(C=e.__c).__H;t&&(ot===C?(t.__h=[],C.__h=[],t.__.some(function(n){n.__N&&(n.
+__=n.__N),n.u=n.__N=void 0})):(t.__h.some(Oe),t.__h.some(st),t.__h=[],ue=0)),ot=C},N.diffed=function(e){Ut&&Ut(e);var t=e.
+__c;t&&t.__H&&(t.__H.__h.length&&(zt.push(t)!==1&&jt===N.requestAnimationFrame||((jt=N.requestAnimationFrame)||or)(rr)),
+t.__H.__.some(function(n){n.u&&(n.__H=n.u,n.u=void 0)})),ot=C=null},N.__c=function(e,t){t.some(function(n){try{n.__h.some(
+Oe),n.__h=n.__h.filter(function(r){return!r.__||st(r)})}catch(r){t.some(function(s){s.__h&&(s.__h=[])}),t=[],N.__e(r,n.__v)}}),
+Bt&&Bt(e,t)},N.unmount=function(e){Ht&&Ht(e);var t,n=e.__c;n&&n.__H&&(n.__H.__.some(function(r){try{Oe(r)}catch(s){t=s}}),
+n.__H=void 0,t&&N.__e(t,n.__v))};var Kt=typeof requestAnimationFrame=="function";function or(e){var t,n=function(){clearTimeout(
+r),Kt&&cancelAnimationFrame(t),setTimeout(e)},r=setTimeout(n,35);Kt&&(t=requestAnimationFrame(n))}function Oe(e){var t=C,
+n=e.__c;typeof n=="function"&&(e.__c=void 0,n()),C=t}function st(e){var t=C;e.__c=e.__(),C=t}function Qt(e,t){return!e||
+e.length!==t.length||t.some(function(n,r){return n!==e[r]})}function Xt(e,t){return typeof t=="function"?t(e):t}var Fe=["workflows","queues","topics","objects"];function k(e,t="",n="",{state:r="",filter:s="",after:i=""}={}){let u=[e,
+t,n].filter(Boolean).map(a=>encodeURIComponent(a.replace(/\\p{Cs}/gu,"\\uFFFD"))),c=String(new URLSearchParams(Object.entries(
+{state:r,filter:s,after:i}).filter(([,a])=>a)));return\`#/\${u.join("/")}\${c&&"?"}\${c}\`}function Z(e,t){return k(e.page,e.
+name,e.id,{...e,after:"",...t})}function Y(e){return k("search","","",{filter:e})}function Zt(e){let[t="",...n]=e.split(
+"?"),[,r="",s="",i=""]=t.split("/").map(sr),u=c=>new URLSearchParams(n.join("?")).get(c)??"";return{page:r,name:s,id:i,state:u(
+"state"),filter:u("filter"),after:u("after")}}function sr(e){try{return decodeURIComponent(e)}catch{return e}}function P(e){let t=e>0&&e<10?1:0;return e.toLocaleString("en",{maximumFractionDigits:t})}function F(e,t){return\`\${P(e)}\\
+ \${t}\${e===1?"":"s"}\`}function U(e){return e<1024?\`\${e} B\`:e<1048576?\`\${P(e/1024)} KB\`:e<2**30?\`\${P(e/1048576)} MB\`:\`\${P(
+e/2**30)} GB\`}function O(e){let t=Math.floor(e/1e3);return t<60?\`\${t} s\`:t<3600?\`\${Math.floor(t/60)} min\`:t<86400?\`\${Math.
+floor(t/3600)} h\`:\`\${Math.floor(t/86400)} d\`}function ie(e){return e.charAt(0).toUpperCase()+e.slice(1)}function M(e,t){
+return e.reduce((n,r)=>n+(t(r)??0),0)}var it=[["handlerErrors","handler error","handler errors"],["handlersStuck","stuck handler","stuck handlers"],["dropped",
+"event dropped","events dropped"],["missed","event missed","events missed"],["overflowed","event overflowed","events ove\\
+rflowed"],["deliveriesFailed","failed delivery","failed deliveries"],["invalid","invalid event","invalid events"],["refu\\
+sed","refused connection","refused connections"]],ir={handlerErrors:"errors",handlersStuck:"errors",dropped:"loss",missed:"\\
+loss",deliveriesFailed:"errors"};function Yt({nodes:e}){let t=new Map;for(let{id:n,view:r}of e)for(let s of r?.lost??[]){
+let i=t.get(s.id)??{from:[],why:s.why};i.from.push(n),t.set(s.id,i)}return[...t].flatMap(([n,{from:r,why:s}])=>{let[i=""]=r,
+u=\`: \${s.replace("cannot be dialled: Cannot connect to ","")}\`,c={isSevere:!0,symptom:"link",node:n};if(r.length>1){let f=\`\${r.
+length} nodes have no connection to \`;return[{...c,parts:[f,{node:n},u]}]}let a=t.get(i)?.from.join()===n;return a&&i<n?
+[]:[{...c,parts:[...a?[{node:n}," and ",{node:i}," have no connection"]:[{node:i}," has no connection to ",{node:n}],u]}]})}
+function en({nodes:e,links:t}){let n=new Map;for(let r of t){let[,s,i]=r;i==="open"||i==="closing"||n.set(s,[...n.get(s)??
+[],r])}return[...n].map(([r,s])=>{let i=s.reduce((l,[,,,f])=>l+f,0),u=s.some(([,,l])=>l==="dropping"),c=u?", and further\\
+ events are dropped":"",a=s.length===1?"1 node":\`\${s.length} nodes\`;return{isSevere:u,symptom:"link",node:e[r]?.id??"",parts:[
+{node:e[r]?.id??""},\` receives too slowly: \${U(i)} queued on \${a}\${c}\`]}})}var Ve=class{#e=[];add({nodes:t},n){let r=this.#e,
+s=new Map(t.flatMap(({id:i,view:u})=>u?[[i,u.counters]]:[]));for(r.push({at:n,counters:s});(r[0]?.at??n)<n-6e4;)r.shift();
+return new Map([...s].flatMap(([i,u])=>{let c=r[0]?.counters.get(i)??u,a=it.flatMap(([l])=>{let f=(u[l]??0)-(c[l]??0);return f>
+0?[[l,f]]:[]});return a.length===0?[]:[[i,new Map(a)]]}))}};function tn(e){return it.flatMap(([t])=>{let n=[...e].map(([
+l,f])=>[l,f.get(t)??0]).filter(([,l])=>l>0).sort(([,l],[,f])=>f-l),[r]=n;if(r===void 0)return[];let s=n.reduce((l,[,f])=>l+
+f,0),i=n.length-1,[u]=at(l=>l===t?s:0),c=[{node:r[0]},i===0?"":\` and \${i} more \${i===1?"node":"nodes"}\`,\` in the last mi\\
+nute: \${u}\`],a=ir[t];return[{isSevere:!1,parts:c,...a&&{symptom:a}}]})}function at(e){return it.flatMap(([t,n,r])=>{let s=e(
+t);return s<=0?[]:[\`\${P(s)} \${s===1?n:r}\`]})}function nn({nodes:e},t){let n=new Map;for(let{id:r,view:s}of e)for(let{name:i,sent:u,handlers:c,similar:a}of s?.events??
+[]){let l=n.get(i)??{name:i,sent:0,rate:0,handlers:0,from:[],similar:a};l.sent+=u,l.handlers=Math.max(l.handlers,c),l.rate+=
+t.of(["event",r,i],u,s?.uptime)??0,l.from.push(r),n.set(i,l)}return[...n.values()].sort((r,s)=>+(r.handlers>0)-+(s.handlers>
+0)||s.rate-r.rate||s.sent-r.sent)}function rn(e){return e.filter(({handlers:t})=>t===0).slice(0,10).map(({name:t,sent:n,
+from:r,similar:s})=>({isSevere:!1,parts:["No node handles the event ",{name:t},\`, which was sent \${P(n)} times by \`,{node:r[0]??
+""},...s===""?[". Is the name misspelled?"]:[". Is it a misspelling of ",{name:s},"?"]]}))}function on({nodes:e},t){let n=e.
+flatMap(({view:r})=>r?.states??[]);return Array.from(new Set(n.map(({name:r})=>r)),r=>{let s=n.filter(a=>a.name===r),i=new Set(
+s.map(({hash:a})=>a)).size,{differed:u=0}=t.find(a=>a.name===r)??{},c=s.filter(({isStale:a})=>a).length;return{name:r,nodes:s.
+length,versions:i,stale:c,differed:i===1?0:u+1}})}function sn(e){return e.filter(({differed:t})=>t>3).map(({name:t,versions:n})=>({
+isSevere:!1,parts:["The replicated state ",{name:t},\` has \${n} different versions\`]}))}function an({nodes:e}){let t=new Map;
+for(let{id:n,view:r}of e)for(let s of r?.warnings??[]){let i=s.message.replace(/:\\d+/g,":"),u=t.get(i),c=u!==void 0&&u.age<
+s.age?u:{...s,id:n};t.set(i,{...c,ids:new Set([...u?.ids??[],n]),count:(u?.count??0)+1})}return[...t.values()].sort((n,r)=>n.
+age-r.age)}function ae(e){return/^cli-[0-9a-f]{8}$/.test(e)}var ln=/^[0-9a-f]{32}$/;function he(e){return ae(e)?"the command line":ln.test(e)?e.slice(0,8):e}function ar(e){let t=e.
+some(({role:n})=>n==="web");return new Map(e.map(({id:n,role:r})=>[n,r==="worker"&&!t?"server":r]))}function un(e){let t=ar(
+e),n=new Map;for(let s of e.filter(({id:i})=>ln.test(i))){let i=t.get(s.id)||"node",u=s.host||s.address,c=u===""?\`\${i} \${he(
+s.id)}\`:u.split(/[^a-z]/).includes(i)?u:\`\${i}@\${u}\`;n.set(c,[...n.get(c)??[],s])}let r=new Map;for(let[s,i]of n){let u=i.
+filter(({goneFor:c})=>c===null);for(let c of i){let a=(c.goneFor===null?u:i).filter(p=>p!==c),f=c.pid>0&&a.every(({pid:p})=>p!==
+c.pid)?\`[\${c.pid}]\`:\`[\${c.id.slice(0,6)}]\`;r.set(c.id,a.length>0?s+f:s)}}return r}var cn=1500,lt=location.origin+location.pathname.replace(/\\/?$/,"/"),ut=It(null);function x(){let e=Gt(ut);if(!e)throw new Error(
+"The cluster has not answered yet");return e}var ce=class extends Error{constructor(n,r){super(r!==""&&!r.includes("</")?
+r.trim():\`status \${n}\`);this.status=n}status};function ge(e){return e instanceof Error?e.message:String(e)}async function de(e,t){
+let n=await fetch(lt+e,t),r=await n.text();if(n.ok)return r;throw new ce(n.status,r)}function T(e,t,n=!1){let{changes:r}=x(),
+s=\`\${e}?\${new URLSearchParams(Object.entries(t).filter(([,l])=>l))}\`,[i,u]=W({url:s}),[c,a]=W(0);return se(()=>{let l=new AbortController,
+{signal:f}=l;async function p(){let g=performance.now();try{u({url:s,data:JSON.parse(await de(s,{signal:f}))})}catch(h){
+if(f.aborted)return;let m=h instanceof ce&&h.status===404;u(_=>({..._.url===s&&!m&&_,url:s,error:ge(h)}))}n&&setTimeout(
+d,Math.max(cn,5*(performance.now()-g)))}function d(){f.aborted||(document.hidden?setTimeout(d,cn):p())}return p(),()=>l.
+abort()},[s,r,c]),{...i.url===s&&i,reload:()=>a(c+1)}}function Me({figures:e},t){return W(t.find(n=>e[n]))[0]}var lr=0;function o(e,t,n,r,s,i){t||(t={});var u,c,a=t;if("ref"in a)for(c in a={},t)c=="ref"?u=t[c]:a[c]=t[c];var l={type:e,props:a,
+key:n,ref:u,__k:null,__:null,__b:0,__e:null,__c:null,constructor:void 0,__v:--lr,__i:-1,__u:0,__source:s,__self:i};if(typeof e==
+"function"&&(u=e.defaultProps))for(c in u)a[c]===void 0&&(a[c]=u[c]);return S.vnode&&S.vnode(l),l}var ur=/("?)\\b(cli-[0-9a-f]{6,}|[0-9a-f]{32})\\b\\1/g,Le=70;function E({id:e}){let t=x().names.get(e);return o("a",{class:"\\
+id",href:\`\${lt}explain/\${encodeURIComponent(e)}\`,title:t?\`\${t}
+\${e}\`:e,children:t??he(e)})}function I({parts:e}){let{names:t}=x();function n(s){return typeof s=="string"?r(s):"node"in
+s?o(E,{id:s.node}):o("b",{children:s.href?o("a",{href:s.href,children:s.name}):s.name})}function r(s){let i=[],u=0;for(let{
+0:c,2:a="",index:l}of s.matchAll(ur))!t.has(a)&&!ae(a)||(i.push(s.slice(u,l),o(E,{id:a})),u=l+c.length);return[...i,s.slice(
+u)]}return o("span",{children:e.map(n)})}function K({state:e}){return o("span",{class:\`badge is-\${e.replace(/\\W.*/s,"")}\`,
+children:e})}function L({at:e}){if(!e)return null;let t=new Date(e);return o("time",{title:t.toJSON(),children:t.toLocaleString(
+void 0,{dateStyle:"medium",timeStyle:"medium"})})}function ye({text:e}){return o("pre",{tabIndex:e.length>Le?0:void 0,children:cr(
+e)})}function z({text:e}){return e.length<=Le?e?o("code",{children:e}):null:o("details",{children:[o("summary",{children:o(
+"code",{children:[e.slice(0,Le/2),"\\u2026"]})}),o(ye,{text:e})]})}function V({text:e}){let[t=""]=e.slice(0,4*Le).split(\`\\
 
-  // devts/inspect/page/links.ts
-  function pageLinks({ find, nameOf, named, rounded, size }, document2, window2) {
-    function showLinks({ nodes, links }) {
-      find("links-section").hidden = nodes.length < 2;
-      const canvas = find("links");
-      const drawing = canvas.getContext("2d");
-      if (drawing === null) return;
-      const count = nodes.length;
-      const longest = Math.max(...nodes.map(({ id }) => labelOf(id).length));
-      const label = count <= 24 ? Math.max(96, 32 + 7 * longest) : 0;
-      const top = label > 0 ? 20 : 0;
-      const cell = Math.min(
-        56,
-        Math.max(2, (canvas.clientWidth - label) / count)
-      );
-      const height = top + cell * count;
-      canvas.width = canvas.clientWidth * window2.devicePixelRatio;
-      canvas.height = height * window2.devicePixelRatio;
-      canvas.style.height = \`\${height}px\`;
-      drawing.scale(window2.devicePixelRatio, window2.devicePixelRatio);
-      const styles = window2.getComputedStyle(document2.documentElement);
-      const color = (name) => styles.getPropertyValue(\`--\${name}\`);
-      const byPair = new Map(
-        links.map((link) => [link[0] * count + link[1], link])
-      );
-      const lost = new Set(
-        nodes.flatMap(
-          ({ view }, from) => (view?.lost ?? []).map(
-            ({ id }) => from * count + nodes.findIndex((node) => node.id === id)
-          )
-        )
-      );
-      drawing.font = "12px system-ui, sans-serif";
-      drawing.textBaseline = "middle";
-      for (let from = 0; from < count; from++) {
-        const y = top + from * cell;
-        if (label > 0) {
-          drawLabels(
-            drawing,
-            nodes[from],
-            from,
-            { label, top, cell },
-            color("soft")
-          );
-        }
-        for (let to = 0; to < count; to++) {
-          if (from === to) continue;
-          const link = byPair.get(from * count + to) ?? (nodes[from]?.view === null ? byPair.get(to * count + from) : void 0);
-          const isLost = lost.has(from * count + to);
-          const place = { x: label + to * cell, y, cell };
-          drawCell(drawing, link, isLost, place, color);
-        }
-      }
-      if (cell < 6) {
-        drawing.fillStyle = color("bad");
-        for (const pair of lost) {
-          const [x, y] = [pair % count, Math.floor(pair / count)];
-          drawing.fillRect(label + x * cell - 2, top + y * cell - 2, 6, 6);
-        }
-      }
-      canvas.onmousemove = ({ offsetX, offsetY }) => {
-        const from = Math.floor((offsetY - top) / cell);
-        const to = Math.floor((offsetX - label) / cell);
-        const [a, b] = [nodes[from], nodes[to]];
-        if (!a || !b || a === b) return;
-        const text = linkText(a, b, byPair.get(from * count + to));
-        find("link").replaceChildren(...named(text));
-      };
-    }
-    function linkText(from, to, link) {
-      const state = link === void 0 ? from.view?.lost.find(({ id }) => id === to.id)?.why ?? "no connection" : \`\${link[2]}, \${size(link[3])} queued\` + (link[4] < 0 ? "" : \`, round trip \${link[4]} ms\`);
-      return \`\${nameOf(from.id)} \\u2192 \${nameOf(to.id)}: \${state}\`;
-    }
-    function drawCell(drawing, link, isLost, { x, y, cell }, color) {
-      const gap = cell > 8 ? 2 : cell > 4 ? 1 : 0;
-      const side = Math.ceil(cell) - gap;
-      drawing.fillStyle = color(isLost ? "bad" : colorOf(link));
-      drawing.fillRect(Math.round(x), Math.round(y), side, side);
-      if (cell < 34 || link === void 0) return;
-      const isDark = ["farther", "warn", "bad"].includes(colorOf(link));
-      drawing.fillStyle = color(isDark ? "on-dark" : "on-link");
-      drawing.textAlign = "center";
-      drawing.fillText(valueOf(link), x + cell / 2 - 1, y + cell / 2, cell - 4);
-    }
-    function drawLabels(drawing, node, at, { label, top, cell }, color) {
-      drawing.fillStyle = color;
-      drawing.textAlign = "left";
-      drawing.fillText(
-        \`\${at + 1}  \${labelOf(node?.id ?? "")}\`,
-        0,
-        top + (at + 0.5) * cell,
-        label - 8
-      );
-      drawing.textAlign = "center";
-      drawing.fillText(String(at + 1), label + (at + 0.5) * cell, top / 2);
-    }
-    function labelOf(id) {
-      const name = nameOf(id);
-      return name.length > 20 ? \`\${name.slice(0, 9)}\\u2026\${name.slice(-10)}\` : name;
-    }
-    function colorOf(link) {
-      if (link === void 0) return "none";
-      const [, , state, , roundTrip] = link;
-      if (state === "dropping") return "bad";
-      if (state !== "open") return "warn";
-      return roundTrip < 5 ? "near" : roundTrip < 50 ? "far" : "farther";
-    }
-    function valueOf([, , , queued, roundTrip]) {
-      if (queued > 65536) return size(queued);
-      if (roundTrip < 0) return "";
-      return roundTrip < 1e3 ? \`\${rounded(roundTrip)} ms\` : \`\${rounded(roundTrip / 1e3)} s\`;
-    }
-    return showLinks;
-  }
+\`),n=o(I,{parts:[t]});return t===e?e?o("span",{class:"bad",children:n}):null:o("details",{children:[o("summary",{class:"\\
+bad",children:n}),o("pre",{children:e})]})}function ee({labels:e}){return o("span",{class:"labels",children:e.map(([t,n])=>o(
+"a",{href:Y(\`\${t}=\${n}\`),children:[o("small",{children:t})," ",n]},t))})}function cr(e){try{return JSON.stringify(JSON.parse(
+e),null,2)}catch{return e}}function J({route:{page:e,name:t,id:n},state:r,children:s}){return o("div",{class:"title",children:[o("nav",{"aria-label":"\\
+Path",children:[o("a",{href:"#/",children:ie(e)}),n&&o("a",{href:k(e,t),children:t})]}),o("h1",{children:n||t}),r&&o(K,{
+state:r}),o("span",{class:"actions",children:s})]})}function v({title:e,note:t,id:n,children:r}){return o("section",{children:[
+o("h2",{children:[e," ",o("small",{children:t})]}),o("div",{id:n,children:r})]})}function j({facts:e,isLarge:t}){return o(
+"dl",{id:"facts",class:t?"large":"",children:Object.entries(e).filter(([,n])=>!dn(n)).map(([n,r])=>o("div",{children:[o(
+"dt",{children:n}),o("dd",{children:fn(r)})]},n))})}function R({items:e,columns:t,empty:n}){if(e.length===0)return o("p",
+{class:"soft",children:n});let r=Object.entries(t).map(([s,i])=>{let u=e.map(i),c=u.every(a=>a===null||typeof a=="number");
+return{head:s,cells:u,look:c?"number":s?"":"buttons"}}).filter(({cells:s})=>!s.every(dn));return o("table",{class:"items",
+children:[o("thead",{children:o("tr",{children:r.map(({head:s,look:i})=>o("th",{class:i,children:s},s))})}),o("tbody",{children:e.
+map((s,i)=>o("tr",{children:r.map(({head:u,cells:c,look:a})=>o("td",{class:a,"data-head":u,children:fn(c[i])},u))},i))})]})}
+function G({of:{data:e,error:t}}){return t?o("p",{class:"notice is-failed",role:"alert",children:o(I,{parts:[t]})}):e?null:
+o("p",{class:"soft loading",children:"Loading\\u2026"})}function B({route:e,of:t,...n}){let{data:r,reload:s}=t;return o(w,
+{children:[o(G,{of:t}),r?.note&&o("p",{class:"notice is-blocked",children:r.note}),r&&o(R,{items:r.items,...n}),o(ct,{route:e,
+next:r?.next??null,children:o("button",{type:"button",onClick:s,children:"Refresh"})})]})}function ct({route:e,next:t,children:n}){
+return o("nav",{class:"pager","aria-label":"Pages",children:[n,e.after&&o("a",{href:Z(e,{}),children:"First page"}),t!==
+null&&o("a",{href:Z(e,{after:t}),children:"Next page"})]})}function Ae({route:e,states:t}){return o("nav",{class:"tabs",
+"aria-label":"States",children:t.map(n=>o("a",{href:Z(e,{state:n}),"aria-current":n===e.state,children:n},n))})}function fe({
+id:e,label:t,text:n,to:r}){return o("form",{role:"search",onSubmit:s=>{s.preventDefault(),location.hash=r(s.currentTarget.
+querySelector("input")?.value.trim()??"")},children:o("input",{id:e,type:"search",defaultValue:n,placeholder:t,"aria-lab\\
+el":t,autocomplete:"off",autocapitalize:"off",spellcheck:!1},n)})}function D(){return o("p",{class:"notice",children:["S\\
+earch, data and actions need a credential:"," ",o("code",{children:"inspect(node, { credential })"})]})}function dn(e){return e===
+""||e===!1||e===void 0}function fn(e){return typeof e=="number"?P(e):e===null?"\\u2013":e||null}var pn=24,dr={suspect:"does not answer",stranger:"not a member"};function Ee(){let{cluster:e,events:t,states:n,traffic:r}=x(),
+{nodes:s,links:i}=e,u=an(e).slice(0,50),c=r.flatMap(({sent:a})=>a??[]);return o(w,{children:[o(j,{isLarge:!0,facts:{nodes:s.
+filter(({member:a})=>a==="alive"||a==="self").length,connections:new Set(i.map(([a,l])=>[a,l].sort().join())).size,"even\\
+ts/s":c.length>0?M(c,Number):null,"in send queues":U(M(i,a=>a[3]))}}),o(v,{id:"nodes",title:"Nodes",children:o(fr,{})}),
+o("div",{class:"columns",children:[s.length>1&&o(pr,{...e}),t.length>0&&o(v,{id:"events",title:"Events",children:o(R,{items:t.
+slice(0,100),columns:{name:({name:a})=>a,"events/s":({rate:a})=>a,total:({sent:a})=>a,"handled by":({handlers:a})=>a>0?F(
+a,"node"):o("span",{class:"bad",children:"no node"})}})}),n.length>0&&o(v,{id:"states",title:"Replicated state",children:o(
+R,{items:n,columns:{name:({name:a})=>a,nodes:({nodes:a})=>a,entries:({versions:a})=>a===1?"in sync":\`\${a} versions\`,"":({
+stale:a})=>a>0&&\`\${a} fetching\`}})})]}),u.length>0&&o(v,{id:"warnings",title:"Last warnings",children:o(R,{items:u,columns:{
+ago:({age:a})=>o("time",{children:O(a)}),node:({id:a,ids:l})=>o("span",{children:[o(E,{id:a})," ",o("small",{children:l.
+size>1&&\`and \${l.size-1} more\`})]}),message:({level:a,message:l,count:f})=>o("span",{class:a==="error"?"lines bad":"line\\
+s",children:[o(I,{parts:[l]})," ",o("small",{children:f>1&&\`\${f} times\`})]})}})})]})}function fr(){let{cluster:{self:e,nodes:t,
+links:n},traffic:r,troubles:s}=x(),i=t.find(({id:a})=>a===e)?.view?.lost??[],u=t.map(()=>0);for(let[,a,,l]of n)u[a]=(u[a]??
+0)+l;let c=t.map((a,l)=>{let f=a.member==="failed"||a.member==="suspect",p=f||a.isSilent?2:Number(s.has(a.id));return{...a,
+...r[l],queued:u[l]??0,isLost:f,rank:p}});return o(R,{items:c.sort((a,l)=>l.rank-a.rank),columns:{node:({id:a})=>o("span",
+{children:[o(E,{id:a})," ",o("small",{children:a===e&&"this node"})]}),state:({isLost:a,member:l,view:f})=>o(K,{state:a||
+!f?dr[l]??l:f.state}),up:({view:a})=>a&&O(a.uptime),"sent/s":({sent:a})=>a,"received/s":({received:a})=>a,handlers:({view:a})=>a&&
+a.running,"send queue":({queued:a})=>U(a),"since start"({id:a,member:l,isSilent:f,view:p}){return p?at(d=>p.counters[d]??
+0).join(" \\xB7 "):f?o("span",{class:"bad",children:"does not answer in time"}):l!=="alive"?"":i.some(d=>d.id===a)?"unrea\\
+chable from this node":"does not use inspect()"}}})}function pr({nodes:e,links:t}){let n=new Map(t.map(a=>[a[0]*e.length+
+a[1],a])),r=new Set([...e.flatMap(({id:a,view:l})=>l?.lost.flatMap(f=>[f.id,a])??[]),...t.flatMap(([a,l,f])=>f==="open"?
+[]:[e[l]?.id,e[a]?.id])]),s=[...new Set([...r,...e.map(({id:a})=>a)])].slice(0,pn),i=[...e.entries()].filter(([,{id:a,member:l}])=>l!==
+"failed"&&s.includes(a));function u(a,l){let f=e[a]?.view,p=f?.lost.find(({id:y})=>y===e[l]?.id),d=n.get(f?a*e.length+l:
+l*e.length+a);if(p)return o("td",{class:"is-failed",title:p.why,children:"lost"},l);if(!d)return o("td",{title:a===l?"":
+"no connection"},l);let[,,g,h,m]=d;return o("td",{class:\`is-\${g==="open"?"done":g==="dropping"?"failed":"blocked"}\`,title:\`\${g}\\
+, \${U(h)} queued\`,children:g==="open"&&m>=0?\`\${P(m)} ms\`:g},l)}let c=e.length>pn?\`; \${i.length} of \${e.length} nodes\`:"";
+return o(v,{id:"links",title:"Connections",note:\`rows send, columns receive\${c}\`,children:o("table",{children:[o("thead",
+{children:o("tr",{children:[o("th",{}),i.map(([a],l)=>o("th",{children:l+1},a))]})}),o("tbody",{children:i.map(([a,{id:l}],f)=>o(
+"tr",{children:[o("th",{scope:"row",children:[f+1," ",o(E,{id:l})]}),i.map(([p])=>u(a,p))]},l))})]})})}function Ie(e,t){return e?t?"":"no answer":"no server"}var mn=["failed","blocked","overdue","dead letters","stuck items"];function _n(e,t){let{nodes:n,queues:r=[],topics:s=[],
+workflows:i=[]}=e,u=n.flatMap(({id:h,view:m})=>m?.objects.map(_=>({..._,id:h}))??[]),c=n.flatMap(({id:h,view:m})=>m?.totals?.
+map(_=>({..._,id:h,at:m.uptime}))??[]),a=(h,m)=>h.filter(_=>_.name===m),l=(h,m)=>{let _=a(c,h);return _.length>0?M(_,y=>y[m]):
+null},f=(h,m)=>{let _=a(c,h).flatMap(y=>t.of([m,y.id,h],y[m]??0,y.at)??[]);return _.length>0?M(_,Number):null},p=(h,m,_,y)=>{
+let b=a(u,m),A=l(m,"unlabelledPartitions"),ne=A?\`relabelling, \${A} of \${b[0]?.partitions} partitions left\`:"";return{kind:h,
+name:m,href:k(h,m),note:_||ne,figures:y,reports:b}},d=[...i.map(({name:h,hasServer:m,health:_})=>p("workflows",h,Ie(m,_),
+{"runs/s":f(h,"doneRuns"),overdue:_?.overdue,blocked:_?.blocked,failed:_?.failed,done:l(h,"doneRuns")})),...r.map(({name:h,
+counts:m,stats:_,outbox:y})=>p("queues",h,_?.paused?"paused":Ie(!y?.isOrphaned,m),{"jobs/s":m&&t.of(["queue",h],m.ended??
+0),ready:m&&Math.max(0,(m.waiting??0)-(_?.delayed??0)),running:m?.running,failed:m?.failed,done:m?.done})),...s.map(({name:h,
+hasServer:m,stats:_})=>p("topics",h,Ie(m,_),{"messages/s":_&&t.of(["topic",h],_.end),lag:_&&Math.max(0,..._.consumers.map(
+({lag:y})=>y)),"dead letters":_&&M(_.consumers,({failed:y})=>y),published:_?.end}))],g=[...new Set(u.map(({name:h})=>h))].
+filter(h=>a(d,h).length===0);return[...d,...g.sort().map(h=>p("objects",h,"",{"calls/s":f(h,"calls"),"waiting calls":M(a(
+u,h),m=>m.waiting),"stuck items":M(a(u,h),m=>m.stuck),"in memory":M(a(u,h),m=>m.objects)}))]}var je={"jobs retry":{label:"Retry",args:"QUEUE JOB",about:"retries a failed job"},"jobs retry-all":{label:"Retry all",args:"\\
+QUEUE",about:"retries all failed jobs, in the order in which they were added"},"jobs remove":{label:"Remove",args:"QUEUE\\
+ JOB",about:"deletes a job in any state",isFinal:!0},"jobs pause":{label:"Pause",args:"QUEUE",about:"stops starting jobs\\
+ on all nodes"},"jobs resume":{label:"Resume",args:"QUEUE",about:"continues a paused queue"},"topics retry":{label:"Retr\\
+y",args:"TOPIC CONSUMER [POSITION]",about:"retries one dead letter, or all"},"topics discard":{label:"Discard",args:"TOP\\
+IC CONSUMER POSITION|all",about:"deletes one dead letter, or all",isFinal:!0},"workflows retry":{label:"Retry",args:"WOR\\
+KFLOW RUN",about:"continues a failed run, or tries a blocked one again"},"workflows cancel":{label:"Cancel run",args:"WO\\
+RKFLOW RUN",about:"cancels a run, whose code can then clean up",isFinal:!0},"workflows remove":{label:"Remove",args:"WOR\\
+KFLOW RUN",about:"deletes a run in any state",isFinal:!0},"workflows send":{label:"Send message",args:"WORKFLOW RUN NAME\\
+ [DATA]",about:"sends a message to a run"},"stuck retry":{label:"Retry",args:"[ID]",about:"sends one stuck item again no\\
+w, or all"},"stuck discard":{label:"Discard",args:"ID",about:"deletes a stuck item, so that those behind it can follow",
+isFinal:!0}};function hn(e){return je[e].args.split(" ").map(t=>({name:t.replace(/[^A-Z]/g,"").toLowerCase(),isOptional:t.startsWith(
+"[")}))}function $({label:e,...t}){let{isOpen:n,propose:r}=x();return n?o("button",{type:"button",onClick:()=>r(t),children:e??je[t.
+action].label}):null}function gn({proposal:e,onEnd:t}){let{action:n,args:r,suggested:s=[],note:i}=e,{label:u,about:c,isFinal:a}=je[n],
+l=hn(n),f=Jt(null),[p,d]=W(!1),[g,h]=W("");se(()=>f.current?.showModal(),[]);async function m(_){_.preventDefault();let y=Array.
+from(f.current?.querySelectorAll("input")??[],({value:b})=>b);d(!0);try{let b=await mr({action:n,args:[...r,...y]});f.current?.
+close(b)}catch(b){h(ge(b)),d(!1)}}return o("dialog",{ref:f,"aria-labelledby":"question",onCancel:_=>p&&_.preventDefault(),
+onClose:_=>t(_.currentTarget.returnValue),children:o("form",{onSubmit:m,children:[o("h2",{id:"question",children:[u,"?"]}),
+o("p",{children:["This ",c,". ",i," ",o("b",{children:a&&"It cannot be undone."})]}),o("dl",{children:r.map((_,y)=>o("di\\
+v",{children:[o("dt",{children:l[y]?.name}),o("dd",{children:_})]},y))}),l.slice(r.length).map(({name:_,isOptional:y},b)=>o(
+"label",{children:[_==="data"?"data, as JSON":_,o("input",{required:!y,defaultValue:s[b],autocapitalize:"off"})]},_)),g&&
+o("p",{class:"bad",role:"alert",children:g}),o("p",{class:"actions",children:[o("button",{type:"button",disabled:p,onClick:()=>f.
+current?.close(),children:"Back"}),o("button",{type:"submit",disabled:p,class:a?"is-failed":"is-running",children:u})]})]})})}
+async function mr(e){try{return await de("ui.action",{method:"POST",headers:{"x-devts":"action"},body:JSON.stringify(e)})}catch(t){
+let n=t instanceof ce&&t.status===403&&_r(e);if(!n)throw t;return await de(n,{method:"POST",headers:{"x-devts":"retry"}}),
+"Retried."}}function _r({action:e,args:t}){let[n,r,s]=t.map(encodeURIComponent);return e==="jobs retry"?\`retry/\${n}/\${r}\`:
+e==="workflows retry"?\`retry-run?workflow=\${n}&id=\${r}\`:e==="topics retry"&&s==="all"&&\`retry-messages?topic=\${n}&consum\\
+er=\${r}\`}function yn(e){let t=[...new Set(e)].sort((p,d)=>p-d),n=t.slice(1).map((p,d)=>p-(t[d]??0)),[r,s]=[0,1/0];for(let p of n.
+toSorted((d,g)=>d-g)){if(p>=1e4&&p>4*r){s=p;break}r+=p}let i=n.filter(p=>p>=s).length,u=1-Math.min(.6,i*.14),c=i>0?1-u*Math.
+min(1,r/100):0,a=new Map,l=0;return{stretches:n.map((p,d)=>{let[g=0,h]=[t[d],p>=s],m=h?c/i:(1-c)*p/r,_={from:g,length:p,
+left:l,width:m,isFolded:h};return a.set(g+p,l+=m),_}),placeOf:p=>a.get(p)??0}}function H(e){if(e<1e3)return\`\${Math.max(0,
+Math.round(e))} ms\`;if(e<59950)return\`\${Number((e/1e3).toFixed(1))} s\`;let[t,n,r,s]=e<3599500?["min","s",1e3,60]:e<8637e4?
+["h","min",6e4,60]:["d","h",36e5,24],i=Math.round(e/r),u=i%s>0?\` \${i%s} \${n}\`:"";return\`\${Math.floor(i/s)} \${t}\${u}\`}var De=8,dt=15e3,hr={queue:["Queue ","ready job"],outbox:["Outbox of ","row"],consumer:["Consumer ","message"],alarms:["\\
+Objects ","overdue alarm"],overdue:["Workflow ","overdue run"],blocked:["Workflow ","blocked run"]};function bn(){let{outages:e}=x();
+return e.length===0?null:o("div",{id:"outages",children:e.map(({kind:t,isSevere:n,title:r,details:s,results:i})=>o("div",
+{class:\`notice is-\${n?"failed":"blocked"}\`,children:[o("h2",{children:o(I,{parts:r})}),o(I,{parts:s}),i.length>0&&o("det\\
+ails",{children:[o("summary",{children:F(i.length,"consequence")}),o(ft,{problems:i})]})]},t))})}function ft({problems:e,
+id:t}){let n=e.map(({isSevere:r,parts:s},i)=>o("li",{class:r?"is-failed":"is-blocked",children:o(I,{parts:s})},i));return o(
+wn,{id:t,look:"problems",items:n})}function We({backlogs:e}){if(e.length===0)return null;let t=Math.max(...e.map(({past:s})=>s[0]?.[0]??
+0)),n=Math.max(2,Math.ceil(t/6e4)),r=e.map((s,i)=>o(gr,{finding:s,minutes:n},i));return o(v,{title:"Backlogs",note:\`last\\
+ \${n} minutes\`,children:o(wn,{id:"trends",look:"trends",items:r})})}function wn({id:e,look:t,items:n}){return o(w,{children:[
+o("ul",{id:e,class:t,children:n.slice(0,De)}),n.length>De&&o("details",{children:[o("summary",{children:[n.length-De," m\\
+ore"]}),o("ul",{class:t,children:n.slice(De)})]})]})}function gr({finding:e,minutes:t}){let{kind:n,name:r,consumer:s,count:i,
+wait:u,state:c,change:a,within:l}=e,[f,p]=hr[n],d=x().features.find(_=>_.name===r)??{name:r},g=s?[{name:s,href:k("topics",
+r,s)}," of "]:[],h=H(Math.round(l/5e3)*5e3),m=[a!==0&&\`\${a>0?"+":"\\u2212"}\${P(Math.abs(a))} in \${h}\`,u&&\`oldest \${O(u)}\`];
+return o("li",{class:\`is-\${c}\`,children:[o(K,{state:c}),o(I,{parts:[f,...g,d]}),o("span",{children:[o("b",{children:F(i,
+p)})," ",o("small",{children:m.filter(Boolean).join(", ")})]}),o(yr,{points:[...e.past,[0,i]],minutes:t})]})}function yr({
+points:e,minutes:t}){let n=Math.max(...e.map(([,i])=>i)),r=t*6e4/dt,s=Array.from({length:r},(i,u)=>{let c=(r-1-u)*dt,a=e.
+findLast(([l])=>l>=c&&l<c+3*dt);return a?o("i",{style:{height:\`\${100*a[1]/n}%\`},title:\`\${P(a[1])}, \${O(a[0])} ago\`},u):o(
+"i",{class:"unknown"},u)});return o("span",{class:"chart",role:"img","aria-label":\`Up to \${P(n)} in \${t} minutes\`,children:s})}var br={object:"objects",run:"workflows",job:"queues"},pt={item:({kind:e,feature:t,key:n})=>o("a",{href:k(br[e],t,n),children:n}),
+kind:({kind:e,feature:t})=>o("span",{children:[e," of ",o("b",{children:t})]}),state:({state:e})=>e&&o(K,{state:e}),labels:({
+labels:e})=>e.length>0&&o(ee,{labels:e})};function mt({feature:e,head:t}){let n=e.figures[t]??null;return n?mn.includes(
+t)?o("b",{class:"bad",children:P(n)}):o("span",{children:P(n)}):o("span",{class:"soft",children:n??"\\u2013"})}function te({
+route:e,feature:t,more:n,children:r}){let{backlogs:s,isOpen:i}=x(),u=Object.keys(t.figures).map(c=>[c,o(mt,{feature:t,head:c},
+c)]);return o(w,{children:[o(J,{route:e,state:t.note,children:r}),o(j,{isLarge:!0,facts:{...Object.fromEntries(u),...n}}),
+o(We,{backlogs:s.filter(({name:c})=>c===t.name)}),i&&t.reports.some(({stuck:c})=>c)&&o(wr,{route:e})]})}function wr({route:{
+page:e,name:t}}){let n=T("ui.stuck",{name:t});return o(v,{title:"Stuck items",note:"published, but not taken by their ta\\
+rgets",children:[o(G,{of:n}),o(R,{items:n.data??[],columns:{from:({key:r})=>e==="objects"?o("a",{href:k(e,t,r),children:r}):
+r,to:({target:r})=>r,error:({error:r})=>o(V,{text:r}),"":({id:r})=>o(_t,{id:r})}})]})}function _t({id:e}){return o("span",
+{class:"actions",children:[o($,{action:"stuck retry",args:[e]}),o($,{action:"stuck discard",args:[e]})]})}function Ue({route:e,
+item:t}){let{failedRun:n,handling:r}=t,s=e.page==="queues";if(n){let u=\`The run below has failed with this \${s?"job":"ch\\
+ild"}, and retries it.\`;return o($,{action:"workflows retry",args:[n.workflow,n.id],note:u})}let i=r?"Its run already ha\\
+s the failure, and will not get the new result.":"";return o($,{action:s?"jobs retry":"workflows retry",args:[e.name,e.id],
+note:i})}function Be({workflow:e,id:t,step:n}){return o("span",{children:[o("a",{href:k("workflows",e,t),children:[e," /\\
+ ",t]})," ",o("small",{children:["step ",n]})]})}function He({values:e}){return o("div",{class:"columns",children:Object.
+entries(e).map(([t,n])=>n?o(v,{title:t,children:o(ye,{text:n})},t):null)})}function pe({route:{name:e,id:t}}){let n=T("u\\
+i.matches",{filter:t}),{items:r=[],note:s}=n.data??{},i=r.filter(({feature:u,key:c})=>u!==e||c!==t);return i.length===0&&
+!s&&!n.error?null:o(v,{id:"related",title:"Related",note:"the same id, or a label with it",children:[o(G,{of:n}),s&&o("p",
+{class:"notice",children:s}),o(R,{items:i,columns:pt})]})}var vr=5;function vn({route:e,feature:t}){let{isOpen:n}=x(),r=t.reports.flatMap(s=>s.largest).sort((s,i)=>i[1]-s[1]).slice(
+0,5);return o(w,{children:[o(te,{route:e,feature:t}),n?o(kr,{route:e}):o(D,{}),o("div",{class:"columns",children:[o(v,{id:"\\
+owners",title:"Owners",children:o(R,{items:t.reports.filter(({owned:s})=>s>0),empty:"No inspected node owns a partition.",
+columns:{node:({id:s})=>o(E,{id:s}),partitions:({owned:s})=>s,"in memory":({objects:s})=>s}})}),o(v,{id:"largest",title:"\\
+Largest in memory",children:o(R,{items:r,empty:"No object is in memory.",columns:{key:([s])=>n?o("a",{href:k("objects",e.
+name,s),children:s}):s,size:([,s])=>U(s)}})})]})]})}function kr({route:e}){return o("section",{id:"keys",children:[o("di\\
+v",{class:"filters",children:[o("h2",{children:"Keys"}),o(fe,{id:"filter",label:"Start of a key, or label=value",text:e.
+filter,to:t=>Z(e,{filter:t})})]}),o(B,{route:e,of:T("ui.objects",e),empty:"No object was found.",columns:{key:({key:t})=>o(
+"a",{href:k("objects",e.name,t),children:t}),labels:({labels:t})=>t.length>0&&o(ee,{labels:t})}})]})}function kn({route:e}){
+let t=T("ui.object",e,!0),n=t.data,{log:r=[],outbox:s=[]}=n?.details??{};return o(w,{children:[o(J,{route:e}),o(G,{of:t}),
+n&&o(w,{children:[o(j,{facts:{labels:n.labels.length>0&&o(ee,{labels:n.labels}),alarm:n.alarm?o(L,{at:n.alarm}):"none"}}),
+s.length>0&&o(xr,{items:s}),o(pe,{route:e}),o("div",{class:"columns",children:[o(v,{id:"rows",title:"Rows",children:[o(R,
+{items:n.rows,empty:"This object has no rows.",columns:{row:([i])=>i,version:([,,i])=>i,value:([,i])=>n.rows.length>vr?o(
+z,{text:i}):o(ye,{text:i})}}),o(ct,{route:e,next:n.next})]}),r.length>0&&o(v,{id:"log",title:"End of the log",children:o(
+R,{items:r,columns:{position:([i])=>\`#\${i}\`,entry:([,i])=>o(z,{text:i})}})})]}),!n.details&&o("p",{class:"notice",children:"\\
+The log and the outbox cannot be read while the cluster is frozen, or has servers of 0.6.0."})]})]})}function xr({items:e}){
+let{features:t}=x();function n({feature:r,key:s}){let i=t.find(({name:l})=>l===r)??t.find(({name:l})=>r.startsWith(\`\${l}\\
+/\`));if(!i)return r;let{kind:u,name:c}=i,a=u==="objects"?s:u==="workflows"?s.slice(s.indexOf("/")+1):"";return o("a",{href:k(
+u,c,a),children:[c,a&&\` / \${a}\`]})}return o(v,{id:"outbox",title:"Outbox",note:"the first items that have not arrived ye\\
+t",children:o(R,{items:e,columns:{to:n,method:({method:r})=>r,state:({error:r})=>r?o(V,{text:r}):"waiting","":({id:r,error:s})=>s&&
+o(_t,{id:r})}})})}var Sr={workflows:"Runs that the present servers have finished",queues:"Finished jobs that are still stored"};function xn(){
+let{outages:e,others:t,backlogs:n,features:r}=x();return o(w,{children:[e.length+t.length+n.length===0&&o("div",{id:"pro\\
+blems",class:"notice is-done",children:o("b",{children:"No problems."})}),t.length>0&&o(v,{title:"Problems",children:o(ft,
+{id:"problems",problems:t})}),o(We,{backlogs:n}),o("div",{class:"columns features",children:Fe.map(s=>o(Cr,{kind:s,features:r.
+filter(i=>i.kind===s)},s))}),r.length===0&&o(Ee,{})]})}function Cr({kind:e,features:t}){if(!t[0])return null;let n=Object.
+keys(t[0].figures);return o("section",{id:e,children:o("table",{children:[o("thead",{children:o("tr",{children:[o("th",{
+children:o("h2",{children:ie(e)})}),n.map(r=>o("th",{class:"number",title:r==="done"?Sr[e]:void 0,children:r},r))]})}),o(
+"tbody",{children:t.map(r=>o("tr",{children:[o("td",{children:[o("a",{href:r.href,children:r.name})," ",r.note&&o(K,{state:r.
+note})]}),n.map(s=>o("td",{class:"number",children:o(mt,{feature:r,head:s})},s))]},r.name))})]})})}var Nr=["failed","ready","running","delayed","done","cancelled"];function Sn({route:e,feature:t}){let{name:n,figures:r}=t,
+{cluster:s,isOpen:i}=x(),{stats:u,outbox:c,failed:a=[]}=s.queues?.find(p=>p.name===n)??{},l=Me(t,["failed","ready"])??"d\\
+one",f={delayed:u?.delayed,"oldest wait":u&&r.ready?O(u.oldestWait):"","in the outbox":c?.count};return o(w,{children:[o(
+te,{route:e,feature:t,more:f,children:[a.length>0&&o($,{action:"jobs retry-all",args:[n],note:"Runs that have failed wit\\
+h them need their own retry."}),o($,{action:u?.paused?"jobs resume":"jobs pause",args:[n]})]}),i?o(Pr,{route:{...e,state:e.
+state||l}}):o(w,{children:[o(v,{id:"failed",title:"Newest failed jobs",children:o(R,{items:a,empty:"No job has failed.",
+columns:{job:({id:p})=>p,error:({error:p})=>o(V,{text:p})}})}),o(D,{})]})]})}function Pr({route:e}){return o("section",{
+id:"jobs",children:[o(Ae,{route:e,states:Nr}),o(B,{route:e,of:T("ui.jobs",e),empty:\`There are no \${e.state} jobs.\`,columns:{
+job:({id:t})=>o("a",{class:"id",href:k("queues",e.name,t),children:t}),added:({added:t})=>o(L,{at:t}),run:({parent:t})=>t&&
+o("a",{href:k("workflows",t.workflow,t.id),children:t.id}),attempts:({attempts:t})=>t,data:({data:t})=>t&&o(z,{text:t}),
+result:({result:t})=>t&&o(z,{text:t}),error:({error:t})=>t&&o(V,{text:t}),handled:({handling:t})=>t==="handled"&&"by its\\
+ run"}})]})}function Cn({route:e}){let t=T("ui.job",e,!0),n=t.data;return o(w,{children:[o(J,{route:e,state:n?.cancelled?
+"cancelled":n?.state,children:[n?.state==="failed"&&o(Ue,{route:e,item:n}),n&&o($,{action:"jobs remove",args:[e.name,e.id]})]}),
+o(G,{of:t}),n&&o(w,{children:[o(j,{facts:{"awaited by":n.parent&&o(Be,{...n.parent}),failure:n.handling==="handled"&&"ha\\
+ndled by the run",key:n.key&&o("a",{href:Y(n.key),children:n.key}),group:n.group,attempts:n.attempts,priority:n.priority||
+"",added:o(L,{at:n.added}),due:n.state==="waiting"&&n.due>0&&o(L,{at:n.due}),started:n.started>0&&o(L,{at:n.started}),ended:n.
+ended>0&&o(L,{at:n.ended}),worker:n.node&&o(E,{id:n.node})}}),n.error&&o(v,{title:"Last error",children:o(V,{text:n.error})}),
+o(He,{values:{Data:n.data,Progress:n.progress,Result:n.result}}),!n.parent&&o(pe,{route:e})]})]})}function Nn({route:e}){let t=T("ui.matches",e),n=x().features.filter(({name:r})=>r.includes(e.filter));return o(w,{children:[
+o("h1",{children:["Results for \\u201C",e.filter,"\\u201D"]}),n.length>0&&o(v,{title:"Features",children:o("span",{class:"\\
+labels",children:n.map(({name:r,href:s})=>o("a",{href:s,children:r},r))})}),o("section",{id:"matches",children:o(B,{route:e,
+of:t,columns:pt,empty:"No object, run or job was found. Enter a whole key or id, the value of a label, or name=value."})})]})}var Pn={position:({position:e})=>\`#\${e}\`,time:({time:e})=>o(L,{at:e}),key:({key:e})=>e&&o("a",{href:Y(e),children:e}),data:({
+data:e})=>o(z,{text:e})},Rn={lag:({lag:e})=>e,"oldest wait":({lag:e,oldestWait:t})=>e>0?O(t):null,retrying:({retrying:e})=>e,
+"dead letters":({failed:e})=>e};function On({name:e}){return x().cluster.topics?.find(t=>t.name===e)?.stats??void 0}function $n({
+route:e,feature:t}){let{isOpen:n}=x(),r=On(e),s={retained:r&&r.end-r.start,size:r&&\`\${U(r.bytes)} of \${U(r.maxBytes)}\`,"\\
+kept for":r&&Number.isFinite(r.maxAge)&&O(r.maxAge)};return o(w,{children:[o(te,{route:e,feature:t,more:s}),r&&o(v,{id:"\\
+consumers",title:"Consumers",children:o(R,{items:r.consumers,empty:"The topic has no consumers.",columns:{consumer:({name:i})=>o(
+"a",{href:k("topics",e.name,i),children:i}),...Rn,"last error":({error:i})=>i&&o(V,{text:i}),"":({name:i,failed:u})=>n&&
+u>0&&o("a",{href:k("topics",e.name,i),children:"Show dead letters"})}})}),n?o(Rr,{route:e}):o(D,{})]})}function Rr({route:e}){
+return o(v,{title:"Messages",note:"newest first",children:o(B,{route:e,of:T("ui.messages",e),columns:Pn,empty:"No messag\\
+es are retained here."})})}function Tn({route:e}){let t=On(e)?.consumers.find(({name:s})=>s===e.id),n=Object.entries(Rn).
+map(([s,i])=>[s,t&&i(t)]),r=[e.name,e.id,"all"];return o(w,{children:[o(J,{route:e,children:t&&t.failed>0&&o(w,{children:[
+o($,{action:"topics retry",args:r,label:"Retry all"}),o($,{action:"topics discard",args:r,label:"Discard all"})]})}),o(j,
+{isLarge:!0,facts:Object.fromEntries(n)}),t?.error&&o(v,{title:"Last error",children:o(V,{text:t.error})}),x().isOpen?o(
+Or,{route:e}):o(D,{})]})}function Or({route:e}){return o(v,{title:"Dead letters",note:"oldest first",children:o(B,{route:e,
+of:T("ui.letters",e),empty:"There are no dead letters.",columns:{...Pn,attempts:({attempts:t})=>t,error:({error:t})=>o(V,
+{text:t}),"":({position:t})=>o("span",{class:"actions",children:[o($,{action:"topics retry",args:[e.name,e.id,\`\${t}\`]}),
+o($,{action:"topics discard",args:[e.name,e.id,\`\${t}\`]})]})}})})}var $r=.12,Tr={job:"queues",run:"workflows",method:"objects"};function Fn({run:e}){if(e.steps.length===0)return o("p",{class:"\\
+soft",children:"No step has begun."});let{stretches:t,placeOf:n}=yn([e.started,...e.steps.flatMap(s=>[s.started,gt(e,s)])]),
+r=t.filter(({isFolded:s})=>s);return o("ol",{class:"timeline",children:[o("li",{class:"axis","aria-hidden":"true",children:[
+o("span",{}),o("span",{class:"track",children:Vr(t).map(s=>o("i",{class:s.isFolded?"fold":"span",style:ht(s),title:H(s.length)+
+(s.isFolded?", not to scale":""),children:s.width>=$r&&H(s.length)},s.from))})]}),e.steps.map(s=>{let{name:i,kind:u,state:c,
+started:a,child:l,result:f,error:p}=s,d=n(a),g=n(gt(e,s))-d;return o("li",{children:[o("span",{children:[o("b",{children:i}),
+" ",o("small",{children:u!=="do"&&u})]}),o("span",{class:"track",children:[r.map(h=>o("i",{class:"fold",style:ht(h)},h.from)),
+o("i",{class:\`bar is-\${Fr(s)}\`,style:ht({left:d,width:g}),title:\`Began \${new Date(a).toLocaleString()}\`})]}),o("div",{children:[
+l&&o("a",{class:"child",href:k(Tr[l.kind],l.name,l.id),children:l.kind==="method"?\`\${l.method}() of \${l.name} / \${l.id}\`:
+\`\${l.kind} of \${l.name}\`}),o("span",{class:c==="failed"?"bad":"soft",children:o(I,{parts:[Mr(e,s)]})}),!s.isTimedOut&&o(
+z,{text:f}),p&&(p.stack||c!=="failed")&&o("details",{children:[o("summary",{class:"soft",children:"Last error"}),o("pre",
+{children:p.stack||p.message})]})]})]},\`\${u} \${i}\`)})]})}function gt(e,{ended:t}){return t??e.ended??e.now}function ht({
+left:e,width:t}){return{left:\`\${100*e}%\`,width:\`\${100*t}%\`}}function Fr({kind:e,state:t}){return e==="do"?t==="waiting"?
+"retried":t:t==="done"&&e!=="call"?"waited":t}function Vr(e){let t=[];for(let n of e){let r=t.at(-1);if(!r||r.isFolded||
+n.isFolded)t.push(n);else{let s=r.length+n.length;t.splice(-1,1,{...r,length:s,width:r.width+n.width})}}return t}function Mr(e,t){
+let{kind:n,state:r,attempts:s,due:i,error:u,isTimedOut:c}=t,a=H(gt(e,t)-t.started),l=i===null?"":i>=e.now?\`in \${H(i-e.now)}\`:
+\`\${H(e.now-i)} ago\`;if(r==="cancelled")return\`cancelled after \${a}\`;if(n==="patched")return"took the new branch";if(n===
+"sleep")return l?\`ends \${l}\`:a;if(n==="waitFor")return r==="waiting"?l?\`times out \${l}\`:\`waits for \${a}\`:\`\${c?"timed out":
+"received"} after \${a}\`;if(n==="call"&&r==="waiting")return l?\`times out \${l}\`:\`waits for \${a}\`;let f=u?\`: \${u.message}\`:
+"",p=s>1?\`\${s} attempts\`:"";return r==="failed"?\`failed\${p&&\` after \${p}\`}\${f}\`:r==="done"?p?\`\${a}, \${p}\`:a:r==="running"?
+\`\${p?\`attempt \${s}, \`:""}runs for \${a}\`:l?\`attempt \${s+1} \${l}\${f}\`:"interrupted"}var Vn=["failed","blocked","overdue"];function Mn({route:e,feature:t}){let{isOpen:n}=x(),r=Me(t,Vn)??"running",s={...e,state:e.
+state||r},{data:i,...u}=T(n?"ui.runs":"runs",{...s,workflow:s.name}),c=i&&"runs"in i?{items:i.runs,next:null,note:i.hasMore?
+"There are more runs.":""}:i,a=l=>k("workflows",s.name,l);return o(w,{children:[o(te,{route:s,feature:t}),o("section",{id:"\\
+runs",children:[o("div",{class:"filters",children:[o(Ae,{route:s,states:[...Vn,"running","done","cancelled"]}),o(fe,{id:"\\
+filter",label:n?"Id of a run, or label=value":"Id of a run",text:s.filter,to:l=>!l||n&&l.includes("=")?Z(s,{filter:l}):a(
+l)})]}),o(B,{route:s,of:{...u,data:c},empty:\`There are no \${s.filter&&"such "}\${s.state} runs.\`,columns:{run:({id:l})=>o(
+"a",{href:a(l),children:l}),started:({started:l})=>o(L,{at:l}),took:({started:l,ended:f})=>f!==null&&H(f-l),due:({due:l})=>l!==
+null&&o(L,{at:l}),labels:({labels:l=[]})=>l.length>0&&o(ee,{labels:l}),error:({error:l})=>l!==null&&o(V,{text:l.message}),
+handled:({handling:l})=>l==="handled"&&"by its parent"}})]}),!n&&o(D,{})]})}function Ln({route:e}){let{isOpen:t}=x(),n=T(
+t?"ui.run":"run",{...e,workflow:e.name},!0),r=n.data,{labels:s=[],error:i}=r??{};return o(w,{children:[o(J,{route:e,state:r?.
+state,children:r&&o(Lr,{route:e,run:r})}),o(G,{of:n}),r&&o(w,{children:[o(j,{facts:{parent:r.parent&&o(Be,{...r.parent}),
+failure:r.handling==="handled"&&"handled by the parent",started:o(L,{at:r.started}),[r.ended===null?"open for":"took"]:H(
+(r.ended??r.now)-r.started),labels:s.length>0&&o(ee,{labels:s})}}),i&&o(v,{title:"Error",children:o(V,{text:[i.message,i.
+stack].filter(Boolean).join(\`
 
-  // devts/inspect/page/nodes.ts
-  function pageNodes({ make, nodeName, rounded, size, table, time }, history, problems) {
-    const CONDITIONS = {
-      alive: "alive",
-      suspect: "does not answer",
-      stranger: "not a member",
-      failed: "failed",
-      left: "left"
-    };
-    function showNodes({ self, nodes, links }, recent) {
-      const waiting = /* @__PURE__ */ new Map();
-      for (const [, to, , queued] of links) {
-        waiting.set(to, (waiting.get(to) ?? 0) + queued);
-      }
-      const own = nodes.find(({ id }) => id === self)?.view;
-      const lost = new Set(own?.lost.map(({ id }) => id));
-      let total = 0;
-      const rows = nodes.map(({ id, member, isSilent, view }, at) => {
-        const perSecond = (counter) => view === null ? 0 : history.rateOf(id, view, counter);
-        const sent = perSecond("sent");
-        total += sent;
-        const troubles = problems.texts((name2) => view?.counters[name2] ?? 0);
-        const isLost = member === "failed" || member === "suspect";
-        const condition = isLost || view === null ? CONDITIONS[member] ?? member : view.state;
-        const className = isLost ? "dot lost" : view !== null && view.state !== "ready" ? "dot other" : isSilent || recent.has(id) ? "dot troubled" : "dot";
-        const name = make("span", "", make("i", className), nodeName(id));
-        if (id === self) name.append(make("small", "", " this node"));
-        const queued = waiting.get(at) ?? 0;
-        const cells = view === null ? [
-          condition,
-          "\\u2013",
-          "\\u2013",
-          "\\u2013",
-          "\\u2013",
-          size(queued),
-          silence(member, isSilent, lost.has(id))
-        ] : [
-          condition,
-          time(view.uptime),
-          rounded(sent),
-          rounded(perSecond("received")),
-          rounded(view.running),
-          size(queued),
-          make("span", "troubles", troubles.join(" \\xB7 "))
-        ];
-        const order = (isLost || isSilent ? -1e12 : 0) - (recent.get(id)?.size ?? 0) * 1e10 - queued;
-        return { order, cells: [name, ...cells] };
-      });
-      table(
-        "nodes",
-        [
-          "node",
-          "state",
-          "up",
-          "sent/s",
-          "received/s",
-          "handlers",
-          "send queue",
-          "since start"
-        ],
-        rows.sort((a, b) => a.order - b.order).map(({ cells }) => cells),
-        ""
-      );
-      return total;
-    }
-    function silence(member, isSilent, isLost) {
-      if (isSilent) return make("span", "bad", "does not answer in time");
-      const why = isLost ? "unreachable from this node" : "does not use inspect()";
-      return make("span", "troubles", member === "alive" ? why : "");
-    }
-    return showNodes;
-  }
-
-  // devts/inspect/page/objects.ts
-  function pageObjects({ find, make, counted, nodeName, rounded, size, table }, rows) {
-    const NAMED2 = 5;
-    function sum(reports, field) {
-      return reports.reduce((total, report) => total + report[field], 0);
-    }
-    function ownersOf(reports, isComplete) {
-      const owners = reports.filter(({ owned }) => owned > 0);
-      if (owners.length === 0) {
-        return isComplete ? make("span", "bad", "no owner") : make("span", "empty", "unknown");
-      }
-      if (owners.length > NAMED2) {
-        return make("span", "", counted(owners.length, "node"));
-      }
-      return make(
-        "span",
-        "owners",
-        ...owners.map(
-          ({ id, owned }) => make("span", "", nodeName(id), \` \${owned}\`)
-        )
-      );
-    }
-    function showLargest(reports, canRead) {
-      const largest = reports.flatMap(
-        ({ id, name, largest: largest2 }) => largest2.map(([key, length]) => ({ id, name, key, length }))
-      ).sort((a, b) => b.length - a.length).slice(0, 5);
-      table(
-        "largest",
-        ["objects", "largest keys", "owner", "size"],
-        largest.map(({ id, name, key, length }) => {
-          const cell = make(canRead ? "button" : "span", "key", key);
-          if (canRead) cell.onclick = () => rows.open(name, key);
-          return [make("b", "name", name), cell, nodeName(id), size(length)];
-        }),
-        ""
-      );
-    }
-    function problemsOf(name, reports) {
-      const problems = [];
-      const partitions = Math.max(...reports.map((one) => one.partitions));
-      const add = (symptom, count, ...why) => {
-        if (count === 0) return;
-        const which = partitions > 1 ? \`, \${count} of \${partitions} partitions\` : "";
-        problems.push({
-          isSevere: symptom !== "replicas",
-          ...symptom && { symptom },
-          parts: [make("b", "name", name), \`\${which}: \`, ...why]
-        });
-      };
-      const worst = reports.reduce((a, b) => b.ownerless > a.ownerless ? b : a);
-      add(
-        "unavailable",
-        worst.ownerless,
-        "no owner answers ",
-        nodeName(worst.id),
-        ", so calls wait"
-      );
-      for (const { id, blocked } of reports) {
-        add(
-          "unavailable",
-          blocked,
-          nodeName(id),
-          " does not reach a majority of the replicas, so calls wait"
-        );
-      }
-      if (reports.some(({ isFrozen }) => isFrozen)) {
-        add(
-          void 0,
-          partitions,
-          "frozen by a move or an unfinished restore, so calls are refused"
-        );
-      }
-      add(
-        "replicas",
-        sum(reports, "underReplicated"),
-        "fewer replicas than configured"
-      );
-      const stuck = reports.reduce((total, one) => total + (one.stuck ?? 0), 0);
-      if (stuck > 0) {
-        const text = \`: \${counted(stuck, "published item")} \${stuck === 1 ? "does" : "do"} not arrive. "devts stuck list" says why\`;
-        problems.push({
-          isSevere: true,
-          symptom: "delay",
-          parts: [make("b", "name", name), text]
-        });
-      }
-      return problems;
-    }
-    function voterProblems({ nodes }) {
-      const most = Math.max(
-        1,
-        ...nodes.map(({ view }) => view?.missingVoters ?? 0)
-      );
-      const [first, ...others] = nodes.filter(
-        ({ view }) => view?.missingVoters === most
-      );
-      if (first === void 0) return [];
-      const more = others.length > 0 ? \` and \${counted(others.length, "more node")}\` : "";
-      const text = \`\${more} cannot reach \${counted(most, "voter")}, so the cluster tolerates fewer failures\`;
-      return [{
-        isSevere: false,
-        symptom: "replicas",
-        parts: [nodeName(first.id), text]
-      }];
-    }
-    return (cluster) => {
-      const {
-        nodes,
-        queues = [],
-        topics = [],
-        workflows = [],
-        canRetry: canRead = false
-      } = cluster;
-      const byName = /* @__PURE__ */ new Map();
-      for (const { id, view } of nodes) {
-        for (const one of view?.objects ?? []) {
-          byName.set(one.name, [...byName.get(one.name) ?? [], { ...one, id }]);
-        }
-      }
-      const features = [...queues, ...topics, ...workflows];
-      const shown = [...byName].filter(
-        ([name]) => !features.some((one) => one.name === name)
-      );
-      const isComplete = nodes.every(
-        ({ member, view }) => view || member === "failed"
-      );
-      const unowned = shown.filter(
-        ([, reports]) => isComplete && sum(reports, "waiting") > 0 && reports.every(({ owned, ownerless }) => owned + ownerless === 0)
-      ).map(([name, reports]) => ({
-        isSevere: true,
-        symptom: "unavailable",
-        parts: [
-          make("b", "name", name),
-          \` has no owner, and \${counted(sum(reports, "waiting"), "waiting call")}\`
-        ]
-      }));
-      find("objects-section").hidden = shown.length === 0;
-      table(
-        "objects",
-        ["objects", "partitions by owner", "in memory", "waiting calls"],
-        shown.map(([name, reports]) => [
-          make("b", "name", name),
-          ownersOf(reports, isComplete),
-          rounded(sum(reports, "objects")),
-          rounded(sum(reports, "waiting"))
-        ]),
-        ""
-      );
-      showLargest(shown.flatMap(([, reports]) => reports), canRead);
-      rows.offer(shown.map(([name]) => name), canRead);
-      return [
-        ...voterProblems(cluster),
-        ...unowned,
-        ...[...byName].flatMap(([name, reports]) => problemsOf(name, reports))
-      ];
-    };
-  }
-
-  // devts/inspect/page/problems.ts
-  var MAX_PROBLEMS = 20;
-  function problemItems({ make }, problems) {
-    const items = problems.slice(0, MAX_PROBLEMS).map(
-      ({ isSevere, parts }) => make("li", isSevere ? "severe" : "", make("span", "", ...parts))
-    );
-    const more = problems.length - items.length;
-    return more > 0 ? [...items, make("li", "", \`and \${more} more\`)] : items;
-  }
-  function pageProblems({ named, nodeName, rounded, size }, now) {
-    const TROUBLES = [
-      ["handlerErrors", "handler error", "handler errors"],
-      ["handlersStuck", "stuck handler", "stuck handlers"],
-      ["dropped", "event dropped", "events dropped"],
-      ["missed", "event missed", "events missed"],
-      ["overflowed", "event overflowed", "events overflowed"],
-      ["deliveriesFailed", "failed delivery", "failed deliveries"],
-      ["undelivered", "message lost", "messages lost"],
-      ["unhandled", "event without handler", "events without handler"],
-      ["invalid", "invalid event", "invalid events"],
-      ["refused", "refused connection", "refused connections"]
-    ];
-    const SYMPTOMS = {
-      handlerErrors: "errors",
-      handlersStuck: "errors",
-      dropped: "loss",
-      missed: "loss",
-      deliveriesFailed: "loss",
-      undelivered: "loss"
-    };
-    const minute = [];
-    function lost({ nodes }) {
-      const byNode = /* @__PURE__ */ new Map();
-      for (const { id, view } of nodes) {
-        for (const lost2 of view?.lost ?? []) {
-          const known = byNode.get(lost2.id) ?? { from: [], why: lost2.why };
-          known.from.push(id);
-          byNode.set(lost2.id, known);
-        }
-      }
-      return [...byNode].flatMap(([id, { from, why }]) => {
-        const [first = ""] = from;
-        const reason = named(
-          \`: \${why.replace("cannot be dialled: Cannot connect to ", "")}\`
-        );
-        const problem = { isSevere: true, symptom: "link", node: id };
-        if (from.length > 1) {
-          const who = \`\${from.length} nodes have no connection to \`;
-          return [{ ...problem, parts: [who, nodeName(id), ...reason] }];
-        }
-        const isMutual = byNode.get(first)?.from.join() === id;
-        if (isMutual && first < id) return [];
-        const parts = isMutual ? [nodeName(id), " and ", nodeName(first), " have no connection"] : [nodeName(first), " has no connection to ", nodeName(id)];
-        return [{ ...problem, parts: [...parts, ...reason] }];
-      });
-    }
-    function slow({ nodes, links }) {
-      const byNode = /* @__PURE__ */ new Map();
-      for (const link of links) {
-        const [, to, state] = link;
-        if (state === "open" || state === "closing") continue;
-        byNode.set(to, [...byNode.get(to) ?? [], link]);
-      }
-      return [...byNode].map(([to, slow2]) => {
-        const queued = slow2.reduce((sum, [, , , bytes]) => sum + bytes, 0);
-        const isDropping = slow2.some(([, , state]) => state === "dropping");
-        const result = isDropping ? ", and further events are dropped" : "";
-        const waiting = slow2.length === 1 ? "1 node" : \`\${slow2.length} nodes\`;
-        return {
-          isSevere: isDropping,
-          symptom: "link",
-          node: nodes[to]?.id ?? "",
-          parts: [
-            nodeName(nodes[to]?.id ?? ""),
-            \` receives too slowly: \${size(queued)} queued on \${waiting}\${result}\`
-          ]
-        };
-      });
-    }
-    function recent({ nodes }) {
-      const at = now();
-      const counters = new Map(
-        nodes.flatMap(({ id, view }) => view ? [[id, view.counters]] : [])
-      );
-      minute.push({ at, counters });
-      while ((minute[0]?.at ?? at) < at - 6e4) minute.shift();
-      return new Map([...counters].flatMap(([id, current]) => {
-        const old = minute[0]?.counters.get(id) ?? current;
-        const rising = TROUBLES.flatMap(([name]) => {
-          if (name === "unhandled") return [];
-          const rise = (current[name] ?? 0) - (old[name] ?? 0);
-          return rise > 0 ? [[name, rise]] : [];
-        });
-        return rising.length === 0 ? [] : [[id, new Map(rising)]];
-      }));
-    }
-    function counted(risen) {
-      return TROUBLES.flatMap(([counter]) => {
-        const rises = [...risen].map(
-          ([id, rising]) => [id, rising.get(counter) ?? 0]
-        ).filter(([, rise]) => rise > 0).sort(([, a], [, b]) => b - a);
-        const [first] = rises;
-        if (first === void 0) return [];
-        const total = rises.reduce((sum, [, rise]) => sum + rise, 0);
-        const others = rises.length - 1;
-        const [text] = texts((name) => name === counter ? total : 0);
-        const parts = [
-          nodeName(first[0]),
-          others === 0 ? "" : \` and \${others} more \${others === 1 ? "node" : "nodes"}\`,
-          \` in the last minute: \${text}\`
-        ];
-        const symptom = SYMPTOMS[counter];
-        return [{ isSevere: false, parts, ...symptom && { symptom } }];
-      });
-    }
-    function texts(count) {
-      return TROUBLES.flatMap(([counter, one, several]) => {
-        const number = count(counter);
-        if (number <= 0) return [];
-        return [\`\${rounded(number)} \${number === 1 ? one : several}\`];
-      });
-    }
-    return { lost, slow, recent, counted, texts };
-  }
-
-  // devts/inspect/page/outages.ts
-  var FAILOVER = 9e4;
-  var NOTICE = 5e3;
-  var NAMED = 3;
-  function pageOutages(elements) {
-    const { find, make, counted, named, nodeName, time } = elements;
-    const shown = /* @__PURE__ */ new Map();
-    let shownKinds = "";
-    function newItem() {
-      const [head, summary] = [make("div", ""), make("summary", "")];
-      const list = make("ul", "problems");
-      const folded = make("details", "", summary, list);
-      return { item: make("li", "", head, folded), head, folded, summary, list };
-    }
-    function listed(ids) {
-      const all = ids.slice(0, NAMED).map(nodeName);
-      if (ids.length > NAMED) all.push(\`\${ids.length - NAMED} more\`);
-      return all.flatMap(
-        (one, at) => at === 0 ? [one] : [at === all.length - 1 ? " and " : ", ", one]
-      );
-    }
-    function database({ nodes, known = [] }) {
-      const down = nodes.flatMap(
-        ({ id, view }) => view?.isDatabaseDown ? [{ id, ...view }] : []
-      );
-      if (down.length === 0) return null;
-      const isPartial = nodes.some(
-        ({ view }) => view && !view.isDatabaseDown && ["web", "worker"].includes(view.profile.role)
-      );
-      const longest = Math.max(...down.map(({ outageTime }) => outageTime));
-      const cause = down.find((one) => one.databaseError)?.databaseError;
-      const failedBefore = known.filter(
-        ({ goneFor }) => (goneFor ?? 0) > longest + NOTICE
-      );
-      return {
-        kind: "database",
-        isSevere: true,
-        title: [
-          ...isPartial || down.length === 1 ? [...listed(down.map(({ id }) => id)), " cannot use the database"] : ["No server can use the database"],
-          longest > 0 ? \`, for \${time(longest)} now\` : ""
-        ],
-        details: named(cause ?? "The last warnings have the cause."),
-        // Handlers fail, too, if they call objects or use the database themselves.
-        explains: ({ symptom, node }) => symptom !== void 0 && !failedBefore.some(({ id }) => id === node)
-      };
-    }
-    function workers({ nodes, known = [] }) {
-      const roles = new Map(known.map(({ id, role }) => [id, role]));
-      const gone = goneIn(nodes);
-      const present = nodes.filter(({ id }) => !gone.includes(id));
-      const isDown = present.some(({ id }) => roles.get(id) === "web") && present.every(
-        ({ id, view }) => roles.get(id) === "web" || roles.get(id) === "server" && view?.objects.every((one) => !one.owned)
-      );
-      if (!isDown) return null;
-      const [last] = known.flatMap(
-        ({ id, role, goneFor }) => role === "worker" && goneFor !== null ? [{ id, goneFor }] : []
-      ).sort((a, b) => a.goneFor - b.goneFor);
-      const how = last && gone.includes(last.id) ? "failed" : "left";
-      return {
-        kind: "workers",
-        isSevere: true,
-        title: ["No worker is running"],
-        details: [
-          ...last ? [
-            "The last one, ",
-            nodeName(last.id),
-            \`, \${how} \${time(last.goneFor)} ago. \`
-          ] : [],
-          "Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly."
-        ],
-        explains: ({ symptom, node }) => symptom === "link" ? gone.some((id) => id === node && roles.get(id) !== "web") : symptom !== void 0
-      };
-    }
-    function goneIn(nodes) {
-      const answering = nodes.flatMap(({ view }) => view ?? []);
-      return nodes.filter(
-        ({ id, member, view }) => view === null && (member === "failed" || member === "suspect" || answering.length > 0 && answering.every(({ lost }) => lost.some((one) => one.id === id)))
-      ).map(({ id }) => id);
-    }
-    function failures({ nodes, known = [] }, gone, problems) {
-      if (gone.length === 0) return null;
-      const ages = gone.map((id) => known.find((one) => one.id === id)?.goneFor);
-      const age = Math.min(...ages.map((one) => one ?? 0));
-      const hasFailed = nodes.every(
-        ({ id, member }) => member === "failed" || !gone.includes(id)
-      );
-      const has = (wanted) => problems.some(({ symptom }) => symptom === wanted);
-      const isRecent = age < FAILOVER;
-      const isBlocking = has("unavailable") && (isRecent || has("replicas"));
-      const why = nodes.flatMap(({ view }) => view?.lost ?? []).find(({ id }) => gone.includes(id))?.why;
-      const verb = hasFailed ? \` failed\${age > 0 ? \` \${time(age)} ago\` : ""}\` : \` \${gone.length === 1 ? "does" : "do"} not answer\`;
-      const result = isBlocking ? "Calls wait." : hasFailed && !has("unavailable") ? "The other nodes continue." : "";
-      return {
-        kind: "nodes",
-        isSevere: isBlocking || !hasFailed,
-        isOver: hasFailed && !isRecent && !has("replicas"),
-        title: [...listed(gone), verb],
-        details: [
-          ...why ? named(\`\${why.replace("cannot be dialled: ", "")}. \`) : [],
-          result
-        ],
-        explains: ({ symptom, node = "" }) => symptom === "link" ? gone.includes(node) : symptom === "replicas" || symptom === "loss" && isRecent || symptom !== void 0 && isBlocking
-      };
-    }
-    function show(outage, results) {
-      const parts = shown.get(outage.kind) ?? newItem();
-      shown.set(outage.kind, parts);
-      parts.item.className = outage.isSevere ? "severe" : "";
-      parts.head.replaceChildren(
-        make("h2", "", ...outage.title),
-        make("p", "", ...outage.details)
-      );
-      parts.folded.hidden = results.length === 0;
-      parts.summary.textContent = counted(results.length, "consequence");
-      parts.list.replaceChildren(...problemItems(elements, results));
-      return parts.item;
-    }
-    return (cluster, problems) => {
-      const cause = database(cluster) ?? workers(cluster);
-      const gone = goneIn(cluster.nodes).filter(
-        (node) => !cause?.explains({ isSevere: true, parts: [], symptom: "link", node })
-      );
-      const failed = failures(
-        cluster,
-        gone,
-        problems.filter((one) => !cause?.explains(one))
-      );
-      let others = problems;
-      const outages = [];
-      const items = [];
-      for (const outage of [cause, failed].filter((one) => one !== null)) {
-        const results = others.filter(outage.explains);
-        others = others.filter((problem) => !results.includes(problem));
-        if (outage.isOver) {
-          const parts = [...outage.title, ": ", ...outage.details];
-          others = [...others, { isSevere: false, parts }];
-        } else {
-          outages.push(outage);
-          items.push(show(outage, results));
-        }
-      }
-      const kinds = outages.map(({ kind }) => kind).join();
-      if (kinds !== shownKinds) find("outages").replaceChildren(...items);
-      shownKinds = kinds;
-      find("outages").hidden = outages.length === 0;
-      return { others, outages: outages.length };
-    };
-  }
-
-  // devts/inspect/page/queues.ts
-  function pageQueues({ find, make, counted, time }, features) {
-    let shown = "";
-    function showQueues(queues) {
-      const readyOf = ({ counts, stats }) => Math.max(0, (counts?.["waiting"] ?? 0) - (stats?.delayed ?? 0));
-      features.table("queues", queues, {
-        queue: ({ name, counts, stats, outbox }) => features.title(
-          name,
-          stats?.paused ? "paused" : noteOf(!outbox?.isOrphaned, counts)
-        ),
-        ready: (one) => one.counts && readyOf(one),
-        oldest: (one) => one.stats && readyOf(one) > 0 ? time(one.stats.oldestWait) : null,
-        delayed: ({ stats }) => stats?.delayed,
-        running: ({ counts }) => counts && (counts["running"] ?? 0),
-        failed: ({ counts }) => counts && (counts["failed"] ?? 0),
-        "jobs/s": ({ name, counts }) => counts && features.rate(\`queue \${name}\`, counts["ended"] ?? 0),
-        ...queues.some(({ outbox }) => outbox) && { outbox: ({ outbox }) => outbox?.count ?? 0 }
-      });
-    }
-    function showFailed(queues, canRetry) {
-      const jobs = queues.flatMap(
-        ({ name, failed }) => failed.map((job) => ({ ...job, name }))
-      );
-      features.table("failed", jobs, {
-        queue: ({ name }) => make("b", "name", name),
-        "failed job": ({ id }) => make("span", "", id),
-        error: ({ error }) => features.error(error),
-        "": ({ name, id }) => Object.assign(retryButton(name, id), { hidden: !canRetry })
-      });
-    }
-    function retryButton(queue, id) {
-      const route = () => \`retry/\${encodeURIComponent(queue)}/\${encodeURIComponent(id)}\`;
-      return features.retryButton("Retry", route, (button) => {
-        button.textContent = "Retried";
-        shown = "";
-      });
-    }
-    function problemsOf({ name, counts, failed, outbox }) {
-      if (outbox?.isOrphaned) return [];
-      const queue = ["The queue ", make("b", "name", name)];
-      if (counts === null) return [features.noAnswer("queue", name)];
-      const { failed: count = 0 } = counts;
-      if (count === 0) return [];
-      const more = count > failed.length ? \`; \${failed.length} are below, and "devts jobs list \${name} failed" has all\` : "";
-      const text = \` has \${counted(count, "failed job")}\${more}\`;
-      return [{ isSevere: false, parts: [...queue, text] }];
-    }
-    return ({ queues = [], canRetry = false }) => {
-      find("queues-section").hidden = queues.length === 0;
-      showQueues(queues);
-      const failed = JSON.stringify(
-        queues.map(({ name, failed: failed2 }) => [name, failed2])
-      );
-      if (failed !== shown) showFailed(queues, canRetry);
-      shown = failed;
-      const inOutbox = queues.flatMap(
-        (one) => outboxProblems(one.outbox?.problem)
-      );
-      return [...inOutbox, ...queues.flatMap(problemsOf)];
-    };
-  }
-
-  // devts/inspect/page/rows.ts
-  function pageRows({ find, make, named, table }, read) {
-    let offered = "";
-    let last = 0;
-    async function show(name, key, before = [], after = "") {
-      const own = ++last;
-      const [note, more] = [find("rows-note"), find("rows-more")];
-      more.hidden = true;
-      note.className = "empty";
-      note.textContent = "Loading\\u2026";
-      if (after === "") find("rows").replaceChildren();
-      try {
-        const page = await read(\`\${new URLSearchParams({ name, key, after })}\`);
-        if (own !== last) return;
-        const { alarm, next } = page;
-        const rows = [...before, ...page.rows];
-        const cells = rows.map(([row, value]) => [make("span", "", row), make("code", "", value)]);
-        table("rows", ["row", "value"], cells, "This object has no rows.");
-        note.textContent = alarm === null ? "" : \`Alarm: \${new Date(alarm).toLocaleString()}\`;
-        more.hidden = next === null;
-        more.onclick = () => show(name, key, rows, next ?? "");
-      } catch (error) {
-        if (own !== last) return;
-        note.className = "bad";
-        note.replaceChildren(
-          ...named(error instanceof Error ? error.message : String(error))
-        );
-      }
-    }
-    find("rows-form").onsubmit = (event) => {
-      event.preventDefault();
-      show(find("rows-name").value ?? "", find("rows-key").value ?? "");
-    };
-    return {
-      offer(names, canRead) {
-        find("rows-form").hidden = !canRead;
-        find("rows-hint").hidden = canRead;
-        if (JSON.stringify(names) === offered) return;
-        offered = JSON.stringify(names);
-        find("rows-name").replaceChildren(...names.map((name) => {
-          const option = make("option", "", name);
-          option.value = name;
-          return option;
-        }));
-      },
-      open(name, key) {
-        find("rows-name").value = name;
-        find("rows-key").value = key;
-        show(name, key);
-      }
-    };
-  }
-
-  // devts/inspect/page/time_scale.ts
-  var MIN_FOLD = 1e4;
-  var FOLD_FACTOR = 4;
-  var FOLD_WIDTH = 0.14;
-  var ALL_FOLDS = 0.6;
-  var BRIEF = 100;
-  function timeScale(events) {
-    const times = [...new Set(events)].sort((a, b) => a - b);
-    const lengths = times.slice(1).map((time, at) => time - (times[at] ?? 0));
-    let [unfolded, limit] = [0, Infinity];
-    for (const length of lengths.toSorted((a, b) => a - b)) {
-      if (length >= MIN_FOLD && length > FOLD_FACTOR * unfolded) {
-        limit = length;
-        break;
-      }
-      unfolded += length;
-    }
-    const folds = lengths.filter((length) => length >= limit).length;
-    const rest = 1 - Math.min(ALL_FOLDS, folds * FOLD_WIDTH);
-    const folded = folds > 0 ? 1 - rest * Math.min(1, unfolded / BRIEF) : 0;
-    const places = /* @__PURE__ */ new Map();
-    let left = 0;
-    const stretches = lengths.map((length, at) => {
-      const [from = 0, isFolded] = [times[at], length >= limit];
-      const width = isFolded ? folded / folds : (1 - folded) * length / unfolded;
-      const stretch = { from, length, left, width, isFolded };
-      places.set(from + length, left += width);
-      return stretch;
-    });
-    return { stretches, placeOf: (time) => places.get(time) ?? 0 };
-  }
-  function duration(ms) {
-    if (ms < 1e3) return \`\${Math.max(0, Math.round(ms))} ms\`;
-    if (ms < 59950) return \`\${Number((ms / 1e3).toFixed(1))} s\`;
-    const [large, small, unit, ratio] = ms < 3599500 ? ["min", "s", 1e3, 60] : ms < 8637e4 ? ["h", "min", 6e4, 60] : ["d", "h", 36e5, 24];
-    const count = Math.round(ms / unit);
-    const rest = count % ratio > 0 ? \` \${count % ratio} \${small}\` : "";
-    return \`\${Math.floor(count / ratio)} \${large}\${rest}\`;
-  }
-
-  // devts/inspect/page/timeline.ts
-  var MIN_LABELLED = 0.07;
-  function timelineOf({ make, named }, run, open) {
-    const endOf = ({ ended }) => ended ?? run.ended ?? run.now;
-    const { stretches, placeOf } = timeScale([
-      run.started,
-      ...run.steps.flatMap((step) => [step.started, endOf(step)])
-    ]);
-    const folds = stretches.filter(({ isFolded }) => isFolded);
-    function placed(className, { left, width }, text = "") {
-      const element = make("i", className, text);
-      element.style.left = \`\${100 * left}%\`;
-      element.style.width = \`\${100 * width}%\`;
-      return element;
-    }
-    function labels() {
-      const parts = [];
-      for (const next of stretches) {
-        const last = parts.at(-1);
-        if (!last || last.isFolded || next.isFolded) parts.push(next);
-        else {
-          const length = last.length + next.length;
-          parts.splice(-1, 1, {
-            ...last,
-            length,
-            width: last.width + next.width
-          });
-        }
-      }
-      return parts.map((part) => {
-        const text = duration(part.length);
-        const label = placed(
-          part.isFolded ? "fold" : "span",
-          part,
-          part.width < MIN_LABELLED ? "" : text
-        );
-        label.title = part.isFolded ? \`\${text}, not to scale\` : text;
-        return label;
-      });
-    }
-    function lineOf(step) {
-      const { name, kind, state, started, error } = step;
-      const left = placeOf(started);
-      const width = placeOf(endOf(step)) - left;
-      const isRetried = kind === "do" && state === "waiting";
-      const look = state === "done" && kind !== "do" ? "waited" : state;
-      const bar = placed(\`bar is-\${isRetried ? "retried" : look}\`, {
-        left,
-        width
-      });
-      bar.title = \`Began \${new Date(started).toLocaleString()}\`;
-      const title = make("span", "step", make("b", "", name));
-      if (kind !== "do") title.append(" ", make("small", "", kind));
-      title.title = name;
-      const note = make(
-        "span",
-        state === "failed" ? "bad" : "",
-        ...linkOf(step),
-        ...named(noteOf2(step))
-      );
-      note.title = error?.stack ?? error?.message ?? "";
-      const bands = folds.map((fold) => placed("fold", fold));
-      return make("div", "", title, make("span", "track", ...bands, bar), note);
-    }
-    function linkOf({ child }) {
-      if (!child) return [];
-      const { kind, name, id, method } = child;
-      if (kind === "job") return [\`job of \${name}: \`];
-      if (kind === "method") return [\`\${method}() of \${name} / \${id}: \`];
-      const button = make("button", "key", \`run of \${name}\`);
-      button.title = id;
-      button.onclick = () => open(name, id);
-      return [button, ": "];
-    }
-    function noteOf2(step) {
-      const { kind, state, attempts, due, error, isTimedOut } = step;
-      const time = duration(endOf(step) - step.started);
-      const left = due === null ? "" : due >= run.now ? \`in \${duration(due - run.now)}\` : \`\${duration(run.now - due)} ago\`;
-      if (state === "cancelled") return \`cancelled after \${time}\`;
-      if (kind === "patched") return "took the new branch";
-      if (kind === "sleep") return left ? \`ends \${left}\` : time;
-      if (kind === "waitFor") {
-        if (state === "waiting") {
-          return left ? \`times out \${left}\` : \`waits for \${time}\`;
-        }
-        return \`\${isTimedOut ? "timed out" : "received"} after \${time}\`;
-      }
-      if (kind === "call" && state === "waiting") {
-        return left ? \`times out \${left}\` : \`waits for \${time}\`;
-      }
-      const why = error ? \`: \${error.message}\` : "";
-      const tries = attempts > 1 ? \`\${attempts} attempts\` : "";
-      if (state === "failed") return \`failed\${tries && \` after \${tries}\`}\${why}\`;
-      if (state === "done") return tries ? \`\${time}, \${tries}\` : time;
-      if (state === "running") {
-        return \`\${tries ? \`attempt \${attempts}, \` : ""}runs for \${time}\`;
-      }
-      return left ? \`attempt \${attempts + 1} \${left}\${why}\` : "interrupted";
-    }
-    if (run.steps.length === 0) return [make("p", "empty", "No step has begun.")];
-    const axis = make("span", "track", ...labels());
-    return [
-      make("div", "axis", make("span", ""), axis, make("span", "")),
-      ...run.steps.map(lineOf)
-    ];
-  }
-
-  // devts/inspect/page/runs.ts
-  function pageRuns(elements, features, ask) {
-    const { find, make, table, counted, named } = elements;
-    const last = { runs: 0, run: 0 };
-    let live = null;
-    let canRetry = false;
-    async function read(route, query) {
-      const own = ++last[route];
-      try {
-        const text = await ask(\`\${route}?\${new URLSearchParams(query)}\`);
-        return own === last[route] ? JSON.parse(text) : null;
-      } catch (error) {
-        const text = error instanceof Error ? error.message : String(error);
-        if (own === last[route]) {
-          find(route).replaceChildren(make("p", "bad", ...named(text)));
-          if (route === "run") find("timeline").replaceChildren();
-        }
-        return null;
-      }
-    }
-    function rowOf(workflow, run) {
-      const button = make("button", "key", run.id);
-      button.onclick = () => open(workflow, run.id);
-      const started = make("span", "", new Date(run.started).toLocaleString());
-      return [
-        button,
-        started,
-        make("span", "brief", ...named(run.error?.message ?? ""))
-      ];
-    }
-    async function list(workflow, state) {
-      find("runs").replaceChildren(make("p", "empty", "Loading\\u2026"));
-      const found = await read("runs", { workflow, state });
-      if (!found) return;
-      const runs = found.runs.sort((a, b) => b.started - a.started);
-      const heads = [\`\${state} run of \${workflow}\`, "started", ""];
-      const rows = runs.map((run) => rowOf(workflow, run));
-      table("runs", heads, rows, \`No run of \${workflow} is \${state}.\`);
-      if (found.hasMore) {
-        const text = \`"devts workflows list \${workflow} \${state} --count N" has more.\`;
-        find("runs").append(make("p", "empty", text));
-      }
-      if (runs[0]) await open(workflow, runs[0].id);
-    }
-    function retryButton(workflow, id) {
-      return features.retryButton(
-        "Retry",
-        () => \`retry-run?\${new URLSearchParams({ workflow, id })}\`,
-        () => open(workflow, id)
-      );
-    }
-    function parentLine({ workflow, id, step }) {
-      const button = make("button", "key", \`\${workflow} / \${id}\`);
-      button.onclick = () => open(workflow, id);
-      return make("p", "", \`Awaited by the step "\${step}" of \`, button);
-    }
-    async function open(workflow, id) {
-      live = null;
-      const run = await read("run", { workflow, id });
-      if (!run) return;
-      const { state, started, ended, error, omitted, progress } = run;
-      if (ended === null && omitted === 0) live = [workflow, id];
-      const time = \`\${ended === null ? "for" : "after"} \${duration((ended ?? run.now) - started)}\`;
-      const isStuck = state === "failed" || state === "blocked";
-      const title = make(
-        "h3",
-        "",
-        make("span", "name", \`\${workflow} / \${id}\`),
-        make("span", \`state is-\${state}\`, state),
-        make(
-          "small",
-          "",
-          \`started \${new Date(started).toLocaleString()}, \${ended === null ? "open" : "ended"} \${time}\`
-        ),
-        ...isStuck && canRetry ? [retryButton(workflow, id)] : []
-      );
-      const more = \`\${counted(omitted, "more step")}: "devts workflows show" has them.\`;
-      find("run").replaceChildren(
-        title,
-        ...run.parent ? [parentLine(run.parent)] : [],
-        ...progress ? [make("p", "", \`Progress: \${progress}\`)] : [],
-        ...error ? [make("p", "bad", ...named(error.message))] : [],
-        ...omitted > 0 ? [make("p", "empty", more)] : []
-      );
-      find("timeline").replaceChildren(...timelineOf(elements, run, open));
-    }
-    return {
-      list,
-      open,
-      refresh(mayRetry) {
-        canRetry = mayRetry;
-        if (live) open(...live);
-      }
-    };
-  }
-
-  // devts/inspect/page/servers.ts
-  function serversOf(cluster, nameOf) {
-    const { compare } = new Intl.Collator("en", { numeric: true });
-    const nodes = cluster.nodes.map(({ view, ...node }) => ({
-      ...node,
-      view: view && { ...view, lost: view.lost.filter(({ id }) => !isCommand(id)) }
-    }));
-    const kept = nodes.filter(
-      ({ id, view }) => !isCommand(id) || id === cluster.self && nodes.some(
-        (other) => other.member === "alive" && view?.lost.some((lost) => lost.id === other.id)
-      )
-    ).sort((a, b) => compare(nameOf(a.id), nameOf(b.id)));
-    const places = nodes.map((node) => kept.indexOf(node));
-    const links = cluster.links.flatMap(([from, to, ...rest]) => {
-      const [a = -1, b = -1] = [places[from], places[to]];
-      return a < 0 || b < 0 ? [] : [[a, b, ...rest]];
-    });
-    return { ...cluster, nodes: kept, links };
-  }
-
-  // devts/inspect/page/tables.ts
-  function pageTables({ find, make, named, nodeName, rounded, table, time }, history) {
-    const differing = /* @__PURE__ */ new Map();
-    function eventsIn({ nodes }) {
-      const events = /* @__PURE__ */ new Map();
-      for (const { id, view } of nodes) {
-        for (const { name, sent, handlers, similar } of view?.events ?? []) {
-          const sum = events.get(name) ?? { sent: 0, rate: 0, handlers: 0, from: [], similar };
-          sum.sent += sent;
-          sum.handlers = Math.max(sum.handlers, handlers);
-          if (view) sum.rate += history.eventRate(id, view, name, sent);
-          sum.from.push(id);
-          events.set(name, sum);
-        }
-      }
-      return events;
-    }
-    function showEvents(cluster) {
-      const sorted = [...eventsIn(cluster)].sort(
-        ([, a], [, b]) => Number(a.handlers > 0) - Number(b.handlers > 0) || b.rate - a.rate || b.sent - a.sent
-      );
-      find("events-section").hidden = sorted.length === 0;
-      table(
-        "events",
-        ["name", "events/s", "total", "handled by"],
-        sorted.slice(0, 100).map(([name, { sent, rate, handlers }]) => [
-          make("b", "name", name),
-          rounded(rate),
-          rounded(sent),
-          handlers === 0 ? make("span", "bad", "no node") : make("span", "", handlers === 1 ? "1 node" : \`\${handlers} nodes\`)
-        ]),
-        ""
-      );
-      return sorted.filter(([, { handlers }]) => handlers === 0).slice(0, 10).map(([name, { sent, from, similar }]) => ({
-        isSevere: false,
-        parts: [
-          "No node handles the event ",
-          make("b", "name", name),
-          \`, which was sent \${rounded(sent)} times by \`,
-          nodeName(from[0] ?? ""),
-          ...similar === "" ? [". Is the name misspelled?"] : [". Is it a misspelling of ", make("b", "name", similar), "?"]
-        ]
-      }));
-    }
-    function showStates({ nodes }) {
-      const states = /* @__PURE__ */ new Map();
-      for (const { view } of nodes) {
-        for (const { name, hash, isStale } of view?.states ?? []) {
-          const state = states.get(name) ?? { hashes: [], stale: 0 };
-          state.hashes.push(hash);
-          if (isStale) state.stale++;
-          states.set(name, state);
-        }
-      }
-      const problems = [];
-      const rows = [...states].map(([name, { hashes, stale }]) => {
-        const versions = new Set(hashes).size;
-        const lasting = versions === 1 ? 0 : (differing.get(name) ?? 0) + 1;
-        differing.set(name, lasting);
-        const isProblem = lasting > 3;
-        if (isProblem) {
-          const parts = [
-            "The replicated state ",
-            make("b", "name", name),
-            \` has \${versions} different versions\`
-          ];
-          problems.push({ isSevere: false, parts });
-        }
-        const condition = versions === 1 ? make("span", "good", "in sync") : isProblem ? make("span", "bad", \`\${versions} versions\`) : make("span", "", "syncing");
-        const fetching = stale === 0 ? "" : \`\${stale} fetching\`;
-        return [
-          make("b", "name", name),
-          String(hashes.length),
-          condition,
-          fetching
-        ];
-      });
-      find("states-section").hidden = rows.length === 0;
-      table("states", ["name", "nodes", "entries", ""], rows, "");
-      return problems;
-    }
-    function showWarnings({ nodes }) {
-      const lines = /* @__PURE__ */ new Map();
-      for (const { id, view } of nodes) {
-        for (const warning of view?.warnings ?? []) {
-          const key = warning.message.replace(/:\\d+/g, ":");
-          const known = lines.get(key);
-          const newest2 = known !== void 0 && known.age < warning.age ? known : { ...warning, id };
-          lines.set(key, {
-            ...newest2,
-            ids: /* @__PURE__ */ new Set([...known?.ids ?? [], id]),
-            count: (known?.count ?? 0) + 1
-          });
-        }
-      }
-      const newest = [...lines.values()].sort((a, b) => a.age - b.age);
-      find("warnings-section").hidden = newest.length === 0;
-      table(
-        "warnings",
-        ["ago", "node", "message"],
-        newest.slice(0, 50).map(({ id, ids, level, message, age, count }) => [
-          time(age),
-          make(
-            "span",
-            "",
-            nodeName(id),
-            make("small", "", ids.size > 1 ? \` and \${ids.size - 1} more\` : "")
-          ),
-          make(
-            "span",
-            level === "error" ? "bad" : "",
-            ...named(message),
-            make("small", "", count > 1 ? \` \${count}\\xA0times\` : "")
-          )
-        ]),
-        ""
-      );
-    }
-    return { showEvents, showStates, showWarnings };
-  }
-
-  // devts/inspect/page/topics.ts
-  function pageTopics({ find, make, counted, size, time }, features) {
-    const LATE = 6e5;
-    let shown = "";
-    function retryButton({ topic, name, failed }) {
-      return features.retryButton(
-        \`Retry \${counted(failed, "dead letter")} of \${name} (\${topic})\`,
-        () => \`retry-messages?\${new URLSearchParams({ topic, consumer: name })}\`,
-        (button) => {
-          button.textContent = "Retried";
-          shown = "";
-        }
-      );
-    }
-    function problemsOf({ name, hasServer, stats, outboxProblem }) {
-      if (hasServer && !stats) return [features.noAnswer("topic", name)];
-      const problems = outboxProblems(outboxProblem);
-      if (!stats) return problems;
-      for (const one of stats.consumers) {
-        const add = (isSevere, text) => problems.push({
-          isSevere,
-          parts: [
-            ...["The consumer ", make("b", "name", one.name)],
-            ...[" of ", make("b", "name", name), text]
-          ]
-        });
-        const share = Math.floor(100 * one.bytes / stats.maxBytes);
-        const advice = one.error ? "" : "; start or add workers, or remove it";
-        if (share >= 50) {
-          add(
-            true,
-            \` needs \${share} % of maxBytes, and publishing fails at 100 %\${advice}\`
-          );
-        } else if (one.oldestWait >= LATE) {
-          add(false, \` is \${time(one.oldestWait)} behind\${advice}\`);
-        }
-        if (one.failed > 0) {
-          const command = \`devts topics failed \${name} \${one.name}\`;
-          add(
-            false,
-            \` has \${counted(one.failed, "dead letter")}, which "\${command}" shows\`
-          );
-        }
-      }
-      return problems;
-    }
-    return ({ topics = [], canRetry = false }) => {
-      find("topics-section").hidden = topics.length === 0;
-      features.table("topics", topics, {
-        topic: ({ name, hasServer, stats }) => features.title(name, noteOf(hasServer, stats)),
-        messages: ({ stats }) => stats && stats.end - stats.start,
-        size: ({ stats }) => stats && \`\${size(stats.bytes)} of \${size(stats.maxBytes)}\`,
-        "kept for": ({ stats }) => stats && Number.isFinite(stats.maxAge) ? time(stats.maxAge) : null,
-        "messages/s": ({ name, stats }) => stats && features.rate(\`topic \${name}\`, stats.end)
-      });
-      const consumers = topics.flatMap(
-        ({ name: topic, stats }) => (stats?.consumers ?? []).map((one) => ({ ...one, topic }))
-      );
-      features.table("consumers", consumers, {
-        consumer: (one) => features.title(one.name, \`of \${one.topic}\`),
-        lag: (one) => one.lag,
-        oldest: (one) => one.lag > 0 ? time(one.oldestWait) : null,
-        retrying: (one) => one.retrying,
-        "dead letters": (one) => one.failed,
-        "last error": (one) => features.error(one.error)
-      });
-      const dead = consumers.filter(({ failed }) => canRetry && failed > 0);
-      const counts = JSON.stringify(
-        dead.map(({ topic, name, failed }) => [topic, name, failed])
-      );
-      if (counts !== shown) {
-        find("dead-letters").replaceChildren(...dead.map(retryButton));
-      }
-      shown = counts;
-      return topics.flatMap(problemsOf);
-    };
-  }
-
-  // devts/inspect/page/trends.ts
-  var GROWING_WAIT = 15e3;
-  var STUCK_WAIT = 6e4;
-  var COMPARED = 13e4;
-  var MIN_COMPARED = 1e4;
-  var DIP = 3e4;
-  var BAR = 15e3;
-  var MAX_ROWS = 8;
-  var STATES = ["growing", "stuck", "shrinking", "paused"];
-  var WORDS = {
-    queue: ["Queue ", "ready job"],
-    outbox: ["Outbox of ", "row"],
-    consumer: ["Consumer ", "message"],
-    alarms: ["Objects ", "overdue alarm"],
-    overdue: ["Workflow ", "overdue run"],
-    blocked: ["Workflow ", "blocked run"]
-  };
-  function baselineOf(past, count) {
-    const recent = past.filter(([age]) => age <= COMPARED && age >= MIN_COMPARED);
-    const earlier = recent.findLast(([age]) => age >= DIP) ?? recent[0];
-    if (earlier && earlier[1] > count) {
-      return recent.reduce((a, b) => b[1] >= a[1] ? b : a);
-    }
-    const minuteAgo = recent.findLast(
-      ([age]) => age >= STUCK_WAIT - MIN_COMPARED
-    );
-    if (minuteAgo?.[1] === count) return void 0;
-    return recent.findLast(([, size]) => size <= count / 20) ?? recent[0];
-  }
-  function pageTrends({ find, make, counted, rounded, time }) {
-    function findingOf(trend, isPaused) {
-      const { count, wait, past } = trend;
-      if (count === null) return [];
-      const [within, before] = baselineOf(past, count) ?? [0, count];
-      const change = count - before;
-      if (wait !== null && wait < (change > 0 ? GROWING_WAIT : STUCK_WAIT)) {
-        return [];
-      }
-      const state = isPaused ? "paused" : change > 0 ? "growing" : change < 0 ? "shrinking" : "stuck";
-      return [{ ...trend, count, state, change, within }];
-    }
-    function chartOf({ past, count }, minutes) {
-      const points = [...past, [0, count]];
-      const most = Math.max(...points.map(([, size]) => size));
-      const length = minutes * 6e4 / BAR;
-      const bars = Array.from({ length }, (_, at) => {
-        const end = (length - 1 - at) * BAR;
-        const point = points.findLast(
-          ([age]) => age >= end && age < end + 3 * BAR
-        );
-        const bar = make("i", point ? "" : "unknown");
-        if (!point) return bar;
-        bar.style.height = \`\${100 * point[1] / most}%\`;
-        bar.title = \`\${rounded(point[1])}, \${time(point[0])} ago\`;
-        return bar;
-      });
-      const chart = make("span", "chart", ...bars);
-      chart.setAttribute("role", "img");
-      chart.setAttribute(
-        "aria-label",
-        \`Up to \${rounded(most)} in \${minutes} minutes\`
-      );
-      return chart;
-    }
-    function rowOf(finding, minutes) {
-      const { kind, name, consumer, count, wait, state, change, within } = finding;
-      const [feature, noun] = WORDS[kind];
-      const title = [
-        feature,
-        ...consumer ? [make("b", "name", consumer), " of "] : [],
-        make("b", "name", name)
-      ];
-      const sign = change > 0 ? "+" : "\\u2212";
-      const notes = [
-        change !== 0 && \`\${sign}\${rounded(Math.abs(change))} in \${duration(Math.round(within / 5e3) * 5e3)}\`,
-        wait && \`oldest \${time(wait)}\`
-      ];
-      return make(
-        "li",
-        state,
-        make("span", "state", state),
-        make("span", "", ...title),
-        make(
-          "span",
-          "",
-          make("b", "", counted(count, noun)),
-          make("small", "", notes.filter(Boolean).join(", "))
-        ),
-        chartOf(finding, minutes)
-      );
-    }
-    return ({ trends = [], queues = [], topics = [], workflows = [], nodes }) => {
-      find("trends-section").hidden = queues.length + topics.length + workflows.length === 0 && !nodes.some(({ view }) => view?.objects.length);
-      const isPaused = ({ kind, name }) => kind === "queue" && queues.some((queue) => queue.name === name && queue.stats?.paused);
-      const found = trends.flatMap((trend) => findingOf(trend, isPaused(trend))).sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
-      const silent = new Set(
-        trends.flatMap(({ name, count }) => count === null ? name : [])
-      );
-      const notes = [
-        found.length > MAX_ROWS && \`And \${found.length - MAX_ROWS} more.\`,
-        silent.size > 0 && \`No figures from \${[...silent].slice(0, MAX_ROWS).join(", ")}\${silent.size > MAX_ROWS ? " and others" : ""}.\`
-      ].filter(Boolean).join(" ");
-      const oldest = Math.max(0, ...found.map(({ past }) => past[0]?.[0] ?? 0));
-      const minutes = Math.max(2, Math.ceil(oldest / 6e4));
-      find("trends").replaceChildren(
-        ...found.slice(0, MAX_ROWS).map((one) => rowOf(one, minutes))
-      );
-      find("trends-span").textContent = found.length > 0 ? \`last \${minutes} minutes\` : "";
-      find("trends-note").textContent = notes || (found.length === 0 ? "Nothing is stuck or growing." : "");
-      find("trends-note").className = notes ? "empty" : "fine";
-      return found.length > 0;
-    };
-  }
-
-  // devts/inspect/page/workflows.ts
-  function pageWorkflows({ find, make, counted, rounded, table, time }, features, runs) {
-    const STUCK = ["blocked", "failed", "overdue"];
-    const shown = { table: "", names: "" };
-    let hasListed = false;
-    function link(name, state, text) {
-      const button = make("button", "key", text);
-      button.onclick = () => {
-        hasListed = true;
-        runs.list(name, state);
-      };
-      return button;
-    }
-    function rowOf({ name, hasServer, health }) {
-      const counts = STUCK.map((state) => {
-        const count = health?.[state] ?? 0;
-        const text = health ? rounded(count) : "\\u2013";
-        return count > 0 ? link(name, state, text) : make("span", "", text);
-      });
-      const others = ["running", "done", "cancelled"].map((state) => link(name, state, state));
-      return [
-        features.title(name, noteOf(hasServer, health)),
-        ...counts,
-        make("span", "owners", ...others)
-      ];
-    }
-    function problemsOf({ name, hasServer, health }) {
-      if (!health) return [features.noAnswer("workflow", name)];
-      const advice = {
-        blocked: ": its code no longer matches the stored steps. Roll the deploy back, or fix it",
-        failed: "",
-        overdue: \`, for up to \${time(health.delay)}: \${hasServer ? "start servers that execute runs, or add some" : "no server has it"}\`
-      };
-      return STUCK.filter((state) => health[state] > 0).map((state) => ({
-        isSevere: state !== "failed",
-        parts: [
-          "The workflow ",
-          make("b", "name", name),
-          \` has \${counted(health[state], \`\${state} run\`)}\${advice[state]}\`
-        ],
-        ...state === "overdue" && { symptom: "delay" }
-      }));
-    }
-    find("run-form").onsubmit = (event) => {
-      event.preventDefault();
-      hasListed = true;
-      runs.open(find("run-workflow").value ?? "", find("run-id").value ?? "");
-    };
-    return ({ workflows = [], canRetry = false }) => {
-      find("workflows-section").hidden = workflows.length === 0;
-      runs.refresh(canRetry);
-      const figures = JSON.stringify(
-        workflows.map((one) => [
-          one.name,
-          one.hasServer,
-          STUCK.map((state) => one.health?.[state])
-        ])
-      );
-      if (figures !== shown.table) {
-        table(
-          "workflows",
-          ["workflow", ...STUCK, "other runs"],
-          workflows.map(rowOf),
-          ""
-        );
-      }
-      const names = workflows.map(({ name }) => name);
-      if (names.join() !== shown.names) {
-        find("run-workflow").replaceChildren(
-          ...names.map(
-            (name) => Object.assign(make("option", "", name), { value: name })
-          )
-        );
-      }
-      Object.assign(shown, { table: figures, names: names.join() });
-      for (const { name, hasServer, health } of workflows) {
-        const state = STUCK.find((state2) => hasServer && health?.[state2]);
-        if (state && !hasListed) runs.list(name, state);
-        hasListed ||= state !== void 0;
-      }
-      const inOutbox = workflows.flatMap(({ outbox }) => outboxProblems(outbox));
-      return [...inOutbox, ...workflows.flatMap(problemsOf)];
-    };
-  }
-
-  // devts/inspect/page/script.ts
-  function runPage(document2, window2) {
-    const { origin, pathname } = window2.location;
-    const base = origin + pathname.replace(/\\/?$/, "/");
-    const elements = pageElements(document2, base);
-    const { find, make, nodeName, rounded, size } = elements;
-    const history = pageHistory();
-    const elapsed = () => window2.performance.now();
-    const problems = pageProblems(elements, elapsed);
-    const tables = pageTables(elements, history);
-    const features = new PageFeatures(elements, ask, elapsed);
-    const showQueues = pageQueues(elements, features);
-    const showTopics = pageTopics(elements, features);
-    const runs = pageRuns(elements, features, ask);
-    const showWorkflows = pageWorkflows(elements, features, runs);
-    const showObjects = pageObjects(
-      elements,
-      pageRows(
-        elements,
-        async (query) => JSON.parse(await ask(\`rows?\${query}\`))
-      )
-    );
-    const showNodes = pageNodes(elements, history, problems);
-    const showOutages = pageOutages(elements);
-    const showTrends = pageTrends(elements);
-    const showLinks = pageLinks(elements, document2, window2);
-    async function ask(route, init) {
-      const response = await window2.fetch(base + route, init);
-      const text = await response.text();
-      if (response.ok) return text;
-      const isPlain = text !== "" && !text.includes("</");
-      throw new Error(isPlain ? text.trim() : \`status \${response.status}\`);
-    }
-    function show(cluster) {
-      const { nodes, links } = cluster;
-      document2.title = \`\${cluster.cluster} \\u2013 devts\`;
-      find("cluster").textContent = cluster.cluster;
-      const recent = problems.recent(cluster);
-      const perSecond = showNodes(cluster, recent);
-      const found = [
-        ...showObjects(cluster),
-        ...showQueues(cluster),
-        ...showTopics(cluster),
-        ...showWorkflows(cluster),
-        ...problems.lost(cluster),
-        ...problems.slow(cluster),
-        ...tables.showEvents(cluster),
-        ...tables.showStates(cluster),
-        ...problems.counted(recent)
-      ].sort((a, b) => Number(b.isSevere) - Number(a.isSevere));
-      tables.showWarnings(cluster);
-      showLinks(cluster);
-      const alive = nodes.filter(({ member }) => member === "alive" || member === "self").length;
-      const queued = links.reduce((sum, [, , , bytes]) => sum + bytes, 0);
-      const pairs = new Set(
-        links.map(([a, b]) => Math.min(a, b) * nodes.length + Math.max(a, b))
-      );
-      const facts = [
-        [rounded(alive), alive === 1 ? "node" : "nodes"],
-        [rounded(pairs.size), pairs.size === 1 ? "connection" : "connections"],
-        [!history.hasRates ? "\\u2026" : rounded(perSecond), "events/s"],
-        [size(queued), "in send queues"]
-      ];
-      find("facts").replaceChildren(
-        ...facts.map(
-          ([value, text]) => make("div", "", make("strong", "", value), make("span", "", text))
-        )
-      );
-      const hasBacklogs = showTrends(cluster);
-      const { others, outages } = showOutages(cluster, found);
-      const hasShownAny = hasBacklogs || outages > 0;
-      find("problems-section").hidden = hasShownAny && others.length === 0;
-      find("problems-title").textContent = hasShownAny ? "Other problems" : "Problems";
-      find("problems").replaceChildren(
-        ...others.length === 0 ? [make("li", "fine", "No problems.")] : problemItems(elements, others)
-      );
-      history.remember(cluster);
-    }
-    async function refresh() {
-      let pause = 1e3;
-      if (!document2.hidden) {
-        try {
-          const cluster = JSON.parse(await ask("cluster"));
-          if (history.hasRates) {
-            pause = Math.max(pause, cluster.nodes.length * 20);
-          }
-          elements.know(cluster.known ?? []);
-          show(serversOf(cluster, elements.nameOf));
-          const now = (/* @__PURE__ */ new Date()).toLocaleTimeString();
-          find("status").replaceChildren(
-            "seen from ",
-            nodeName(cluster.self),
-            \` at \${now}\`
-          );
-          find("status").className = "";
-        } catch (error) {
-          find("status").textContent = \`no answer: \${error}; retrying\`;
-          find("status").className = "bad";
-        }
-      }
-      window2.setTimeout(refresh, pause);
-    }
-    refresh();
-  }
-
-  // <stdin>
-  runPage(document, window);
-})();
+\`)})}),o(v,{id:"timeline",title:"Steps",note:r.omitted>0?\`"devts workflows show" has \${F(r.omitted,"more step")}\`:"",children:o(
+Fn,{run:r})}),o(He,{values:{Input:r.input,Progress:r.progress,Result:r.result}}),t?o(pe,{route:e},r.state):o(D,{})]})]})}
+function Lr({route:e,run:t}){let n=[e.name,e.id],r=t.steps.find(({kind:s,state:i})=>s==="waitFor"&&i==="waiting");return o(
+w,{children:[(t.state==="failed"||t.state==="blocked")&&o(Ue,{route:e,item:t}),t.ended===null&&o(w,{children:[o($,{action:"\\
+workflows send",args:n,suggested:[r?.name.replace(/#\\d+$/,"")??""]}),o($,{action:"workflows cancel",args:n})]}),o($,{action:"\\
+workflows remove",args:n})]})}var Ar={workflows:[Mn,Ln],queues:[Sn,Cn],topics:[$n,Tn],objects:[vn,kn]};function An({status:e,error:t,route:n}){let{cluster:r,
+outages:s,others:i}=e,u=r.canRetry===!0,[c,a]=W(null),[l,f]=W(""),[p,d]=W(0),g=JSON.stringify([n.page,n.name,n.id]),h=n.
+page==="search"?n.filter:"",m=s.length+i.length;se(()=>{document.title=[h,n.id,n.name,r.cluster,"devts"].filter(Boolean).
+join(" \\u2013 "),f(""),a(null),document.querySelector("main")?.focus({preventScroll:!0})},[g,h]),se(()=>{scrollTo(0,0)},
+[g,n.after]);function _(y){a(null),f(y),d(p+1)}return o(ut.Provider,{value:{...e,isOpen:u,changes:p,propose:a},children:[
+o("header",{children:[o("b",{children:r.cluster}),o("nav",{class:"tabs","aria-label":"Main",children:[o("a",{href:"#/","\\
+aria-current":n.page!=="nodes",children:["Application"," ",m>0&&o("span",{class:"badge is-failed",title:"Problems",children:m})]}),
+o("a",{href:"#/nodes","aria-current":n.page==="nodes",children:"Nodes"})]}),u&&o(fe,{id:"search",label:"Search a key, an\\
+ id or a label",text:h,to:y=>y?Y(y):"#/"})]}),o("main",{tabIndex:-1,children:[t&&o("p",{id:"status",class:"notice is-fai\\
+led",role:"alert",children:t}),o(bn,{}),o(Er,{route:n},g)]}),o("footer",{children:["Seen from ",o(E,{id:r.self})]}),o("p",
+{id:"result",role:"status",children:l&&o("span",{class:"notice is-done",children:l})}),c&&o(gn,{proposal:c,onEnd:_})]})}
+function Er({route:e}){let{features:t,isOpen:n}=x(),{page:r,name:s,id:i}=e;if(r==="nodes")return o(Ee,{});if(r==="search")
+return n?o(Nn,{route:e}):o(D,{});let u=Fe.find(f=>f===r);if(!u||!s)return o(xn,{});let[c,a]=Ar[u];if(i)return o(a,{route:e});
+let l=t.find(f=>f.kind===u&&f.name===s)??{kind:u,name:s,href:"",note:"no figures",figures:{},reports:[]};return o(c,{route:e,
+feature:l})}function En(e,t){let n=e.nodes.every(({member:r,view:s})=>s||r==="failed");return[...Dr(e),...n?t.flatMap(Ir):[],...t.filter(
+({reports:r})=>r.length>0).flatMap(jr)]}function Ir({kind:e,name:t,href:n,reports:r}){let s=M(r,c=>c.waiting),i=r.some(({
+owned:c,ownerless:a})=>c+a>0);if(e!=="objects"||s===0||i)return[];let u=\` has no owner, and \${F(s,"waiting call")}\`;return[
+{isSevere:!0,symptom:"unavailable",parts:[{name:t,href:n},u]}]}function jr({name:e,href:t,reports:n}){let r=[],s=Math.max(
+...n.map(a=>a.partitions)),i=(a,l,...f)=>{if(l===0)return;let p=s>1?\`, \${l} of \${s} partitions\`:"";r.push({isSevere:a!==
+"replicas",...a&&{symptom:a,transient:\`\${a} \${e}\`},parts:[{name:e,href:t},\`\${p}: \`,...f]})},u=n.reduce((a,l)=>l.ownerless>
+a.ownerless?l:a);i("unavailable",u.ownerless,"no owner answers ",{node:u.id},", so calls wait");for(let{id:a,blocked:l}of n)
+i("unavailable",l,{node:a}," does not reach a majority of the replicas, so calls wait");n.some(({isFrozen:a})=>a)&&i(void 0,
+s,"frozen by a move or an unfinished restore, so calls are refused"),i("replicas",M(n,a=>a.underReplicated),"fewer repli\\
+cas than configured");let c=M(n,a=>a.stuck);if(c>0){let a=\`: \${F(c,"published item")} \${c===1?"does":"do"} not arrive\`;r.
+push({isSevere:!0,symptom:"delay",parts:[{name:e,href:t},a]})}return r}function Dr({nodes:e}){let t=Math.max(1,...e.map(
+({view:u})=>u?.missingVoters??0)),[n,...r]=e.filter(({view:u})=>u?.missingVoters===t);if(n===void 0)return[];let i=\`\${r.
+length>0?\` and \${F(r.length,"more node")}\`:""} cannot reach \${F(t,"voter")}, so the cluster tolerates fewer failures\`;return[
+{isSevere:!1,symptom:"replicas",parts:[{node:n.id},i]}]}var Wr=9e4,Ur=5e3,Br=15e3,yt=3;function jn(e){let t=e.slice(0,yt).map(n=>({node:n}));return e.length>yt&&t.push(\`\${e.length-
+yt} more\`),t.flatMap((n,r)=>r===0?[n]:[r===t.length-1?" and ":", ",n])}function Hr({nodes:e,known:t=[]}){let n=e.flatMap(
+({id:c,view:a})=>a?.isDatabaseDown?[{id:c,...a}]:[]);if(n.length===0)return null;let r=e.some(({view:c})=>c&&!c.isDatabaseDown&&
+["web","worker"].includes(c.profile.role)),s=Math.max(...n.map(({outageTime:c})=>c)),i=n.find(c=>c.databaseError)?.databaseError,
+u=t.filter(({goneFor:c})=>(c??0)>s+Ur);return{kind:"database",isSevere:!0,title:[...r||n.length===1?[...jn(n.map(({id:c})=>c)),
+" cannot use the database"]:["No server can use the database"],s>0?\`, for \${O(s)} now\`:""],details:[i??"The last warning\\
+s have the cause."],explains:({symptom:c,node:a})=>c!==void 0&&!u.some(({id:l})=>l===a)}}function qr({nodes:e,known:t=[]}){
+let n=new Map(t.map(({id:a,role:l})=>[a,l])),r=Dn(e),s=e.filter(({id:a})=>!r.includes(a));if(!(s.some(({id:a})=>n.get(a)===
+"web")&&s.every(({id:a,view:l})=>n.get(a)==="web"||n.get(a)==="server"&&l?.objects.every(f=>!f.owned))))return null;let[
+u]=t.flatMap(({id:a,role:l,goneFor:f})=>l==="worker"&&f!==null?[{id:a,goneFor:f}]:[]).sort((a,l)=>a.goneFor-l.goneFor),c=u&&
+r.includes(u.id)?"failed":"left";return{kind:"workers",isSevere:!0,title:["No worker is running"],details:[...u?["The la\\
+st one, ",{node:u.id},\`, \${c} \${O(u.goneFor)} ago. \`]:[],"Web nodes own no keys, so calls, jobs, messages and runs wait.\\
+ Start a server without callOnly."],explains:({symptom:a,node:l})=>a==="link"?r.some(f=>f===l&&n.get(f)!=="web"):a!==void 0}}
+function Dn(e){let t=e.flatMap(({view:n})=>n??[]);return e.filter(({id:n,member:r,view:s})=>s===null&&(r==="failed"||r===
+"suspect"||t.length>0&&t.every(({lost:i})=>i.some(u=>u.id===n)))).map(({id:n})=>n)}function In(e,t){let n=e.find(r=>r.id===
+t)?.address;return e.find(r=>n&&r.address===n&&r.id!==t&&r.goneFor===null)}function Kr(e,t,n){let r=new Set(n.map(u=>In(
+t,u)?.id)),s=n.filter(u=>!In(t,u)).map(u=>({id:u,...t.find(c=>c.id===u)})).sort((u,c)=>(u.goneFor??0)-(c.goneFor??0)),i=[
+...e.flatMap(({id:u,view:c})=>c?{id:u,role:t.find(a=>a.id===u)?.role,age:c.uptime,goneFor:-1}:[]),...s.map(u=>({...u,age:u.
+joinedFor??1/0}))];return s.filter(({role:u,goneFor:c})=>{if(typeof c!="number")return!0;let a=i.find(l=>!r.has(l.id)&&l.
+age<c+Br&&(l.goneFor??0)<c&&(!u||!l.role||l.role===u));return r.add(a?.id),!a}).map(({id:u})=>u)}function zr({nodes:e,known:t=[]},n,r){
+if(n.length===0)return null;let s=Kr(e,t,n),i=s.length>0?s:n,u=i.map(m=>t.find(_=>_.id===m)?.goneFor),c=Math.min(...u.map(
+m=>m??0)),a=e.every(({id:m,member:_})=>_==="failed"||!n.includes(m)),l=m=>r.some(({symptom:_})=>_===m),f=c<Wr,p=l("unava\\
+ilable")&&(f&&s.length>0||l("replicas")),d=e.flatMap(({view:m})=>m?.lost??[]).find(({id:m})=>s.includes(m))?.why,g=a?\` f\\
+ailed\${c>0?\` \${O(c)} ago\`:""}\`:\` \${i.length===1?"does":"do"} not answer\`,h=p?"Calls wait.":a&&!l("unavailable")?"The oth\\
+er nodes continue.":"";return{kind:"nodes",isSevere:p||!a,isRepaired:!l("replicas")&&s.length===0,isOver:a&&!f&&!l("repl\\
+icas"),title:[...jn(i),g],details:[d?\`\${d.replace("cannot be dialled: ","")}. \`:"",h],explains:({symptom:m,node:_=""})=>m===
+"link"?n.includes(_):m==="replicas"||m==="loss"&&f||m!==void 0&&p}}function Wn(e,t){let n=Hr(e)??qr(e),r=Dn(e.nodes).filter(
+c=>!n?.explains({isSevere:!0,parts:[],symptom:"link",node:c})),s=zr(e,r,t.filter(c=>!n?.explains(c))),i=t,u=[];for(let c of[
+n,s].filter(a=>a!==null)){let a=i.filter(c.explains);if(i=i.filter(l=>!a.includes(l)),!c.isRepaired)if(c.isOver){let l=[
+...c.title,": ",...c.details];i=[...i,{isSevere:!1,parts:l}]}else u.push({...c,results:a})}return{outages:u,others:i}}var qe=class{#e=new Map;#t=new Map;#n=0;next(t){[this.#e,this.#t,this.#n]=[this.#t,new Map,t]}of(t,n,r=this.#n){let s=JSON.
+stringify(t),i=this.#e.get(s)??[],u=i.at(-1),a=u&&(n<u[1]||r<u[0])?[]:i.filter(f=>f===u||r-f[0]<=1e4);this.#t.set(s,[...a,
+[r,n]]);let[l]=a;return l&&r>l[0]?(n-l[1])*1e3/(r-l[0]):null}};function Un(e,t){let{compare:n}=new Intl.Collator("en",{numeric:!0}),r=e.nodes.map(({view:c,...a})=>({...a,view:c&&{...c,
+lost:c.lost.filter(({id:l})=>!ae(l))}})),s=r.filter(({id:c,view:a})=>!ae(c)||c===e.self&&r.some(l=>l.member==="alive"&&a?.
+lost.some(f=>f.id===l.id))).sort((c,a)=>n(t(c.id),t(a.id))),i=r.map(c=>s.indexOf(c)),u=e.links.flatMap(([c,a,...l])=>{let[
+f=-1,p=-1]=[i[c],i[a]];return f<0||p<0?[]:[[f,p,...l]]});return{...e,nodes:s,links:u}}var Bn=["growing","stuck","shrinking","paused"];function Jr(e,t){let n=e.filter(([i])=>i<=13e4&&i>=1e4),r=n.findLast(([i])=>i>=
+3e4)??n[0];if(r&&r[1]>t)return n.reduce((i,u)=>u[1]>=i[1]?u:i);if(n.findLast(([i])=>i>=5e4)?.[1]!==t)return n.findLast(([
+,i])=>i<=t/20)??n[0]}function Gr(e,t){let{count:n,wait:r,past:s}=e;if(n===null)return[];let[i,u]=Jr(s,n)??[0,n],c=n-u;if(r!==
+null&&r<(c>0?15e3:6e4))return[];let a=t?"paused":c>0?"growing":c<0?"shrinking":"stuck";return[{...e,count:n,state:a,change:c,
+within:i}]}function Hn({trends:e=[],queues:t=[]}){let n=({kind:r,name:s})=>r==="queue"&&t.some(i=>i.name===s&&i.stats?.paused);
+return e.flatMap(r=>Gr(r,n(r))).sort((r,s)=>Bn.indexOf(r.state)-Bn.indexOf(s.state))}var Qr=6e5;function qn({nodes:e,queues:t=[],topics:n=[],workflows:r=[],unused:s=[]}){let i=[...t.map(({outbox:c})=>c?.problem),
+...n.map(({outboxProblem:c})=>c),...r.map(({outbox:c})=>c)],u=e.flatMap(({view:c})=>c?.oldSnapshot??[]).slice(0,1);return[
+...i.flatMap(c=>c?[{isSevere:!0,symptom:"delay",parts:[ie(c)]}]:[]),...[...s,...u].map(c=>({isSevere:!1,parts:[ie(c)]})),
+...r.flatMap(Yr),...t.flatMap(Xr),...n.flatMap(Zr)]}function bt(e,t){let n=[\`The \${e} \`,{name:t,href:k(\`\${e}s\`,t)}," doe\\
+s not answer"];return[{isSevere:!0,symptom:"unavailable",transient:\`silent \${t}\`,parts:n}]}function Xr({name:e,counts:t,
+outbox:n,failed:r}){if(n?.isOrphaned)return[];if(t===null)return bt("queue",e);let s=(t.failed??0)-r.filter(({isPending:c})=>c).
+length,i=k("queues",e,"",{state:"failed"}),u=["The queue ",{name:e,href:i},\` has \${F(s,"failed job")}\`];return s>0?[{isSevere:!1,
+parts:u}]:[]}function Zr({name:e,hasServer:t,stats:n}){if(!n)return t?bt("topic",e):[];let r=[];for(let s of n.consumers){
+let i={name:s.name,href:k("topics",e,s.name)},u=(l,f)=>r.push({isSevere:l,parts:["The consumer ",i," of ",{name:e,href:k(
+"topics",e)},f]}),c=Math.floor(100*s.bytes/n.maxBytes),a=s.error?"":"; start or add workers, or remove it";c>=50?u(!0,\` \\
+needs \${c} % of maxBytes, and publishing fails at 100 %\${a}\`):s.oldestWait>=Qr&&u(!1,\` is \${O(s.oldestWait)} behind\${a}\`),
+s.failed>0&&u(!1,\` has \${F(s.failed,"dead letter")}\`)}return r}function Yr({name:e,hasServer:t,health:n}){if(!n)return bt(
+"workflow",e);let r=t?"start servers that execute runs, or add some":"no server has it",s={blocked:": its code no longer\\
+ matches the stored steps. Roll the deploy back, or fix it",failed:"",overdue:\`, for up to \${O(n.delay)}: \${r}\`};return[
+"blocked","failed","overdue"].filter(i=>n[i]>0).map(i=>({isSevere:i!=="failed",parts:["The workflow ",{name:e,href:k("wo\\
+rkflows",e,"",{state:i})},\` has \${F(n[i],\`\${i} run\`)}\${s[i]}\`],...i==="overdue"&&{symptom:"delay"},...i==="failed"&&{transient:\`\\
+failed \${e}\`}}))}var eo=5e3,Ke=class{#e=new qe;#t=new Ve;#n=[];#r=null;add(t,n){let r=this.#e;r.next(n);let s=un(t.known??[]),i=Un(t,m=>s.
+get(m)??he(m)),u=_n(i,r),c=nn(i,r),a=this.#n=on(i,this.#n),l=this.#t.add(i,n),f=i.nodes.map(({id:m,view:_})=>{let y=b=>_&&
+r.of([b,m],_.counters[b]??0,_.uptime);return{sent:y("sent"),received:y("received")}}),p=[...En(i,u),...qn(i),...Yt(i),...en(
+i),...rn(c),...sn(a),...tn(l)].sort((m,_)=>Number(_.isSevere)-Number(m.isSevere)),{outages:d,others:g}=Wn(i,p),h=Hn(i);return{
+outages:d,others:this.#o(g,n),cluster:i,names:s,features:u,backlogs:h,events:c,states:a,troubles:l,traffic:f}}#o(t,n){let r=this.#r,
+s=this.#r=new Map;return t.filter(({transient:i})=>{if(i===void 0)return!0;let u=r?r.get(i)??n:-1/0;return s.set(i,u),n-
+u>=eo})}};var to=document.body.appendChild(document.createElement("div")),no=new Ke,ze=null,Je="";function wt(){Et(ze?o(An,{status:ze,
+error:Je,route:Zt(location.hash)}):o("main",{id:"status",children:Je||"Connecting\\u2026"}),to)}async function Kn(){let e=1e3;
+if(!document.hidden)try{let t=JSON.parse(await de("cluster"));ze&&(e=Math.max(e,t.nodes.length*20)),[ze,Je]=[no.add(t,performance.
+now()),""]}catch(t){Je=\`The server does not answer: \${ge(t)}; retrying\`}setTimeout(Kn,e),wt()}addEventListener("hashchan\\
+ge",wt);addEventListener("keydown",e=>{let t=document.getElementById("search");e.key!=="/"||!t||e.target instanceof HTMLInputElement||
+(e.preventDefault(),t.focus())});wt();Kn();})();
 `;

@@ -22,7 +22,12 @@ export interface QueueSummary {
     readonly oldestWait: number;
   };
   /** The newest failed jobs. */
-  readonly failed: readonly { readonly id: string; readonly error: string }[];
+  readonly failed: readonly {
+    readonly id: string;
+    readonly error: string;
+    /** Is set while its run may still handle the failure. */
+    readonly isPending?: true;
+  }[];
 }
 
 /** Asks the owner of a queue for its state. */
@@ -40,7 +45,11 @@ export async function summarize(queue: AnyQueue): Promise<QueueSummary> {
     const jobs = queue.list("failed", { newestFirst: true, limit });
     for await (const { id, error, handling } of jobs) {
       if (handling === "handled") continue;
-      failed.push({ id, error: error.slice(0, MAX_ERROR) });
+      failed.push({
+        id,
+        error: error.slice(0, MAX_ERROR),
+        ...handling && { isPending: true },
+      });
       if (failed.length === MAX_FAILED) break;
     }
   }

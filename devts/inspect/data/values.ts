@@ -1,0 +1,111 @@
+/** Turns the data of users into text for the dashboard: redacted, and cut if it is long. */
+import { withoutBuffers } from "@devts/node/internal";
+
+/** Maximum length of a value in a list, and on the page of its item, in characters. */
+export const BRIEF = 2_000;
+export const FULL = 20_000;
+/** Stands for a value that could not be redacted. */
+const HIDDEN = "(hidden)";
+
+/** The origin of a value that {@linkcode Redact} gets. */
+export interface RedactContext {
+  /** The name of its feature, as in `node.use`. It is empty for a line of the log. */
+  readonly feature: string;
+}
+
+/**
+ * Returns what the dashboard shows in place of a value. Like a replacer of `JSON.stringify`, it is called for a whole
+ * value, and then for each property of what it has returned. If it throws, the whole value is hidden.
+ *
+ * @param name The name of a property, a row or a label. For other whole values, it is `"data"`, `"input"`, `"result"`,
+ * `"progress"` or `"error"`.
+ * @param value A copy of the value, as `JSON.parse` would return it.
+ */
+export type Redact = (
+  name: string,
+  value: unknown,
+  context: RedactContext,
+) => unknown;
+
+/** The names and values of labels. */
+export type ShownLabels = readonly (readonly [name: string, value: string])[];
+
+/** Shows the values of one feature. */
+export class Values {
+  readonly #redact: Redact | undefined;
+  readonly #context: RedactContext;
+
+  constructor(feature: string, redact: Redact | undefined) {
+    this.#redact = redact;
+    this.#context = { feature };
+  }
+
+  /** Returns a value as JSON of about `max` characters at most, or an empty string for `undefined`. */
+  of(name: string, value: unknown, max = BRIEF): string {
+    return this.ofJson(
+      name,
+      JSON.stringify(withoutBuffers(value), jsonValue) ?? "",
+      max,
+    );
+  }
+
+  /** Does the same for JSON. If a server has already cut that, it cannot be redacted, and is hidden instead. */
+  ofJson(name: string, json: string, max = BRIEF): string {
+    return cut(this.#redacted(name, json), max);
+  }
+
+  /** Returns the text of an error or a label, without quotes. */
+  text(name: string, value: unknown): string {
+    if (value === "") return "";
+    const json = this.#redacted(name, JSON.stringify(value) ?? "");
+    return json.startsWith('"') ? String(JSON.parse(json)) : json;
+  }
+
+  labels(labels: object = {}): ShownLabels {
+    return Object.entries(labels).map((
+      [name, value],
+    ) => [name, this.text(name, value)]);
+  }
+
+  #redacted(name: string, json: string): string {
+    const redact = this.#redact;
+    if (!redact || json === "") return json;
+    const named = (name: string, value: unknown): unknown =>
+      inside(redact(name, value, this.#context));
+    const inside = (value: unknown): unknown => {
+      if (Array.isArray(value)) {
+        // A Map has become an array of pairs.
+        return value.map((item: unknown) =>
+          isPair(item) ? [item[0], named(...item)] : inside(item)
+        );
+      }
+      if (typeof value !== "object" || value === null) return value;
+      return Object.fromEntries(
+        Object.entries(value).map(([name, part]) => [name, named(name, part)]),
+      );
+    };
+    try {
+      return JSON.stringify(named(name, JSON.parse(json))) ?? HIDDEN;
+    } catch {
+      return HIDDEN;
+    }
+  }
+}
+
+function isPair(value: unknown): value is [string, unknown] {
+  return Array.isArray(value) && value.length === 2 &&
+    typeof value[0] === "string";
+}
+
+function cut(text: string, max: number): string {
+  if (text.length <= max) return text;
+  return `${text.slice(0, max)}… (${text.length} characters)`;
+}
+
+/** Replaces the values that JSON lacks. */
+export function jsonValue(_key: string, value: unknown): unknown {
+  if (typeof value === "bigint") return String(value);
+  if (value instanceof Uint8Array) return `${value.length} bytes`;
+  if (value instanceof Map || value instanceof Set) return [...value];
+  return value;
+}

@@ -1,0 +1,357 @@
+/** The routes that read and change features, on a node that has none of them. */
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
+import { inspect, type InspectOptions } from "@devts/devts/inspect";
+import { memoryRegisters } from "@devts/node/coordination";
+import { KeyedObject, LogObject, objects } from "@devts/node/objects";
+import { memoryStorage } from "@devts/node/storage";
+import { pass, passFor } from "../../node/tests/_support.ts";
+import { virtualWorld } from "../../node/tests/_world.ts";
+import { jobs, PermanentError } from "../jobs/mod.ts";
+import { sessions } from "../sessions/mod.ts";
+import { topic } from "../topics/mod.ts";
+import { workflow } from "../workflows/mod.ts";
+import type { Page } from "./data/source.ts";
+import type { Answers } from "./feature_routes.ts";
+import { servePage } from "./server.ts";
+
+const credential = "a credential of a test";
+const HEADERS = {
+  authorization: `Basic ${btoa(`grace:${credential}`)}`,
+  "x-devts": "action",
+};
+const EMAIL = "ada@example.com";
+const PERSON = {
+  email: EMAIL,
+  more: new Map([["email", EMAIL]]),
+  city: "Oslo",
+};
+const SESSION = "0123456789abcdef0123456789abcdef";
+const ALARM = Date.UTC(2100, 0);
+/** A request for each route that shows data. */
+const READS = [
+  "ui.job?name=mails&id=o1",
+  "ui.jobs?name=mails&state=failed",
+  "ui.letters?name=sales&id=audit",
+  "ui.matches?filter=o1",
+  "ui.messages?name=sales",
+  "ui.object?name=orders&id=o1",
+  "ui.objects?name=orders&filter=size=1",
+  "ui.run?name=checkout&id=o1",
+  "ui.runs?name=checkout&state=failed",
+  "ui.stuck?name=orders",
+  "rows?name=orders&key=o1",
+];
+const PUBLIC = [
+  "cluster",
+  "run?workflow=checkout&id=o1",
+  "runs?workflow=checkout&state=failed",
+];
+
+Deno.test("the routes of features", async (test) => {
+  await using world = virtualWorld();
+  const wait = <T>(promise: Promise<T>): Promise<T> =>
+    passFor(world.clock, promise, 1e9);
+  const { node: server, log: serverLog } = world.add("server");
+  const { node, log } = world.add("laptop");
+  const stored = { registers: memoryRegisters(), storage: memoryStorage() };
+  const fail = (): never => {
+    throw new PermanentError("no mailbox");
+  };
+  class Ledger extends KeyedObject {
+    book(): void {
+      throw new Error("no mailbox");
+    }
+  }
+  class Order extends LogObject<unknown> {
+    place(): void {
+      this.store.set("person", PERSON);
+    }
+    fill(): void {
+      for (let n = 0; n < 30; n++) this.log.append(PERSON);
+      this.setAlarm(ALARM);
+      this.publish(ledgers.get("main"), "book");
+    }
+    override onAlarm(): void {}
+  }
+  const labels = (): { email: string; size: number } => ({
+    email: EMAIL,
+    size: 1,
+  });
+  const ledgers = server.use("ledgers", objects(Ledger, stored));
+  const orders = server.use("orders", objects(Order, { ...stored, labels }));
+  const logins = server.use("logins", sessions(stored));
+  const mails = server.use("mails", jobs<unknown>(stored));
+  const sales = server.use("sales", topic<unknown>(stored));
+  const checkout = server.use(
+    "checkout",
+    workflow(async (step, input: unknown) => {
+      if (input === "waits") return await step.waitFor("go");
+      await step.do("look", () => PERSON);
+      await step.do("long", () => ({ ...PERSON, text: "x".repeat(5_000) }));
+      return await step.call("mail", mails, input);
+    }, { ...stored, labels }),
+  );
+  const careful = server.use(
+    "careful",
+    workflow(async (step) => {
+      await step.do("own", fail).catch(() => {});
+      await step.call("child", checkout, PERSON).catch(() => {});
+    }, stored),
+  );
+  mails.work(fail);
+  sales.consume("audit", fail);
+  inspect(server);
+  await wait(node.join(await wait(server.listen("memory://server"))));
+
+  await test.step("a failure that a run handles is no warning, and one that fails the run is one", async () => {
+    const failures = (level: "info" | "warn"): string[] =>
+      serverLog.of(level).filter((line) => line.includes("has failed"));
+    await wait(careful.result(await wait(careful.start(undefined))));
+    assertEquals([failures("info").length, failures("warn")], [3, []]);
+    await wait(checkout.start(PERSON, { id: "o1" }));
+    await assertRejects(() => wait(checkout.result("o1")));
+    assertEquals(failures("warn").length, 1);
+    assertMatch(
+      failures("warn").join(),
+      /the run "o1" has failed.*no mailbox/s,
+    );
+  });
+
+  await wait(Promise.all(
+    Array.from({ length: 30 }, (_, n) => [
+      orders.get(`o${n}`).place(),
+      mails.add(PERSON, { id: `o${n}` }),
+      sales.publish(PERSON),
+      checkout.start("waits", { id: `w${n}` }),
+    ]).flat(),
+  ));
+  await wait(orders.get("o1").fill());
+  await wait(logins.create(SESSION, { email: EMAIL }, 1e10));
+  await pass(world.clock, 5_000);
+
+  async function request(
+    path: string,
+    options: InspectOptions = { credential },
+    init: RequestInit = {},
+  ): Promise<[status: number, body: string]> {
+    const sent = new Request(`http://localhost/${path}`, {
+      headers: HEADERS,
+      ...init,
+    });
+    const response = await wait(
+      inspect(node, options)(sent, { remoteAddr: { hostname: "127.0.0.1" } }),
+    );
+    return [response.status, await response.text()];
+  }
+  async function read<R extends keyof Answers>(
+    route: R,
+    query: string,
+  ): Promise<Answers[R]> {
+    const [status, body] = await request(`${route}?${query}`);
+    assertEquals(status, 200, body);
+    return JSON.parse(body);
+  }
+  const post = (action: string, ...args: string[]): RequestInit => ({
+    method: "POST",
+    body: JSON.stringify({ action, args }),
+  });
+  const act = async (action: string, ...args: string[]): Promise<number> =>
+    (await request("ui.action", { credential }, post(action, ...args)))[0];
+
+  await test.step("without a credential, there is no data and no action", async () => {
+    for (const path of READS) {
+      assertEquals((await request(path, {}))[0], 403, path);
+      assertEquals(
+        (await request(path, { credential }, { headers: {} }))[0],
+        401,
+        path,
+      );
+    }
+    for (const path of PUBLIC) {
+      const [status, body] = await request(path, {});
+      assertEquals(
+        [status, /ada@|Oslo|"labels"/.test(body)],
+        [200, false],
+        path,
+      );
+    }
+    assertEquals(
+      (await request("ui.action", {}, post("jobs pause", "mails")))[0],
+      403,
+    );
+  });
+
+  await test.step("redact reaches every value, and hides it if it throws", async () => {
+    const redact = (name: string, value: unknown): unknown =>
+      name === "email" || name === "error" ? "***" : value;
+    const secrets = /ada@|no mailbox/;
+    for (const path of [...READS, ...PUBLIC]) {
+      assertMatch((await request(path))[1], secrets, path);
+      for (
+        const [one, mark] of [[redact, "***"], [fail, "(hidden)"]] as const
+      ) {
+        const [, body] = await request(path, { credential, redact: one });
+        assert(!secrets.test(body) && body.includes(mark), `${path}: ${body}`);
+      }
+    }
+    assertMatch(
+      (await request("ui.job?name=mails&id=o1", { credential, redact }))[1],
+      /Oslo/,
+    );
+    assertEquals(
+      (await request("rows?name=checkout&key=run/o1", { credential, redact }))[
+        0
+      ],
+      403,
+    );
+    // @ts-expect-error: it takes no list of names
+    assertThrows(() => inspect(node, { redact: ["email"] }), TypeError);
+  });
+
+  await test.step("sessions stay secret", async () => {
+    for (const route of ["ui.objects", "ui.object"]) {
+      assertEquals(
+        (await request(`${route}?name=logins&id=${SESSION}`))[0],
+        403,
+      );
+    }
+    assertEquals((await read("ui.matches", `filter=${SESSION}`)).items, []);
+  });
+
+  await test.step("two pages have each item once", async () => {
+    for (
+      const [route, query, count] of [
+        ["ui.objects", "name=orders", 30],
+        ["ui.objects", "name=orders&filter=size=1", 30],
+        ["ui.jobs", "name=mails&state=failed", 32],
+        ["ui.runs", "name=checkout&state=running", 30],
+        ["ui.runs", "name=checkout&state=running&filter=size=1", 30],
+        ["ui.messages", "name=sales", 30],
+        ["ui.letters", "name=sales&id=audit", 30],
+      ] as const
+    ) {
+      const first: Page<object> = await read(route, query);
+      const second: Page<object> = await read(
+        route,
+        `${query}&after=${encodeURIComponent(first.next ?? "")}`,
+      );
+      const all = [...first.items, ...second.items].map((one) =>
+        JSON.stringify(one)
+      );
+      assertEquals(
+        [first.items.length, all.length, new Set(all).size, second.next],
+        [25, count, count, null],
+        query,
+      );
+    }
+  });
+
+  await test.step("an object has its own alarm, the end of its log, and its outbox", async () => {
+    const { alarm, details } = await read("ui.object", "name=orders&id=o1");
+    const { id = "", ...item } = details?.outbox[0] ?? { id: "" };
+    assertEquals([alarm, details?.log.length, details?.log.at(-1)?.[0]], [
+      ALARM,
+      20,
+      29,
+    ]);
+    assertMatch(Object.values(item).join(), /^ledgers,main,book,.*no mailbox/);
+    assertEquals(
+      [await act("stuck retry", id), await act("stuck discard", id)],
+      [200, 200],
+    );
+    assertEquals(
+      (await read("ui.object", "name=orders&id=o1")).details?.outbox,
+      [],
+    );
+  });
+
+  await test.step("a large value is cut", async () => {
+    await wait(mails.add("x".repeat(100_000), { id: "large" }));
+    assertMatch(
+      (await read("ui.job", "name=mails&id=large")).data ?? "",
+      /^"x{19999}… \(100002 characters\)$/,
+    );
+  });
+
+  await test.step("an action is refused from another origin, also by the command's server", async () => {
+    using page = await servePage(node, 0, { credential });
+    const pause = async (
+      headers: Record<string, string>,
+    ): Promise<[number, boolean]> => {
+      const response = await wait(
+        fetch(`${page.url}ui.action`, {
+          ...post("jobs pause", "mails"),
+          headers: { ...HEADERS, ...headers },
+        }),
+      );
+      await response.text();
+      return [response.status, (await wait(mails.stats())).paused];
+    };
+    assertEquals(await pause({ "x-devts": "" }), [403, false]);
+    assertEquals(await pause({ "sec-fetch-site": "same-site" }), [403, false]);
+    assertEquals(await pause({ origin: "http://other.example" }), [403, false]);
+    assertEquals(await pause({ origin: "null" }), [403, false]);
+    assertEquals(await pause({ origin: new URL(page.url).origin }), [
+      200,
+      true,
+    ]);
+  });
+
+  await test.step("actions change what they name, and are logged without data", async () => {
+    assertEquals([
+      await act("jobs retry", "mails", "o1"),
+      await act("jobs retry", "mails", "o1"),
+    ], [200, 409]);
+    await act("jobs remove", "mails", "large");
+    await act("jobs retry-all", "mails");
+    // One job is left, whose failure a run has handled.
+    const { ready, failed } = await wait(mails.stats());
+    assertEquals([ready, failed], [31, 1]);
+    await act("jobs resume", "mails");
+    assertEquals((await wait(mails.stats())).paused, false);
+
+    await act("workflows send", "checkout", "w1", "go", '"Oslo"');
+    assertMatch(JSON.stringify(await wait(checkout.result("w1"))), /Oslo/);
+    await act("workflows cancel", "checkout", "w2");
+    await assertRejects(() => wait(checkout.result("w2")), Error, "cancel");
+    await act("workflows remove", "checkout", "w3");
+    assertEquals(await act("workflows send", "checkout", "w3", "go"), 409);
+
+    await act("topics discard", "sales", "audit", "0");
+    assertEquals((await wait(sales.stats())).consumers[0]?.failed, 29);
+    assertEquals(await act("topics retry", "sales", "audit", "all"), 200);
+    const lines = log.of("info").join("\n");
+    assertMatch(
+      lines,
+      /"grace" at 127.0.0.1 runs workflows send "checkout" "w1" "go"$/m,
+    );
+    assertMatch(lines, /jobs retry "mails" "o1" has changed nothing/);
+  });
+
+  await test.step("malformed actions are refused", async () => {
+    assertEquals(await act("toString"), 400);
+    assertEquals(await act("topics discard", "sales", "audit"), 400);
+    assertEquals(await act("topics discard", "sales", "audit", "-1"), 400);
+    assertEquals(await act("topics retry", "sales", "adit"), 404);
+    assertEquals(
+      await act("workflows send", "checkout", "w4", "go", "{a}"),
+      400,
+    );
+    assertEquals(
+      await act(
+        "workflows send",
+        "checkout",
+        "w4",
+        "go",
+        `"${"x".repeat(70_000)}"`,
+      ),
+      400,
+    );
+  });
+});

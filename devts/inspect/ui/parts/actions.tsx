@@ -1,0 +1,136 @@
+/** @jsxImportSource preact */
+/** The buttons of actions, and the dialog that asks before one is performed. */
+import type { VNode } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import {
+  ACTIONS,
+  type ActionText,
+  parametersOf,
+} from "../../../admin/actions.ts";
+import {
+  ask,
+  messageOf,
+  type Proposal,
+  StatusError,
+  useSession,
+} from "./session.ts";
+
+/** Shows nothing without a credential. */
+export function Action(
+  { label, ...proposal }: Proposal & { label?: string },
+): VNode | null {
+  const { isOpen, propose } = useSession();
+  if (!isOpen) return null;
+  return (
+    <button type="button" onClick={() => propose(proposal)}>
+      {label ?? ACTIONS[proposal.action].label}
+    </button>
+  );
+}
+
+/** `onEnd` gets the sentence about the result, or an empty string if nothing was done. */
+export function Confirmation(
+  { proposal, onEnd }: { proposal: Proposal; onEnd: (result: string) => void },
+): VNode {
+  const { action, args, suggested = [], note } = proposal;
+  const { label, about, isFinal }: ActionText = ACTIONS[action];
+  const parameters = parametersOf(action);
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState("");
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+
+  async function submit(event: Event): Promise<void> {
+    event.preventDefault();
+    const typed = Array.from(
+      dialog.current?.querySelectorAll("input") ?? [],
+      ({ value }) => value,
+    );
+    setBusy(true);
+    try {
+      const result = await perform({ action, args: [...args, ...typed] });
+      dialog.current?.close(result);
+    } catch (error) {
+      setError(messageOf(error));
+      setBusy(false);
+    }
+  }
+
+  return (
+    <dialog
+      ref={dialog}
+      aria-labelledby="question"
+      onCancel={(event) => isBusy && event.preventDefault()}
+      onClose={(event) => onEnd(event.currentTarget.returnValue)}
+    >
+      <form onSubmit={submit}>
+        <h2 id="question">{label}?</h2>
+        <p>
+          This {about}. {note} <b>{isFinal && "It cannot be undone."}</b>
+        </p>
+        <dl>
+          {args.map((value, at) => (
+            <div key={at}>
+              <dt>{parameters[at]?.name}</dt>
+              <dd>{value}</dd>
+            </div>
+          ))}
+        </dl>
+        {parameters.slice(args.length).map(({ name, isOptional }, at) => (
+          <label key={name}>
+            {name === "data" ? "data, as JSON" : name}
+            <input
+              required={!isOptional}
+              defaultValue={suggested[at]}
+              autocapitalize="off"
+            />
+          </label>
+        ))}
+        {error && <p class="bad" role="alert">{error}</p>}
+        <p class="actions">
+          <button
+            type="button"
+            disabled={isBusy}
+            onClick={() => dialog.current?.close()}
+          >
+            Back
+          </button>
+          <button
+            type="submit"
+            disabled={isBusy}
+            class={isFinal ? "is-failed" : "is-running"}
+          >
+            {label}
+          </button>
+        </p>
+      </form>
+    </dialog>
+  );
+}
+
+async function perform(proposal: Proposal): Promise<string> {
+  try {
+    return await ask("ui.action", {
+      method: "POST",
+      headers: { "x-devts": "action" },
+      body: JSON.stringify(proposal),
+    });
+  } catch (error) {
+    // Behind a proxy that hides the host, the server cannot check the origin. Retries have always worked there.
+    const route = error instanceof StatusError && error.status === 403 &&
+      retryRoute(proposal);
+    if (!route) throw error;
+    await ask(route, { method: "POST", headers: { "x-devts": "retry" } });
+    return "Retried.";
+  }
+}
+
+function retryRoute({ action, args }: Proposal): string | false {
+  const [name, id, position] = args.map(encodeURIComponent);
+  if (action === "jobs retry") return `retry/${name}/${id}`;
+  if (action === "workflows retry") {
+    return `retry-run?workflow=${name}&id=${id}`;
+  }
+  return action === "topics retry" && position === "all" &&
+    `retry-messages?topic=${name}&consumer=${id}`;
+}
