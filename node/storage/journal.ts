@@ -12,6 +12,7 @@ import {
   withBackwardList,
 } from "./backward_lists.ts";
 import { CommitQueue } from "./commit_queue.ts";
+import { keyScanOf, setKeyScan } from "./key_scans.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import { type Page, PendingRows } from "./pending_rows.ts";
 import type { RandomAccessTable } from "./random_reads.ts";
@@ -66,6 +67,12 @@ export class JournaledTable implements RandomAccessTable {
   private constructor(table: RandomAccessTable, clock: Pick<Clock, "after">) {
     this.#table = table;
     this.#clock = clock;
+    const scan = keyScanOf(table);
+    setKeyScan(
+      this,
+      (prefix, after, limit) =>
+        this.#list(prefix, after, (start) => scan(prefix, start, limit)),
+    );
     const list = backwardListOf(table);
     if (list) {
       withBackwardList(this, (...range) => this.#listBackwards(list, ...range));
@@ -126,15 +133,25 @@ export class JournaledTable implements RandomAccessTable {
     });
   }
 
-  async list(
+  list(
     prefix: string,
     after?: string,
     limit?: number,
   ): Promise<readonly StoredRow[]> {
+    return this.#list(
+      prefix,
+      after,
+      (start) => this.#table.list(prefix, start, limit),
+    );
+  }
+
+  async #list(
+    prefix: string,
+    after: string | undefined,
+    read: (start: string | undefined) => Promise<readonly StoredRow[]>,
+  ): Promise<readonly StoredRow[]> {
     for (let start = after;;) {
-      const rows = await this.#read(() =>
-        this.#table.list(prefix, start, limit)
-      );
+      const rows = await this.#read(() => read(start));
       let page: Page = { rows, end: rows.at(-1)?.key };
       page = this.#checkpoint?.rows.applyTo(page, prefix, start) ?? page;
       page = this.#changed.applyTo(page, prefix, start);

@@ -10,6 +10,7 @@ import { withBackwardList } from "./backward_lists.ts";
 import { type Catalog, CATALOGS, type TableNames } from "./catalog.ts";
 import { AFTER_CLEAN_EXIT } from "./clean_exits.ts";
 import { CommitQueue } from "./commit_queue.ts";
+import { setKeyScan } from "./key_scans.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import { type StorageSnapshot, withSnapshots } from "./snapshots.ts";
 import { onCleanExit } from "./sqlite_exit.ts";
@@ -201,6 +202,16 @@ class SqliteFile implements Catalog {
     };
     if (followsExit) AFTER_CLEAN_EXIT.add(table);
     withBackwardList(table, (...range) => this.#list({ name }, ...range, true));
+    setKeyScan(table, async (prefix, after, limit) => {
+      const keys = await this.#askForJson<string[]>({
+        op: "keys",
+        name,
+        prefix,
+        after,
+        limit,
+      }, "read");
+      return keys.map((key) => ({ key, value: null }));
+    });
     // A second connection to this path would get another database.
     return this.#path === ":memory:" ? table : withSnapshots(table, this);
   }

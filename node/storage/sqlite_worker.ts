@@ -45,6 +45,13 @@ export type Question =
     /** The keys, as packed rows without values. */
     readonly rows: Uint8Array<ArrayBuffer>;
   }
+  /** The answer is JSON: an array of keys. */
+  | TableName & {
+    readonly op: "keys";
+    readonly prefix: string;
+    readonly after: string | undefined;
+    readonly limit: number;
+  }
   | TableName & {
     readonly op: "list";
     readonly prefix: Uint8Array;
@@ -99,6 +106,7 @@ interface Statements {
   /** The rows from one key on, and before another one. */
   readonly range: StatementSync;
   readonly reversed: StatementSync;
+  readonly keys: StatementSync;
 }
 
 /** The prepared statements that each commit runs. */
@@ -192,6 +200,8 @@ export class SqliteDatabase {
       }
       case "get":
         return this.#read(question, (table) => get(table, question.rows));
+      case "keys":
+        return this.#read(question, (table) => listKeys(table, question));
       case "list":
         return this.#read(question, (table) => list(table, question));
       case "commit":
@@ -391,6 +401,9 @@ function prepare(database: DatabaseSync, name: string): Statements {
     get: database.prepare(`SELECT value FROM ${table} WHERE key = ?`),
     range: database.prepare(range),
     reversed: database.prepare(`${range} DESC`),
+    keys: database.prepare(
+      `SELECT CAST(json_group_array(CAST(key AS TEXT)) AS BLOB) AS keys FROM (${range} LIMIT ?)`,
+    ),
   };
 }
 
@@ -482,10 +495,7 @@ function list(
   { range, reversed }: Statements,
   { prefix, after, limit, isReversed }: Question & { readonly op: "list" },
 ): Uint8Array<ArrayBuffer> {
-  // No key is between a key and the same one with a zero at its end.
-  const start = after && !isBefore(after, prefix)
-    ? new Uint8Array([...after, 0])
-    : prefix;
+  const start = startOf(prefix, after);
   const end = endOf(prefix);
   const found = isReversed
     ? reversed.iterate(prefix, after && isBefore(after, end) ? after : end)
@@ -501,6 +511,28 @@ function list(
     if (size >= PAGE_SIZE || rows.length >= limit) break;
   }
   return packRows(rows);
+}
+
+function listKeys(
+  { keys }: Statements,
+  question: Question & { readonly op: "keys" },
+): Uint8Array<ArrayBuffer> {
+  const encoder = new TextEncoder();
+  const prefix = encoder.encode(question.prefix);
+  const after = question.after === undefined
+    ? null
+    : encoder.encode(question.after);
+  const json = keys.get(startOf(prefix, after), endOf(prefix), question.limit)
+    ?.keys;
+  if (json instanceof Uint8Array) return new Uint8Array(json);
+  throw new Refusal("malformed", "a row is not bytes");
+}
+
+/** Returns the first key of a range. No key is between a key and the same one with a zero at its end. */
+function startOf(prefix: Uint8Array, after: Uint8Array | null): Uint8Array {
+  return after && !isBefore(after, prefix)
+    ? new Uint8Array([...after, 0])
+    : prefix;
 }
 
 /** Returns the first bytes after all keys that begin with a prefix. UTF-8 has no byte 255. */

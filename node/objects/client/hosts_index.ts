@@ -63,6 +63,13 @@ export class HostsIndex implements LabelIndex {
     const pages = await this.#gather(partitions, query, isPartial);
     const [end = null] = [...pages.values()].flatMap(({ end }) => end ?? [])
       .sort(compareText);
+    const [first, ...others] = pages.values();
+    if (
+      first && query.rows === 0 &&
+      others.every((page) => isSamePage(page, first))
+    ) {
+      return { count: first.found.length, entries: [], end };
+    }
     const entries: LabelEntry[] = [];
     const doubtful: string[] = [];
     const add = (position: string, row: LabelRow | null): void => {
@@ -122,7 +129,7 @@ export class HostsIndex implements LabelIndex {
         .catch((error) => exchange.failed(error));
       // The node may have a new disk.
       if (answer?.host !== host) return;
-      if (answer.page) pages.set(host, answer.page);
+      if (answer.isComplete || isPartial) pages.set(host, answer.page);
       else building.push(nodeOf(host));
       if (isEnough()) enough.resolve();
     }));
@@ -154,6 +161,11 @@ export class HostsIndex implements LabelIndex {
     );
     return reader && readJson(reader, isHostAnswer);
   }
+}
+
+function isSamePage(a: HostPage, b: HostPage): boolean {
+  return a.end === b.end && a.found.length === b.found.length &&
+    a.found.every((position, i) => position === b.found[i]);
 }
 
 /** Returns the entries up to a position, which all pages cover. */

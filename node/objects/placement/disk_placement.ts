@@ -162,6 +162,7 @@ export class DiskPlacement implements Placement {
     this.#disk.indexLabels();
     return {
       host: this.self,
+      isComplete: this.#disk.labels.isComplete,
       page: await this.#disk.labels.search(query, room),
     };
   }

@@ -75,9 +75,12 @@ export class IndexedTable implements RandomAccessTable {
     await this.#table.close();
   }
 
-  /** Reads the index. Resolves to `null` until {@linkcode complete} has resolved. */
-  async search(query: HostQuery, room: number): Promise<HostPage | null> {
-    if (!this.#isComplete) return null;
+  get isComplete(): boolean {
+    return this.#isComplete;
+  }
+
+  /** Reads the index as it is. */
+  async search(query: HostQuery, room: number): Promise<HostPage> {
     return typeof query === "string"
       ? await readNames(this.#table, query)
       : await readMatches(this.#table, query, room);

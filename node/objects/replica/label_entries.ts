@@ -2,6 +2,7 @@
  * The layout of the index of labels on a disk, and its reads. It covers all replicas of the host. An entry is the empty
  * row `l` VALUES NAMES `/` POSITION. A position is the inverted time, followed by the result of `idOf`.
  */
+import { keyScanOf } from "../../storage/key_scans.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
 import { compareText } from "../../storage/sorted_rows.ts";
 import { LABELS } from "../built_in/reserved_rows.ts";
@@ -120,7 +121,7 @@ async function readRange(
 ): Promise<Range> {
   const positions: string[] = [];
   for (;;) {
-    const page = await table.list(
+    const page = await keyScanOf(table)(
       prefix,
       prefix + (positions.at(-1) ?? after),
       size - positions.length,

@@ -4,6 +4,7 @@
 import {
   arrayOf,
   type Guard,
+  isBoolean,
   isCount,
   isString,
   isStrings,
@@ -28,8 +29,9 @@ export interface HostPage {
 
 export interface HostAnswer {
   readonly host: string;
-  /** `null` while the host builds its index. */
-  readonly page: HostPage | null;
+  /** `false` while the host builds its index. */
+  readonly isComplete: boolean;
+  readonly page: HostPage;
 }
 
 const encoder = new TextEncoder();
@@ -48,13 +50,12 @@ export function isHostQuery(value: unknown): value is HostQuery {
 
 export const isHostAnswer: Guard<HostAnswer> = shape<HostAnswer>({
   host: isString,
-  page: orNull(
-    shape<HostPage>({
-      found: isStrings,
-      rows: isStrings,
-      end: orNull(isString),
-    }),
-  ),
+  isComplete: isBoolean,
+  page: shape<HostPage>({
+    found: isStrings,
+    rows: isStrings,
+    end: orNull(isString),
+  }),
 });
 
 export function writeJson(writer: Writer, value: unknown): void {
