@@ -230,6 +230,7 @@ export class Relabeller {
           const some = heads.filter((_, i) => i % step === offset);
           left -= some.length;
           await Promise.all(some.map(([key]) => own.access(key, () => {})));
+          await own.clean(-Infinity);
         }),
       );
     }

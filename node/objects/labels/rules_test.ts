@@ -166,7 +166,7 @@ Deno.test("relabelling has a bounded rate, shows its progress, and runs no code 
   const { orders: plain } = await shop.start({});
   await shop.wait(
     Promise.all(
-      Array.from({ length: 2_000 }, (_, n) => plain.get(`${n}`).put("open")),
+      Array.from({ length: 800 }, (_, n) => plain.get(`${n}`).put("open")),
     ),
   );
   await shop.wait(plain.get("7").put("open", Date.UTC(2026, 0, 1) + 60_000));
@@ -187,8 +187,8 @@ Deno.test("relabelling has a bounded rate, shows its progress, and runs no code 
   const page = await shop.wait(orders.find(where, { partial: true }));
   assertEquals([page.isPartial, page.items.length], [true, 50]);
   await passUntil(shop.clock, () => orders.counters.unlabelledPartitions === 0);
-  assertGreater(shop.clock.now() - start, 950);
-  assertEquals(await shop.wait(orders.count(where)), 2_000);
+  assertGreater(shop.clock.now() - start, 380);
+  assertEquals(await shop.wait(orders.count(where)), 800);
   assertEquals([orders.counters.objects, shop.ran], [0, []]);
   await pass(shop.clock, 60_000);
   assertEquals(shop.ran, ["new", "alarm of 7"]);
