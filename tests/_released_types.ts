@@ -1,11 +1,12 @@
 /** Programs that compile with the types of released versions. Only the compiler checks them. */
+import type { Client, WorkflowClient } from "@devts/devts/client";
 import type { Effects, Jobs } from "@devts/devts/jobs";
 import {
   KeyedObject,
   type Remote,
   type RemoteMethod,
 } from "@devts/devts/objects";
-import type { Step } from "@devts/devts/workflows";
+import type { Step, Workflow } from "@devts/devts/workflows";
 import type { Node } from "@devts/node";
 
 /** Events of data that a generic program does not know. */
@@ -119,3 +120,13 @@ export const fakes: Effects["publish"][] = [
   (_to: Jobs<string, void>, _data: string) => {},
   (..._args: Parameters<Effects["publish"]>) => {},
 ];
+
+/** A test can still implement the client of routes that have no rule `find`. */
+export function mockClient(
+  orders: WorkflowClient<string, string, unknown>,
+): Client<{
+  objects: { rooms: { objects: object } };
+  workflows: { orders: { workflow: Workflow<string, string> } };
+}> {
+  return { rooms: () => ({}), orders };
+}

@@ -15,6 +15,11 @@ export interface Harmless {
 /** All such changes. */
 export const HARMLESS: readonly Harmless[] = [
   {
+    lines: /^Client: was .* & FindClient</,
+    reason:
+      "The added type is `unknown` unless a route has the rule `find`, which 0.6.0 refuses.",
+  },
+  {
     lines: /^HasJson \(operand\)\.set\w+: is gone$/,
     reason:
       "A date whose type hides its setters got the type string in the result of a step, although it stays a date.",
