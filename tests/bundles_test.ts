@@ -25,7 +25,10 @@ Deno.test("a minified server sends browsers the same scripts", async () => {
     const options = ["--minify", "--keep-names", "-o", path];
     await run("bundle", ...options, program.pathname);
     const scripts = await run("run", "-A", path);
-    assertMatch(scripts, /as client\b.*runPage\(document, window\)/s);
+    assertMatch(
+      scripts,
+      /as client\b.*includes Preact.*Permission is hereby granted.*"hashchange"/s,
+    );
     assertEquals(scripts, await run("run", "-A", program.pathname));
   } finally {
     await Deno.remove(path);

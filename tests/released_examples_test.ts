@@ -29,11 +29,21 @@ const RACES: ReadonlyMap<string, readonly [string, string][]> = new Map([
     ],
   ]],
 ]);
+/** The dashboard's markup is no API. Released tests find the number of nodes by it. */
+const MARKUP = [2, 3].map((
+  count,
+): [string, string] => [
+  `<strong class="">${count}</strong>`,
+  `<dt>nodes</dt><dd>${count}</dd>`,
+]);
 const PATHS = ["README.md", "docs", "examples"];
 /** The configuration that links the packages, and has the libraries of the examples. */
 const CONFIG = "examples/deno.json";
-/** Tests of the command line, and of a demonstration that gives up after 10 s, also on a busy machine. */
-const SKIPPED = /^(?:_.*|demo)_test\.ts$/;
+/**
+ * Tests of the command line, and of a demonstration that gives up after 10 s, also on a busy machine. `inspect_workflows`
+ * clicks through the former layout of the dashboard; our version of it has the same checks of the routes.
+ */
+const SKIPPED = /^(?:_.*|demo|inspect_workflows)_test\.ts$/;
 /** Time limit of each test of a release, in ms. Early releases set none, so a hang would not name its test. */
 const LIMIT = 300_000;
 /** Matches a program on a page. */
@@ -76,7 +86,7 @@ async function dropCoveredPrograms(root: URL): Promise<void> {
 
 /** Runs the tests of the examples in a folder, and the programs on the pages. */
 async function run(root: URL, version: Release): Promise<void> {
-  const texts = REWORDED.get(version) ?? [];
+  const texts = [...REWORDED.get(version) ?? [], ...MARKUP];
   await copyPackages(root);
   for (const file of [CONFIG, "examples/deno.lock"]) {
     await Deno.copyFile(new URL(file, ROOT), new URL(file, root));

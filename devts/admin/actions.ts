@@ -9,7 +9,7 @@ export interface ActionText {
   readonly label: string;
   /** The arguments of its command. Those in brackets are optional. */
   readonly args: string;
-  /** What it does, as a phrase that begins with a verb. */
+  /** Its effect, as a phrase that begins with a verb. */
   readonly about: string;
   /** `true` if it cannot be undone. */
   readonly isFinal?: boolean;

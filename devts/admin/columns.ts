@@ -1,4 +1,4 @@
-/** Describes the tables of the command line and the dashboard. The dashboard's script includes this file, so it imports nothing. */
+/** Describes the tables of the command line, and the notes in them. The dashboard's script includes this file, so it imports nothing. */
 
 /** A cell, a number that is not yet formatted, or nothing if the value is unknown. */
 type Value<Cell> = Cell | number | null | undefined;

@@ -1,4 +1,4 @@
-/** What a support team does on the dashboard, in a browser. */
+/** A support team traces and repairs orders on the dashboard, in a browser. */
 import { assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { mount } from "@devts/devts/define";

@@ -1,4 +1,4 @@
-/** What the routes of the dashboard share. */
+/** Gives the routes of the dashboard their access to the cluster, and their limits. */
 import type { Node } from "@devts/node";
 import { quoted } from "@devts/node/internal";
 import {

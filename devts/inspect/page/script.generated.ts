@@ -257,13 +257,13 @@ map(_=>({..._,id:h,at:m.uptime}))??[]),a=(h,m)=>h.filter(_=>_.name===m),l=(h,m)=
 null},f=(h,m)=>{let _=a(c,h).flatMap(y=>t.of([m,y.id,h],y[m]??0,y.at)??[]);return _.length>0?M(_,Number):null},p=(h,m,_,y)=>{
 let b=a(u,m),A=l(m,"unlabelledPartitions"),ne=A?\`relabelling, \${A} of \${b[0]?.partitions} partitions left\`:"";return{kind:h,
 name:m,href:k(h,m),note:_||ne,figures:y,reports:b}},d=[...i.map(({name:h,hasServer:m,health:_})=>p("workflows",h,Ie(m,_),
-{"runs/s":f(h,"doneRuns"),overdue:_?.overdue,blocked:_?.blocked,failed:_?.failed,done:l(h,"doneRuns")})),...r.map(({name:h,
-counts:m,stats:_,outbox:y})=>p("queues",h,_?.paused?"paused":Ie(!y?.isOrphaned,m),{"jobs/s":m&&t.of(["queue",h],m.ended??
-0),ready:m&&Math.max(0,(m.waiting??0)-(_?.delayed??0)),running:m?.running,failed:m?.failed,done:m?.done})),...s.map(({name:h,
-hasServer:m,stats:_})=>p("topics",h,Ie(m,_),{"messages/s":_&&t.of(["topic",h],_.end),lag:_&&Math.max(0,..._.consumers.map(
-({lag:y})=>y)),"dead letters":_&&M(_.consumers,({failed:y})=>y),published:_?.end}))],g=[...new Set(u.map(({name:h})=>h))].
-filter(h=>a(d,h).length===0);return[...d,...g.sort().map(h=>p("objects",h,"",{"calls/s":f(h,"calls"),"waiting calls":M(a(
-u,h),m=>m.waiting),"stuck items":M(a(u,h),m=>m.stuck),"in memory":M(a(u,h),m=>m.objects)}))]}var je={"jobs retry":{label:"Retry",args:"QUEUE JOB",about:"retries a failed job"},"jobs retry-all":{label:"Retry all",args:"\\
+{"runs/s":f(h,"doneRuns"),overdue:_?.overdue,blocked:_?.blocked,failed:_?.failed,"done since start":l(h,"doneRuns")})),...r.
+map(({name:h,counts:m,stats:_,outbox:y})=>p("queues",h,_?.paused?"paused":Ie(!y?.isOrphaned,m),{"jobs/s":m&&t.of(["queue",
+h],m.ended??0),ready:m&&Math.max(0,(m.waiting??0)-(_?.delayed??0)),running:m?.running,failed:m?.failed,done:m?.done})),...s.
+map(({name:h,hasServer:m,stats:_})=>p("topics",h,Ie(m,_),{"messages/s":_&&t.of(["topic",h],_.end),lag:_&&Math.max(0,..._.
+consumers.map(({lag:y})=>y)),"dead letters":_&&M(_.consumers,({failed:y})=>y),published:_?.end}))],g=[...new Set(u.map(({
+name:h})=>h))].filter(h=>a(d,h).length===0);return[...d,...g.sort().map(h=>p("objects",h,"",{"calls/s":f(h,"calls"),"wai\\
+ting calls":M(a(u,h),m=>m.waiting),"stuck items":M(a(u,h),m=>m.stuck),"in memory":M(a(u,h),m=>m.objects)}))]}var je={"jobs retry":{label:"Retry",args:"QUEUE JOB",about:"retries a failed job"},"jobs retry-all":{label:"Retry all",args:"\\
 QUEUE",about:"retries all failed jobs, in the order in which they were added"},"jobs remove":{label:"Remove",args:"QUEUE\\
  JOB",about:"deletes a job in any state",isFinal:!0},"jobs pause":{label:"Pause",args:"QUEUE",about:"stops starting jobs\\
  on all nodes"},"jobs resume":{label:"Resume",args:"QUEUE",about:"continues a paused queue"},"topics retry":{label:"Retr\\
@@ -357,9 +357,9 @@ blems",class:"notice is-done",children:o("b",{children:"No problems."})}),t.leng
 {id:"problems",problems:t})}),o(We,{backlogs:n}),o("div",{class:"columns features",children:Fe.map(s=>o(Cr,{kind:s,features:r.
 filter(i=>i.kind===s)},s))}),r.length===0&&o(Ee,{})]})}function Cr({kind:e,features:t}){if(!t[0])return null;let n=Object.
 keys(t[0].figures);return o("section",{id:e,children:o("table",{children:[o("thead",{children:o("tr",{children:[o("th",{
-children:o("h2",{children:ie(e)})}),n.map(r=>o("th",{class:"number",title:r==="done"?Sr[e]:void 0,children:r},r))]})}),o(
-"tbody",{children:t.map(r=>o("tr",{children:[o("td",{children:[o("a",{href:r.href,children:r.name})," ",r.note&&o(K,{state:r.
-note})]}),n.map(s=>o("td",{class:"number",children:o(mt,{feature:r,head:s})},s))]},r.name))})]})})}var Nr=["failed","ready","running","delayed","done","cancelled"];function Sn({route:e,feature:t}){let{name:n,figures:r}=t,
+children:o("h2",{children:ie(e)})}),n.map(r=>o("th",{class:"number",title:r.startsWith("done")?Sr[e]:void 0,children:r},
+r))]})}),o("tbody",{children:t.map(r=>o("tr",{children:[o("td",{children:[o("a",{href:r.href,children:r.name})," ",r.note&&
+o(K,{state:r.note})]}),n.map(s=>o("td",{class:"number",children:o(mt,{feature:r,head:s})},s))]},r.name))})]})})}var Nr=["failed","ready","running","delayed","done","cancelled"];function Sn({route:e,feature:t}){let{name:n,figures:r}=t,
 {cluster:s,isOpen:i}=x(),{stats:u,outbox:c,failed:a=[]}=s.queues?.find(p=>p.name===n)??{},l=Me(t,["failed","ready"])??"d\\
 one",f={delayed:u?.delayed,"oldest wait":u&&r.ready?O(u.oldestWait):"","in the outbox":c?.count};return o(w,{children:[o(
 te,{route:e,feature:t,more:f,children:[a.length>0&&o($,{action:"jobs retry-all",args:[n],note:"Runs that have failed wit\\

@@ -81,7 +81,7 @@ export function featuresOf(cluster: ClusterView, rates: Rates): FeatureLine[] {
         overdue: health?.overdue,
         blocked: health?.blocked,
         failed: health?.failed,
-        done: total(name, "doneRuns"),
+        "done since start": total(name, "doneRuns"),
       })
     ),
     ...queues.map(({ name, counts, stats, outbox }) =>

@@ -1,4 +1,4 @@
-/** Finds what is wrong with objects and their voters. Queues, topics and workflows consist of objects, too. */
+/** Finds the problems of objects and their voters. Queues, topics and workflows consist of objects, too. */
 import type { ClusterView } from "../../cluster.ts";
 import type { FeatureLine } from "./features.ts";
 import { counted, sumOf } from "./format.ts";

@@ -1,4 +1,4 @@
-/** Finds what is wrong with nodes and their connections. */
+/** Finds the problems of nodes and their connections. */
 import type { ClusterView } from "../../cluster.ts";
 import { rounded, size } from "./format.ts";
 

@@ -1,4 +1,4 @@
-/** Finds what is wrong with queues, topics, workflows and the storage. */
+/** Finds the problems of queues, topics, workflows and the storage. */
 import type { QueueView } from "../../../admin/queues.ts";
 import type { TopicView } from "../../../admin/topics.ts";
 import type { WorkflowView } from "../../../admin/workflows.ts";

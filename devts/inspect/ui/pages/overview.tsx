@@ -63,7 +63,7 @@ function Features(
               <th
                 key={head}
                 class="number"
-                title={head === "done" ? DONE[kind] : undefined}
+                title={head.startsWith("done") ? DONE[kind] : undefined}
               >
                 {head}
               </th>

@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-/** What the pages of all features and items have in common. */
+/** The components that the pages of all features and items have in common. */
 import type { ComponentChild, ComponentChildren, VNode } from "preact";
 import type { RunParent } from "../../../work/children.ts";
 import type { MatchLine } from "../../data/search.ts";

@@ -19,7 +19,7 @@ export interface Proposal {
   readonly args: readonly string[];
   /** The initial values of those. */
   readonly suggested?: readonly string[];
-  /** What else the user should know. */
+  /** A further sentence for the dialog. */
   readonly note?: string;
 }
 
