@@ -2043,9 +2043,12 @@ end $$;
 
 CREATE FUNCTION devts.use_labels() RETURNS json
     LANGUAGE plpgsql
-    SET lock_timeout TO '200'
+    SET lock_timeout TO '2000'
     AS $$ begin
   if not exists (select from pg_trigger where tgrelid = 'rows'::regclass and tgname = 'add_labels') then
+    -- This lock interrupts autovacuum. Writes do not wait behind it, as they do behind that of the next statement.
+    lock table rows in share update exclusive mode;
+    set local lock_timeout = 200;
     create trigger add_labels after insert or update on rows for each row when (new.slot = E'd\uFFFFdevts/labels') execute function index_labels();
     create trigger drop_labels after delete on rows for each row when (old.slot = E'd\uFFFFdevts/labels') execute function index_labels();
   end if;

@@ -24,7 +24,7 @@ import {
   isHostAnswer,
   readJson,
   writeJson,
-} from "../wire/label_messages.ts";
+} from "../labels/label_messages.ts";
 import { LABEL_ENTRIES } from "../wire/object_messages.ts";
 import type { KeyListsContext } from "./key_lists.ts";
 import type { LabelRows } from "./label_rows.ts";

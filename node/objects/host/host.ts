@@ -34,7 +34,7 @@ import { traitsOf } from "../built_in/traits.ts";
 import { Uptime } from "../placement/uptime.ts";
 import { Encoder } from "../wire/encoded_values.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
-import type { HostAnswer, HostQuery } from "../wire/label_messages.ts";
+import type { HostAnswer, HostQuery } from "../labels/label_messages.ts";
 import { Relabeller, type RelabellerContext } from "./relabeller.ts";
 import { readName, SUSPECT } from "../wire/object_messages.ts";
 

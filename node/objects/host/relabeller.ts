@@ -62,7 +62,7 @@ export class Relabeller {
   readonly #seen = new Set<string>();
   /** Labels that have changed without a new version, until the table says so. */
   readonly #outdated = new Set<string>();
-  /** `true` once the storage indexes what is written. */
+  /** `true` once the storage indexes all writes. */
   #isIndexed = false;
   #isDue = false;
   #isRelabelling = false;

@@ -295,7 +295,7 @@ class Run extends World {
     await this.#wait(web.node.close());
   }
 
-  /** Deploys while a web server is cut off. That then reaches the database, but has heard of no new table. */
+  /** Deploys while a web server is cut off. That then reaches the database, but has received no new table. */
   async oldTable(): Promise<void> {
     const web = await this.#isolatedWeb();
     this.#database?.cutOff.add("web");

@@ -31,7 +31,7 @@ export interface LabelSettings<L = Labels> {
   readonly indexes?: readonly (readonly LabelName<L>[])[] | undefined;
   /**
    * The version of each label, which is 0 by default. Raise it when you add the label or change its meaning. The servers
-   * then relabel what is stored, and searches for that label reject until they have finished.
+   * then relabel the stored data, and searches for that label reject until they have finished.
    */
   readonly labelVersions?:
     | { readonly [K in LabelName<L> | "$time"]?: number }

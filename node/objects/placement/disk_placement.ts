@@ -8,7 +8,7 @@ import {
   isHostQuery,
   readJson,
   writeJson,
-} from "../wire/label_messages.ts";
+} from "../labels/label_messages.ts";
 import { LastingProblem } from "../../behaviours/lasting_problem.ts";
 import { majorityHas } from "../../common/majority.ts";
 import { copyCheckOf } from "../../coordination/copy_check.ts";

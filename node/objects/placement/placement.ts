@@ -10,7 +10,7 @@ import type { Whereabouts } from "../../coordination/snapshot_service.ts";
 import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
-import type { HostAnswer, HostQuery } from "../wire/label_messages.ts";
+import type { HostAnswer, HostQuery } from "../labels/label_messages.ts";
 import type { Replica, Term } from "../wire/replica.ts";
 import type { HostMonitor } from "./host_monitor.ts";
 import type { SharedTable } from "./shared_table.ts";

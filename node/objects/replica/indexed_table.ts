@@ -10,7 +10,7 @@ import { pause } from "@devts/routing/clock";
 import { CommitQueue } from "../../storage/commit_queue.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
 import type { StoredRow } from "../../storage/types.ts";
-import type { HostPage, HostQuery } from "../wire/label_messages.ts";
+import type { HostPage, HostQuery } from "../labels/label_messages.ts";
 import {
   ENTRIES,
   entriesOf,
@@ -110,7 +110,8 @@ export class IndexedTable implements RandomAccessTable {
 
   async *#pages(prefix: string): AsyncGenerator<string[]> {
     const { clock, signal } = this.#context;
-    for (let after: string | undefined;;) {
+    let after: string | undefined;
+    for (;;) {
       const page = await this.#table.list(prefix, after, PAGE);
       signal.throwIfAborted();
       after = page.at(-1)?.key;

@@ -9,7 +9,7 @@ import { LABELS } from "../built_in/reserved_rows.ts";
 import type { LabelQuery } from "../labels/label_index.ts";
 import { MAX_NAMES } from "../labels/marks.ts";
 import { decodeRow, positionAt, TIME_DIGITS } from "../labels/row.ts";
-import type { HostPage } from "../wire/label_messages.ts";
+import type { HostPage } from "../labels/label_messages.ts";
 import { DATA } from "../wire/replica.ts";
 import { idOf, keyOfRow, partitionOfRow, rowPrefix } from "./rows.ts";
 

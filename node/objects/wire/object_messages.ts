@@ -43,7 +43,7 @@ export const FOLLOW = 43;
 export const UNFOLLOW = 44;
 export const PAGE = 45;
 export const COUNT_PAGES = 46;
-/** Asks a host for entries of its index of labels. Layout: `label_messages.ts`. */
+/** Asks a host for entries of its index of labels. Layout: `../labels/label_messages.ts`. */
 export const LABEL_ENTRIES = 47;
 /** Names a key. Its owner answers with the bytes of its row of labels, or `null`. */
 export const LABEL_ROW = 48;

@@ -12,8 +12,8 @@ import {
   shape,
 } from "../../common/shapes.ts";
 import type { Reader, Writer } from "../../wire/bytes.ts";
-import type { LabelQuery } from "../labels/label_index.ts";
-import { MAX_LABELS } from "../labels/row.ts";
+import type { LabelQuery } from "./label_index.ts";
+import { MAX_LABELS } from "./row.ts";
 
 /** A step of a search, or the values whose names are wanted. */
 export type HostQuery = LabelQuery | string;
