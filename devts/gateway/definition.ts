@@ -26,7 +26,7 @@ export interface Method {
 }
 
 export interface ListedObjects {
-  readonly objects: Pick<Labelled, "find"> & {
+  readonly objects: Partial<Labelled> & {
     get(key: string, options?: CallOptions): object;
     watch(key: string, handler: WatchHandler<unknown, unknown>): Disposable;
     read(key: string, options: LogReadOptions): LogReader<unknown>;

@@ -18,9 +18,8 @@ export async function findObjects(
   { objects, find }: ListedObjects,
   query: string,
 ): Promise<Answer> {
-  const { items, next } = await objects.find(
-    ...await allowedSearch(request, find, query),
-  ).catch(refuse);
+  const search = await allowedSearch(request, find, query);
+  const { items, next } = await listed(objects.find?.(...search)).catch(refuse);
   return request.json({ items, next });
 }
 
