@@ -31,7 +31,6 @@ import {
   type KeyPage,
   type KeysWithResults,
   type Replica,
-  RESULT,
   type Row,
   type SentChange,
   type Term,
@@ -59,11 +58,13 @@ import {
   promiseKey,
   PROMISES,
   rowPrefix,
+  UNLISTED,
   writtenKey,
   writtenPrefix,
 } from "./rows.ts";
 import { MAX_DATA } from "../owner/store/key_store.ts";
 import { INDEXED, IndexedTable } from "./indexed_table.ts";
+import { ResultKeys } from "./result_keys.ts";
 import { selectFrom } from "./select.ts";
 import { StagedChanges } from "./staged_changes.ts";
 
@@ -73,8 +74,6 @@ const MAX_IN_TURN = 256;
 const MAX_HEADS = 65_536;
 /** Maximum number of alarms in an answer. An owner keeps a page of each partition in memory. */
 const ALARM_PAGE = 128;
-/** Number of keys that one search for results looks at. Each takes a read. */
-const RESULTS_PAGE = 64;
 /** Interval at which a disk that cannot be read is reported, in ms. */
 const REPORT = 60_000;
 /** Limits for incomplete changes. `first` exceeds `MAX_DATA`, as a key also stores results of calls. */
@@ -141,6 +140,7 @@ export class DiskReplica implements ComparableReplica {
   #wanted: string[] = [];
   #reading: Promise<ReadonlyMap<string, Head>> | null = null;
   readonly #staged: StagedChanges;
+  readonly #results: ResultKeys;
   /** Keys whose rows are being replaced. */
   readonly #replacing = new Map<string, Promise<unknown>>();
   #waiting: StoredRow[] = [];
@@ -162,6 +162,7 @@ export class DiskReplica implements ComparableReplica {
     this.#isInMemory = context.table instanceof MemoryTable;
     this.uid = uid;
     this.#started = context.clock.now();
+    this.#results = new ResultKeys(context.table, (rows) => this.#store(rows));
     this.#staged = new StagedChanges(context, MAX_STAGED);
     const { table } = context;
     const list = backwardListOf(table);
@@ -180,7 +181,10 @@ export class DiskReplica implements ComparableReplica {
     // A commit in memory is as cheap as a record of the journal.
     const table = context.table instanceof MemoryTable
       ? context.table
-      : await JournaledTable.open(context.table, context.clock, [INDEXED]);
+      : await JournaledTable.open(context.table, context.clock, [
+        INDEXED,
+        UNLISTED,
+      ]);
     const [identity = null] = await table.get([IDENTITY]);
     const reader = identity && new Reader(identity);
     const uid = reader?.u48() ?? 1 + Math.floor(random() * (2 ** 48 - 1));
@@ -208,6 +212,7 @@ export class DiskReplica implements ComparableReplica {
       promised.changes = keys.length;
       promised.hasAlarms = alarms.length > 0;
     }));
+    await disk.#results.open(disk.partitions);
     return disk;
   }
 
@@ -328,21 +333,10 @@ export class DiskReplica implements ComparableReplica {
 
   keysWithResults(term: Term, after: string): Promise<Answer<KeysWithResults>> {
     return this.#answer<KeysWithResults>(term, async () => {
-      const { table } = this.#context;
-      const { partition } = term;
-      const prefix = headPrefix(partition);
-      const page = this.#promised(partition).changes === 0
-        ? []
-        : await table.list(prefix, prefix + after, RESULTS_PAGE);
-      const all = page.slice(0, RESULTS_PAGE)
-        .map(({ key }) => key.slice(prefix.length));
-      const results = await Promise.all(
-        all.map((key) =>
-          table.list(rowPrefix(partition, key) + RESULT, undefined, 1)
-        ),
-      );
-      const keys = all.filter((_, i) => results[i]?.length);
-      return { ok: { keys, end: all.at(-1) ?? null } };
+      const ok = this.#promised(term.partition).changes === 0
+        ? { keys: [], end: null }
+        : await this.#results.next(term.partition, after);
+      return ok && { ok };
     });
   }
 
@@ -511,6 +505,7 @@ export class DiskReplica implements ComparableReplica {
       this.#heads.set(id, NO_HEAD);
       const rows = [headKey(id), ...left.map(({ key }) => key)]
         .map((key): StoredRow => ({ key, value: null }));
+      this.#results.remove(id, rows);
       // Hosts that have left may still have the key. The next comparison with them must find it.
       rows.push({ key: writtenKey(id), value: encodeVersion(version) });
       return await this.#store(rows) ? OK : null;
@@ -580,7 +575,9 @@ export class DiskReplica implements ComparableReplica {
       const { alarm } = decodeHead(head.value);
       const names = [head.key, ...rows.map(({ key }) => key)];
       if (alarm > 0) names.push(alarmKey(partition, alarm, key));
-      this.#store(names.map((key) => ({ key, value: null })));
+      const deleted = names.map((key): StoredRow => ({ key, value: null }));
+      this.#results.remove(id, deleted);
+      this.#store(deleted);
     }
     return await this.#lastStored;
   }
@@ -787,6 +784,7 @@ export class DiskReplica implements ComparableReplica {
     for (const [name, value] of rows) {
       stored.push({ key: prefix + name, value });
     }
+    this.#results.follow(id, prefix, rows, stored);
     if (compareVersions(old.version, promised.compared) <= 0) {
       stored.push({ key: writtenKey(id), value: NO_BYTES });
     }
@@ -863,6 +861,7 @@ export class DiskReplica implements ComparableReplica {
       this.#isFailing = true;
       // The state in memory may differ from that on the disk.
       this.#heads.clear();
+      this.#results.reset();
       for (const promised of this.#promises.values()) promised.stored = 0;
       return false;
     }

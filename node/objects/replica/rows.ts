@@ -10,6 +10,7 @@
  * - `c` PART: the version of the last comparison of all replicas
  * - `n` PART `/` KEY: a key that was written since then; the last version if it was deleted and forgotten
  * - `l` … and `m`: the index of labels, see `indexed_table.ts`
+ * - `s` PART `/` KEY: a key with results; `t`: the partitions in which that list is incomplete
  * - `j` …: the journal, see `storage/journal.ts`
  */
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
@@ -51,6 +52,14 @@ export const IDENTITY = "i";
 /** The beginning of the rows of promises, and of comparisons. */
 export const PROMISES = "p";
 export const COMPARISONS = "c";
+
+/** The row with the partitions whose keys with results may not be listed. */
+export const UNLISTED = "t";
+
+/** Returns the row that lists a key as having results, for a result of {@linkcode idOf}. */
+export function resultsKey(id: string): string {
+  return `s${id}`;
+}
 
 /** Returns the row of the promised epoch of a partition. */
 export function promiseKey(partition: number): string {

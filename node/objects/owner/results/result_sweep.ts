@@ -2,7 +2,7 @@
  * Deletes the expired results of keys that nobody writes again, as a result may hold data that was erased since.
  *
  * An owner notes each key that it evicts with results. It finds those of earlier owners, of any release, by one scan
- * of its own replica, for which PostgreSQL keeps a list. A **sweep** then loads the keys that are due, and commits the
+ * of the list that its replica keeps of them. A **sweep** then loads the keys that are due, and commits the
  * deletion like any other change. Sweeps are rare, so that many keys share each commit.
  */
 import { pause } from "@devts/routing/clock";
