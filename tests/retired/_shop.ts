@@ -4,10 +4,12 @@ import { jobs } from "@devts/devts/jobs";
 import { LogObject } from "@devts/devts/objects";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
-import { smallObjects } from "../../node/objects/tests/_small.ts";
+import { internalObjects, labelRulesOf } from "@devts/node/objects/internal";
 
 /** Is in all data, so that a test can search a storage for what is left. */
 export const SECRET = "ada@example.com";
+
+const LABELS = labelRulesOf({ labels: () => ({ owner: SECRET }) });
 
 export class Account extends LogObject<string> {
   deposit(entries = 1): number {
@@ -26,7 +28,17 @@ export function shopOf(node: Node) {
   const mails = () => node.use("mails", jobs<string, void>({ maxJobs: 2 }));
   return {
     mails,
-    accounts: (name = "accounts") => node.use(name, smallObjects(Account, 4)),
+    accounts: (name = "accounts") =>
+      node.use(
+        name,
+        internalObjects(
+          Account,
+          {},
+          { partitions: 4 },
+          undefined,
+          name === "accounts" ? LABELS : null,
+        ),
+      ),
     clicks: () => node.use("clicks", topic<string>()),
     orders: (queue: ReturnType<typeof mails>) =>
       node.use(

@@ -168,7 +168,10 @@ Deno.test("PostgreSQL", async (t) => {
       };
       await fill(nodeOf(postgres(source), "shop/2"), consume);
       const before = await counts();
-      assertEquals([before.effects, before.effect_rounds], [3, 1]);
+      assertEquals(
+        [before.effects, before.effect_rounds, before.label_entries],
+        [3, 1, 2],
+      );
       await fill(nodeOf(postgres(source)), consume);
       await database.sql("insert into devts.effect_tallies values ($1, 1, 1)", [
         numberOfFeature("shop", "clicks"),
