@@ -36,6 +36,8 @@ const PIECE = 4;
 /** Length of the type and the length of a frame, and of a checksum, in bytes. */
 const HEAD = 5;
 const CHECKSUM = 4;
+/** Minimum length of a read, in bytes. Two reads for each frame would cost more than parsing it. */
+const READ_AHEAD = 262_144;
 
 /** What a backup says about itself at its start. */
 export interface Header {
@@ -73,6 +75,16 @@ export interface Block {
   readonly entries: readonly KeyEntry[];
   /** With it, there are no entries. */
   readonly piece?: KeyPiece | undefined;
+}
+
+/** A block that is not parsed yet. */
+export interface Frame {
+  readonly feature: string;
+  /** Its encoded entries; `null` if it has a piece. */
+  readonly encoded: Uint8Array | null;
+  /** The position after it in the file. */
+  readonly position: number;
+  parse(): Block;
 }
 
 /** The bytes of a backup. */
@@ -129,6 +141,8 @@ export class BackupParser {
   position = 0;
   readonly #source: Source;
   #checksum = 0;
+  /** The bytes from the position on that are already read. */
+  #ahead: Uint8Array = new Uint8Array(0);
   #features: readonly string[] = [];
   #trailer: Trailer | null = null;
 
@@ -164,6 +178,11 @@ export class BackupParser {
 
   /** Iterates over the keys, up to the end of the file. */
   async *blocks(): AsyncGenerator<Block> {
+    for await (const frame of this.frames()) yield frame.parse();
+  }
+
+  /** Does the same as {@linkcode blocks}, and checks only the checksums. */
+  async *frames(): AsyncGenerator<Frame> {
     for (;;) {
       const { type, payload } = await this.#frame();
       if (type === END) return this.#end(jsonOf(payload));
@@ -171,9 +190,15 @@ export class BackupParser {
       const hasKeys = type === KEYS || type === PIECE;
       const feature = hasKeys ? this.#features[reader.u32()] : undefined;
       if (feature === undefined) throw this.#damaged();
-      yield type === KEYS
-        ? { feature, entries: readEntries(reader) }
-        : { feature, entries: [], piece: readPiece(reader) };
+      yield {
+        feature,
+        encoded: type === KEYS ? payload.subarray(reader.at) : null,
+        position: this.position,
+        parse: () =>
+          type === KEYS
+            ? { feature, entries: readEntries(reader) }
+            : { feature, entries: [], piece: readPiece(reader) },
+      };
     }
   }
 
@@ -218,10 +243,16 @@ export class BackupParser {
 
   async #take(length: number): Promise<Uint8Array> {
     const source = this.#source;
-    const bytes = this.position + length <= source.size
-      ? await source.read(this.position, length)
-      : null;
-    if (bytes?.length !== length) {
+    const left = source.size - this.position;
+    if (this.#ahead.length < length && length <= left) {
+      this.#ahead = await source.read(
+        this.position,
+        Math.min(left, Math.max(length, READ_AHEAD)),
+      );
+    }
+    const bytes = this.#ahead.subarray(0, length);
+    this.#ahead = this.#ahead.subarray(length);
+    if (bytes.length !== length) {
       throw new SyntaxError(`the file is truncated after ${source.size} bytes`);
     }
     this.position += length;

@@ -5,6 +5,7 @@ import {
   type Feature,
   type KeyEntry,
   type KeyPiece,
+  keysOfEntries,
   partitionOf,
   PENDING,
   PIECE,
@@ -14,7 +15,7 @@ import {
   type Task,
   type TaskResult,
 } from "@devts/node/objects/internal";
-import type { Block } from "./format.ts";
+import type { Block, Frame } from "./format.ts";
 import { type LargeKey, staysPartial } from "./large_keys.ts";
 import { itemsOf, withoutItems } from "./outbox_items.ts";
 import { mapAll } from "./parallel.ts";
@@ -41,8 +42,20 @@ export class FeatureImport {
 
   /** Stores a block. Call it in the order of the file. Resolves to the number of keys that it completes. */
   async add(
-    { entries, piece, position }: Block & { readonly position: number },
+    { encoded, position, parse }: Frame,
   ): Promise<number> {
+    if (encoded && encoded.length <= 2 * PIECE) {
+      const keys = keysOfEntries(encoded);
+      const partitions = new Set(
+        keys.map((key) => partitionOf(key, this.#feature.partitions)),
+      );
+      // Most frames have small keys of one partition, and can travel as they are.
+      if (partitions.size === 1) {
+        await this.#run(keys[0] ?? "", { kind: "import", encoded });
+        return keys.length;
+      }
+    }
+    const { entries, piece } = parse();
     if (!piece) {
       await this.#addEntries(entries);
       return entries.length;

@@ -10,6 +10,8 @@ import {
   objects,
 } from "@devts/node/objects";
 import { memoryStorage, type Storage } from "@devts/node/storage";
+import { ColdRows } from "../../node/objects/cold/cold_rows.ts";
+import { KeyStore } from "../../node/objects/owner/store/key_store.ts";
 import { Disk, smallObjects } from "../../node/objects/tests/_small.ts";
 import { eventually } from "../../node/tests/_support.ts";
 import { Postgres, POSTGRES_BIN } from "../postgres/_server.ts";
@@ -164,4 +166,75 @@ Deno.test("a snapshot takes logs from storage to storage, and cursors from after
   await eventually(async () =>
     !(await Array.fromAsync(tallies.keys())).includes("d")
   );
+});
+
+Deno.test("a backup lacks the erased entries that are still stored, with and without a snapshot", async () => {
+  class Diary extends LogObject<string> {
+    write(text: string, count: number): void {
+      for (let n = 0; n < count; n++) this.log.append(text.padEnd(1_000));
+    }
+    erase(): void {
+      this.store.clear();
+    }
+    stored(): number {
+      return this.store instanceof KeyStore ? this.store.size : NaN;
+    }
+  }
+  const open = async (storage: Storage) => {
+    const cluster = new Cluster(["solo"], { partitions: 1 });
+    let diaries: Objects<Diary> | undefined;
+    cluster.parts = (id) => id === "solo" ? { storage } : {};
+    cluster.more = (node) =>
+      diaries = node.use("diaries", smallObjects(Diary, 1));
+    await cluster.start("solo");
+    // `objects()` gives it this type.
+    return { cluster, diaries: diaries as LogObjects<Diary> };
+  };
+  const counts = {
+    short: [200, 1],
+    long: [1_500, 2],
+    empty: [1_500, 0],
+  } as const;
+  for (const freeze of [false, true]) {
+    const file = new MemoryFile();
+    const source = await open(memoryStorage());
+    for (const [key, [erased]] of Object.entries(counts)) {
+      await source.cluster.settle(
+        source.diaries.get(key).write("erased", erased),
+      );
+    }
+    // The deletion in the background has not got far when the backup begins.
+    const { select } = ColdRows.prototype;
+    ColdRows.prototype.select = () => new Promise(() => {});
+    try {
+      for (const [key, [, kept]] of Object.entries(counts)) {
+        const diary = source.diaries.get(key);
+        await source.cluster.settle(
+          diary.erase().then(() => diary.write("kept", kept)),
+        );
+        assert(await source.cluster.settle(diary.stored()) > 200_000);
+      }
+    } finally {
+      ColdRows.prototype.select = select;
+    }
+    const { bytes } = await source.cluster.backup(file, { freeze });
+    assert(bytes < 4_500, `${bytes} bytes`);
+    const { cluster, diaries } = await open(memoryStorage());
+    await cluster.restore(file);
+    await cluster.pass(10_000);
+    assertEquals(await cluster.settle(Array.fromAsync(diaries.keys())), [
+      "long",
+      "short",
+    ]);
+    for (const [key, [, kept]] of Object.entries(counts)) {
+      await cluster.settle(diaries.get(key).write("kept", 1));
+      const entries = await cluster.settle(
+        Array.fromAsync(diaries.read(key, { follow: false })),
+      );
+      assertEquals(
+        entries.map(({ position, data }) => position + data.trim()),
+        Array.from({ length: kept + 1 }, (_, n) => `${n}kept`),
+      );
+    }
+  }
 });

@@ -24,7 +24,7 @@ import { checkReady, whileFrozen } from "./freeze.ts";
 import { FeatureImport } from "./import.ts";
 import { LargeKeys, staysPartial } from "./large_keys.ts";
 import { countKeys } from "./outbox_items.ts";
-import { AT_ONCE, mapAll, partitionsOf } from "./parallel.ts";
+import { AT_ONCE, mapAll, type Partition, partitionsOf } from "./parallel.ts";
 import { Room } from "./room.ts";
 import { checkTables } from "./tables.ts";
 import type { BackupSummary, RestoreOptions } from "./types.ts";
@@ -274,19 +274,33 @@ async function firstKeyOf(
   features: readonly Feature[],
 ): Promise<{ readonly feature: string; readonly key: string } | null> {
   let found: Awaited<ReturnType<typeof firstKeyOf>> = null;
-  await mapAll(partitionsOf(features), async ([feature, partition]) => {
-    if (found) return;
-    const task = {
-      kind: "probe",
-      freeze: feature.freeze ?? undefined,
-    } as const;
-    for await (
-      const { entries: [first] } of client.pages(feature, partition, task)
-    ) {
-      if (first) found ??= { feature: feature.name, key: first.key };
-    }
-  });
+  await mapAll(
+    await filledPartitions(client, features),
+    async ([feature, partition]) => {
+      if (found) return;
+      const task = {
+        kind: "probe",
+        freeze: feature.freeze ?? undefined,
+      } as const;
+      for await (
+        const { entries: [first] } of client.pages(feature, partition, task)
+      ) {
+        if (first) found ??= { feature: feature.name, key: first.key };
+      }
+    },
+  );
   return found;
+}
+
+/** Returns the partitions of some features that may have keys. */
+async function filledPartitions(
+  client: AdminClient,
+  features: readonly Feature[],
+): Promise<Partition[]> {
+  return (await mapAll(features, async (feature) => {
+    const empty = await client.emptyPartitions(feature);
+    return partitionsOf([feature]).filter(([, n]) => !empty.has(n));
+  })).flat();
 }
 
 /** Clears a feature and lifts its epochs, unless an earlier restore of the same file has. */
@@ -302,15 +316,21 @@ async function prepare(
   const freeze = { stage: "clearing", id } as const;
   const time = expired?.[features.indexOf(feature.name)] ?? created;
   const clearing = await client.setFreeze(feature, freeze, minEpoch, time);
-  await mapAll(partitionsOf([clearing]), async ([, partition]) => {
-    const pages = client.pages(clearing, partition, { kind: "clear", freeze });
-    for await (const { after } of pages) {
-      // To delete a long queue takes minutes.
-      if (after !== null) {
-        onProgress?.({ phase: "copying", part: 0, keys: 0, bytes: 0 });
+  await mapAll(
+    await filledPartitions(client, [clearing]),
+    async ([, partition]) => {
+      const pages = client.pages(clearing, partition, {
+        kind: "clear",
+        freeze,
+      });
+      for await (const { after } of pages) {
+        // To delete a long queue takes minutes.
+        if (after !== null) {
+          onProgress?.({ phase: "copying", part: 0, keys: 0, bytes: 0 });
+        }
       }
-    }
-  });
+    },
+  );
   return await client.setFreeze(clearing, { stage: "loading", id });
 }
 
@@ -348,16 +368,12 @@ async function load(
       bytes,
     });
   };
-  const blocks = (async function* () {
-    for await (const block of parser.blocks()) {
-      yield { ...block, position: parser.position };
-    }
-  })();
+  const frames = parser.frames();
   // The loops share the iterator, so a failure in one ends all.
   await mapAll(Array.from({ length: AT_ONCE }), async () => {
-    for await (const block of blocks) {
-      const count = await (imports.get(block.feature)?.add(block) ??
-        coordinations.load(block));
+    for await (const frame of frames) {
+      const count = await (imports.get(frame.feature)?.add(frame) ??
+        coordinations.load(frame.parse()));
       if (count === undefined) continue;
       keys += count;
       report();

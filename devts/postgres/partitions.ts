@@ -7,7 +7,13 @@ import { array, boolean, integer, type Shape, tuple } from "./results.ts";
 const MAX_ITEMS = 256;
 
 /** The statements that leave a receipt. So a database that cannot commit renews no lease. */
-const COMMITS: readonly string[] = ["write", "seal", "confirm", "held"];
+const COMMITS: readonly string[] = [
+  "write",
+  "insert_keys",
+  "seal",
+  "confirm",
+  "held",
+];
 
 /** The statements that lock fences. */
 const LOCKING: readonly string[] = ["write", "seal", "forget", "find_results"];

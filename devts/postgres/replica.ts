@@ -124,6 +124,7 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
         return { keys, end };
       }),
     write: (changes) => writer.write(changes),
+    insert: (term, n, keys) => writer.insert(term, n, keys),
     async forget(term, key, [epoch, n]) {
       const answer = await forget(term, {
         key: escape(key),

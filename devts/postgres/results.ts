@@ -57,6 +57,7 @@ export function tuple<T extends unknown[]>(
 
 /** Returns a string without U+0000, which PostgreSQL cannot hold. The order of strings stays the same. */
 export function escape(text: string): string {
+  if (!/[^ -~]/.test(text)) return text;
   return text.toWellFormed().replaceAll("\x01", "\x01\x03").replaceAll(
     "\0",
     "\x01\x02",

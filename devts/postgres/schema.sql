@@ -716,6 +716,7 @@ begin
     when 'feature_version' then return to_json(feature_version(a));
     when 'detach_feature' then return detach_feature(a);
     when 'purge_feature' then return purge_feature(a);
+    when 'insert_keys' then return insert_keys(a);
   end case;
 end $_$;
 
@@ -1212,6 +1213,36 @@ begin
     insert into label_entries values (key_id(_feature, substr(_term, strpos(_term, '=') + 1)), _id, _time, split_part(_term, '=', 1), _key) on conflict do nothing;
   end loop;
   return null;
+end $$;
+
+CREATE FUNCTION devts.insert_keys(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare
+  _feature text = a->>'feature'; _holder text = a->>'holder'; _turn int = a->'turn';
+  _parts int[]; _epochs bigint[]; _ns bigint[];
+  _keys text[] = array(select jsonb_array_elements_text(a->'keys')); _bytes bytea = decode(a->>'bytes', 'base64');
+  _ids uuid[] = array(select key_id(_feature, unnest(_keys))); _is_made boolean;
+begin
+  select array_agg(part), array_agg(epoch), array_agg(n) into _parts, _epochs, _ns
+    from jsonb_to_recordset(a->'items') item (part int, epoch bigint, n bigint);
+  -- Steps 1 and 2 of "write".
+  with locked as (select * from fences where feature = _feature and part = any (_parts) order by part for no key update)
+  select count(*) = cardinality(_parts) into _is_made from locked join unnest(_parts, _epochs) term (part, epoch) using (part, epoch)
+    where holder = _holder and turn <= _turn;
+  if _is_made then
+    update fences set turn = _turn where feature = _feature and part = any (_parts) and turn < _turn;
+    begin
+      insert into keys select id, _feature, _parts[place], key, _epochs[place], _ns[place], size, nullif(alarm, 0) from (
+        select unnest(_ids), unnest(_keys), unnest((a->>'places')::int[]), unnest((a->>'sizes')::bigint[]),
+          unnest((a->>'alarms')::bigint[])) given (id, key, place, size, alarm);
+      insert into rows select _ids[owner], slot_of(name), case when length(name) > 500 then name end, substr(_bytes, start, length) from (
+        select unnest((a->>'owners')::int[]), jsonb_array_elements_text(a->'names'), unnest((a->>'starts')::int[]),
+          unnest((a->>'lengths')::int[])) given (owner, name, start, length);
+    exception when unique_violation then _is_made = false;
+    end;
+  end if;
+  return json_build_array(fences_of(a), array[_is_made]);
 end $$;
 
 CREATE FUNCTION devts.is_live(inbox devts.relay_inboxes) RETURNS boolean
@@ -2218,6 +2249,7 @@ REVOKE ALL ON FUNCTION devts.forget(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.heartbeat(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.held(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.index_labels() FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.insert_keys(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.is_live(inbox devts.relay_inboxes) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.key_id(feature text, key text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.keys_due(_feature text, _part integer, _due double precision, _after text, _limit integer) FROM PUBLIC;

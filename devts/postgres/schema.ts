@@ -33,6 +33,7 @@ import { GROUPING_FUNCTION, GROUPS } from "./migrations/006_groups.ts";
 import { OLD_SNAPSHOTS } from "./migrations/006_snapshots.ts";
 import { LABELS } from "./migrations/006_labels.ts";
 import { FEATURES } from "./migrations/006_features.ts";
+import { INSERTS } from "./migrations/006_inserts.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -66,6 +67,7 @@ const SIXTH: readonly Part[] = [
   ALARMS,
   FEATURES,
   GROUPS,
+  INSERTS,
 ];
 
 /** The functions that applications call in their own transactions. */

@@ -2,14 +2,18 @@
  * Commits the changes of one feature, one statement at a time. On several connections, the changes of a key
  * would overtake each other. Changes that arrive meanwhile are merged by key, and share the next commit.
  */
+import { Buffer } from "node:buffer";
 import {
   type Answer,
   compareVersions,
+  isDeletion,
   type Row,
   type SentChange,
+  type Term,
+  type WholeKey,
 } from "@devts/node/objects/internal";
 import { itemOf, type Partitions } from "./partitions.ts";
-import { anything, base64, escape, integer } from "./results.ts";
+import { anything, base64, boolean, escape, integer } from "./results.ts";
 
 const OK = { ok: true } as const;
 /** Length of the changes from which on a statement takes no more, in bytes. */
@@ -25,11 +29,21 @@ interface Merged extends Pick<SentChange, "key" | "term" | "from" | "head"> {
   readonly waiting: Done[];
 }
 
+/** New or deleted keys of one partition. */
+interface Insert {
+  readonly term: Term;
+  readonly n: number;
+  readonly keys: readonly WholeKey[];
+  readonly done: Done;
+}
+
 /** The changes of one feature on their way to the database. */
 export class Writer {
   readonly #partitions: Partitions;
   /** Objects bound their number: each holds its callers until its changes are committed. */
   #queue: (readonly [SentChange, Done])[] = [];
+  /** A restore runs eight tasks at a time, and each has at most one of these. */
+  readonly #inserts: Insert[] = [];
   #isWriting = false;
   /** Rises with each statement whose outcome is unknown. The fences then refuse that one. */
   #turn = 0;
@@ -50,10 +64,42 @@ export class Writer {
     return Promise.all(answers);
   }
 
+  /** Adds and deletes whole keys: see `Replica.insert`. */
+  insert(
+    term: Term,
+    n: number,
+    keys: readonly WholeKey[],
+  ): Promise<Answer<true>> {
+    return new Promise((done) => {
+      this.#inserts.push({ term, n, keys, done });
+      if (!this.#isWriting) this.#writeAll();
+    });
+  }
+
+  async #insertAll(all: readonly Insert[]): Promise<void> {
+    const columns = columnsOf(all);
+    const { results: [isMade], refusalOf } = await this.#partitions.send({
+      op: "insert_keys",
+      items: all.map(({ term, n }) => ({ ...itemOf(term), n })),
+      more: (attempt) => ({ ...columns, turn: this.#turnOf(attempt) }),
+      shape: boolean,
+      isLarge: true,
+    });
+    for (const { term, done } of all) {
+      done(isMade ? OK : refusalOf(itemOf(term)) ?? "behind");
+    }
+  }
+
+  #turnOf(attempt: number): number {
+    return attempt > 0 ? ++this.#turn : this.#turn;
+  }
+
   async #writeAll(): Promise<void> {
     this.#isWriting = true;
-    for (let [next] = this.#queue; next; [next] = this.#queue) {
-      if (isWhole(next[0])) await this.#commit(...this.#take());
+    while (this.#queue.length + this.#inserts.length > 0) {
+      const [next] = this.#queue;
+      if (!next) await this.#insertAll(this.#inserts.splice(0));
+      else if (isWhole(next[0])) await this.#commit(...this.#take());
       else {
         this.#queue.shift();
         await this.#sendPiece(...next);
@@ -155,7 +201,7 @@ export class Writer {
       // A key only changes from the expected version, so a second commit does nothing.
       more: (attempt) => ({
         changes,
-        turn: attempt > 0 ? ++this.#turn : this.#turn,
+        turn: this.#turnOf(attempt),
         ...staged,
       }),
       shape: integer,
@@ -184,6 +230,40 @@ function follows({ from, head }: SentChange, before: Merged): boolean {
   const last = before.head.version;
   return compareVersions(head.version, last) > 0 &&
     (from === null || compareVersions(from, last) === 0);
+}
+
+/** Returns the arguments of `insert_keys`. Positions count from 1, and PostgreSQL parses its own arrays faster than JSON. */
+function columnsOf(all: readonly Insert[]): object {
+  const added = all.map(({ keys }) => keys.filter((one) => !isDeletion(one)));
+  const keys = added.flat();
+  const names: string[] = [];
+  const values: Uint8Array[] = [];
+  const owners: number[] = [];
+  const starts: number[] = [];
+  let start = 1;
+  for (const [at, { rows }] of keys.entries()) {
+    for (const [name, value] of rows) {
+      names.push(escape(name));
+      values.push(value);
+      owners.push(at + 1);
+      starts.push(start);
+      start += value.length;
+    }
+  }
+  return {
+    keys: keys.map(({ key }) => escape(key)),
+    deleted: all.flatMap(({ keys }) => keys.filter(isDeletion)).map(({ key }) =>
+      escape(key)
+    ),
+    places: `{${added.flatMap((keys, at) => keys.map(() => at + 1))}}`,
+    sizes: `{${keys.map(({ size }) => size)}}`,
+    alarms: `{${keys.map(({ alarm }) => alarm)}}`,
+    names,
+    owners: `{${owners}}`,
+    starts: `{${starts}}`,
+    lengths: `{${values.map(({ length }) => length)}}`,
+    bytes: base64(Buffer.concat(values)),
+  };
 }
 
 function encodeRow([name, value]: Row): readonly [string, string | null] {

@@ -1,6 +1,6 @@
 /**
  * Calls wait while a frozen cluster is backed up. An application has thousands of partitions, most of them empty if it
- * has little data. So each server names its empty ones in one reply, and the backup skips them.
+ * has little data. So each server names its empty ones in one reply, and a backup or a restore skips them.
  */
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
@@ -26,10 +26,10 @@ interface HostedFeature extends Pick<TaskContext, "table"> {
   readonly Class: object;
 }
 
-/** Returns partitions of this server that have no keys during a freeze. */
+/** Returns partitions of this server that have no keys: during a freeze, or without one at this moment. */
 export async function emptyPartitions(
   { scope: { clock, signal, id }, table, owned, Class }: HostedFeature,
-  freeze: Freeze,
+  freeze: Freeze | undefined,
 ): Promise<EmptyPartition[]> {
   const end = clock.now() + TIME;
   const hasTime = (): boolean => clock.now() < end && !signal.aborted;

@@ -71,6 +71,21 @@ export function readEntries(reader: Reader): KeyEntry[] {
   return entries;
 }
 
+/** Returns the keys of encoded entries, and skips their rows. */
+export function keysOfEntries(bytes: Uint8Array): string[] {
+  const reader = readerOf(bytes, "the keys");
+  const keys: string[] = [];
+  while (!reader.done) {
+    keys.push(reader.text());
+    reader.u48();
+    for (let left = reader.u32(); left > 0; left--) {
+      reader.skip(reader.u16());
+      reader.skip(reader.u32());
+    }
+  }
+  return keys;
+}
+
 /** @throws {SyntaxError} If no object could have the next key. */
 export function readKey(reader: Reader): string {
   const key = reader.text();

@@ -6,9 +6,11 @@
  * checkpoint with its log. That gives the key as of the end of the scan, and memory holds only the changes since
  * the last piece.
  */
+import type { Codec } from "@devts/protocol";
 import { compareText } from "../../storage/sorted_rows.ts";
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { endOf, isCold, isDerived, savedPrefixes } from "../cold/rules.ts";
+import { HEAD, lastErased, withoutErased } from "../log/layout.ts";
 import { ObjectOutbox } from "../outbox/object_outbox.ts";
 import type { LiveObject } from "../owner/live_object.ts";
 import { MovedError } from "../replication/quorum.ts";
@@ -46,7 +48,7 @@ export function rowsInMemory(
 }
 
 /** Returns the data of an object for a backup, as of now and without derived rows. It must be whole in memory. */
-export function entryOf(object: LiveObject): KeyEntry {
+export function entryOf(object: LiveObject, codec: Codec): KeyEntry {
   const { key, store: { cold }, replicas } = object;
   cold?.checkWhole(cold.rules.prefixes[0] ?? "");
   ObjectOutbox.markSaved(object.store);
@@ -55,7 +57,15 @@ export function entryOf(object: LiveObject): KeyEntry {
     (name) => !cold || !isDerived(cold.rules, name),
   );
   addResults(object, rows);
-  return { key, alarm: replicas.head.alarm, rows };
+  return {
+    key,
+    alarm: replicas.head.alarm,
+    rows: withoutErased(rows, erasedIn(object, codec)),
+  };
+}
+
+function erasedIn({ store }: LiveObject, codec: Codec): string {
+  return lastErased(codec, store.bytesOf(HEAD));
 }
 
 function addResults(object: LiveObject, rows: Map<string, Uint8Array>): void {
@@ -75,9 +85,10 @@ export async function* exportKey(
   const { store, isPartial } = object;
   const piece = piecesFor(key, isPartial);
   const log = isPartial && store.cold ? new ChangeLog(store.cold) : null;
+  const erased = (): string => erasedIn(object, codec);
   object.retained++;
   try {
-    if (log) yield* scan(log, piece);
+    if (log) yield* scan(log, piece, erased);
     using cut = pending?.key === key
       ? new PendingCut(pending, codec, store)
       : null;
@@ -87,7 +98,7 @@ export async function* exportKey(
     }
     const { rows, changes, taken, ...last } = await own.access(key, (now) => {
       if (now !== object || now.isPartial !== isPartial) throw new MovedError();
-      return snapshotOf(now, log, cut);
+      return snapshotOf(now, log, cut, erased());
     });
     log?.check();
     for (const some of [changes, taken]) {
@@ -116,12 +127,14 @@ async function* exportPending(
 async function* scan(
   log: ChangeLog,
   piece: NextPiece,
+  erased: () => string,
 ): AsyncGenerator<KeyPiece, void> {
   const { cold } = log;
   for (const prefix of savedPrefixes(cold.rules)) {
     const pages = cold.pages({ prefix, limit: PAGE_ROWS }, ({ rows, next }) => {
       log.scanned = next ?? endOf(prefix);
-      return new Map(rows.filter(([name]) => !isDerived(cold.rules, name)));
+      const saved = rows.filter(([name]) => !isDerived(cold.rules, name));
+      return withoutErased(new Map(saved), erased());
     });
     for await (const rows of pages) {
       // Changes apply after rows, and none of these is older than the page.
@@ -136,6 +149,7 @@ function snapshotOf(
   object: LiveObject,
   log: ChangeLog | null,
   cut: PendingCut | null,
+  erased: string,
 ): Pick<KeyPiece, "alarm" | "backlog" | "rows" | "changes"> & {
   readonly taken: Iterable<readonly [string, null]>;
 } {
@@ -152,6 +166,7 @@ function snapshotOf(
     if (rules && isDerived(rules, name)) rows.delete(name);
   }
   addResults(object, rows);
+  withoutErased(rows, erased);
   const changes = log?.stop() ?? NO_ROWS;
   return { rows, changes, taken, backlog, alarm: replicas.head.alarm };
 }

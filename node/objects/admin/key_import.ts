@@ -8,6 +8,7 @@
 import type { ColdRows } from "../cold/cold_rows.ts";
 import { isCold, isDerived, RESTORED, savedPrefixes } from "../cold/rules.ts";
 import { MAX_DATA } from "../owner/store/key_store.ts";
+import { DATA, type WholeKey } from "../wire/replica.ts";
 import type { LiveObject } from "../owner/live_object.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { Freeze } from "../placement/freeze.ts";
@@ -249,6 +250,24 @@ export function mergeRows(
   const result = rules?.merge(rowsInMemory(object, isMerged), merged, codec);
   for (const [name, value] of result ?? []) rows.set(name, value);
   return { rows, isMerged: rules !== undefined };
+}
+
+/** Returns the data to store for a key of a file; `null` if only its object can tell, as it has rules or results. */
+export function wholeKeyOf(
+  { codec, traits: { cold, restore, restoreRow } }: TaskContext,
+  { key, alarm, rows }: KeyEntry,
+): WholeKey | null {
+  if (restore && (restore.key ?? key) === key) return null;
+  if (cold && cold.derived.length > 0) return null;
+  const stored: [string, Uint8Array][] = [];
+  let size = 0;
+  for (const [name, value] of rows) {
+    if (isSavedResult(name)) return null;
+    const bytes = restoreRow?.(name, value, codec) ?? value;
+    stored.push([DATA + name, bytes]);
+    size += DATA.length + name.length + bytes.length;
+  }
+  return { key, size, alarm, rows: stored };
 }
 
 function apply(

@@ -544,7 +544,70 @@ const RULES: Readonly<
       },
       fault: { file: "tasks.ts", code: "key === main ? null : ", fault: "" },
     },
+  "a restore writes and clears small keys without loading them": {
+    async check(parts) {
+      const target = await plainOwner(parts);
+      await target.run(IMPORT);
+      assertEquals(target.cluster.owner.size, 0);
+      assertEquals(await target.row("note"), "restored");
+      target.enter("clearing");
+      await target.run({ kind: "clear" });
+      const { owner } = target.cluster;
+      assertEquals([
+        owner.size,
+        await target.cluster.wait(owner.heads("", "", true)),
+      ], [0, []]);
+    },
+    fault: { file: "bulk_writes.ts", code: "!isDeletion(head)", fault: "true" },
+  },
+  "a restore writes a key in memory through its object": {
+    async check(parts) {
+      const target = await plainOwner(parts);
+      await target.row("note");
+      await target.run(IMPORT);
+      assertEquals(await target.row("note"), "restored");
+    },
+    fault: { file: "bulk_writes.ts", code: "isFree(key) &&", fault: "" },
+  },
+  "a load waits for the write of a restore, which the object repeats if it fails":
+    {
+      async check(parts) {
+        for (const isLost of [true, false]) {
+          const target = await plainOwner(parts);
+          const { clock, owner } = target.cluster;
+          const replica = target.cluster.replicaOf(HOST);
+          const write = replica.write.bind(replica);
+          replica.write = async (changes) => {
+            replica.write = write;
+            owner.load("lobby");
+            await new Promise<void>((done) => void clock.after(10, done));
+            return isLost ? [null] : write(changes);
+          };
+          await target.run(IMPORT);
+          assertEquals(await target.row("note"), "restored");
+        }
+      },
+      fault: { file: "partition.ts", code: "...this.#bulk.running", fault: "" },
+    },
 };
+
+const IMPORT: Task = {
+  kind: "import",
+  entries: [{
+    key: "lobby",
+    alarm: 0,
+    rows: new Map([["note", codec.encode("restored")]]),
+  }],
+};
+
+/** Returns an open owner without rules, in a restore. */
+async function plainOwner(parts: Parts): Promise<Owner> {
+  const owner = await Owner.of(parts);
+  owner.traits = {};
+  owner.enter("loading");
+  await owner.run({ kind: "probe" });
+  return owner;
+}
 
 for (const [name, { check, fault }] of Object.entries(RULES)) {
   Deno.test(`${name}, and the test finds it if not`, async () => {

@@ -155,7 +155,9 @@ export class AdminService {
     scope.on("empty", (request) => {
       check(isEmptyRequest(request));
       const feature = this.#features.get(request.feature);
-      return feature ? emptyPartitions(feature, request.freeze) : [];
+      return feature
+        ? emptyPartitions(feature, request.freeze ?? undefined)
+        : [];
     });
     scope.on("chunk", (request) => {
       check(isChunkRequest(request));

@@ -8,6 +8,7 @@ import type { Snapshot } from "../../coordination/snapshot_service.ts";
 import type { OutboxReader } from "../../database/outbox.ts";
 import { compareText } from "../../storage/sorted_rows.ts";
 import { type ColdLayout, isCold, isDerived, MARKER } from "../cold/rules.ts";
+import { HEAD, lastErased, withoutErased } from "../log/layout.ts";
 import { keysOnDisk } from "../replica/disk_snapshot.ts";
 import type { Traits } from "../built_in/traits.ts";
 import {
@@ -85,7 +86,13 @@ export async function exportSnapshot(
         (!cold || cold.partialFrom !== undefined);
       if (!isWhole && last === null) return await begin(key);
       if (!isWhole) break;
-      entries.push({ key, alarm: head.alarm, rows: saved(head, rows) });
+      const all = saved(head, rows);
+      const erased = lastErased(context.codec, all.get(HEAD));
+      entries.push({
+        key,
+        alarm: head.alarm,
+        rows: withoutErased(all, erased),
+      });
     }
     last = key;
     epoch = Math.max(epoch, head.version[0]);
@@ -153,8 +160,12 @@ async function* piecesOf(
   /** The rows for the end. Of a partly loaded key, these are all that its owner has in memory. */
   const last = new Map<string, Uint8Array>();
   let waiting: (readonly [string, Uint8Array])[] = [];
+  let erased = "";
   for await (const stored of pagesOf(source, key)) {
-    const page = saved(head, stored);
+    const all = saved(head, stored);
+    // The head of a log comes before its entries.
+    erased ||= lastErased(source.codec, all.get(HEAD));
+    const page = withoutErased(all, erased);
     if (hasItems && !isPartial) pending?.prepare?.(last, page);
     for (const row of page) {
       if (isPartial && !isCold(cold, row[0])) last.set(...row);

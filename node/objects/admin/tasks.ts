@@ -20,6 +20,7 @@ import {
   importPending,
   importPiece,
   mergeRows,
+  wholeKeyOf,
 } from "./key_import.ts";
 import { nextKeys, PAGE } from "./key_pages.ts";
 import type { ReceivedTask, Task, TaskResult } from "./messages.ts";
@@ -116,11 +117,14 @@ const TASKS: Record<
 
   async clear(context, task) {
     const freeze = freezeOf(task, "clearing");
-    const keys = (await nextKeys(context.own, freeze.id, task.after ?? "")).map(
-      ({ key }) => key,
+    const heads = await nextKeys(context.own, freeze.id, task.after ?? "");
+    const keys = heads.map(({ key }) => key);
+    const { cold } = context.traits;
+    const long = heads.filter(({ size }) =>
+      cold && size >= (cold.partialFrom ?? 0)
     );
     let hasColdRows = false;
-    await inParallel(context.traits.cold ? keys : [], AT_ONCE, async (key) => {
+    await inParallel(long, AT_ONCE, async ({ key }) => {
       if (!await clearColdRows(context, key, freeze)) hasColdRows = true;
     });
     if (hasColdRows) return { entries: [], after: task.after ?? "" };
@@ -207,7 +211,9 @@ async function exportPage(
   const entries: KeyEntry[] = [];
   const partial = new Set<string>();
   const whole = (object: LiveObject): KeyEntry | undefined =>
-    object.isPartial ? void partial.add(object.key) : entryOf(object);
+    object.isPartial
+      ? void partial.add(object.key)
+      : entryOf(object, context.codec);
   await inParallel(heads, AT_ONCE, async ({ key }) => {
     const entry = key === main ? null : await own.access(key, whole);
     if (entry && hasData(entry)) entries.push(entry);
@@ -313,19 +319,29 @@ function rowsPage(
 }
 
 /** Replaces the data of keys, each in one commit. */
-function replaceAll(
+async function replaceAll(
   context: TaskContext,
   entries: readonly KeyEntry[],
   freeze: Freeze,
 ): Promise<void> {
-  return inParallel(
-    entries,
+  const isCurrent = (): boolean => {
+    // A task that was given up may still run when the next stage has begun.
+    checkFreeze(context, freeze);
+    return !hasPending(context, freeze);
+  };
+  if (!isCurrent()) return;
+  const written = await context.own.bulk.write(
+    entries.flatMap((entry) => wholeKeyOf(context, entry) ?? []),
+    isCurrent,
+  );
+  if (written.length === entries.length) return;
+  const done = new Set(written.map(({ key }) => key));
+  await inParallel(
+    entries.filter(({ key }) => !done.has(key)),
     AT_ONCE,
     (entry) =>
       context.own.access(entry.key, (object) => {
-        // A task that was given up may still run when the next stage has begun.
-        checkFreeze(context, freeze);
-        if (hasPending(context, freeze)) return;
+        if (!isCurrent()) return;
         // Clearing has made all keys whole, so this is a repetition, after the key was loaded again.
         if (object.isPartial && freeze.stage === "loading") return;
         const { rows, isMerged } = mergeRows(context, object, entry.rows);

@@ -1,6 +1,7 @@
 /** The rows of the log of an object, and the pages in which readers get it. `README.md` has the protocol. */
 import type { Codec } from "@devts/protocol";
-import { type Guard, shape } from "../../common/shapes.ts";
+import { propertiesOf } from "../../common/properties.ts";
+import { type Guard, numberIn, shape } from "../../common/shapes.ts";
 import type { Wire } from "../../wire/carried_bytes.ts";
 import { decodeExact } from "../../wire/exact_data.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
@@ -58,6 +59,27 @@ export function rowOf(n: number): string {
 /** Reverses {@linkcode rowOf}. */
 export function numberOf(row: string): number {
   return parseInt(row.slice(ENTRY.length), 36);
+}
+
+/** Returns the name of the last entry that is erased or trimmed, and may still be stored; "" if there is none. */
+export function lastErased(
+  codec: Codec,
+  head: Uint8Array | null | undefined,
+): string {
+  const { base, start } = propertiesOf(head && codec.decode(head));
+  const kept = numberIn(base) + numberIn(start);
+  return kept > 0 ? rowOf(kept - 1) : "";
+}
+
+/** Deletes the entries up to a result of {@linkcode lastErased} from some rows, and returns those. */
+export function withoutErased(
+  rows: Map<string, Uint8Array>,
+  last: string,
+): Map<string, Uint8Array> {
+  for (const name of last === "" ? [] : rows.keys()) {
+    if (name.startsWith(ENTRY) && name <= last) rows.delete(name);
+  }
+  return rows;
 }
 
 /** @throws {SyntaxError} If the bytes are no entry. */

@@ -39,6 +39,11 @@ class KeyFilter {
     }
   }
 
+  /** Lets every key count as present. */
+  fill(): void {
+    this.#bits.fill(255);
+  }
+
   /** Returns true if a key is certain to be missing. Lists leave out the empty key. */
   lacks(key: string): boolean {
     return this.#isComplete && key !== "" &&
@@ -94,6 +99,11 @@ export function withKeyFilters(replica: Replica): Replica {
         filter?.missed(replica, term);
       }
       return answer;
+    },
+    async insert(term, n, keys) {
+      // The epoch ends with the restore, so it would not pay to add each key.
+      filterOf(term)?.fill();
+      return await replica.insert?.(term, n, keys) ?? "behind";
     },
     write(changes) {
       for (const { term, key } of changes) filterOf(term)?.add(key);

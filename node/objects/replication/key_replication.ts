@@ -408,7 +408,8 @@ export function piecesOf(rows: readonly Row[], length: number): Row[][] {
   return pieces;
 }
 
-function sizeOf(rows: readonly Row[]): number {
+/** Returns the maximum length of some rows in a message, in bytes. */
+export function sizeOf(rows: readonly Row[]): number {
   let size = 0;
   for (const [name, value] of rows) size += rowSize(name, value);
   return size;

@@ -326,6 +326,45 @@ const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
     }
     assertEquals(found.sort(), keys.filter((_, i) => hasResult(i)));
   },
+  async "inserts only new keys, and only for the owner"([one, two]) {
+    if (!one.insert) return;
+    const long = `d\0"{${"x".repeat(600)}`;
+    const keyOf = (
+      key: string,
+      byte: number,
+    ) => ({
+      key,
+      size: 9,
+      alarm: byte,
+      rows: [["da", new Uint8Array(0)], [long, Uint8Array.of(byte)]],
+    } as const);
+    assertEquals(
+      await one.insert(FIRST, 1, [keyOf("k", 97), keyOf("\0,", 98)]),
+      OK,
+    );
+    assertEquals(await load(one, FIRST, "\0,"), { da: "", [long]: "b" });
+    assertEquals(
+      await one.insert(FIRST, 2, [keyOf("new", 99), keyOf("k", 99)]),
+      "behind",
+    );
+    await two.seal(SECOND, true);
+    assertEquals(await one.insert(FIRST, 3, [keyOf("late", 99)]), {
+      above: SECOND.epoch,
+    });
+    assertEquals(await two.list(SECOND, "", "a"), {
+      ok: [["k", { version: [1, 1], size: 9, alarm: 97 }]],
+    });
+    assertEquals(
+      await two.insert?.(SECOND, 1, [{
+        key: "k",
+        size: 0,
+        alarm: 0,
+        rows: [],
+      }]),
+      OK,
+    );
+    assertEquals(await two.insert?.(SECOND, 2, [keyOf("k", 99)]), OK);
+  },
   async "forgets a deleted key, unless it was written again"([one]) {
     await write(one, changeOf(FIRST, "k", [0, 0], 1, {}, { size: 0 }));
     assertEquals(await one.forget(FIRST, "k", [1, 1]), OK);

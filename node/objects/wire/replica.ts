@@ -66,6 +66,17 @@ export interface Head {
   readonly alarm: number;
 }
 
+/** All data of a key, before it has a version. Without rows and an alarm, it is deleted. */
+export interface WholeKey extends Omit<Head, "version"> {
+  readonly key: string;
+  readonly rows: readonly (readonly [name: string, value: Uint8Array])[];
+}
+
+/** Returns true if a key has neither data nor an alarm. */
+export function isDeletion({ size, alarm }: Omit<Head, "version">): boolean {
+  return size === 0 && alarm === 0;
+}
+
 /** A key with its head. */
 export type KeyHead = readonly [key: string, head: Head];
 
@@ -183,6 +194,15 @@ export interface Replica {
   write(
     changes: readonly SentChange[],
   ): Promise<readonly Answer<true>[] | null>;
+  /**
+   * Adds keys with the version `n` of the owner's epoch, and removes the deleted ones, at less cost than `write` and
+   * `forget`. It may change nothing and answer `"behind"`, and does so if a new key exists. Only a database has it.
+   */
+  insert?(
+    term: Term,
+    n: number,
+    keys: readonly WholeKey[],
+  ): Promise<Answer<true>>;
   /** Deletes what is left of a deleted key. */
   forget(term: Term, key: string, version: Version): Promise<Answer<true>>;
 }
