@@ -332,3 +332,13 @@ Deno.test("an unused feature is reported until a repeated deletion has reached a
   const accounts = await world.deploy((shop) => shop.accounts());
   assertEquals(await world.settle(accounts.get("ada").deposit()), 1);
 });
+
+Deno.test("a server finishes a deletion whose command has crashed", async () => {
+  const world = new World();
+  await world.deploy(() => {});
+  const steps = [1, 1, null];
+  world.catalog("a").names = () => Promise.resolve([[], ["accounts"]]);
+  world.catalog("a").purge = () => Promise.resolve(steps.shift() ?? null);
+  await world.pass(15_000);
+  assertEquals(steps, []);
+});
