@@ -1,4 +1,4 @@
-/** What a storage offers so that features can be measured and deleted without their code: see `../objects/inventory`. */
+/** Lets a server measure and delete stored features without their code: see `../objects/inventory`. */
 
 /** The names in a storage. A feature may have several, such as `rooms` and `rooms/table`. */
 export interface StoredNames {

@@ -13,7 +13,7 @@ export type TableNames = readonly [
 
 /** All tables of a storage. */
 export interface Catalog extends SnapshotSource {
-  /** Tells this storage from all others, and from itself in another process. */
+  /** Distinguishes this storage from all others, and from itself in another process. */
   readonly id: string;
   names(): Promise<TableNames>;
   /** Returns a number that changes whenever a table is opened; `null` while it is open. */

@@ -4,7 +4,8 @@ import { jobs } from "@devts/devts/jobs";
 import { LogObject } from "@devts/devts/objects";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
-import { internalObjects, labelRulesOf } from "@devts/node/objects/internal";
+import { labelRulesOf } from "../../node/objects/labels/label_rules.ts";
+import { internalObjects } from "../../node/objects/objects.ts";
 
 /** Is in all data, so that a test can search a storage for what is left. */
 export const SECRET = "ada@example.com";

@@ -85,7 +85,7 @@ export class UnusedMonitor {
     }
   }
 
-  /** Resolves to false if it is too early to tell. */
+  /** Resolves to false if the database is down, or has a server that has not joined. */
   async #check(): Promise<boolean> {
     const inventory = this.#inventory;
     const { scope } = inventory;
