@@ -15,6 +15,7 @@ const LABELS = labelRulesOf({ labels: () => ({ owner: SECRET }) });
 export class Account extends LogObject<string> {
   deposit(entries = 1): number {
     for (let n = 0; n < entries; n++) this.log.append(SECRET);
+    this.store.set("entries", entries);
     this.setAlarm(Date.UTC(2100, 0));
     return this.log.end;
   }
