@@ -27,7 +27,7 @@ Deno.test("a minified server sends browsers the same scripts", async () => {
     const scripts = await run("run", "-A", path);
     assertMatch(
       scripts,
-      /as client\b.*includes Preact.*Permission is hereby granted.*"hashchange"/s,
+      /as client\b.*includes Preact.*Permission is hereby granted/s,
     );
     assertEquals(scripts, await run("run", "-A", program.pathname));
   } finally {

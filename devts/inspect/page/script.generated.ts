@@ -478,20 +478,21 @@ st one, ",{node:u.id},\`, \${c} \${O(u.goneFor)} ago. \`]:[],"Web nodes own no k
 function Dn(e){let t=e.flatMap(({view:n})=>n??[]);return e.filter(({id:n,member:r,view:s})=>s===null&&(r==="failed"||r===
 "suspect"||t.length>0&&t.every(({lost:i})=>i.some(u=>u.id===n)))).map(({id:n})=>n)}function In(e,t){let n=e.find(r=>r.id===
 t)?.address;return e.find(r=>n&&r.address===n&&r.id!==t&&r.goneFor===null)}function Kr(e,t,n){let r=new Set(n.map(u=>In(
-t,u)?.id)),s=n.filter(u=>!In(t,u)).map(u=>({id:u,...t.find(c=>c.id===u)})).sort((u,c)=>(u.goneFor??0)-(c.goneFor??0)),i=[
+t,u)?.id)),s=n.filter(u=>!In(t,u)).map(u=>({id:u,...t.find(c=>c.id===u)})).sort((u,c)=>(c.goneFor??0)-(u.goneFor??0)),i=[
 ...e.flatMap(({id:u,view:c})=>c?{id:u,role:t.find(a=>a.id===u)?.role,age:c.uptime,goneFor:-1}:[]),...s.map(u=>({...u,age:u.
-joinedFor??1/0}))];return s.filter(({role:u,goneFor:c})=>{if(typeof c!="number")return!0;let a=i.find(l=>!r.has(l.id)&&l.
-age<c+Br&&(l.goneFor??0)<c&&(!u||!l.role||l.role===u));return r.add(a?.id),!a}).map(({id:u})=>u)}function zr({nodes:e,known:t=[]},n,r){
-if(n.length===0)return null;let s=Kr(e,t,n),i=s.length>0?s:n,u=i.map(m=>t.find(_=>_.id===m)?.goneFor),c=Math.min(...u.map(
-m=>m??0)),a=e.every(({id:m,member:_})=>_==="failed"||!n.includes(m)),l=m=>r.some(({symptom:_})=>_===m),f=c<Wr,p=l("unava\\
-ilable")&&(f&&s.length>0||l("replicas")),d=e.flatMap(({view:m})=>m?.lost??[]).find(({id:m})=>s.includes(m))?.why,g=a?\` f\\
-ailed\${c>0?\` \${O(c)} ago\`:""}\`:\` \${i.length===1?"does":"do"} not answer\`,h=p?"Calls wait.":a&&!l("unavailable")?"The oth\\
-er nodes continue.":"";return{kind:"nodes",isSevere:p||!a,isRepaired:!l("replicas")&&s.length===0,isOver:a&&!f&&!l("repl\\
-icas"),title:[...jn(i),g],details:[d?\`\${d.replace("cannot be dialled: ","")}. \`:"",h],explains:({symptom:m,node:_=""})=>m===
-"link"?n.includes(_):m==="replicas"||m==="loss"&&f||m!==void 0&&p}}function Wn(e,t){let n=Hr(e)??qr(e),r=Dn(e.nodes).filter(
-c=>!n?.explains({isSevere:!0,parts:[],symptom:"link",node:c})),s=zr(e,r,t.filter(c=>!n?.explains(c))),i=t,u=[];for(let c of[
-n,s].filter(a=>a!==null)){let a=i.filter(c.explains);if(i=i.filter(l=>!a.includes(l)),!c.isRepaired)if(c.isOver){let l=[
-...c.title,": ",...c.details];i=[...i,{isSevere:!1,parts:l}]}else u.push({...c,results:a})}return{outages:u,others:i}}var qe=class{#e=new Map;#t=new Map;#n=0;next(t){[this.#e,this.#t,this.#n]=[this.#t,new Map,t]}of(t,n,r=this.#n){let s=JSON.
+joinedFor??1/0}))].sort((u,c)=>c.age-u.age);return s.filter(({role:u,goneFor:c})=>{if(typeof c!="number")return!0;let a=i.
+find(l=>!r.has(l.id)&&l.age<c+Br&&(l.goneFor??0)<c&&(!u||!l.role||l.role===u));return r.add(a?.id),!a}).map(({id:u})=>u)}
+function zr({nodes:e,known:t=[]},n,r){if(n.length===0)return null;let s=Kr(e,t,n),i=s.length>0?s:n,u=i.map(m=>t.find(_=>_.
+id===m)?.goneFor),c=Math.min(...u.map(m=>m??0)),a=e.every(({id:m,member:_})=>_==="failed"||!n.includes(m)),l=m=>r.some(({
+symptom:_})=>_===m),f=c<Wr,p=l("unavailable")&&(f&&s.length>0||l("replicas")),d=e.flatMap(({view:m})=>m?.lost??[]).find(
+({id:m})=>s.includes(m))?.why,g=a?\` failed\${c>0?\` \${O(c)} ago\`:""}\`:\` \${i.length===1?"does":"do"} not answer\`,h=p?"Calls\\
+ wait.":a&&!l("unavailable")?"The other nodes continue.":"";return{kind:"nodes",isSevere:p||!a,isRepaired:!l("replicas")&&
+s.length===0,isOver:a&&!f&&!l("replicas"),title:[...jn(i),g],details:[d?\`\${d.replace("cannot be dialled: ","")}. \`:"",h],
+explains:({symptom:m,node:_=""})=>m==="link"?n.includes(_):m==="replicas"||m==="loss"&&f||m!==void 0&&p}}function Wn(e,t){
+let n=Hr(e)??qr(e),r=Dn(e.nodes).filter(c=>!n?.explains({isSevere:!0,parts:[],symptom:"link",node:c})),s=zr(e,r,t.filter(
+c=>!n?.explains(c))),i=t,u=[];for(let c of[n,s].filter(a=>a!==null)){let a=i.filter(c.explains);if(i=i.filter(l=>!a.includes(
+l)),!c.isRepaired)if(c.isOver){let l=[...c.title,": ",...c.details];i=[...i,{isSevere:!1,parts:l}]}else u.push({...c,results:a})}
+return{outages:u,others:i}}var qe=class{#e=new Map;#t=new Map;#n=0;next(t){[this.#e,this.#t,this.#n]=[this.#t,new Map,t]}of(t,n,r=this.#n){let s=JSON.
 stringify(t),i=this.#e.get(s)??[],u=i.at(-1),a=u&&(n<u[1]||r<u[0])?[]:i.filter(f=>f===u||r-f[0]<=1e4);this.#t.set(s,[...a,
 [r,n]]);let[l]=a;return l&&r>l[0]?(n-l[1])*1e3/(r-l[0]):null}};function Un(e,t){let{compare:n}=new Intl.Collator("en",{numeric:!0}),r=e.nodes.map(({view:c,...a})=>({...a,view:c&&{...c,
 lost:c.lost.filter(({id:l})=>!ae(l))}})),s=r.filter(({id:c,view:a})=>!ae(c)||c===e.self&&r.some(l=>l.member==="alive"&&a?.
@@ -508,16 +509,16 @@ return e.flatMap(r=>Gr(r,n(r))).sort((r,s)=>Bn.indexOf(r.state)-Bn.indexOf(s.sta
 s not answer"];return[{isSevere:!0,symptom:"unavailable",transient:\`silent \${t}\`,parts:n}]}function Xr({name:e,counts:t,
 outbox:n,failed:r}){if(n?.isOrphaned)return[];if(t===null)return bt("queue",e);let s=(t.failed??0)-r.filter(({isPending:c})=>c).
 length,i=k("queues",e,"",{state:"failed"}),u=["The queue ",{name:e,href:i},\` has \${F(s,"failed job")}\`];return s>0?[{isSevere:!1,
-parts:u}]:[]}function Zr({name:e,hasServer:t,stats:n}){if(!n)return t?bt("topic",e):[];let r=[];for(let s of n.consumers){
-let i={name:s.name,href:k("topics",e,s.name)},u=(l,f)=>r.push({isSevere:l,parts:["The consumer ",i," of ",{name:e,href:k(
-"topics",e)},f]}),c=Math.floor(100*s.bytes/n.maxBytes),a=s.error?"":"; start or add workers, or remove it";c>=50?u(!0,\` \\
-needs \${c} % of maxBytes, and publishing fails at 100 %\${a}\`):s.oldestWait>=Qr&&u(!1,\` is \${O(s.oldestWait)} behind\${a}\`),
-s.failed>0&&u(!1,\` has \${F(s.failed,"dead letter")}\`)}return r}function Yr({name:e,hasServer:t,health:n}){if(!n)return bt(
-"workflow",e);let r=t?"start servers that execute runs, or add some":"no server has it",s={blocked:": its code no longer\\
- matches the stored steps. Roll the deploy back, or fix it",failed:"",overdue:\`, for up to \${O(n.delay)}: \${r}\`};return[
-"blocked","failed","overdue"].filter(i=>n[i]>0).map(i=>({isSevere:i!=="failed",parts:["The workflow ",{name:e,href:k("wo\\
-rkflows",e,"",{state:i})},\` has \${F(n[i],\`\${i} run\`)}\${s[i]}\`],...i==="overdue"&&{symptom:"delay"},...i==="failed"&&{transient:\`\\
-failed \${e}\`}}))}var eo=5e3,Ke=class{#e=new qe;#t=new Ve;#n=[];#r=null;add(t,n){let r=this.#e;r.next(n);let s=un(t.known??[]),i=Un(t,m=>s.
+parts:u,transient:\`failed \${e}\`}]:[]}function Zr({name:e,hasServer:t,stats:n}){if(!n)return t?bt("topic",e):[];let r=[];
+for(let s of n.consumers){let i={name:s.name,href:k("topics",e,s.name)},u=(l,f)=>r.push({isSevere:l,parts:["The consumer\\
+ ",i," of ",{name:e,href:k("topics",e)},f]}),c=Math.floor(100*s.bytes/n.maxBytes),a=s.error?"":"; start or add workers, \\
+or remove it";c>=50?u(!0,\` needs \${c} % of maxBytes, and publishing fails at 100 %\${a}\`):s.oldestWait>=Qr&&u(!1,\` is \${O(
+s.oldestWait)} behind\${a}\`),s.failed>0&&u(!1,\` has \${F(s.failed,"dead letter")}\`)}return r}function Yr({name:e,hasServer:t,
+health:n}){if(!n)return bt("workflow",e);let r=t?"start servers that execute runs, or add some":"no server has it",s={blocked:"\\
+: its code no longer matches the stored steps. Roll the deploy back, or fix it",failed:"",overdue:\`, for up to \${O(n.delay)}\\
+: \${r}\`};return["blocked","failed","overdue"].filter(i=>n[i]>0).map(i=>({isSevere:i!=="failed",parts:["The workflow ",{name:e,
+href:k("workflows",e,"",{state:i})},\` has \${F(n[i],\`\${i} run\`)}\${s[i]}\`],...i==="overdue"&&{symptom:"delay"},...i==="fai\\
+led"&&{transient:\`failed \${e}\`}}))}var eo=5e3,Ke=class{#e=new qe;#t=new Ve;#n=[];#r=null;add(t,n){let r=this.#e;r.next(n);let s=un(t.known??[]),i=Un(t,m=>s.
 get(m)??he(m)),u=_n(i,r),c=nn(i,r),a=this.#n=on(i,this.#n),l=this.#t.add(i,n),f=i.nodes.map(({id:m,view:_})=>{let y=b=>_&&
 r.of([b,m],_.counters[b]??0,_.uptime);return{sent:y("sent"),received:y("received")}}),p=[...En(i,u),...qn(i),...Yt(i),...en(
 i),...rn(c),...sn(a),...tn(l)].sort((m,_)=>Number(_.isSevere)-Number(m.isSevere)),{outages:d,others:g}=Wn(i,p),h=Hn(i);return{

@@ -134,7 +134,7 @@ function unreplaced(
   const taken = new Set(gone.map((id) => successorAt(known, id)?.id));
   const failed = gone.filter((id) => !successorAt(known, id))
     .map((id) => ({ id, ...known.find((one) => one.id === id) }))
-    .sort((a, b) => (a.goneFor ?? 0) - (b.goneFor ?? 0));
+    .sort((a, b) => (b.goneFor ?? 0) - (a.goneFor ?? 0));
   // A successor that has failed in turn needs one of its own.
   const candidates = [
     ...nodes.flatMap(({ id, view }) =>
@@ -148,7 +148,8 @@ function unreplaced(
         : []
     ),
     ...failed.map((one) => ({ ...one, age: one.joinedFor ?? Infinity })),
-  ];
+  ].sort((a, b) => b.age - a.age);
+  // The oldest failure gets the oldest successor.
   return failed.filter(({ role, goneFor }) => {
     if (typeof goneFor !== "number") return true;
     const successor = candidates.find((one) =>

@@ -69,7 +69,10 @@ function ofQueue(
     { name, href },
     ` has ${counted(failed, "failed job")}`,
   ];
-  return failed > 0 ? [{ isSevere: false, parts }] : [];
+  // A run may handle a failure between the count and the list.
+  return failed > 0
+    ? [{ isSevere: false, parts, transient: `failed ${name}` }]
+    : [];
 }
 
 function ofTopic({ name, hasServer, stats }: TopicView): Problem[] {
