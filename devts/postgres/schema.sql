@@ -710,7 +710,7 @@ begin
     when 'peek_keys' then return peek_keys(a, array(select jsonb_array_elements_text(a->'keys')));
     when 'latest_alarms' then return latest_alarms(a);
     when 'feature_names' then return feature_names(a);
-    when 'has_objects' then return to_json(exists (select from fences where feature = a->>'feature'));
+    when 'count_partitions' then return to_json((select coalesce(max(part) + 1, 0) from fences where feature = a->>'feature'));
     when 'feature_keys' then return feature_keys(a);
     when 'feature_rows' then return feature_rows(a);
     when 'feature_version' then return to_json(feature_version(a));
@@ -1223,6 +1223,7 @@ declare
   _parts int[]; _epochs bigint[]; _ns bigint[];
   _keys text[] = array(select jsonb_array_elements_text(a->'keys')); _bytes bytea = decode(a->>'bytes', 'base64');
   _ids uuid[] = array(select key_id(_feature, unnest(_keys))); _is_made boolean;
+  _deleted uuid[] = array(select key_id(_feature, key) from jsonb_array_elements_text(a->'deleted') key);
 begin
   select array_agg(part), array_agg(epoch), array_agg(n) into _parts, _epochs, _ns
     from jsonb_to_recordset(a->'items') item (part int, epoch bigint, n bigint);
@@ -1233,6 +1234,10 @@ begin
   if _is_made then
     update fences set turn = _turn where feature = _feature and part = any (_parts) and turn < _turn;
     begin
+      if _deleted <> '{}' then
+        delete from rows where id = any (_deleted);
+        delete from keys where id = any (_deleted);
+      end if;
       insert into keys select id, _feature, _parts[place], key, _epochs[place], _ns[place], size, nullif(alarm, 0) from (
         select unnest(_ids), unnest(_keys), unnest((a->>'places')::int[]), unnest((a->>'sizes')::bigint[]),
           unnest((a->>'alarms')::bigint[])) given (id, key, place, size, alarm);

@@ -4,7 +4,6 @@ import { call, type Database } from "./database.ts";
 import { featureOf } from "./feature_names.ts";
 import {
   array,
-  boolean,
   bytes,
   escape,
   escaped,
@@ -39,13 +38,13 @@ export function postgresFeatures(
     },
     async read(name) {
       const feature = stored(name);
-      const hasObjects = await ask("has_objects", { feature }, boolean);
+      const partitions = await ask("count_partitions", { feature }, integer);
       return {
-        hasObjects,
+        partitions,
         async keys(last) {
           const args = {
             feature,
-            hasObjects,
+            hasObjects: partitions > 0,
             part: last?.partition ?? 0,
             after: escape(last?.key ?? ""),
           };

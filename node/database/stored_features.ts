@@ -22,8 +22,8 @@ export type FoundRow = readonly [at: number, name: string, value: Uint8Array];
 
 /** Reads the data under one name. Each method returns a page, which is empty at the end. */
 export interface FeatureReader extends AsyncDisposable {
-  /** `false` for a coordination or replicated state, whose keys have no rows. */
-  readonly hasObjects: boolean;
+  /** Number of its partitions. It is 0 for a coordination or replicated state, whose keys have no rows. */
+  readonly partitions: number;
   /** Returns the next keys, in the order of their partitions. */
   keys(after: StoredKey | undefined): Promise<readonly StoredKey[]>;
   /** Returns the rows of some keys that begin with a prefix. Those of the first key follow the name `after`. */

@@ -167,8 +167,8 @@ end $$;
 `,
   operations: {
     "feature_names": "feature_names(a)",
-    "has_objects":
-      "to_json(exists (select from fences where feature = a->>'feature'))",
+    "count_partitions":
+      "to_json((select coalesce(max(part) + 1, 0) from fences where feature = a->>'feature'))",
     "feature_keys": "feature_keys(a)",
     "feature_rows": "feature_rows(a)",
     "feature_version": "to_json(feature_version(a))",

@@ -21,7 +21,9 @@ import {
   headPrefix,
   IDENTITY,
   idOf,
+  listAll,
   partitionOfRow,
+  PROMISES,
   rowPrefix,
 } from "../replica/rows.ts";
 import { tableKeyOf, votesOf } from "./layouts.ts";
@@ -52,7 +54,7 @@ export class DiskFeatures implements StoredFeatures {
       const table = await withJournal(snapshot.table(name));
       const hasObjects = await diskIn(table) > 0;
       return {
-        hasObjects,
+        partitions: hasObjects ? await partitionsIn(table) : 0,
         keys: (after) => (hasObjects ? nextHeads : nextEntries)(table, after),
         rows: (...range) => nextRows(table, ...range),
         [Symbol.asyncDispose]: () => snapshot.close(),
@@ -126,6 +128,12 @@ function withJournal(table: TableReader): Promise<TableReader> {
 async function diskIn(table: TableReader): Promise<number> {
   const [identity] = await table.get([IDENTITY]);
   return identity && identity.length > 6 ? new Reader(identity).u48() : 0;
+}
+
+/** Returns the number of partitions, up to the last one that this disk has had. */
+async function partitionsIn(table: TableReader): Promise<number> {
+  const last = (await listAll(table, PROMISES)).at(-1);
+  return 1 + (last ? partitionOfRow(last.key) : 0);
 }
 
 async function nextHeads(

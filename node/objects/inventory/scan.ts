@@ -6,7 +6,6 @@ import type {
   FeatureReader,
   StoredKey,
 } from "../../database/stored_features.ts";
-import { TIMES } from "../host/host.ts";
 import { partsOf } from "../outbox/addresses.ts";
 import { ITEMS, laneOfRow } from "../outbox/object_outbox.ts";
 import { DATA } from "../wire/replica.ts";
@@ -43,7 +42,7 @@ export class Scan {
     this.#scope = scope;
     this.#reader = reader;
     this.#name = name;
-    this.#kind = reader.hasObjects ? kindOf(name) : "state";
+    this.#kind = reader.partitions > 0 ? kindOf(name) : "state";
   }
 
   /** Returns the size. After about `limit` keys it extrapolates, and after as many jobs it stops counting. */
@@ -78,7 +77,7 @@ export class Scan {
     }
     if (isEstimate && sample.keys > 0) {
       const scaled = (n: number): number =>
-        Math.round(n * TIMES.partitions / sample.partitions);
+        Math.round(n * this.#reader.partitions / sample.partitions);
       sum = {
         keys: scaled(sample.keys),
         bytes: scaled(sample.bytes),

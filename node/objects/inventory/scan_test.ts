@@ -16,19 +16,19 @@ Deno.test("the size of a million keys is estimated from a few pages", async () =
     signal: new AbortController().signal,
     codec: { name: "none", encode: unused, decode: unused },
   }, {
-    hasObjects: true,
+    partitions: 250,
     keys: () =>
       Promise.resolve(
-        Array.from({ length: read < 1_024_000 ? 1_000 : 0 }, next),
+        Array.from({ length: read < 1_000_000 ? 1_000 : 0 }, next),
       ),
     rows: unused,
     [Symbol.asyncDispose]: unused,
   }, "accounts");
   const { keys, bytes, waiting, isEstimate } = await scan.measure(5_000);
   assertEquals([keys, bytes, waiting, isEstimate], [
-    1_024_000,
-    10_240_000,
-    512_000,
+    1_000_000,
+    10_000_000,
+    500_000,
     true,
   ]);
   assertEquals(read, 6_000);

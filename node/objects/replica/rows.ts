@@ -141,7 +141,7 @@ export function decodeHead(value: Uint8Array | null): Head {
 
 /** Returns all rows that begin with a prefix. */
 export async function listAll(
-  table: RandomAccessTable,
+  table: Pick<RandomAccessTable, "list">,
   prefix: string,
 ): Promise<StoredRow[]> {
   const rows: StoredRow[] = [];
