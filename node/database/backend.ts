@@ -160,7 +160,7 @@ export interface DatabaseBackend {
   /** Resolves to the oldest snapshot for which the storage keeps old versions of rows. */
   oldestSnapshot?(): Promise<HeldSnapshot | null>;
   /** Returns the index of labels of the feature with a name. */
-  labels(name: string): LabelIndex;
+  labels?(name: string): LabelIndex;
   /** Returns the IP addresses of this machine. */
   ips(): readonly string[];
   /** Returns the registers of the coordination with a name. */

@@ -136,12 +136,13 @@ export function createParts(settings: PartsSettings): ObjectParts {
   const shared = sharedParts(settings, oldNodes);
   const { table, owners, servers, watches, followers } = shared;
   const labelRows = new LabelRows(shared);
-  const labelIndex: LabelIndex = shared.database?.backend.labels(scope.name) ??
-    new HostsIndex({
-      ...shared,
-      labelRows,
-      askOwn: (query) => host?.searchLabels(query),
-    });
+  const labelIndex: LabelIndex =
+    shared.database?.backend.labels?.(scope.name) ??
+      new HostsIndex({
+        ...shared,
+        labelRows,
+        askOwn: (query) => host?.searchLabels(query),
+      });
   const host = owners.host = hostOf(
     shared,
     labelIndex,
