@@ -7,8 +7,7 @@
 import { strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { printTable } from "../../devts/cli/output.ts";
-import { Postgres, POSTGRES_BIN, sql } from "../../devts/postgres/_server.ts";
+import { Postgres, POSTGRES_BIN, sql } from "../../tests/harness/_postgres.ts";
 import { CommandProcess } from "../../tests/harness/command_process.ts";
 import { ROOT } from "../../tools/members.ts";
 import { cpuOfTree } from "../processes.ts";
@@ -180,20 +179,14 @@ async function measureAll(objects: number): Promise<Times> {
 
 const tenth = Math.round(size / 10);
 const [small, large] = [await measureAll(tenth), await measureAll(size)];
-printTable(
-  [
-    "step",
-    `${tenth}: wall s`,
-    "CPU s",
-    `${size}: wall s`,
-    "CPU s",
-    "growth of CPU time",
-  ],
-  Array.from(large, ([step, after]) => {
-    const before = small.get(step) ?? [NaN, NaN];
-    return [
-      step,
-      ...[...before, ...after, after[1] / before[1]].map((n) => n.toFixed(2)),
-    ];
-  }),
+console.log(
+  `| step | ${tenth}: wall s | CPU s | ${size}: wall s | CPU s | growth of CPU time |`,
 );
+console.log("| --- | --: | --: | --: | --: | --: |");
+for (const [step, after] of large) {
+  const before = small.get(step) ?? [NaN, NaN];
+  const cells = [...before, ...after, after[1] / before[1]].map((n) =>
+    n.toFixed(2)
+  );
+  console.log(`| ${step} | ${cells.join(" | ")} |`);
+}

@@ -10,8 +10,7 @@ import {
   objects,
 } from "@devts/node/objects";
 import { memoryStorage, type Storage } from "@devts/node/storage";
-import { ColdRows } from "../../node/objects/cold/cold_rows.ts";
-import { KeyStore } from "../../node/objects/owner/store/key_store.ts";
+import { ColdRows, KeyStore } from "../../node/objects/tests/_internals.ts";
 import { Disk, smallObjects } from "../../node/objects/tests/_small.ts";
 import { eventually } from "../../node/tests/_support.ts";
 import { Postgres, POSTGRES_BIN } from "../postgres/_server.ts";

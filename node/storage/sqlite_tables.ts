@@ -8,12 +8,11 @@
  * | `state-hex:BYTES`      | the same, if another name differs from this only in case   |
  * | `deleted:UUID:FEATURE` | rows that wait for their deletion                          |
  */
-import { Buffer } from "node:buffer";
 import type { DatabaseSync } from "node:sqlite";
 import type { TableNames } from "./catalog.ts";
 
 const USUAL = /^state:(.*)$/s;
-const HEX = /^state-hex:(.*)$/;
+const HEX = /^state-hex:((?:[0-9A-F]{2})+)$/;
 const DELETED = /^deleted:[^:]*:(.*)$/s;
 /** Maximum number of rows that one step deletes, and the length from which it takes no further one, in bytes. */
 const STEP = { rows: 5_000, bytes: 4_194_304 };
@@ -91,7 +90,7 @@ function stateOf(table: string): string | undefined {
   const hex = HEX.exec(table)?.[1];
   return hex === undefined
     ? USUAL.exec(table)?.[1]
-    : Buffer.from(hex, "hex").toString();
+    : decodeURIComponent(hex.replaceAll(/../g, "%$&"));
 }
 
 function quoted(name: string): string {

@@ -1,11 +1,13 @@
 /** An application with a feature of each kind. Contains no tests. */
+import {
+  internalObjects,
+  labelRulesOf,
+} from "../../node/objects/tests/_internals.ts";
 import type { Node } from "@devts/node";
 import { jobs } from "@devts/devts/jobs";
 import { LogObject } from "@devts/devts/objects";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
-import { labelRulesOf } from "../../node/objects/labels/label_rules.ts";
-import { internalObjects } from "../../node/objects/objects.ts";
 
 /** Is in all data, so that a test can search a storage for what is left. */
 export const SECRET = "ada@example.com";

@@ -5,6 +5,7 @@ import {
   assertMatch,
   assertRejects,
 } from "@std/assert";
+import { inspect } from "@devts/devts/inspect";
 import { Node } from "@devts/node";
 import { coordination } from "@devts/node/coordination";
 import { objects } from "@devts/node/objects";
@@ -13,17 +14,16 @@ import { map } from "@devts/node/state";
 import { memoryStorage, type Storage } from "@devts/node/storage";
 import { simulatedParts } from "@devts/node/testing";
 import { VirtualNetwork } from "@devts/routing/testing";
-import { metricsOf } from "../../devts/inspect/metrics.ts";
+import {
+  CATALOGS,
+  type Deletion,
+  InventoryClient,
+  inventoryOf,
+} from "../../node/objects/tests/_internals.ts";
 import {
   importMutant,
   type Mutation,
 } from "../../node/coordination/tests/_mutant.ts";
-import {
-  type Deletion,
-  InventoryClient,
-} from "../../node/objects/inventory/client.ts";
-import { inventoryOf } from "../../node/objects/inventory/service.ts";
-import { CATALOGS } from "../../node/storage/catalog.ts";
 import { Log } from "../../node/tests/_support.ts";
 import { Account, SECRET, shopOf } from "./_shop.ts";
 
@@ -117,6 +117,15 @@ class World {
   pass(time: number): Promise<unknown> {
     return this.network.clock.pass(time);
   }
+}
+
+async function metricsOf(node: Node): Promise<string> {
+  const credential = "only-for-this-test";
+  const headers = { authorization: `Bearer ${credential}` };
+  const response = await inspect(node, { credential })(
+    new Request("http://localhost/metrics", { headers }),
+  );
+  return await response.text();
 }
 
 async function retireOrders(world: World): Promise<void> {

@@ -13,7 +13,6 @@ import {
 import type { Storage } from "@devts/node/storage";
 import { type Result, run } from "../../devts/cli/_run.ts";
 import { TestDatabase } from "../../devts/postgres/_database.ts";
-import { numberOfFeature } from "../../devts/work/attempts/receipts.ts";
 import { eventually } from "../../node/tests/_support.ts";
 import { SECRET, shopOf } from "./_shop.ts";
 
@@ -173,11 +172,11 @@ Deno.test("PostgreSQL", async (t) => {
         [3, 1, 2],
       );
       await fill(nodeOf(postgres(source)), consume);
-      await database.sql("insert into devts.effect_tallies values ($1, 1, 1)", [
-        numberOfFeature("shop", "clicks"),
-      ]);
+      await database.sql(
+        "insert into devts.effect_tallies select distinct feature, 1, 1 from devts.effects",
+      );
       await retire(() => postgres(source));
-      assertEquals(await counts(), before);
+      assertEquals(await counts(), { ...before, "effect_tallies": 1 });
       await fill(nodeOf(postgres(source)), consume);
     },
   );
