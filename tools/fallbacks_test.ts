@@ -28,7 +28,7 @@ Deno.test("a fallback is overdue from the release that its comment names", () =>
 
 Deno.test("no fallback for an earlier release is overdue", async () => {
   const places: string[] = [];
-  for await (const file of filesUnder(ROOT, ".ts")) {
+  for await (const file of filesUnder(ROOT, ".ts", ".tsx")) {
     const path = file.href.slice(ROOT.href.length);
     if (isTest(path)) continue;
     const lines = overdueIn(await Deno.readTextFile(file), RELEASE);

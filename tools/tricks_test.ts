@@ -9,7 +9,7 @@ const SKIPPED =
 
 Deno.test("the published code has exactly the tricks that tools/tricks.ts lists", async () => {
   const found: string[] = [];
-  for await (const file of filesUnder(ROOT, ".ts")) {
+  for await (const file of filesUnder(ROOT, ".ts", ".tsx")) {
     const path = file.href.slice(ROOT.href.length);
     if (SKIPPED.test(path) || isTest(path) || isTesting(path)) continue;
     for (const [kind, count] of tricksIn(await Deno.readTextFile(file))) {

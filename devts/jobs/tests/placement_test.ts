@@ -5,8 +5,8 @@ import { jobs, jobsWith } from "../jobs.ts";
 import type { Jobs } from "../types.ts";
 import { DatabaseCluster, TINY } from "./_database_cluster.ts";
 
-const queues: Behaviour<Jobs<string>[]> = (scope) =>
-  [..."abcdefghijkl"].map((name) => scope.use(name, jobs<string>()));
+const queues: Behaviour<Jobs<string, void>[]> = (scope) =>
+  [..."abcdefghijkl"].map((name) => scope.use(name, jobs<string, void>()));
 
 Deno.test("queues spread evenly, and a deploy or a crash moves only what it must", async () => {
   const cluster = new DatabaseCluster({ jobsWith, sizes: TINY }, {});
