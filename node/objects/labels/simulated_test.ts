@@ -121,8 +121,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     step: "oldRelease",
     storage: "disks",
     file: "disk_replica.ts",
-    code: "[INDEXED, UNLISTED]",
-    fault: "[UNLISTED]",
+    code: "INDEXED,\n",
+    fault: "",
   },
 };
 
