@@ -3,9 +3,15 @@
 /** The command `devts find`, which searches all features for a text, or one feature by its labels. */
 import { printable, quoted } from "@devts/node/internal";
 import { LabelClient } from "@devts/node/objects/internal";
-import { describeGap, matchOf, MAX_LIMIT, search } from "../search/search.ts";
+import {
+  describeGap,
+  failedLabelsIn,
+  matchOf,
+  MAX_LIMIT,
+  search,
+} from "../search/search.ts";
 import type { Match, SearchResult } from "../search/types.ts";
-import { RUN } from "../workflows/rows.ts";
+import { FILTERS, RUN } from "../workflows/rows.ts";
 import { UsageError } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { withHint } from "./features.ts";
@@ -104,6 +110,7 @@ async function findIn(
     kind: feature.prefix === RUN ? "run" : "object",
     feature: name,
   } as const;
+  if (place.kind === "run" && "state" in where) checkState(String(where.state));
   const items: Match[] = [];
   let [after, isPartial] = ["", false];
   do {
@@ -131,11 +138,23 @@ async function findIn(
   }
   const reason =
     `the servers have relabelled ${feature.labelled} of its ${feature.partitions} partitions`;
+  const failed = where.$error ? [] : await failedLabelsIn(client, feature);
   return {
     items,
     truncated: after ? [name] : [],
-    gaps: isPartial ? [{ feature: name, reason }] : [],
+    gaps: isPartial ? [{ feature: name, reason }] : failed,
   };
+}
+
+/** Refuses a state that the index of labels lacks, as the search would find nothing. */
+function checkState(state: string): void {
+  const states: string[] = FILTERS.filter((one) => one !== "overdue");
+  if (states.includes(state)) return;
+  throw new UsageError(
+    `Cannot search for the state ${quoted(state)}: pass one of ${
+      states.join(", ")
+    }. \`devts workflows list\` shows overdue runs`,
+  );
 }
 
 function printMatches(items: readonly Match[]): void {

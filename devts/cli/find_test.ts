@@ -6,6 +6,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import { createNode } from "@devts/devts";
+import type { Scope } from "@devts/node";
 import { client } from "@devts/devts/client";
 import { memoryRegisters } from "@devts/node/coordination";
 import { gateway } from "@devts/devts/gateway";
@@ -30,7 +31,11 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
   const orders = node.use(
     "orders",
     objects(Order, {
-      labels: (store) => store.get<{ buyer: string }>("order"),
+      labels(store) {
+        const order = store.get<{ buyer: string }>("order");
+        if (order?.buyer === "throws") throw new Error("no buyer");
+        return order;
+      },
     }),
   );
   const carts = node.use("carts", objects(Order));
@@ -230,6 +235,38 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
       TypeError,
       "need the rule call",
     );
+  });
+
+  await test.step("`find` refuses a state that no run has as a label", async () => {
+    const { code, errors } = await cli("checkout", "state=overdue");
+    assertMatch(`${code} ${errors}`, /^2 .*devts workflows list/s);
+  });
+
+  await test.step("a partial search goes on without a server that hangs", async () => {
+    await using hung = createNode({ ...options, id: "hung" });
+    for (const name of ["devts.objects", "devts.labels"]) {
+      hung.use(name, (scope: Scope<{ features(): never }>) => {
+        scope.on("features", () => new Promise<never>(() => {}));
+      });
+    }
+    await hung.listen("tcp://127.0.0.1:0");
+    await hung.join(address);
+    const { items, gaps } = await search(node, "ada", {
+      partial: true,
+      timeout: 9_000,
+    });
+    assertEquals(items.map(({ key }) => key), ["c", "o1", "o0"]);
+    assertMatch(gaps[0]?.reason ?? "", /the server "hung"/);
+  });
+
+  await test.step("an object whose labels have failed is a gap", async () => {
+    await orders.get("bad").place("throws");
+    await assertRejects(() => search(other, "ada"), SearchError, "$error=true");
+    const { items } = await search(other, "$error=true");
+    assertEquals(items.map(({ key }) => key), ["bad"]);
+    const { code, out, errors } = await cli("orders", "buyer=ada");
+    assertMatch(`${code} ${out} ${errors}`, /^1 .*o0.*\$error=true/s);
+    await orders.get("bad").place("bob");
   });
 
   await test.step("a feature that cannot be searched is named", async () => {

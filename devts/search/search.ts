@@ -5,6 +5,7 @@ import {
   type OptionNames,
   quoted,
   reasonOf,
+  settledWithin,
   unlessAborted,
   unusedFeaturesOf,
 } from "@devts/node/internal";
@@ -34,6 +35,8 @@ const OPTIONS: OptionNames<SearchOptions> = {
 };
 /** Maximum number of matches in a feature. */
 export const MAX_LIMIT = 100;
+/** The text that finds the keys whose labels have failed. */
+const FAILED = "$error=true";
 /** Time in which a server names its unused features, in ms. */
 const UNUSED_TIMEOUT = 2_000;
 /** Matches the stored features that have nothing to find: topics, and the counts of rate limits. */
@@ -59,8 +62,13 @@ export async function search<E extends object>(
   checkChoice(`${WHAT}: partial`, partial, [true, false]);
   const late = new AbortController();
   const signal = AbortSignal.any([late.signal, options.signal ?? late.signal]);
-  const admin = await AdminClient.of(node, { timeout, signal });
-  const labels = await LabelClient.of(node, { timeout, signal });
+  const gaps = new Map<string, string>();
+  // A search asks for features, then keys, then labels. A server that hangs in one stage must leave time for the next.
+  const patience = partial ? Math.ceil(timeout / 3) : timeout;
+  const onSkip = (why: string): void => void gaps.set("", gaps.get("") ?? why);
+  const settings = { timeout: patience, signal, onSkip };
+  const admin = await AdminClient.of(node, settings);
+  const labels = await LabelClient.of(node, settings);
   const cancel = admin.scope.clock.after(
     timeout,
     () => late.abort(new Error(`a server has not answered in ${timeout} ms`)),
@@ -71,14 +79,18 @@ export async function search<E extends object>(
     text,
     limit,
     partial,
+    patience,
     signal,
+    gaps,
   }).run().finally(cancel);
+  // This ends the requests for which the search has not waited.
+  late.abort();
   options.signal?.throwIfAborted();
   if (partial || result.gaps.length === 0) return result;
-  const gaps = result.gaps.map(describeGap).join("; ");
+  const causes = result.gaps.map(describeGap).join("; ");
   throw new SearchError(
     "incomplete",
-    `${WHAT}: ${gaps}. Retry later, or pass \`partial: true\``,
+    `${WHAT}: ${causes}. Pass \`partial: true\` to accept that`,
   );
 }
 
@@ -87,6 +99,20 @@ export function describeGap({ feature, reason }: SearchGap): string {
   return `matches could be missing${
     feature && ` in ${quoted(feature)}`
   } (${reason})`;
+}
+
+/** Returns a gap if the function `labels` has failed for a key, as that key could be a match. */
+export async function failedLabelsIn(
+  labels: LabelClient,
+  feature: LabelledFeature,
+): Promise<SearchGap[]> {
+  const count = await labels.count(feature, { $error: true }, {
+    max: 1,
+    partial: true,
+  });
+  const reason =
+    `its function \`labels\` has failed for some keys, which a search for '${FAILED}' lists`;
+  return count > 0 ? [{ feature: feature.name, reason }] : [];
 }
 
 /** Returns the match for a result of the index of labels. */
@@ -102,14 +128,16 @@ interface SearchContext {
   readonly text: string;
   readonly limit: number;
   readonly partial: boolean;
+  /** Time for which it waits for a key before it turns to the labels, in ms. */
+  readonly patience: number;
   readonly signal: AbortSignal;
+  /** The first reason for each feature. */
+  readonly gaps: Map<string, string>;
 }
 
 /** One call of {@linkcode search}. */
 class Search {
   readonly #context: SearchContext;
-  /** The first reason for each feature. */
-  readonly #gaps = new Map<string, string>();
   readonly #truncated: string[] = [];
 
   constructor(context: SearchContext) {
@@ -133,7 +161,7 @@ class Search {
     );
     await unserved;
     const gaps = Array.from(
-      this.#gaps,
+      this.#context.gaps,
       ([feature, reason]) => ({ feature, reason }),
     );
     return { items: items.flat(), truncated: this.#truncated.sort(), gaps };
@@ -143,18 +171,25 @@ class Search {
     stored: Feature,
     labelled: LabelledFeature | undefined,
   ): Promise<Match[]> {
-    const { admin, labels, text, limit } = this.#context;
+    const { admin, labels, text, limit, patience } = this.#context;
     const place = placeOf(stored);
     if (!place) return [];
     // This comes first, as it lets the starts in the outbox become runs.
-    const exact = await this.#orGap(
+    const byKey = this.#orGap(
       place.feature,
       findKey(admin, stored, place, text),
     );
+    const isLate = labelled &&
+      !await settledWithin(admin.scope.clock, byKey, patience);
+    if (isLate) {
+      this.#note(place.feature, "the owner of that key does not answer");
+    }
+    const exact = isLate ? null : await byKey;
     if (!labelled) return exact ? [exact] : [];
     const [own, found] = await Promise.all([
       exact && this.#orGap(place.feature, labels.labelsOf(labelled, text)),
       this.#orGap(place.feature, this.#byLabel(labelled)),
+      text !== FAILED && this.#orGap(place.feature, this.#noteFailed(labelled)),
     ]);
     const matches = new Map<string, Match>();
     if (exact) {
@@ -177,6 +212,9 @@ class Search {
     const [, name = "", value = ""] = /^(\w+)=(.*)$/s.exec(text) ?? [];
     const pages = await Promise.all([
       labels.withValue(feature, text, options),
+      ...text === FAILED
+        ? [labels.find(feature, { $error: true }, options)]
+        : [],
       ...whyNoLabel(name, value)
         ? []
         : [labels.find(feature, { [name]: value }, options)],
@@ -185,6 +223,12 @@ class Search {
       this.#note(feature.name, "the servers are still relabelling it");
     }
     return pages.flatMap(({ items }) => items).sort((a, b) => b.time - a.time);
+  }
+
+  async #noteFailed(feature: LabelledFeature): Promise<void> {
+    for (const gap of await failedLabelsIn(this.#context.labels, feature)) {
+      this.#note(gap.feature, gap.reason);
+    }
   }
 
   /** Notes the stored features whose servers are all down, or that are retired. */
@@ -219,6 +263,7 @@ class Search {
   }
 
   #note(feature: string, reason: string): void {
-    if (!this.#gaps.has(feature)) this.#gaps.set(feature, reason);
+    const { gaps } = this.#context;
+    if (!gaps.has(feature)) gaps.set(feature, reason);
   }
 }

@@ -490,7 +490,7 @@ export interface RunPage<L = Labels> extends Omit<FoundPage, "items"> {
   readonly items: readonly FoundRun<L>[];
 }
 
-/** The methods that select runs. They reject with a `SearchError` if they could miss a run, or need an index. */
+/** The methods that select runs. They reject with a `SearchError` while the servers relabel, or if they need an index. */
 export interface RunSearch<L = Labels> {
   /**
    * Returns a page of the runs with a state and labels, the latest start first. Without the option `labels`, runs that

@@ -93,7 +93,8 @@ export interface FoundPage<L = Labels> {
 
 /**
  * A feature with labels. A search sees each change that was acknowledged before it. It rejects with a
- * {@linkcode SearchError} if it could miss a result or needs an index.
+ * {@linkcode SearchError} while the servers relabel, or if it needs an index. It misses an item for which the function
+ * `labels` has thrown: `{ $error: true }` finds those.
  */
 export interface Labelled<L = Labels> {
   /** Returns a page of the items that have all these labels. Pass at least one label, and no `undefined`. */
