@@ -315,11 +315,6 @@ export function titleOf(row: string): string {
   return row.slice(STEP.length).replace(/#(1|patched)$/, "");
 }
 
-/** Returns the name of a step without the count of its uses. */
-export function nameOfStep(row: string): string {
-  return row.slice(STEP.length, row.lastIndexOf("#"));
-}
-
 /** Names a step in the log. `run` is the id of its run. */
 export function titleOfStep(run: string, row: string): string {
   const step = JSON.stringify(titleOf(row));

@@ -3,7 +3,6 @@
  * For a user, each can be a second mail or a second charge. A crash interrupts thousands alike, so only the first of a
  * minute get lines of their own.
  */
-import { setBounded } from "../common/bounded.ts";
 import { LogLimiter } from "../common/log_limiter.ts";
 import type { Scope } from "./scope.ts";
 import { perNode } from "./scope_internals.ts";
@@ -25,18 +24,6 @@ export type RepeatReason = keyof typeof REASONS;
 
 type RepeatScope = Pick<Scope, "name" | "clock" | "logger" | "defer">;
 
-/** Maximum number of handlers of a feature that are known to use `once`. Repeats of others stay warnings. */
-const MAX_HANDLERS = 256;
-const handlersWithOnce = new WeakMap<object, Map<string, true>>();
-
-/** Notes that a handler uses `once` on this node. `handler` names a consumer or a step, and is empty for a queue. */
-export function noteOnce(scope: object, handler: string): void {
-  const handlers = handlersWithOnce.get(scope) ?? new Map<string, true>();
-  if (handlers.has(handler)) return;
-  handlersWithOnce.set(scope, handlers);
-  setBounded(handlers, handler, true, MAX_HANDLERS);
-}
-
 /** The interrupted attempts of one feature that this node has learned of. */
 export class Repeats {
   readonly counts: Record<RepeatReason, number> = {
@@ -46,16 +33,12 @@ export class Repeats {
     failover: 0,
   };
   readonly #scope: RepeatScope;
-  /** Harmless repeats must not use up the lines of the others. */
-  readonly #limiters: Readonly<Record<"info" | "warn", LogLimiter>>;
+  readonly #limiter: LogLimiter;
 
   constructor(scope: RepeatScope) {
     const all = repeatsOf(scope);
     this.#scope = scope;
-    this.#limiters = {
-      info: new LogLimiter(scope.clock, MAX_LINES, WINDOW),
-      warn: new LogLimiter(scope.clock, MAX_LINES, WINDOW),
-    };
+    this.#limiter = new LogLimiter(scope.clock, MAX_LINES, WINDOW);
     all.add(this);
     scope.defer(() => void all.delete(this));
   }
@@ -65,26 +48,13 @@ export class Repeats {
     return this.#scope.name;
   }
 
-  /**
-   * Notes an attempt. `title` names its item, such as `the job "a"`. It is no warning if the attempt has stopped by
-   * design, or if its handler uses `once`.
-   */
-  add(
-    title: string,
-    reason: RepeatReason,
-    { isPlanned = false, handler = "" }: {
-      readonly isPlanned?: boolean;
-      readonly handler?: string;
-    } = {},
-  ): void {
-    const isHarmless = isPlanned ||
-      handlersWithOnce.get(this.#scope)?.has(handler);
-    const level = isHarmless ? "info" : "warn";
+  /** Notes an attempt. `title` names its item, such as `the job "a"`. One that has stopped by design is no warning. */
+  add(title: string, reason: RepeatReason, isPlanned = false): void {
     this.counts[reason]++;
-    const omitted = this.#limiters[level].pass();
+    const omitted = this.#limiter.pass();
     if (omitted === null) return;
     const more = omitted === 0 ? "" : ` (and ${omitted} more before it)`;
-    this.#scope.logger[level](
+    this.#scope.logger[isPlanned ? "info" : "warn"](
       `${title} may run again, as ${REASONS[reason]}${more}`,
     );
   }

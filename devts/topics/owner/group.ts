@@ -483,7 +483,7 @@ export class Group {
 
   #repeats(position: number, reason: RepeatReason): void {
     const title = `message ${position} of the consumer "${this.#name}"`;
-    this.#context.repeats.add(title, reason, { handler: this.#name });
+    this.#context.repeats.add(title, reason);
   }
 
   #release(entry: Entry, lease: Lease): void {

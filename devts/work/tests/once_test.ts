@@ -784,18 +784,19 @@ const RULES: Readonly<Record<string, Rule>> = {
     ],
   },
 
-  "a repeat of a handler with once is no warning": {
-    async check(shop) {
-      await (await sellThree(shop, Promise.resolve()))();
-      for (const repeats of shop.node.use("repeats", repeatsOf)) {
-        const handler = repeats.name === "queue" ? "" : "sell";
-        repeats.add("safe", "exit", { handler });
-        repeats.add("plain", "exit", { handler: "other" });
-      }
-      const warned = shop.log.of("warn").join().match(/\w+(?= may run again)/g);
-      assertEquals(warned, ["plain", "plain", "plain"]);
+  "a repeat warns also if its handler has used once, as it may have other effects":
+    {
+      async check(shop) {
+        await (await sellThree(shop, Promise.resolve()))();
+        for (const repeats of shop.node.use("repeats", repeatsOf)) {
+          repeats.add("a mail", "exit");
+        }
+        const warned = shop.log.of("warn").join().match(
+          /a mail may run again/g,
+        );
+        assertEquals(warned?.length, 3);
+      },
     },
-  },
 
   "a success that an owner has not committed at a failover does not count": {
     async check(shop, address) {

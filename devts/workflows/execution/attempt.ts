@@ -11,7 +11,6 @@ import type { AttemptEnd } from "../../work/attempts/metrics.ts";
 import { awaitingAt } from "../depth.ts";
 import {
   isUnderWay,
-  nameOfStep,
   type Origin,
   RUN,
   type StoredValue,
@@ -170,7 +169,6 @@ export class Attempt {
           tag: tagOf(nonce),
           hash: digestOf(`${nonce} ${key}`),
         }],
-        step: nameOfStep(key),
         age: () => wallClock() - began,
       }),
     );

@@ -9,7 +9,6 @@ import {
   isUnderWay,
   LOSSES,
   type Losses,
-  nameOfStep,
   STEP,
   type StepRow,
   type StoredValue,
@@ -194,9 +193,7 @@ export class RemoteSteps {
       returned = order === row.order ? result : undefined;
       if (!abandoned) continue;
       hasLost = true;
-      this.#context.repeats.add(titleOfStep(run.id, key), abandoned, {
-        handler: nameOfStep(key),
-      });
+      this.#context.repeats.add(titleOfStep(run.id, key), abandoned);
     }
     if (steps.size === 0) this.#all.delete(executor.epoch);
     run.changed(hasLost);

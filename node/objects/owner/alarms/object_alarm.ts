@@ -287,7 +287,7 @@ export class ObjectAlarm {
     const { isGone, title } = this.#object;
     // It has stopped at `drainSignal`, while it could still store its progress.
     const isPlanned = reason === "shutdown" && !isGone;
-    this.#context.repeats?.add(`onAlarm of ${title}`, reason, { isPlanned });
+    this.#context.repeats?.add(`onAlarm of ${title}`, reason, isPlanned);
   }
 
   #reportFailure(error: unknown, attempt: number): void {
