@@ -350,12 +350,12 @@ Deno.test("checkTree() checks the modules of all folders except hidden ones", as
     await Deno.writeTextFile(`${root}/README.md`, "");
     await Deno.writeTextFile(`${root}/.git/a.ts`, `import "./transport/a.ts";`);
     await Deno.writeTextFile(
-      `${root}/routing/deep/a.ts`,
+      `${root}/routing/deep/a.tsx`,
       `import "@devts/node";`,
     );
     const { files, violations } = await checkTree(new URL(`file://${root}/`));
-    assertEquals(files, ["mod.ts", "routing/deep/a.ts"]);
-    assertEquals(violations.map(({ file }) => file), ["routing/deep/a.ts"]);
+    assertEquals(files, ["mod.ts", "routing/deep/a.tsx"]);
+    assertEquals(violations.map(({ file }) => file), ["routing/deep/a.tsx"]);
   } finally {
     await Deno.remove(root, { recursive: true });
   }
