@@ -22,21 +22,24 @@ export type Guard = (
 ) => Promise<Response | null>;
 
 /**
- * Returns the guard for a credential; `undefined` stands for none.
+ * Returns a guard that accepts each of some credentials; `undefined` stands for none.
  *
- * @throws {TypeError} If the credential is too short to resist guessing.
+ * @throws {TypeError} If a credential is too short to resist guessing.
  */
-export function guardOf(credential: string | undefined): Guard {
-  if (credential === undefined) return refuseRemote;
-  if (credential.length < MIN_LENGTH) {
+export function guardOf(...credentials: (string | undefined)[]): Guard {
+  const accepted = credentials.filter((one) => one !== undefined);
+  if (accepted.length === 0) return refuseRemote;
+  const short = accepted.find(({ length }) => length < MIN_LENGTH);
+  if (short !== undefined) {
     throw new TypeError(
-      `Cannot inspect with a credential of ${credential.length} characters: use ${MIN_LENGTH} or more, such as the output of \`${secretCommand()}\``,
+      `Cannot inspect with a credential of ${short.length} characters: use ${MIN_LENGTH} or more, such as the output of \`${secretCommand()}\``,
     );
   }
-  const expected = digest(credential);
+  const expected = Promise.all(accepted.map(digest));
   return async ({ headers }) => {
-    const given = loginIn(headers)?.credential;
-    if (given !== undefined && isEqual(await digest(given), await expected)) {
+    const login = loginIn(headers);
+    const given = login && await digest(login.credential);
+    if (given && (await expected).some((one) => isEqual(given, one))) {
       return null;
     }
     return new Response("The dashboard needs the credential of `inspect`.\n", {

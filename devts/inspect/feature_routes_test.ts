@@ -187,6 +187,35 @@ Deno.test("the routes of features", async (test) => {
     );
   });
 
+  await test.step("the credential for metrics opens nothing else", async () => {
+    const other = "another long credential";
+    const options = { credential: other, metricsCredential: credential };
+    const status = async (
+      ...args: Parameters<typeof request>
+    ): Promise<number> => (await request(...args))[0];
+    assertEquals(await status("metrics", options), 200);
+    for (const path of [...READS, ...PUBLIC, "", "explain/metrics"]) {
+      assertEquals(await status(path, options), 401, path);
+    }
+    for (const path of ["ui.action", "retry/mails/metrics"]) {
+      assertEquals(
+        await status(path, options, post("jobs pause", "mails")),
+        401,
+      );
+    }
+    assertEquals(
+      await status("metrics", { credential, metricsCredential: other }),
+      200,
+    );
+    assertEquals(await status("metrics", { metricsCredential: other }), 401);
+    for (const metricsCredential of [credential, ""]) {
+      assertThrows(
+        () => inspect(node, { credential, metricsCredential }),
+        TypeError,
+      );
+    }
+  });
+
   await test.step("redact reaches every value, and hides it if it throws", async () => {
     const redact = (name: string, value: unknown): unknown =>
       name === "email" || name === "error" ? "***" : value;

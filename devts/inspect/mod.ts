@@ -57,6 +57,12 @@ export interface InspectOptions {
    */
   readonly credential?: string;
   /**
+   * A second credential, for Prometheus, which opens only `/metrics`. It must differ from `credential`.
+   *
+   * @default {none}
+   */
+  readonly metricsCredential?: string;
+  /**
    * Replaces values before they leave this server, such as `(name, value) => name === "email" ? "***" : value`. Keys
    * and ids are always shown.
    *
@@ -65,7 +71,11 @@ export interface InspectOptions {
   readonly redact?: Redact;
 }
 
-const OPTIONS: OptionNames<InspectOptions> = { credential: true, redact: true };
+const OPTIONS: OptionNames<InspectOptions> = {
+  credential: true,
+  metricsCredential: true,
+  redact: true,
+};
 
 /**
  * Handles a request to a node. Fits `Deno.serve`, and servers that pass a standard `Request`.
@@ -93,21 +103,28 @@ export type InspectHandler = (
  * The dashboard shows details of the nodes that call this function, whether or not they serve the
  * handler. One of them reads the backlogs of the cluster every 15 s, so that the dashboard can show their trend.
  *
- * @throws {TypeError} If the credential has fewer than 16 characters, if `redact` is no function, or if the node has a
- * behaviour of another kind with the name `inspect`.
+ * @throws {TypeError} If a credential has fewer than 16 characters, if both are equal, if `redact` is no function, or if
+ * the node has a behaviour of another kind with the name `inspect`.
  */
 export function inspect<E extends object>(
   node: Node<E>,
   options: InspectOptions = {},
 ): InspectHandler {
   warnOfUnknown(loggerOf(node), options, OPTIONS);
-  const refusal = guardOf(options.credential);
+  const { credential, metricsCredential } = options;
+  const hasCredential = credential !== undefined;
+  const refusal = guardOf(credential);
+  const metricsRefusal = guardOf(credential, metricsCredential);
+  if (hasCredential && credential === metricsCredential) {
+    throw new TypeError(
+      "Cannot inspect: `metricsCredential` must differ from `credential`, which opens all data",
+    );
+  }
   if (options.redact !== undefined && typeof options.redact !== "function") {
     throw new TypeError(
       "Cannot inspect: `redact` must be a function of a name and a value",
     );
   }
-  const hasCredential = options.credential !== undefined;
   const source = new Source(node, options.redact);
   return async (request, info = {}) => {
     const { pathname, searchParams } = new URL(request.url);
@@ -128,7 +145,8 @@ export function inspect<E extends object>(
       const { state } = nodeReport(node);
       return probe(route, isLeaving(node) ? "draining" : state);
     }
-    const refused = await refusal(request, info);
+    const isMetrics = target === undefined && route === "metrics";
+    const refused = await (isMetrics ? metricsRefusal : refusal)(request, info);
     if (refused !== null) return refused;
     if (nodeReport(node).state === "closed") {
       return text("The node is closed.\n", "text/plain", 503);
