@@ -363,6 +363,22 @@ Deno.test("the routes of features", async (test) => {
     assertMatch(lines, /jobs retry "mails" "o1" has changed nothing/);
   });
 
+  await test.step("pages reach dead letters that exceed one reply, and a discard shifts none", async () => {
+    const films = server.use("films", topic<string>(stored));
+    films.consume("cut", fail);
+    const length =
+      server.use("limit", (scope) => ({ max: scope.maxMessage })).max / 16;
+    for (let n = 0; n < 27; n++) await wait(films.publish("x".repeat(length)));
+    await pass(world.clock, 5_000);
+    const { next } = await read("ui.letters", "name=films&id=cut");
+    await act("topics discard", "films", "cut", "0");
+    const { items } = await read(
+      "ui.letters",
+      `name=films&id=cut&after=${next}`,
+    );
+    assertEquals(items.map(({ position }) => position), [25, 26]);
+  });
+
   await test.step("malformed actions are refused", async () => {
     assertEquals(await act("toString"), 400);
     assertEquals(await act("topics discard", "sales", "audit"), 400);

@@ -157,7 +157,7 @@ function changeLetters(method: "retry" | "discard", done: string): Perform {
     const only: [position?: number] = position === "" || position === "all"
       ? []
       : [numberOf(position)];
-    const { ask } = await openConsumer(source, topic, consumer);
+    const ask = await openConsumer(source, topic, consumer);
     const count = await ask(method, { consumer, only });
     return count > 0 && `${done} dead letters: ${count}.`;
   };

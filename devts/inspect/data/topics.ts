@@ -35,29 +35,33 @@ export async function messages(
   return { items, next: from > stats.start ? String(from) : null };
 }
 
-/** Lists the dead letters of the consumer `id`, the oldest first. */
+/** Lists the dead letters of the consumer `id` from the position `after` on, the oldest first. */
 export async function letters(
   source: Source,
   { name, id, after }: Query,
 ): Promise<Page<DeadLetter<string>>> {
-  const offset = numberOf(after);
-  const { ask, failed } = await openConsumer(source, name, id);
-  const all = await ask("failed", { consumer: id, count: offset + PAGE + 1 });
+  const ask = await openConsumer(source, name, id);
   const values = source.values(name);
-  const hasMore = all.length > offset + PAGE;
-  return {
-    items: all.slice(offset, offset + PAGE).map((one) => ({
-      ...one,
-      data: values.of("data", one.data),
-      error: values.text("error", one.error),
-    })),
-    next: hasMore ? String(offset + PAGE) : null,
-    ...!hasMore && all.length < failed &&
-      {
-        note:
-          `Only the oldest ${all.length} of ${failed} dead letters can be listed.`,
-      },
-  };
+  const items: DeadLetter<string>[] = [];
+  // A reply holds only a few large messages.
+  for (let from = numberOf(after);;) {
+    const count = PAGE + 1 - items.length;
+    const reply = await ask("failed", { consumer: id, count, from });
+    if (reply.length === 0) return { items, next: null };
+    for (const one of reply) {
+      if (one.position < from) {
+        const note = "A server of 0.6.0 lists only the oldest dead letters.";
+        return { items, next: null, note };
+      }
+      if (items.length === PAGE) return { items, next: String(from) };
+      items.push({
+        ...one,
+        data: values.of("data", one.data),
+        error: values.text("error", one.error),
+      });
+      from = one.position + 1;
+    }
+  }
 }
 
 /** Rejects if there is no such consumer, as a misspelled name must not create one. */
@@ -65,13 +69,9 @@ export async function openConsumer(
   { inspector }: Source,
   topic: string,
   consumer: string,
-): Promise<
-  { readonly ask: Ask<CommandEvents, "topic">; readonly failed: number }
-> {
+): Promise<Ask<CommandEvents, "topic">> {
   const ask = await inspector.topics.open(topic, TIMEOUT);
-  const found = (await ask("stats", {})).consumers.find(({ name }) =>
-    name === consumer
-  );
-  if (found) return { ask, failed: found.failed };
+  const { consumers } = await ask("stats", {});
+  if (consumers.some(({ name }) => name === consumer)) return ask;
   throw new Refusal(404, `There is no consumer ${quoted(consumer)}.`);
 }

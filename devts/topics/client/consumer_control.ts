@@ -77,9 +77,14 @@ export class ConsumerControl<T> implements Consumer<T> {
     return this.#context.scope.forProgram(this.#caughtUp(options));
   }
 
-  async *failed(): AsyncGenerator<DeadLetter<T>> {
+  failed(): AsyncGenerator<DeadLetter<T>> {
+    return this.failedFrom(0);
+  }
+
+  /** Iterates over the dead letters from a position on. */
+  async *failedFrom(start: number): AsyncGenerator<DeadLetter<T>> {
     const { head, encoder } = this.#context;
-    for (let from = 0;;) {
+    for (let from = start;;) {
       const page = this.#found("read", await head.failed(this.#name, from));
       if (page.length === 0) return;
       for (const { record, ...rest } of page) {
