@@ -24,11 +24,16 @@ Deno.test({
     await app.orders.get(purchase.order).place(purchase);
   }
   const credential = "0123456789abcdef";
+  const handler = inspect(node, { credential });
+  let actionsPass = Promise.resolve();
   await using server = Deno.serve({
     hostname: "127.0.0.1",
     port: 0,
     onListen() {},
-  }, inspect(node, { credential }));
+  }, async (request) => {
+    if (request.method === "POST") await actionsPass;
+    return await handler(request);
+  });
   await using browser = await openPage(
     chromium ?? "",
     `http://name:${credential}@127.0.0.1:${server.addr.port}/devts/`,
@@ -69,11 +74,20 @@ Deno.test({
     await shows("main", /order-17\s+done.*Result.*DHL-17/s);
   });
 
-  await test.step("a waiting run gets a message", async () => {
+  await test.step("a waiting run gets a message, also if the dialog is closed meanwhile", async () => {
     await type("/customer=ada\r");
     await press('#matches a[href^="#/workflows"]', "order-20");
     await press("main button", "Send message");
-    await press("dialog button", "Send message");
+    const { promise, resolve } = Promise.withResolvers<void>();
+    actionsPass = promise;
+    try {
+      await press("dialog button", "Send message");
+      await press("dialog button", "Close");
+      await until(`!document.querySelector("dialog")`);
+    } finally {
+      resolve();
+    }
+    await shows("#result", /The message was sent/);
     await shows("main", /order-20\s+done/);
   });
 

@@ -11,7 +11,7 @@ import { JobPage, QueuePage } from "./pages/queues.tsx";
 import { SearchPage } from "./pages/search.tsx";
 import { ConsumerPage, TopicPage } from "./pages/topics.tsx";
 import { RunPage, WorkflowPage } from "./pages/workflows.tsx";
-import { Confirmation } from "./parts/actions.tsx";
+import { Confirmation, type Outcome } from "./parts/actions.tsx";
 import { Finder, Locked } from "./parts/layout.tsx";
 import { Outages } from "./parts/problems.tsx";
 import { type Proposal, SessionContext, useSession } from "./parts/session.ts";
@@ -32,7 +32,7 @@ export function App(
   const { cluster, outages, others } = status;
   const isOpen = cluster.canRetry === true;
   const [proposal, propose] = useState<Proposal | null>(null);
-  const [result, setResult] = useState("");
+  const [result, setResult] = useState<Outcome | null>(null);
   const [changes, setChanges] = useState(0);
   const place = JSON.stringify([route.page, route.name, route.id]);
   const text = route.page === "search" ? route.filter : "";
@@ -40,16 +40,18 @@ export function App(
   useLayoutEffect(() => {
     document.title = [text, route.id, route.name, cluster.cluster, "devts"]
       .filter(Boolean).join(" – ");
-    setResult("");
+    setResult(null);
     propose(null);
     document.querySelector("main")?.focus({ preventScroll: true });
   }, [place, text]);
+  useLayoutEffect(() => {
+    if (proposal) setResult(null);
+  }, [proposal]);
   useLayoutEffect(() => void scrollTo(0, 0), [place, route.after]);
 
-  function onEnd(sentence: string): void {
-    propose(null);
-    setResult(sentence);
-    setChanges(changes + 1);
+  function onOutcome(outcome: Outcome): void {
+    setResult(outcome);
+    setChanges((count) => count + 1);
   }
 
   return (
@@ -85,9 +87,17 @@ export function App(
         Seen from <NodeName id={cluster.self} />
       </footer>
       <p id="result" role="status">
-        {result && <span class="notice is-done">{result}</span>}
+        {result && (
+          <span class={`notice is-${result.state}`}>{result.text}</span>
+        )}
       </p>
-      {proposal && <Confirmation proposal={proposal} onEnd={onEnd} />}
+      {proposal && (
+        <Confirmation
+          proposal={proposal}
+          onClose={() => propose(null)}
+          onOutcome={onOutcome}
+        />
+      )}
     </SessionContext.Provider>
   );
 }

@@ -31,6 +31,8 @@ const LASTING = 5_000;
 /** The state of a cluster at one time. */
 export interface Status extends Diagnosis {
   readonly cluster: ClusterView;
+  /** `true` while a transient problem of the first view has neither ended nor lasted. */
+  readonly isChecking: boolean;
   /** The names of the nodes with generated ids. */
   readonly names: ReadonlyMap<string, string>;
   readonly features: readonly FeatureLine[];
@@ -48,8 +50,9 @@ export class Monitor {
   readonly #rates = new Rates();
   readonly #troubles = new Troubles();
   #states: readonly StateSum[] = [];
-  /** The time at which each transient problem has appeared; `null` before the first view. */
-  #since: ReadonlyMap<string, number> | null = null;
+  /** The time at which each transient problem has appeared. */
+  #since: ReadonlyMap<string, number> = new Map();
+  #openedAt: number | null = null;
 
   /** `now` is in ms. */
   add(view: ClusterView, now: number): Status {
@@ -77,9 +80,13 @@ export class Monitor {
     ].sort((a, b) => Number(b.isSevere) - Number(a.isSevere));
     const { outages, others } = diagnose(cluster, problems);
     const backlogs = findingsOf(cluster);
+    const lasting = this.#lasting(others, now);
+    const openedAt = this.#openedAt ??= now;
     return {
       outages,
-      others: this.#lasting(others, now),
+      others: lasting,
+      isChecking: now - openedAt < LASTING &&
+        [...this.#since.values()].includes(openedAt),
       cluster,
       names,
       features,
@@ -96,8 +103,7 @@ export class Monitor {
     const since = this.#since = new Map<string, number>();
     return problems.filter(({ transient }) => {
       if (transient === undefined) return true;
-      // A problem of the first view may be old.
-      const time = before ? before.get(transient) ?? now : -Infinity;
+      const time = before.get(transient) ?? now;
       since.set(transient, time);
       return now - time >= LASTING;
     });

@@ -18,12 +18,15 @@ const DONE: Partial<Record<Kind, string>> = {
 };
 
 export function Overview(): VNode {
-  const { outages, others, backlogs, features } = useSession();
+  const { outages, others, backlogs, features, isChecking } = useSession();
   return (
     <>
       {outages.length + others.length + backlogs.length === 0 && (
-        <div id="problems" class="notice is-done">
-          <b>No problems.</b>
+        <div
+          id="problems"
+          class={`notice is-${isChecking ? "running" : "done"}`}
+        >
+          <b>{isChecking ? "Checking for problems…" : "No problems."}</b>
         </div>
       )}
       {others.length > 0 && (

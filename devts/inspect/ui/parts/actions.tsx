@@ -28,9 +28,19 @@ export function Action(
   );
 }
 
-/** `onEnd` gets the sentence about the result, or an empty string if nothing was done. */
+/** A sentence about an action, and the state that gives it its colour. */
+export interface Outcome {
+  readonly text: string;
+  readonly state: "done" | "failed";
+}
+
+/** The user may close the dialog while its action runs. `onOutcome` is then called after `onClose`. */
 export function Confirmation(
-  { proposal, onEnd }: { proposal: Proposal; onEnd: (result: string) => void },
+  { proposal, onClose, onOutcome }: {
+    proposal: Proposal;
+    onClose: () => void;
+    onOutcome: (outcome: Outcome) => void;
+  },
 ): VNode {
   const { action, args, suggested = [], note } = proposal;
   const { label, about, isFinal }: ActionText = ACTIONS[action];
@@ -47,11 +57,15 @@ export function Confirmation(
       ({ value }) => value,
     );
     setBusy(true);
+    setError("");
     try {
-      const result = await perform({ action, args: [...args, ...typed] });
-      dialog.current?.close(result);
+      const text = await perform({ action, args: [...args, ...typed] });
+      dialog.current?.close();
+      onOutcome({ text, state: "done" });
     } catch (error) {
-      setError(messageOf(error));
+      const text = messageOf(error);
+      if (!dialog.current?.open) return onOutcome({ text, state: "failed" });
+      setError(text);
       setBusy(false);
     }
   }
@@ -60,8 +74,7 @@ export function Confirmation(
     <dialog
       ref={dialog}
       aria-labelledby="question"
-      onCancel={(event) => isBusy && event.preventDefault()}
-      onClose={(event) => onEnd(event.currentTarget.returnValue)}
+      onClose={onClose}
     >
       <form onSubmit={submit}>
         <h2 id="question">{label}?</h2>
@@ -86,14 +99,18 @@ export function Confirmation(
             />
           </label>
         ))}
+        {isBusy && (
+          <p role="status">
+            The action is running. It continues if you close this dialog.
+          </p>
+        )}
         {error && <p class="bad" role="alert">{error}</p>}
         <p class="actions">
           <button
             type="button"
-            disabled={isBusy}
             onClick={() => dialog.current?.close()}
           >
-            Back
+            {isBusy ? "Close" : "Back"}
           </button>
           <button
             type="submit"

@@ -97,6 +97,11 @@ export class Page {
     assertEquals(this.text("status"), "");
   }
 
+  /** Answers with the same view until its transient problems have lasted. */
+  async keep(view: PageView): Promise<void> {
+    for (let second = 0; second <= 5; second++) await this.show(view);
+  }
+
   fail(status: number): Promise<void> {
     return this.#answer(new Response("<h1>Bad gateway</h1>", { status }));
   }

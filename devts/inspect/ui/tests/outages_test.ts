@@ -23,7 +23,7 @@ const lost = [{ id: "bob", why: "refused" }];
 /** Returns each outage up to the number of its consequences, and the other problems. */
 async function shown(view: PageView): Promise<readonly (readonly string[])[]> {
   const page = new Page();
-  await page.show(view);
+  await page.keep(view);
   return [
     page.list("outages").map((text) =>
       text.replace(/(consequences?) .*/, "$1").replaceAll(" ,", ",")
@@ -197,6 +197,17 @@ Deno.test("a handoff is no problem unless it lasts, and neither is a failure tha
     isQuiet.push(page.text("problems") === "No problems.");
   }
   assertEquals(isQuiet.indexOf(false), 9);
+});
+
+Deno.test("a handoff in the first view is no problem either", async () => {
+  const page = new Page();
+  const texts: string[] = [];
+  for (const ownerless of [3, 0]) {
+    const objects = [objectsOf("rooms", { ownerless })];
+    await page.show({ links: [], nodes: [node("ada", { objects })] });
+    texts.push(page.text("problems"));
+  }
+  assertEquals(texts, ["Checking for problems…", "No problems."]);
 });
 
 Deno.test("the list of consequences is the same element in each view, so that it stays unfolded", async () => {

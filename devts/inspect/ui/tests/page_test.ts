@@ -124,6 +124,7 @@ Deno.test("the dashboard shows queues, failed jobs and the owners of objects", a
   assertEquals(page.all("button, input").length, 0);
   assertStringIncludes(page.at("objects/rooms").text("owners"), "ada 90 12");
   assertStringIncludes(page.text("largest"), "lobby 2 KB");
+  await page.keep(view(60));
   assertEquals(page.at("").list("problems"), [
     "rooms , 3 of 128 partitions: no owner answers ada , so calls wait",
     "rooms , 2 of 128 partitions: ada does not reach a majority of the replicas, so calls wait",

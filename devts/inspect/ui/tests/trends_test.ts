@@ -47,7 +47,7 @@ Deno.test("a queue that keeps up is not shown, however long it is", async () => 
 Deno.test("the dashboard does not say that nothing is stuck while a queue does not answer", async () => {
   const page = new Page();
   const queues = [{ name: "mails", counts: null, stats: null, failed: [] }];
-  await page.show({
+  await page.keep({
     nodes: [node("ada", {})],
     links: [],
     queues,
