@@ -29,6 +29,9 @@ const EMAIL = "ada@example.com";
 const PERSON = {
   email: EMAIL,
   more: new Map([["email", EMAIL]]),
+  mixed: new Map<unknown, string>([[1, "one"], ["email", EMAIL]]),
+  channels: [["email", "sms"]],
+  towns: ["Oslo", ["Oslo", 1]],
   city: "Oslo",
 };
 const SESSION = "0123456789abcdef0123456789abcdef";
@@ -241,6 +244,17 @@ Deno.test("the routes of features", async (test) => {
     );
     // @ts-expect-error: it takes no list of names
     assertThrows(() => inspect(node, { redact: ["email"] }), TypeError);
+  });
+
+  await test.step("redact gets each element of an array, and takes no array for a Map", async () => {
+    const redact = (name: string, value: unknown): unknown =>
+      name === "email" || value === "Oslo" ? "***" : value;
+    for (
+      const path of ["ui.job?name=mails&id=o1", "ui.run?name=checkout&id=o1"]
+    ) {
+      const [, body] = await request(path, { credential, redact });
+      assert(body.includes("sms") && !/Oslo|ada@/.test(body), body);
+    }
   });
 
   await test.step("sessions stay secret", async () => {

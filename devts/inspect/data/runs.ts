@@ -14,7 +14,7 @@ import {
   TIMEOUT,
 } from "./source.ts";
 import { PARTIAL, whereOf } from "./search.ts";
-import { FULL, type ShownLabels } from "./values.ts";
+import { FULL, HIDDEN, type ShownLabels } from "./values.ts";
 
 /** Number of runs in the list that needs no credential, and of steps on a timeline. */
 const MAX_RUNS = 20;
@@ -134,20 +134,32 @@ async function read(
   { name, id }: Query,
   hasData: boolean,
 ): Promise<RunStory> {
-  const request = { workflow: name, id, count: MAX_STEPS, hasData };
+  const request = {
+    workflow: name,
+    id,
+    count: MAX_STEPS,
+    hasData,
+    mapsAsObjects: source.redact !== undefined,
+  };
   const view = await source.inspector.workflows.ask("show", request, TIMEOUT);
   if (!view) throw new Refusal(404, "There is no such run.");
   const values = source.values(name);
+  // Delete in 0.8.0: in the JSON of 0.6.0, an array of arrays may be a Map whose keys `redact` would miss.
+  const isAmbiguous = request.mapsAsObjects && !view.mapsAsObjects;
+  const shown = (name: string, json: string, max?: number): string =>
+    isAmbiguous && json.includes("[[")
+      ? HIDDEN
+      : values.ofJson(name, json, max);
   return {
     ...view,
     labels: values.labels(view.labels),
     error: errorOf(source, name, view.error),
-    input: values.ofJson("input", view.input, FULL),
-    result: values.ofJson("result", view.result, FULL),
-    ...view.progress && { progress: values.ofJson("progress", view.progress) },
+    input: shown("input", view.input, FULL),
+    result: shown("result", view.result, FULL),
+    ...view.progress && { progress: shown("progress", view.progress) },
     steps: view.steps.map((step) => ({
       ...step,
-      result: values.ofJson("result", step.result),
+      result: shown("result", step.result),
       error: errorOf(source, name, step.error),
     })),
   };

@@ -1,11 +1,12 @@
 /** Turns the data of users into text for the dashboard: redacted, and cut if it is long. */
 import { withoutBuffers } from "@devts/node/internal";
+import { mapAsObject } from "../../workflows/admin/run_view.ts";
 
 /** Maximum length of a value in a list, and on the page of its item, in characters. */
 export const BRIEF = 2_000;
 export const FULL = 20_000;
 /** Stands for a value that could not be redacted. */
-const HIDDEN = "(hidden)";
+export const HIDDEN = "(hidden)";
 
 /** The origin of a value that {@linkcode Redact} gets. */
 export interface RedactContext {
@@ -15,10 +16,10 @@ export interface RedactContext {
 
 /**
  * Returns what the dashboard shows in place of a value. Like a replacer of `JSON.stringify`, it is called for a whole
- * value, and then for each property of what it has returned. If it throws, the whole value is hidden.
+ * value, and then for each property and element of what it has returned. If it throws, the whole value is hidden.
  *
- * @param name The name of a property, a row or a label. For other whole values, it is `"data"`, `"input"`, `"result"`,
- * `"progress"` or `"error"`.
+ * @param name The name of a property, a row or a label, or the index of an element. For other whole values, it is
+ * `"data"`, `"input"`, `"result"`, `"progress"` or `"error"`.
  * @param value A copy of the value, as `JSON.parse` would return it.
  */
 export type Redact = (
@@ -42,9 +43,11 @@ export class Values {
 
   /** Returns a value as JSON of about `max` characters at most, or an empty string for `undefined`. */
   of(name: string, value: unknown, max = BRIEF): string {
+    const replacer = (key: string, part: unknown): unknown =>
+      jsonValue(key, this.#redact ? mapAsObject(part) : part);
     return this.ofJson(
       name,
-      JSON.stringify(withoutBuffers(value), jsonValue) ?? "",
+      JSON.stringify(withoutBuffers(value), replacer) ?? "",
       max,
     );
   }
@@ -74,10 +77,7 @@ export class Values {
       inside(redact(name, value, this.#context));
     const inside = (value: unknown): unknown => {
       if (Array.isArray(value)) {
-        // A Map has become an array of pairs.
-        return value.map((item: unknown) =>
-          isPair(item) ? [item[0], named(...item)] : inside(item)
-        );
+        return value.map((item: unknown, at) => named(String(at), item));
       }
       if (typeof value !== "object" || value === null) return value;
       return Object.fromEntries(
@@ -90,11 +90,6 @@ export class Values {
       return HIDDEN;
     }
   }
-}
-
-function isPair(value: unknown): value is [string, unknown] {
-  return Array.isArray(value) && value.length === 2 &&
-    typeof value[0] === "string";
 }
 
 function cut(text: string, max: number): string {

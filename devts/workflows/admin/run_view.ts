@@ -23,6 +23,8 @@ export interface RunView extends RunSummary {
   /** The last report, also without `hasData`; missing if there is none. */
   readonly progress?: string;
   readonly steps: readonly StepView[];
+  /** Confirms the option of this name, which servers of 0.6.0 ignore. */
+  readonly mapsAsObjects?: true;
   /** Number of steps that `steps` leaves out. */
   readonly omitted: number;
   /** The time of the server, in ms since 1970. */
@@ -34,6 +36,8 @@ export interface ViewOptions {
   readonly count: number;
   /** `false` leaves out the input and all results. */
   readonly hasData: boolean;
+  /** `true` applies {@linkcode mapAsObject}. Otherwise a Map becomes an array of pairs. */
+  readonly mapsAsObjects?: boolean;
   /** Maximum length of the view, in bytes. */
   readonly room: number;
   readonly now: number;
@@ -41,15 +45,15 @@ export interface ViewOptions {
 
 export function viewOf(
   { unread: _, progress: reported, labels, ...run }: Run<unknown, unknown>,
-  { count, hasData, room, now }: ViewOptions,
+  { count, hasData, mapsAsObjects = false, room, now }: ViewOptions,
 ): RunView {
   const data = (value: unknown, max: number): string =>
-    hasData ? textOf(value, Math.min(max, room / 16)) : "";
+    hasData ? textOf(value, Math.min(max, room / 16), mapsAsObjects) : "";
   const [input, result] = [
     data(run.input, MAX_DATA),
     data(run.result, MAX_DATA),
   ];
-  const progress = textOf(reported, MAX_STEP_DATA);
+  const progress = textOf(reported, MAX_STEP_DATA, mapsAsObjects);
   const byImportance = [...run.steps.entries()].reverse()
     .sort(([, a], [, b]) =>
       Number(a.state === "done") - Number(b.state === "done")
@@ -76,19 +80,32 @@ export function viewOf(
     result,
     ...progress && { progress },
     steps,
+    ...mapsAsObjects && { mapsAsObjects },
     omitted,
     now,
   };
 }
 
-function textOf(value: unknown, max: number): string {
+/** Turns the string keys of a Map into names of properties, by which the dashboard redacts. Leaves other values alone. */
+export function mapAsObject(value: unknown): unknown {
+  if (!(value instanceof Map)) return value;
+  const entries: [unknown, unknown][] = [...value];
+  return entries.every(([key]) => typeof key === "string")
+    ? Object.fromEntries(entries)
+    : entries.map(([key, part]) =>
+      typeof key === "string" ? { [key]: part } : [key, part]
+    );
+}
+
+function textOf(value: unknown, max: number, mapsAsObjects: boolean): string {
   const text = value === undefined
     ? ""
-    : JSON.stringify(withoutBuffers(value), plain);
+    : JSON.stringify(withoutBuffers(value), (_, part: unknown) =>
+      plain(mapsAsObjects ? mapAsObject(part) : part));
   return text.length > max ? `${text.slice(0, max).toWellFormed()}…` : text;
 }
 
-function plain(_: string, value: unknown): unknown {
+function plain(value: unknown): unknown {
   if (typeof value === "bigint") return String(value);
   if (value instanceof Uint8Array) return `${value.length} bytes`;
   if (value instanceof Error) return `${value.name}: ${value.message}`;
