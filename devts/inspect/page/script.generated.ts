@@ -34,7 +34,7 @@ arguments.length>3?Pe.call(arguments,2):n),typeof e=="function"&&e.defaultProps!
 __b:0,__e:null,__c:null,constructor:void 0,__v:s??++Ct,__i:-1,__u:0};return s==null&&S.vnode!=null&&S.vnode(i),i}function w(e){return e.children}function xe(e,t){this.props=e,this.context=t}function se(e,t){if(t==null)return e.__?se(
 e.__,e.__i+1):null;for(var n;t<e.__k.length;t++)if((n=e.__k[t])!=null&&n.__e!=null)return n.__e;return typeof e.type=="f\\
 unction"?se(e):null}function Xn(e){if(e.__P&&e.__d){var t=e.__v,n=t.__e,o=[],s=[],i=X({},t);i.__v=t.__v+1,S.vnode&&S.vnode(
-i),nt(e.__P,i,t,e.__n,e.__P.namespaceURI,32&t.__u?[n]:null,o,n??se(t),!!(32&t.__u),s),i.__v=t.__v,i.__.__k[i.__i]=i,Mt(o,
+i),nt(e.__P,i,t,e.__n,e.__P.namespaceURI,32&t.__u?[n]:null,o,n??se(t),!!(32&t.__u),s),i.__v=t.__v,i.__.__k[i.__i]=i,Vt(o,
 i,s),t.__e=t.__=null,i.__e!=n&&$t(i)}}function $t(e){if((e=e.__)!=null&&e.__c!=null)return e.__e=e.__c.base=null,e.__k.some(
 function(t){if(t!=null&&t.__e!=null)return e.__e=e.__c.base=t.__e}),$t(e)}function Ye(e){(!e.__d&&(e.__d=!0)&&Z.push(e)&&
 !Ne.__r++||kt!=S.debounceRendering)&&((kt=S.debounceRendering)||Nt)(Ne)}function Ne(){try{for(var e,t=1;Z.length;)Z.length>
@@ -79,9 +79,9 @@ X(X({},o),d.getChildContext())),C&&!h&&d.getSnapshotBeforeUpdate!=null&&(g=d.get
 type===w&&f.key==null?Lt(f.props.children):f,c=Tt(e,Oe(be)?be:[be],t,n,o,s,i,u,c,a,l),d.base=t.__e,t.__u&=-161,d.__h.length&&
 u.push(d),y&&(d.__E=d.__=null)}catch(le){if(u.length=p,t.__v=null,a||i!=null){if(le.then){for(t.__u|=a?160:128;c&&c.nodeType==
 8&&c.nextSibling;)c=c.nextSibling;i!=null&&(i[i.indexOf(c)]=null),t.__e=c}else if(i!=null)for(Ge=i.length;Ge--;)tt(i[Ge])}else
-t.__e=n.__e;t.__k==null&&(t.__k=n.__k||[]),le.then||Vt(t),S.__e(le,t,n)}}else i==null&&t.__v==n.__v?(t.__k=n.__k,t.__e=n.
-__e):c=t.__e=er(n.__e,t,n,o,s,i,u,a,l);return(f=S.diffed)&&f(t),128&t.__u?void 0:c}function Vt(e){e&&(e.__c&&(e.__c.__e=
-!0),e.__k&&e.__k.some(Vt))}function Mt(e,t,n){for(var o=0;o<n.length;o++)rt(n[o],n[++o],n[++o]);S.__c&&S.__c(t,e),e.some(
+t.__e=n.__e;t.__k==null&&(t.__k=n.__k||[]),le.then||Mt(t),S.__e(le,t,n)}}else i==null&&t.__v==n.__v?(t.__k=n.__k,t.__e=n.
+__e):c=t.__e=er(n.__e,t,n,o,s,i,u,a,l);return(f=S.diffed)&&f(t),128&t.__u?void 0:c}function Mt(e){e&&(e.__c&&(e.__c.__e=
+!0),e.__k&&e.__k.some(Mt))}function Vt(e,t,n){for(var o=0;o<n.length;o++)rt(n[o],n[++o],n[++o]);S.__c&&S.__c(t,e),e.some(
 function(s){try{e=s.__h,s.__h=[],e.some(function(i){i.call(s)})}catch(i){S.__e(i,s.__v)}})}function Lt(e){return typeof e!=
 "object"||e==null||e.__b>0?e:Oe(e)?e.map(Lt):e.constructor!==void 0?null:X({},e)}function er(e,t,n,o,s,i,u,c,a){var l,f,
 p,d,h,_,m,g=n.props||Se,y=t.props,b=t.type;if(b=="svg"?s="http://www.w3.org/2000/svg":b=="math"?s="http://www.w3.org/199\\
@@ -102,7 +102,7 @@ S.__e(s,n)}}function At(e,t,n){var o,s;if(S.unmount&&S.unmount(e),(o=e.ref)&&(o.
 e.__k)for(s=0;s<o.length;s++)o[s]&&At(o[s],t,n||typeof e.type!="function");n||tt(e.__e),e.__c=e.__=e.__e=void 0}function tr(e,t,n){
 return this.constructor(e,n)}function Et(e,t,n){var o,s,i,u;t==document&&(t=document.documentElement),S.__&&S.__(e,t),s=
 (o=typeof n=="function")?null:n&&n.__k||t.__k,i=[],u=[],nt(t,e=(!o&&n||t).__k=Qn(w,null,[e]),s||Se,Se,t.namespaceURI,!o&&
-n?[n]:s?null:t.firstChild?Pe.call(t.childNodes):null,i,!o&&n?n:s?s.__e:t.firstChild,o,u),Mt(i,e,u),e.props.children=null}function It(e){function t(n){var o,s;return this.getChildContext||(o=new Set,(s={})[t.__c]=this,this.getChildContext=function(){
+n?[n]:s?null:t.firstChild?Pe.call(t.childNodes):null,i,!o&&n?n:s?s.__e:t.firstChild,o,u),Vt(i,e,u),e.props.children=null}function It(e){function t(n){var o,s;return this.getChildContext||(o=new Set,(s={})[t.__c]=this,this.getChildContext=function(){
 return s},this.componentWillUnmount=function(){o=null},this.shouldComponentUpdate=function(i){this.props.value!=i.value&&
 o.forEach(function(u){u.__e=!0,Ye(u)})},this.sub=function(i){o.add(i);var u=i.componentWillUnmount;i.componentWillUnmount=
 function(){o&&o.delete(i),u&&u.call(i)}}),n.children}return t.__c="__cC"+Rt++,t.__=e,t.Provider=t.__l=(t.Consumer=function(n,o){
@@ -138,7 +138,7 @@ t,n].filter(Boolean).map(a=>encodeURIComponent(a.replace(/\\p{Cs}/gu,"\\uFFFD"))
 {state:o,filter:s,after:i}).filter(([,a])=>a)));return\`#/\${u.join("/")}\${c&&"?"}\${c}\`}function ee(e,t){return k(e.page,e.
 name,e.id,{...e,after:"",...t})}function te(e){return k("search","","",{filter:e})}function Zt(e){let[t="",...n]=e.split(
 "?"),[,o="",s="",i=""]=t.split("/").map(ir),u=c=>new URLSearchParams(n.join("?")).get(c)??"";return{page:o,name:s,id:i,state:u(
-"state"),filter:u("filter"),after:u("after")}}function ir(e){try{return decodeURIComponent(e)}catch{return e}}function O(e){let t=e>0&&e<10?1:0;return e.toLocaleString("en",{maximumFractionDigits:t})}function V(e,t){return\`\${O(e)}\\
+"state"),filter:u("filter"),after:u("after")}}function ir(e){try{return decodeURIComponent(e)}catch{return e}}function O(e){let t=e>0&&e<10?1:0;return e.toLocaleString("en",{maximumFractionDigits:t})}function M(e,t){return\`\${O(e)}\\
  \${t}\${e===1?"":"s"}\`}function B(e){return e<1024?\`\${e} B\`:e<1048576?\`\${O(e/1024)} KB\`:e<2**30?\`\${O(e/1048576)} MB\`:\`\${O(
 e/2**30)} GB\`}function $(e){let t=Math.floor(e/1e3);return t<60?\`\${t} s\`:t<3600?\`\${Math.floor(t/60)} min\`:t<86400?\`\${Math.
 floor(t/3600)} h\`:\`\${Math.floor(t/86400)} d\`}function ie(e){return e.charAt(0).toUpperCase()+e.slice(1)}function L(e,t){
@@ -154,14 +154,14 @@ length} nodes have no connection to \`;return[{...c,parts:[f,{node:n},u]}]}let a
 function en({nodes:e,links:t}){let n=new Map;for(let o of t){let[,s,i]=o;i==="open"||i==="closing"||n.set(s,[...n.get(s)??
 [],o])}return[...n].map(([o,s])=>{let i=s.reduce((l,[,,,f])=>l+f,0),u=s.some(([,,l])=>l==="dropping"),c=u?", and further\\
  events are dropped":"",a=s.length===1?"1 node":\`\${s.length} nodes\`;return{isSevere:u,symptom:"link",node:e[o]?.id??"",parts:[
-{node:e[o]?.id??""},\` receives too slowly: \${B(i)} queued on \${a}\${c}\`]}})}var Ve=class{#e=[];add({nodes:t},n){let o=this.#e,
+{node:e[o]?.id??""},\` receives too slowly: \${B(i)} queued on \${a}\${c}\`]}})}var Me=class{#e=[];add({nodes:t},n){let o=this.#e,
 s=new Map(t.flatMap(({id:i,view:u})=>u?[[i,u.counters]]:[]));for(o.push({at:n,counters:s});(o[0]?.at??n)<n-6e4;)o.shift();
-return new Map([...s].flatMap(([i,u])=>{let c=o[0]?.counters.get(i)??u,a=it.flatMap(([l])=>{let f=(u[l]??0)-(c[l]??0);return f>
-0?[[l,f]]:[]});return a.length===0?[]:[[i,new Map(a)]]}))}};function tn(e){return it.flatMap(([t])=>{let n=[...e].map(([
-l,f])=>[l,f.get(t)??0]).filter(([,l])=>l>0).sort(([,l],[,f])=>f-l),[o]=n;if(o===void 0)return[];let s=n.reduce((l,[,f])=>l+
-f,0),i=n.length-1,[u]=at(l=>l===t?s:0),c=[{node:o[0]},i===0?"":\` and \${i} more \${i===1?"node":"nodes"}\`,\` in the last mi\\
-nute: \${u}\`],a=ar[t];return[{isSevere:!1,parts:c,...a&&{symptom:a}}]})}function at(e){return it.flatMap(([t,n,o])=>{let s=e(
-t);return s<=0?[]:[\`\${O(s)} \${s===1?n:o}\`]})}function nn({nodes:e},t){let n=new Map;for(let{id:o,view:s}of e)for(let{name:i,sent:u,handlers:c,similar:a}of s?.events??
+return new Map([...s].flatMap(([i,u])=>{let c=o.find(l=>l.counters.has(i))?.counters.get(i)??u,a=it.flatMap(([l])=>{let f=(u[l]??
+0)-(c[l]??0);return f>0?[[l,f]]:[]});return a.length===0?[]:[[i,new Map(a)]]}))}};function tn(e){return it.flatMap(([t])=>{
+let n=[...e].map(([l,f])=>[l,f.get(t)??0]).filter(([,l])=>l>0).sort(([,l],[,f])=>f-l),[o]=n;if(o===void 0)return[];let s=n.
+reduce((l,[,f])=>l+f,0),i=n.length-1,[u]=at(l=>l===t?s:0),c=[{node:o[0]},i===0?"":\` and \${i} more \${i===1?"node":"nodes"}\`,
+\` in the last minute: \${u}\`],a=ar[t];return[{isSevere:!1,parts:c,...a&&{symptom:a}}]})}function at(e){return it.flatMap(
+([t,n,o])=>{let s=e(t);return s<=0?[]:[\`\${O(s)} \${s===1?n:o}\`]})}function nn({nodes:e},t){let n=new Map;for(let{id:o,view:s}of e)for(let{name:i,sent:u,handlers:c,similar:a}of s?.events??
 []){let l=n.get(i)??{name:i,sent:0,rate:0,handlers:0,from:[],similar:a};l.sent+=u,l.handlers=Math.max(l.handlers,c),l.rate+=
 t.of(["event",o,i],u,s?.uptime)??0,l.from.push(o),n.set(i,l)}return[...n.values()].sort((o,s)=>+(o.handlers>0)-+(s.handlers>
 0)||s.rate-o.rate||s.sent-o.sent)}function rn(e){return e.filter(({handlers:t})=>t===0).slice(0,10).map(({name:t,sent:n,
@@ -186,7 +186,7 @@ s=\`\${e}?\${new URLSearchParams(Object.entries(t).filter(([,l])=>l))}\`,[i,u]=U
 {signal:f}=l;async function p(){let h=performance.now();try{u({url:s,data:JSON.parse(await de(s,{signal:f}))})}catch(_){
 if(f.aborted)return;let m=_ instanceof ce&&_.status===404;u(g=>({...g.url===s&&!m&&g,url:s,error:ge(_)}))}n&&setTimeout(
 d,Math.max(cn,5*(performance.now()-h)))}function d(){f.aborted||(document.hidden?setTimeout(d,cn):p())}return p(),()=>l.
-abort()},[s,o,c]),{...i.url===s&&i,reload:()=>a(c+1)}}function Me({figures:e},t){return U(t.find(n=>e[n]))[0]}var ur=0;function r(e,t,n,o,s,i){t||(t={});var u,c,a=t;if("ref"in a)for(c in a={},t)c=="ref"?u=t[c]:a[c]=t[c];var l={type:e,props:a,
+abort()},[s,o,c]),{...i.url===s&&i,reload:()=>a(c+1)}}function Ve({figures:e},t){return U(t.find(n=>e[n]))[0]}var ur=0;function r(e,t,n,o,s,i){t||(t={});var u,c,a=t;if("ref"in a)for(c in a={},t)c=="ref"?u=t[c]:a[c]=t[c];var l={type:e,props:a,
 key:n,ref:u,__k:null,__:null,__b:0,__e:null,__c:null,constructor:void 0,__v:--ur,__i:-1,__u:0,__source:s,__self:i};if(typeof e==
 "function"&&(u=e.defaultProps))for(c in u)a[c]===void 0&&(a[c]=u[c]);return S.vnode&&S.vnode(l),l}var cr=/("?)\\b(cli-[0-9a-f]{6,}|[0-9a-f]{32})\\b\\1/g,Le=70;function I({id:e}){let t=x().names.get(e);return r("a",{class:"\\
 id",href:\`\${lt}explain/\${encodeURIComponent(e)}\`,title:t?\`\${t}
@@ -197,7 +197,7 @@ u)]}return r("span",{children:e.map(n)})}function z({state:e}){return r("span",{
 children:e})}function A({at:e}){if(!e)return null;let t=new Date(e);return r("time",{title:t.toJSON(),children:t.toLocaleString(
 void 0,{dateStyle:"medium",timeStyle:"medium"})})}function ye({text:e}){return r("pre",{tabIndex:e.length>Le?0:void 0,children:dr(
 e)})}function J({text:e}){return e.length<=Le?e?r("code",{children:e}):null:r("details",{children:[r("summary",{children:r(
-"code",{children:[e.slice(0,Le/2),"\\u2026"]})}),r(ye,{text:e})]})}function M({text:e}){let[t=""]=e.slice(0,4*Le).split(\`\\
+"code",{children:[e.slice(0,Le/2),"\\u2026"]})}),r(ye,{text:e})]})}function V({text:e}){let[t=""]=e.slice(0,4*Le).split(\`\\
 
 \`),n=r(j,{parts:[t]});return t===e?e?r("span",{class:"bad",children:n}):null:r("details",{children:[r("summary",{class:"\\
 bad",children:n}),r("pre",{children:e})]})}function ne({labels:e}){return r("span",{class:"labels",children:e.map(([t,n])=>r(
@@ -228,7 +228,7 @@ earch, data and actions need a credential:"," ",r("code",{children:"inspect(node
 filter(({member:a})=>a==="alive"||a==="self").length,connections:new Set(i.map(([a,l])=>[a,l].sort().join())).size,"even\\
 ts/s":c.length>0?L(c,Number):null,"in send queues":B(L(i,a=>a[3]))}}),r(v,{id:"nodes",title:"Nodes",children:r(pr,{})}),
 r("div",{class:"columns",children:[s.length>1&&r(mr,{...e}),t.length>0&&r(v,{id:"events",title:"Events",children:r(R,{items:t.
-slice(0,100),columns:{name:({name:a})=>a,"events/s":({rate:a})=>a,total:({sent:a})=>a,"handled by":({handlers:a})=>a>0?V(
+slice(0,100),columns:{name:({name:a})=>a,"events/s":({rate:a})=>a,total:({sent:a})=>a,"handled by":({handlers:a})=>a>0?M(
 a,"node"):r("span",{class:"bad",children:"no node"})}})}),n.length>0&&r(v,{id:"states",title:"Replicated state",children:r(
 R,{items:n,columns:{name:({name:a})=>a,nodes:({nodes:a})=>a,entries:({versions:a})=>a===1?"in sync":\`\${a} versions\`,"":({
 stale:a})=>a>0&&\`\${a} fetching\`}})})]}),u.length>0&&r(v,{id:"warnings",title:"Last warnings",children:r(R,{items:u,columns:{
@@ -300,7 +300,7 @@ Math.round(e))} ms\`;if(e<59950)return\`\${Number((e/1e3).toFixed(1))} s\`;let[t
 Objects ","overdue alarm"],overdue:["Workflow ","overdue run"],blocked:["Workflow ","blocked run"]};function bn(){let{outages:e}=x();
 return e.length===0?null:r("div",{id:"outages",children:e.map(({kind:t,isSevere:n,title:o,details:s,results:i})=>r("div",
 {class:\`notice is-\${n?"failed":"blocked"}\`,children:[r("h2",{children:r(j,{parts:o})}),r(j,{parts:s}),i.length>0&&r("det\\
-ails",{children:[r("summary",{children:V(i.length,"consequence")}),r(ft,{problems:i})]})]},t))})}function ft({problems:e,
+ails",{children:[r("summary",{children:M(i.length,"consequence")}),r(ft,{problems:i})]})]},t))})}function ft({problems:e,
 id:t}){let n=e.map(({isSevere:o,parts:s},i)=>r("li",{class:o?"is-failed":"is-blocked",children:r(j,{parts:s})},i));return r(
 wn,{id:t,look:"problems",items:n})}function We({backlogs:e}){if(e.length===0)return null;let t=Math.max(...e.map(({past:s})=>s[0]?.[0]??
 0)),n=Math.max(2,Math.ceil(t/6e4)),o=e.map((s,i)=>r(yr,{finding:s,minutes:n},i));return r(v,{title:"Backlogs",note:\`last\\
@@ -309,7 +309,7 @@ r("ul",{id:e,class:t,children:n.slice(0,De)}),n.length>De&&r("details",{children
 ore"]}),r("ul",{class:t,children:n.slice(De)})]})]})}function yr({finding:e,minutes:t}){let{kind:n,name:o,consumer:s,count:i,
 wait:u,state:c,change:a,within:l}=e,[f,p]=gr[n],d=x().features.find(g=>g.name===o)??{name:o},h=s?[{name:s,href:k("topics",
 o,s)}," of "]:[],_=q(Math.round(l/5e3)*5e3),m=[a!==0&&\`\${a>0?"+":"\\u2212"}\${O(Math.abs(a))} in \${_}\`,u&&\`oldest \${$(u)}\`];
-return r("li",{class:\`is-\${c}\`,children:[r(z,{state:c}),r(j,{parts:[f,...h,d]}),r("span",{children:[r("b",{children:V(i,
+return r("li",{class:\`is-\${c}\`,children:[r(z,{state:c}),r(j,{parts:[f,...h,d]}),r("span",{children:[r("b",{children:M(i,
 p)})," ",r("small",{children:m.filter(Boolean).join(", ")})]}),r(br,{points:[...e.past,[0,i]],minutes:t})]})}function br({
 points:e,minutes:t}){let n=Math.max(...e.map(([,i])=>i)),o=t*6e4/dt,s=Array.from({length:o},(i,u)=>{let c=(o-1-u)*dt,a=e.
 findLast(([l])=>l>=c&&l<c+3*dt);return a?r("i",{style:{height:\`\${100*a[1]/n}%\`},title:\`\${O(a[1])}, \${$(a[0])} ago\`},u):r(
@@ -322,7 +322,7 @@ c)]);return r(w,{children:[r(G,{route:e,state:t.note,children:o}),r(D,{isLarge:!
 r(We,{backlogs:s.filter(({name:c})=>c===t.name)}),i&&t.reports.some(({stuck:c})=>c)&&r(vr,{route:e})]})}function vr({route:{
 page:e,name:t}}){let n=F("ui.stuck",{name:t});return r(v,{title:"Stuck items",note:"published, but not taken by their ta\\
 rgets",children:[r(Q,{of:n}),r(R,{items:n.data??[],columns:{from:({key:o})=>e==="objects"?r("a",{href:k(e,t,o),children:o}):
-o,to:({target:o})=>o,error:({error:o})=>r(M,{text:o}),"":({id:o})=>r(_t,{id:o})}})]})}function _t({id:e}){return r("span",
+o,to:({target:o})=>o,error:({error:o})=>r(V,{text:o}),"":({id:o})=>r(_t,{id:o})}})]})}function _t({id:e}){return r("span",
 {class:"actions",children:[r(T,{action:"stuck retry",args:[e]}),r(T,{action:"stuck discard",args:[e]})]})}function Ue({route:e,
 item:t}){let{failedRun:n,handling:o}=t,s=e.page==="queues";if(n){let u=\`The run below has failed with this \${s?"job":"ch\\
 ild"}, and retries it.\`;return r(T,{action:"workflows retry",args:[n.workflow,n.id],note:u})}let i=o?"Its run already ha\\
@@ -351,7 +351,7 @@ The log and the outbox cannot be read while the cluster is frozen, or has server
 let{features:t}=x();function n({feature:o,key:s}){let i=t.find(({name:l})=>l===o)??t.find(({name:l})=>o.startsWith(\`\${l}\\
 /\`));if(!i)return o;let{kind:u,name:c}=i,a=u==="objects"?s:u==="workflows"?s.slice(s.indexOf("/")+1):"";return r("a",{href:k(
 u,c,a),children:[c,a&&\` / \${a}\`]})}return r(v,{id:"outbox",title:"Outbox",note:"the first items that have not arrived ye\\
-t",children:r(R,{items:e,columns:{to:n,method:({method:o})=>o,state:({error:o})=>o?r(M,{text:o}):"waiting","":({id:o,error:s})=>s&&
+t",children:r(R,{items:e,columns:{to:n,method:({method:o})=>o,state:({error:o})=>o?r(V,{text:o}):"waiting","":({id:o,error:s})=>s&&
 r(_t,{id:o})}})})}var Cr={workflows:"Runs that the present servers have finished",queues:"Finished jobs that are still stored"};function xn(){
 let{outages:e,others:t,backlogs:n,features:o,isChecking:s}=x();return r(w,{children:[e.length+t.length+n.length===0&&r("\\
 div",{id:"problems",class:\`notice is-\${s?"running":"done"}\`,children:r("b",{children:s?"Checking for problems\\u2026":"No\\
@@ -362,22 +362,22 @@ function Nr({kind:e,features:t}){if(!t[0])return null;let n=Object.keys(t[0].fig
 number",title:o.startsWith("done")?Cr[e]:void 0,children:o},o))]})}),r("tbody",{children:t.map(o=>r("tr",{children:[r("t\\
 d",{children:[r("a",{href:o.href,children:o.name})," ",o.note&&r(z,{state:o.note})]}),n.map(s=>r("td",{class:"number",children:r(
 mt,{feature:o,head:s})},s))]},o.name))})]})})}var Pr=["failed","ready","running","delayed","done","cancelled"];function Sn({route:e,feature:t}){let{name:n,figures:o}=t,
-{cluster:s,isOpen:i}=x(),{stats:u,outbox:c,failed:a=[]}=s.queues?.find(p=>p.name===n)??{},l=Me(t,["failed","ready"])??"d\\
+{cluster:s,isOpen:i}=x(),{stats:u,outbox:c,failed:a=[]}=s.queues?.find(p=>p.name===n)??{},l=Ve(t,["failed","ready"])??"d\\
 one",f={delayed:u?.delayed,"oldest wait":u&&o.ready?$(u.oldestWait):"","in the outbox":c?.count};return r(w,{children:[r(
 re,{route:e,feature:t,more:f,children:[a.length>0&&r(T,{action:"jobs retry-all",args:[n],note:"Runs that have failed wit\\
 h them need their own retry."}),r(T,{action:u?.paused?"jobs resume":"jobs pause",args:[n]})]}),i?r(Or,{route:{...e,state:e.
 state||l}}):r(w,{children:[r(v,{id:"failed",title:"Newest failed jobs",children:r(R,{items:a,empty:"No job has failed.",
-columns:{job:({id:p})=>p,error:({error:p})=>r(M,{text:p})}})}),r(W,{})]})]})}function Or({route:e}){return r("section",{
+columns:{job:({id:p})=>p,error:({error:p})=>r(V,{text:p})}})}),r(W,{})]})]})}function Or({route:e}){return r("section",{
 id:"jobs",children:[r(Ae,{route:e,states:Pr}),r(H,{route:e,of:F("ui.jobs",e),empty:\`There are no \${e.state} jobs.\`,columns:{
 job:({id:t})=>r("a",{class:"id",href:k("queues",e.name,t),children:t}),added:({added:t})=>r(A,{at:t}),run:({parent:t})=>t&&
 r("a",{href:k("workflows",t.workflow,t.id),children:t.id}),attempts:({attempts:t})=>t,data:({data:t})=>t&&r(J,{text:t}),
-result:({result:t})=>t&&r(J,{text:t}),error:({error:t})=>t&&r(M,{text:t}),handled:({handling:t})=>t==="handled"&&"by its\\
+result:({result:t})=>t&&r(J,{text:t}),error:({error:t})=>t&&r(V,{text:t}),handled:({handling:t})=>t==="handled"&&"by its\\
  run"}})]})}function Cn({route:e}){let t=F("ui.job",e,!0),n=t.data;return r(w,{children:[r(G,{route:e,state:n?.cancelled?
 "cancelled":n?.state,children:[n?.state==="failed"&&r(Ue,{route:e,item:n}),n&&r(T,{action:"jobs remove",args:[e.name,e.id]})]}),
 r(Q,{of:t}),n&&r(w,{children:[r(D,{facts:{"awaited by":n.parent&&r(Be,{...n.parent}),failure:n.handling==="handled"&&"ha\\
 ndled by the run",key:n.key&&r("a",{href:te(n.key),children:n.key}),group:n.group,attempts:n.attempts,priority:n.priority||
 "",added:r(A,{at:n.added}),due:n.state==="waiting"&&n.due>0&&r(A,{at:n.due}),started:n.started>0&&r(A,{at:n.started}),ended:n.
-ended>0&&r(A,{at:n.ended}),worker:n.node&&r(I,{id:n.node})}}),n.error&&r(v,{title:"Last error",children:r(M,{text:n.error})}),
+ended>0&&r(A,{at:n.ended}),worker:n.node&&r(I,{id:n.node})}}),n.error&&r(v,{title:"Last error",children:r(V,{text:n.error})}),
 r(He,{values:{Data:n.data,Progress:n.progress,Result:n.result}}),!n.parent&&r(pe,{route:e})]})]})}function Nn({route:e}){let t=F("ui.matches",e),n=x().features.filter(({name:o})=>o.includes(e.filter));return r(w,{children:[
 r("h1",{children:["Results for \\u201C",e.filter,"\\u201D"]}),n.length>0&&r(v,{title:"Features",children:r("span",{class:"\\
 labels",children:n.map(({name:o,href:s})=>r("a",{href:s,children:o},o))})}),r("section",{id:"matches",children:r(H,{route:e,
@@ -387,57 +387,57 @@ data:e})=>r(J,{text:e})},On={lag:({lag:e})=>e,"oldest wait":({lag:e,oldestWait:t
 route:e,feature:t}){let{isOpen:n}=x(),o=Rn(e),s={retained:o&&o.end-o.start,size:o&&\`\${B(o.bytes)} of \${B(o.maxBytes)}\`,"\\
 kept for":o&&Number.isFinite(o.maxAge)&&$(o.maxAge)};return r(w,{children:[r(re,{route:e,feature:t,more:s}),o&&r(v,{id:"\\
 consumers",title:"Consumers",children:r(R,{items:o.consumers,empty:"The topic has no consumers.",columns:{consumer:({name:i})=>r(
-"a",{href:k("topics",e.name,i),children:i}),...On,"last error":({error:i})=>i&&r(M,{text:i}),"":({name:i,failed:u})=>n&&
+"a",{href:k("topics",e.name,i),children:i}),...On,"last error":({error:i})=>i&&r(V,{text:i}),"":({name:i,failed:u})=>n&&
 u>0&&r("a",{href:k("topics",e.name,i),children:"Show dead letters"})}})}),n?r(Rr,{route:e}):r(W,{})]})}function Rr({route:e}){
 return r(v,{title:"Messages",note:"newest first",children:r(H,{route:e,of:F("ui.messages",e),columns:Pn,empty:"No messag\\
 es are retained here."})})}function Tn({route:e}){let t=Rn(e)?.consumers.find(({name:s})=>s===e.id),n=Object.entries(On).
 map(([s,i])=>[s,t&&i(t)]),o=[e.name,e.id,"all"];return r(w,{children:[r(G,{route:e,children:t&&t.failed>0&&r(w,{children:[
 r(T,{action:"topics retry",args:o,label:"Retry all"}),r(T,{action:"topics discard",args:o,label:"Discard all"})]})}),r(D,
-{isLarge:!0,facts:Object.fromEntries(n)}),t?.error&&r(v,{title:"Last error",children:r(M,{text:t.error})}),x().isOpen?r(
+{isLarge:!0,facts:Object.fromEntries(n)}),t?.error&&r(v,{title:"Last error",children:r(V,{text:t.error})}),x().isOpen?r(
 $r,{route:e}):r(W,{})]})}function $r({route:e}){return r(v,{title:"Dead letters",note:"oldest first",children:r(H,{route:e,
-of:F("ui.letters",e),empty:"There are no dead letters.",columns:{...Pn,attempts:({attempts:t})=>t,error:({error:t})=>r(M,
+of:F("ui.letters",e),empty:"There are no dead letters.",columns:{...Pn,attempts:({attempts:t})=>t,error:({error:t})=>r(V,
 {text:t}),"":({position:t})=>r("span",{class:"actions",children:[r(T,{action:"topics retry",args:[e.name,e.id,\`\${t}\`]}),
 r(T,{action:"topics discard",args:[e.name,e.id,\`\${t}\`]})]})}})})}var Tr=.12,Fr={job:"queues",run:"workflows",method:"objects"};function Fn({run:e}){if(e.steps.length===0)return r("p",{class:"\\
 soft",children:"No step has begun."});let{stretches:t,placeOf:n}=yn([e.started,...e.steps.flatMap(s=>[s.started,gt(e,s)])]),
 o=t.filter(({isFolded:s})=>s);return r("ol",{class:"timeline",children:[r("li",{class:"axis","aria-hidden":"true",children:[
-r("span",{}),r("span",{class:"track",children:Mr(t).map(s=>r("i",{class:s.isFolded?"fold":"span",style:ht(s),title:q(s.length)+
+r("span",{}),r("span",{class:"track",children:Vr(t).map(s=>r("i",{class:s.isFolded?"fold":"span",style:ht(s),title:q(s.length)+
 (s.isFolded?", not to scale":""),children:s.width>=Tr&&q(s.length)},s.from))})]}),e.steps.map(s=>{let{name:i,kind:u,state:c,
 started:a,child:l,result:f,error:p}=s,d=n(a),h=n(gt(e,s))-d;return r("li",{children:[r("span",{children:[r("b",{children:i}),
 " ",r("small",{children:u!=="do"&&u})]}),r("span",{class:"track",children:[o.map(_=>r("i",{class:"fold",style:ht(_)},_.from)),
-r("i",{class:\`bar is-\${Vr(s)}\`,style:ht({left:d,width:h}),title:\`Began \${new Date(a).toLocaleString()}\`})]}),r("div",{children:[
+r("i",{class:\`bar is-\${Mr(s)}\`,style:ht({left:d,width:h}),title:\`Began \${new Date(a).toLocaleString()}\`})]}),r("div",{children:[
 l&&r("a",{class:"child",href:k(Fr[l.kind],l.name,l.id),children:l.kind==="method"?\`\${l.method}() of \${l.name} / \${l.id}\`:
 \`\${l.kind} of \${l.name}\`}),r("span",{class:c==="failed"?"bad":"soft",children:r(j,{parts:[Lr(e,s)]})}),!s.isTimedOut&&r(
 J,{text:f}),p&&(p.stack||c!=="failed")&&r("details",{children:[r("summary",{class:"soft",children:"Last error"}),r("pre",
 {children:p.stack||p.message})]})]})]},\`\${u} \${i}\`)})]})}function gt(e,{ended:t}){return t??e.ended??e.now}function ht({
-left:e,width:t}){return{left:\`\${100*e}%\`,width:\`\${100*t}%\`}}function Vr({kind:e,state:t}){return e==="do"?t==="waiting"?
-"retried":t:t==="done"&&e!=="call"?"waited":t}function Mr(e){let t=[];for(let n of e){let o=t.at(-1);if(!o||o.isFolded||
+left:e,width:t}){return{left:\`\${100*e}%\`,width:\`\${100*t}%\`}}function Mr({kind:e,state:t}){return e==="do"?t==="waiting"?
+"retried":t:t==="done"&&e!=="call"?"waited":t}function Vr(e){let t=[];for(let n of e){let o=t.at(-1);if(!o||o.isFolded||
 n.isFolded)t.push(n);else{let s=o.length+n.length;t.splice(-1,1,{...o,length:s,width:o.width+n.width})}}return t}function Lr(e,t){
 let{kind:n,state:o,attempts:s,due:i,error:u,isTimedOut:c}=t,a=q(gt(e,t)-t.started),l=i===null?"":i>=e.now?\`in \${q(i-e.now)}\`:
 \`\${q(e.now-i)} ago\`;if(o==="cancelled")return\`cancelled after \${a}\`;if(n==="patched")return"took the new branch";if(n===
 "sleep")return l?\`ends \${l}\`:a;if(n==="waitFor")return o==="waiting"?l?\`times out \${l}\`:\`waits for \${a}\`:\`\${c?"timed out":
 "received"} after \${a}\`;if(n==="call"&&o==="waiting")return l?\`times out \${l}\`:\`waits for \${a}\`;let f=u?\`: \${u.message}\`:
 "",p=s>1?\`\${s} attempts\`:"";return o==="failed"?\`failed\${p&&\` after \${p}\`}\${f}\`:o==="done"?p?\`\${a}, \${p}\`:a:o==="running"?
-\`\${p?\`attempt \${s}, \`:""}runs for \${a}\`:l?\`attempt \${s+1} \${l}\${f}\`:"interrupted"}var Vn=["failed","blocked","overdue"];function Mn({route:e,feature:t}){let{isOpen:n}=x(),o=Me(t,Vn)??"running",s={...e,state:e.
+\`\${p?\`attempt \${s}, \`:""}runs for \${a}\`:l?\`attempt \${s+1} \${l}\${f}\`:"interrupted"}var Mn=["failed","blocked","overdue"];function Vn({route:e,feature:t}){let{isOpen:n}=x(),o=Ve(t,Mn)??"running",s={...e,state:e.
 state||o},{data:i,...u}=F(n?"ui.runs":"runs",{...s,workflow:s.name}),c=i&&"runs"in i?{items:i.runs,next:null,note:i.hasMore?
 "There are more runs.":""}:i,a=l=>k("workflows",s.name,l);return r(w,{children:[r(re,{route:s,feature:t}),r("section",{id:"\\
-runs",children:[r("div",{class:"filters",children:[r(Ae,{route:s,states:[...Vn,"running","done","cancelled"]}),r(fe,{id:"\\
+runs",children:[r("div",{class:"filters",children:[r(Ae,{route:s,states:[...Mn,"running","done","cancelled"]}),r(fe,{id:"\\
 filter",label:n?"Id of a run, or label=value":"Id of a run",text:s.filter,to:l=>!l||n&&l.includes("=")?ee(s,{filter:l}):
 a(l)})]}),r(H,{route:s,of:{...u,data:c},empty:\`There are no \${s.filter&&"such "}\${s.state} runs.\`,columns:{run:({id:l})=>r(
 "a",{href:a(l),children:l}),started:({started:l})=>r(A,{at:l}),took:({started:l,ended:f})=>f!==null&&q(f-l),due:({due:l})=>l!==
-null&&r(A,{at:l}),labels:({labels:l=[]})=>l.length>0&&r(ne,{labels:l}),error:({error:l})=>l!==null&&r(M,{text:l.message}),
+null&&r(A,{at:l}),labels:({labels:l=[]})=>l.length>0&&r(ne,{labels:l}),error:({error:l})=>l!==null&&r(V,{text:l.message}),
 handled:({handling:l})=>l==="handled"&&"by its parent"}})]}),!n&&r(W,{})]})}function Ln({route:e}){let{isOpen:t}=x(),n=F(
 t?"ui.run":"run",{...e,workflow:e.name},!0),o=n.data,{labels:s=[],error:i}=o??{};return r(w,{children:[r(G,{route:e,state:o?.
 state,children:o&&r(Ar,{route:e,run:o})}),r(Q,{of:n}),o&&r(w,{children:[r(D,{facts:{parent:o.parent&&r(Be,{...o.parent}),
 failure:o.handling==="handled"&&"handled by the parent",started:r(A,{at:o.started}),[o.ended===null?"open for":"took"]:q(
-(o.ended??o.now)-o.started),labels:s.length>0&&r(ne,{labels:s})}}),i&&r(v,{title:"Error",children:r(M,{text:[i.message,i.
+(o.ended??o.now)-o.started),labels:s.length>0&&r(ne,{labels:s})}}),i&&r(v,{title:"Error",children:r(V,{text:[i.message,i.
 stack].filter(Boolean).join(\`
 
-\`)})}),r(v,{id:"timeline",title:"Steps",note:o.omitted>0?\`"devts workflows show" has \${V(o.omitted,"more step")}\`:"",children:r(
+\`)})}),r(v,{id:"timeline",title:"Steps",note:o.omitted>0?\`"devts workflows show" has \${M(o.omitted,"more step")}\`:"",children:r(
 Fn,{run:o})}),r(He,{values:{Input:o.input,Progress:o.progress,Result:o.result}}),t?r(pe,{route:e},o.state):r(W,{})]})]})}
 function Ar({route:e,run:t}){let n=[e.name,e.id],o=t.steps.find(({kind:s,state:i})=>s==="waitFor"&&i==="waiting");return r(
 w,{children:[(t.state==="failed"||t.state==="blocked")&&r(Ue,{route:e,item:t}),t.ended===null&&r(w,{children:[r(T,{action:"\\
 workflows send",args:n,suggested:[o?.name.replace(/#\\d+$/,"")??""]}),r(T,{action:"workflows cancel",args:n})]}),r(T,{action:"\\
-workflows remove",args:n})]})}var Er={workflows:[Mn,Ln],queues:[Sn,Cn],topics:[$n,Tn],objects:[vn,kn]};function An({status:e,error:t,route:n}){let{cluster:o,
+workflows remove",args:n})]})}var Er={workflows:[Vn,Ln],queues:[Sn,Cn],topics:[$n,Tn],objects:[vn,kn]};function An({status:e,error:t,route:n}){let{cluster:o,
 outages:s,others:i}=e,u=o.canRetry===!0,[c,a]=U(null),[l,f]=U(null),[p,d]=U(0),h=JSON.stringify([n.page,n.name,n.id]),_=n.
 page==="search"?n.filter:"",m=s.length+i.length;Y(()=>{document.title=[_,n.id,n.name,o.cluster,"devts"].filter(Boolean).
 join(" \\u2013 "),f(null),a(null),document.querySelector("main")?.focus({preventScroll:!0})},[h,_]),Y(()=>{c&&f(null)},[c]),
@@ -453,17 +453,17 @@ nodes")return r(Ee,{});if(o==="search")return n?r(Nn,{route:e}):r(W,{});let u=Fe
 let[c,a]=Er[u];if(i)return r(a,{route:e});let l=t.find(f=>f.kind===u&&f.name===s)??{kind:u,name:s,href:"",note:"no figur\\
 es",figures:{},reports:[]};return r(c,{route:e,feature:l})}function En(e,t){let n=e.nodes.every(({member:o,view:s})=>s||o==="failed");return[...Wr(e),...n?t.flatMap(jr):[],...t.filter(
 ({reports:o})=>o.length>0).flatMap(Dr)]}function jr({kind:e,name:t,href:n,reports:o}){let s=L(o,c=>c.waiting),i=o.some(({
-owned:c,ownerless:a})=>c+a>0);if(e!=="objects"||s===0||i)return[];let u=\` has no owner, and \${V(s,"waiting call")}\`;return[
+owned:c,ownerless:a})=>c+a>0);if(e!=="objects"||s===0||i)return[];let u=\` has no owner, and \${M(s,"waiting call")}\`;return[
 {isSevere:!0,symptom:"unavailable",parts:[{name:t,href:n},u]}]}function Dr({name:e,href:t,reports:n}){let o=[],s=Math.max(
 ...n.map(a=>a.partitions)),i=(a,l,...f)=>{if(l===0)return;let p=s>1?\`, \${l} of \${s} partitions\`:"";o.push({isSevere:a!==
 "replicas",...a&&{symptom:a,transient:\`\${a} \${e}\`},parts:[{name:e,href:t},\`\${p}: \`,...f]})},u=n.reduce((a,l)=>l.ownerless>
 a.ownerless?l:a);i("unavailable",u.ownerless,"no owner answers ",{node:u.id},", so calls wait");for(let{id:a,blocked:l}of n)
 i("unavailable",l,{node:a}," does not reach a majority of the replicas, so calls wait");n.some(({isFrozen:a})=>a)&&i(void 0,
 s,"frozen by a move or an unfinished restore, so calls are refused"),i("replicas",L(n,a=>a.underReplicated),"fewer repli\\
-cas than configured");let c=L(n,a=>a.stuck);if(c>0){let a=\`: \${V(c,"published item")} \${c===1?"does":"do"} not arrive\`;o.
+cas than configured");let c=L(n,a=>a.stuck);if(c>0){let a=\`: \${M(c,"published item")} \${c===1?"does":"do"} not arrive\`;o.
 push({isSevere:!0,symptom:"delay",parts:[{name:e,href:t},a]})}return o}function Wr({nodes:e}){let t=Math.max(1,...e.map(
 ({view:u})=>u?.missingVoters??0)),[n,...o]=e.filter(({view:u})=>u?.missingVoters===t);if(n===void 0)return[];let i=\`\${o.
-length>0?\` and \${V(o.length,"more node")}\`:""} cannot reach \${V(t,"voter")}, so the cluster tolerates fewer failures\`;return[
+length>0?\` and \${M(o.length,"more node")}\`:""} cannot reach \${M(t,"voter")}, so the cluster tolerates fewer failures\`;return[
 {isSevere:!1,symptom:"replicas",parts:[{node:n.id},i]}]}var Ur=9e4,Br=5e3,Hr=15e3,yt=3;function jn(e){let t=e.slice(0,yt).map(n=>({node:n}));return e.length>yt&&t.push(\`\${e.length-
 yt} more\`),t.flatMap((n,o)=>o===0?[n]:[o===t.length-1?" and ":", ",n])}function qr({nodes:e,known:t=[]}){let n=e.flatMap(
 ({id:c,view:a})=>a?.isDatabaseDown?[{id:c,...a}]:[]);if(n.length===0)return null;let o=e.some(({view:c})=>c&&!c.isDatabaseDown&&
@@ -510,26 +510,26 @@ return e.flatMap(o=>Qr(o,n(o))).sort((o,s)=>Bn.indexOf(o.state)-Bn.indexOf(s.sta
 ...o.flatMap(eo),...t.flatMap(Zr),...n.flatMap(Yr)]}function bt(e,t){let n=[\`The \${e} \`,{name:t,href:k(\`\${e}s\`,t)}," doe\\
 s not answer"];return[{isSevere:!0,symptom:"unavailable",transient:\`silent \${t}\`,parts:n}]}function Zr({name:e,counts:t,
 outbox:n,failed:o}){if(n?.isOrphaned)return[];if(t===null)return bt("queue",e);let s=(t.failed??0)-o.filter(({isPending:c})=>c).
-length,i=k("queues",e,"",{state:"failed"}),u=["The queue ",{name:e,href:i},\` has \${V(s,"failed job")}\`];return s>0?[{isSevere:!1,
+length,i=k("queues",e,"",{state:"failed"}),u=["The queue ",{name:e,href:i},\` has \${M(s,"failed job")}\`];return s>0?[{isSevere:!1,
 parts:u,transient:\`failed \${e}\`}]:[]}function Yr({name:e,hasServer:t,stats:n}){if(!n)return t?bt("topic",e):[];let o=[];
 for(let s of n.consumers){let i={name:s.name,href:k("topics",e,s.name)},u=(l,f)=>o.push({isSevere:l,parts:["The consumer\\
  ",i," of ",{name:e,href:k("topics",e)},f]}),c=Math.floor(100*s.bytes/n.maxBytes),a=s.error?"":"; start or add workers, \\
 or remove it";c>=50?u(!0,\` needs \${c} % of maxBytes, and publishing fails at 100 %\${a}\`):s.oldestWait>=Xr&&u(!1,\` is \${$(
-s.oldestWait)} behind\${a}\`),s.failed>0&&u(!1,\` has \${V(s.failed,"dead letter")}\`)}return o}function eo({name:e,hasServer:t,
+s.oldestWait)} behind\${a}\`),s.failed>0&&u(!1,\` has \${M(s.failed,"dead letter")}\`)}return o}function eo({name:e,hasServer:t,
 health:n}){if(!n)return bt("workflow",e);let o=t?"start servers that execute runs, or add some":"no server has it",s={blocked:"\\
 : its code no longer matches the stored steps. Roll the deploy back, or fix it",failed:"",overdue:\`, for up to \${$(n.delay)}\\
 : \${o}\`};return["blocked","failed","overdue"].filter(i=>n[i]>0).map(i=>({isSevere:i!=="failed",parts:["The workflow ",{name:e,
-href:k("workflows",e,"",{state:i})},\` has \${V(n[i],\`\${i} run\`)}\${s[i]}\`],...i==="overdue"&&{symptom:"delay"},...i==="fai\\
-led"&&{transient:\`failed \${e}\`}}))}var Kn=5e3,Ke=class{#e=new qe;#t=new Ve;#n=[];#r=new Map;#o=null;add(t,n){let o=this.#e;o.next(n);let s=un(t.known??[]),
+href:k("workflows",e,"",{state:i})},\` has \${M(n[i],\`\${i} run\`)}\${s[i]}\`],...i==="overdue"&&{symptom:"delay"},...i==="fai\\
+led"&&{transient:\`failed \${e}\`}}))}var Kn=5e3,Ke=class{#e=new qe;#t=new Me;#n=[];#r=new Map;#o=null;add(t,n){let o=this.#e;o.next(n);let s=un(t.known??[]),
 i=Un(t,y=>s.get(y)??he(y)),u=_n(i,o),c=nn(i,o),a=this.#n=on(i,this.#n),l=this.#t.add(i,n),f=i.nodes.map(({id:y,view:b})=>{
 let C=E=>b&&o.of([E,y],b.counters[E]??0,b.uptime);return{sent:C("sent"),received:C("received")}}),p=[...En(i,u),...qn(i),
 ...Yt(i),...en(i),...rn(c),...sn(a),...tn(l)].sort((y,b)=>Number(b.isSevere)-Number(y.isSevere)),{outages:d,others:h}=Wn(
 i,p),_=Hn(i),m=this.#s(h,n),g=this.#o??=n;return{outages:d,others:m,isChecking:n-g<Kn&&[...this.#r.values()].includes(g),
 cluster:i,names:s,features:u,backlogs:_,events:c,states:a,troubles:l,traffic:f}}#s(t,n){let o=this.#r,s=this.#r=new Map;
-return t.filter(({transient:i})=>{if(i===void 0)return!0;let u=o.get(i)??n;return s.set(i,u),n-u>=Kn})}};var to=document.body.appendChild(document.createElement("div")),no=new Ke,ze=null,Je="";function wt(){Et(ze?r(An,{status:ze,
-error:Je,route:Zt(location.hash)}):r("main",{id:"status",children:Je||"Connecting\\u2026"}),to)}async function zn(){let e=1e3;
-if(!document.hidden)try{let t=JSON.parse(await de("cluster"));ze&&(e=Math.max(e,t.nodes.length*20)),[ze,Je]=[no.add(t,performance.
-now()),""]}catch(t){Je=\`The server does not answer: \${ge(t)}; retrying\`}setTimeout(zn,e),wt()}addEventListener("hashchan\\
-ge",wt);addEventListener("keydown",e=>{let t=document.getElementById("search");e.key!=="/"||!t||e.target instanceof HTMLInputElement||
-(e.preventDefault(),t.focus())});wt();zn();})();
+return t.filter(({transient:i})=>{if(i===void 0)return!0;let u=o.get(i)??n;return s.set(i,u),n-u>=Kn})}};var to=3e4,no=document.body.appendChild(document.createElement("div")),ro=new Ke,ze=null,Je="";function wt(){Et(ze?r(An,
+{status:ze,error:Je,route:Zt(location.hash)}):r("main",{id:"status",children:Je||"Connecting\\u2026"}),no)}async function zn(){
+let e=1e3;if(!document.hidden)try{let t=AbortSignal.timeout(to),n=JSON.parse(await de("cluster",{signal:t}));ze&&(e=Math.
+max(e,n.nodes.length*20)),[ze,Je]=[ro.add(n,performance.now()),""]}catch(t){Je=\`The server does not answer: \${ge(t)}; re\\
+trying\`}setTimeout(zn,e),wt()}addEventListener("hashchange",wt);addEventListener("keydown",e=>{let t=document.getElementById(
+"search");e.key!=="/"||!t||e.target instanceof HTMLInputElement||(e.preventDefault(),t.focus())});wt();zn();})();
 `;

@@ -7,6 +7,9 @@ import { Monitor, type Status } from "./model/monitor.ts";
 import { routeOf } from "./model/routes.ts";
 import { ask, messageOf } from "./parts/session.ts";
 
+/** Time after which a server that hangs counts as not answering, in ms. */
+const TIMEOUT = 30_000;
+
 const root = document.body.appendChild(document.createElement("div"));
 const monitor = new Monitor();
 let status: Status | null = null;
@@ -25,7 +28,8 @@ async function refresh(): Promise<void> {
   let pause = 1_000;
   if (!document.hidden) {
     try {
-      const cluster: ClusterView = JSON.parse(await ask("cluster"));
+      const signal = AbortSignal.timeout(TIMEOUT);
+      const cluster: ClusterView = JSON.parse(await ask("cluster", { signal }));
       // Large clusters are asked less often, once there are rates.
       if (status) pause = Math.max(pause, cluster.nodes.length * 20);
       [status, error] = [monitor.add(cluster, performance.now()), ""];

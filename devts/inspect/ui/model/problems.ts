@@ -42,7 +42,6 @@ const TROUBLES: readonly (readonly [string, string, string])[] = [
   ["missed", "event missed", "events missed"],
   ["overflowed", "event overflowed", "events overflowed"],
   ["deliveriesFailed", "failed delivery", "failed deliveries"],
-
   ["invalid", "invalid event", "invalid events"],
   ["refused", "refused connection", "refused connections"],
 ];
@@ -124,7 +123,9 @@ export class Troubles {
     minute.push({ at, counters });
     while ((minute[0]?.at ?? at) < at - 60_000) minute.shift();
     return new Map([...counters].flatMap(([id, current]) => {
-      const old = minute[0]?.counters.get(id) ?? current;
+      const old = minute.find((one) =>
+        one.counters.has(id)
+      )?.counters.get(id) ?? current;
       const rising = TROUBLES.flatMap(([name]) => {
         const rise = (current[name] ?? 0) - (old[name] ?? 0);
         return rise > 0 ? [[name, rise] as const] : [];

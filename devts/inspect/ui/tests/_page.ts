@@ -56,6 +56,7 @@ export class Page {
   #paused = Promise.withResolvers<void>();
   #next: () => void = () => {};
   #now = 0;
+  #limit = new AbortController();
   /** Time until the next request, in ms. */
   pause = 0;
 
@@ -64,12 +65,21 @@ export class Page {
       document: this.#document,
       location: this.#location,
       performance: { now: () => this.#now },
+      AbortSignal: {
+        timeout: () => (this.#limit = new AbortController()).signal,
+      },
       scrollTo() {},
       addEventListener: (name: string, listener: () => void) =>
         this.#listeners.set(name, listener),
-      fetch: (url: string) =>
+      fetch: (url: string, init?: RequestInit) =>
         url === "http://localhost/inspect/cluster"
-          ? this.#response.promise
+          ? new Promise((resolve, reject) => {
+            this.#response.promise.then(resolve);
+            init?.signal?.addEventListener(
+              "abort",
+              () => reject(init.signal?.reason),
+            );
+          })
           : new Promise(() => {}),
       setTimeout: (callback: () => void, delay: number) => {
         this.pause = delay;
@@ -104,6 +114,12 @@ export class Page {
 
   fail(status: number): Promise<void> {
     return this.#answer(new Response("<h1>Bad gateway</h1>", { status }));
+  }
+
+  /** Answers only after the time limit of the request. */
+  hang(): Promise<void> {
+    this.#limit.abort(new Error("timed out"));
+    return this.fail(504);
   }
 
   text(id: string): string {

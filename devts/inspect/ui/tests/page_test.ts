@@ -343,3 +343,22 @@ Deno.test("the first screen names unused features, an old snapshot once, and the
     "relabelling, 6 of 8 partitions left",
   );
 });
+
+Deno.test("the dashboard says so if its server hangs", async () => {
+  const page = new Page();
+  await page.show({ nodes: [node("ada", {})], links: [] });
+  await page.hang();
+  assertStringIncludes(page.text("status"), "does not answer: timed out");
+});
+
+Deno.test("the errors of a new server show in its first minute", async () => {
+  const page = new Page();
+  await page.show({ nodes: [node("ada", {})], links: [] });
+  for (const handlerErrors of [0, 4]) {
+    const bob = node("bob", { counters: { handlerErrors } });
+    await page.show({ nodes: [node("ada", {}), bob], links: [] });
+  }
+  assertEquals(page.list("problems"), [
+    "bob in the last minute: 4 handler errors",
+  ]);
+});
