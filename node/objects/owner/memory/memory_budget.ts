@@ -4,7 +4,7 @@
  * so its **cost** is an estimate from its rows.
  *
  * If all are busy, large loads wait. But a busy object may await the one that is to be loaded, even from another node.
- * So a load that has waited for a while exceeds the budget, unless the heap is short.
+ * So a load that has waited for a while exceeds the budget, unless the heap is almost full.
  */
 import type { Clock } from "@devts/routing";
 import { OutageError } from "../../replication/quorum.ts";
@@ -77,8 +77,8 @@ export class MemoryBudget {
   readonly #readHeap: () => Heap;
   /** Its `newer` is the least recently used object. */
   readonly #ring = new Resident(() => false);
-  /** The objects whose eviction waits for `onIdle` or for the storage. They are not in the ring. */
-  readonly #leaving = new Set<Resident>();
+  /** The objects whose eviction waits for `onIdle` or for the storage, each since a time. They are not in the ring. */
+  readonly #leaving = new Map<Resident, number>();
   /** The limits of calls and alarms bound their number. */
   readonly #waiting = new Set<Load>();
   /** The costs of all objects, of those that are leaving, of the loads under way, and of all since `#reading`. */
@@ -95,6 +95,11 @@ export class MemoryBudget {
     this.#clock = clock;
     this.#given = limit;
     this.#readHeap = heap;
+  }
+
+  /** `true` if a load would begin at once. */
+  get hasRoom(): boolean {
+    return this.#waiting.size === 0 && this.#admits(0);
   }
 
   /** Notes a use of an object. */
@@ -138,7 +143,7 @@ export class MemoryBudget {
       const oldest = ring.newer;
       if (oldest === ring || oldest === firstBusy) break;
       oldest.unlink();
-      this.#leaving.add(oldest);
+      this.#leaving.set(oldest, this.#clock.now());
       this.#leavingCost += oldest.cost;
       if (oldest.evict()) continue;
       firstBusy ??= oldest;
@@ -157,8 +162,7 @@ export class MemoryBudget {
     read: () => Promise<T>,
     feature: LoadingFeature,
   ): Promise<T> {
-    this.trim();
-    if (this.#waiting.size === 0 && this.#admits(0)) this.#loading += cost;
+    if (this.hasRoom) this.#loading += cost;
     else {
       const load = {
         ...Promise.withResolvers<boolean>(),
@@ -205,7 +209,7 @@ export class MemoryBudget {
     // The heap does not show the loads under way.
     if (this.#exceeds(2 * this.#loading)) return false;
     if (!this.#isFull(this.#total + this.#loading)) return true;
-    return time >= PATIENCE && this.#heap.used < this.#heap.limit / 2;
+    return time >= PATIENCE && this.#heap.used < 0.85 * this.#heap.limit;
   }
 
   #stay(resident: Resident): void {
@@ -230,7 +234,10 @@ export class MemoryBudget {
   #check(): void {
     const now = this.#clock.now();
     this.#reading = null;
-    for (const resident of this.#leaving) resident.evict();
+    for (const [resident, since] of this.#leaving) {
+      // Loads must not wait for a slow `onIdle` while other objects are idle.
+      if (!resident.evict() && now - since >= INTERVAL) this.touch(resident);
+    }
     this.trim(PER_CHECK);
     for (const load of this.#waiting) {
       if (this.#admits(now - load.since)) {

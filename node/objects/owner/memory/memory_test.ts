@@ -129,6 +129,8 @@ Deno.test("the default budget applies only while the heap is short, and a load w
     clock.settle(budget.load(1, () => Promise.resolve(resident.cost), feature));
   assertEquals(await load(), 2e8);
   [heap.used, isIdle] = [2e8, false];
+  assertEquals([await load(), feature.counters.memoryWaits], [2e8, 1]);
+  heap.used = 2.7e8;
   await assertRejects(load, OutageError);
   assertMatch(logger.of("warn").join(), /wait for memory/);
   isIdle = true;
@@ -138,6 +140,25 @@ Deno.test("the default budget applies only while the heap is short, and a load w
   budget.touch(resident);
   budget.resize(resident, 5e7);
   assertEquals(await load(), 0);
+});
+
+Deno.test("a load does not wait for a slow eviction while other objects are idle", async () => {
+  const clock = new VirtualClock();
+  const budget = new MemoryBudget(clock, 10);
+  let attempts = 0;
+  const slow = new Resident(() => attempts++ === 0);
+  const idle: Resident = new Resident(() => {
+    budget.remove(idle);
+    return true;
+  });
+  for (const resident of [slow, idle]) {
+    budget.touch(resident);
+    budget.resize(resident, 6);
+  }
+  const load = budget.load(1, () => Promise.resolve(idle.cost), {
+    counters: { memoryWaits: 0 },
+  });
+  assertEquals(await clock.settle(load), 0);
 });
 
 Deno.test("a budget in the wrong unit is refused", () => {
