@@ -19,6 +19,8 @@ const ROWS = {
   "r0102/1:üda": "0001feff",
   "r0102/1:ür0": "0000000003e80000000000070003616461000137",
 };
+/** The list of keys with results, which earlier versions ignore. */
+const ADDED = { "s0102/ü": "", t: "" };
 
 Deno.test("a host writes and reads the rows of the first version", async () => {
   const storage = memoryStorage();
@@ -62,7 +64,7 @@ Deno.test("a host writes and reads the rows of the first version", async () => {
   const stored = (await listAll(table, "")).map(({ key, value }) =>
     [key, value?.toHex()] as const
   );
-  assertEquals(Object.fromEntries(stored), ROWS);
+  assertEquals(Object.fromEntries(stored), { ...ROWS, ...ADDED });
   await replica.close();
 
   const again = (await open()).replica;
