@@ -34,7 +34,8 @@ const labelled = hasLabels === "true"
   )
   : null;
 // The first server decides the number of partitions. Few make deploys quick.
-const orders = labelled ?? node.use("orders", internalObjects(Order, {}, { partitions: 12 }));
+const orders = labelled ??
+  node.use("orders", internalObjects(Order, {}, { partitions: 12 }));
 
 const commands: Record<string, (args: never) => unknown> = {
   start: (options: { listen: string; join: string[] }) =>
