@@ -29,6 +29,14 @@ export type Exception =
 /** All exceptions. */
 export const EXCEPTIONS: readonly Exception[] = [
   {
+    file: "devts/postgres/roles_test.ts",
+    test:
+      "the rights of roles > an adding role of version 4 replaces jobs until it is named again",
+    error: "lacks the tables runs",
+    internal:
+      "It creates version 4 by cutting migration 5 out of the SQL, so migration 6 runs without it. Our version of the test cuts out both.",
+  },
+  {
     file: "devts/jobs/jobs_test.ts",
     test:
       "instanceof accepts the errors of another copy of the module, but not those of a base class",
