@@ -6,7 +6,7 @@ import {
   type Remote,
   type RemoteMethod,
 } from "@devts/devts/objects";
-import type { Step, Workflow } from "@devts/devts/workflows";
+import { type Step, type Workflow, workflow } from "@devts/devts/workflows";
 import type { Node } from "@devts/node";
 
 /** Events of data that a generic program does not know. */
@@ -129,4 +129,14 @@ export function mockClient(
   workflows: { orders: { workflow: Workflow<string, string> } };
 }> {
   return { rooms: () => ({}), orders };
+}
+
+/** A fake still fits the inferred type of a workflow. */
+export function workflowOr(
+  node: Node,
+  fake?: Workflow<string, string>,
+): object {
+  let orders = node.use("orders", workflow((_, id: string) => id, { keep: 1 }));
+  if (fake) orders = fake;
+  return orders;
 }

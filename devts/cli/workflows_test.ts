@@ -228,7 +228,7 @@ Deno.test("a search for patches reports its progress, and stops with its caller"
   await node.listen("tcp://127.0.0.1:0");
   await Promise.all(Array.from({ length: 50 }, () => flow.start()));
   await eventually(async () =>
-    (await flow.find({ state: "running" })).items.filter(({ due }) =>
+    (await Array.fromAsync(flow.list("running"))).filter(({ due }) =>
       due === null
     ).length === 50
   );

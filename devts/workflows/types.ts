@@ -501,6 +501,6 @@ export interface RunSearch<L = Labels> {
   count(where: RunWhere<L>, options?: CountOptions): Promise<number>;
 }
 
-/** The result of {@linkcode workflow}. `L` has the labels of its runs. */
+/** The result of {@linkcode workflow} with the option `labels`. `L` has the labels of its runs. */
 export interface SearchableWorkflow<I, R, M = unknown, L = NoLabels>
   extends Workflow<I, R, M>, RunSearch<L> {}

@@ -4,10 +4,12 @@ import type { RunSearch, RunWhere } from "../mod.ts";
 
 /** Returns the ids of all pages in their order. */
 export async function foundIds(
-  flow: RunSearch,
+  flow: AsyncDisposable & Partial<RunSearch>,
   where: RunWhere,
   limit = 7,
 ): Promise<string[]> {
+  // Without labels, `workflow()` has the method but not its type.
+  assert(flow.find);
   const ids: string[] = [];
   let after = "";
   do {

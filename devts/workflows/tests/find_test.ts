@@ -171,6 +171,7 @@ Deno.test("the labels of both forms have types", async () => {
   // @ts-expect-error: there is no such label.
   workflow(code, { labels, indexes: [["buyer", "state"]] });
   assertThrows(
+    // @ts-expect-error: an index needs labels.
     () => workflow(code, { indexes: [["buyer", "state"]] }),
     TypeError,
   );
