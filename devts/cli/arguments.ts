@@ -12,7 +12,7 @@ export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
     ...[
       ...["join", "cluster", "authority", "timeout", "listen", "port", "count"],
       ...["rate", "size", "seconds", "days", "emit", "handle"],
-      ...["id", "key", "delay", "priority", "skip"],
+      ...["id", "key", "group", "delay", "priority", "skip"],
       "schema",
       "role",
       "adding-role",

@@ -31,7 +31,7 @@ async function withMails(
     storage: memoryStorage(),
   });
   const mails = node.use("mails", create<Mail, Mail>({ attempts: 1 }));
-  node.use("reports", jobs());
+  node.use("reports", jobs({ fair: true }));
   mails.work((mail) => {
     if (!mail.to.includes("@")) throw new Error(`no such address: ${mail.to}`);
     return mail;
@@ -142,6 +142,12 @@ Deno.test("`jobs` pauses, adds, lists, removes and resumes", () =>
     assertEquals((await mails.counts()).waiting, 3);
     await cli("resume", "mails");
     assertEquals(await mails.result(id), { to: "@" });
+  }));
+
+Deno.test("`jobs` adds and shows the group of a job", () =>
+  withMails(async (cli) => {
+    await cli("add", "reports", "1", "--id", "7", "--group", "acme");
+    assertStringIncludes((await cli("show", "reports", "7")).out, "acme");
   }));
 
 Deno.test("`jobs` refuses mistakes with the cause, and changes nothing", () =>
