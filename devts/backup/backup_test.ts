@@ -251,6 +251,20 @@ Deno.test("a damaged file, a missing feature and a target with data are refused 
   assertEquals(await target.read([...KEYS, "mine"]), [...all([1]), []]);
 });
 
+Deno.test("a restore reports how much of the old data it has deleted", async () => {
+  const file = new MemoryFile();
+  await backupOf(file, 1);
+  const target = await Cluster.of("x");
+  await target.write(KEYS, 2);
+  const parts: number[] = [];
+  await target.restore(file, {
+    overwrite: true,
+    onProgress: ({ cleared }) => cleared !== undefined && parts.push(cleared),
+  });
+  assertEquals([parts.toSorted((a, b) => a - b), parts.at(-1)], [parts, 1]);
+  assert(new Set(parts).size > 2);
+});
+
 Deno.test("a write between the first check and the freeze is found, and the cluster continues", async () => {
   const file = new MemoryFile();
   await backupOf(file, 1);

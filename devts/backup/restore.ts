@@ -113,10 +113,7 @@ export async function restoreWith<E extends object>(
       if (features.length > 0) {
         advice = ". The cluster takes no calls until you repeat the restore";
       }
-      features = await mapAll(
-        features,
-        (one) => prepare(client, one, contents, options),
-      );
+      features = await prepare(client, features, contents, options);
       await load(client, features, coordinations, { source, stored }, options);
       await coordinations.finish();
       features = await mapAll(
@@ -303,35 +300,44 @@ async function filledPartitions(
   })).flat();
 }
 
-/** Clears a feature and lifts its epochs, unless an earlier restore of the same file has. */
+/** Clears each feature and lifts its epochs, unless an earlier restore of the same file has. */
 async function prepare(
   client: AdminClient,
-  feature: Feature,
+  targets: readonly Feature[],
   { id, epoch, created, features, expired }: Contents,
   { onProgress }: RestoreOptions,
-): Promise<Feature> {
-  if (isAt(feature, { stage: "loading", id })) return feature;
-  // The source may have given out further tokens since the backup.
-  const minEpoch = Math.max(epoch, epochAt(client.scope.wallClock()));
+): Promise<Feature[]> {
   const freeze = { stage: "clearing", id } as const;
-  const time = expired?.[features.indexOf(feature.name)] ?? created;
-  const clearing = await client.setFreeze(feature, freeze, minEpoch, time);
-  await mapAll(
-    await filledPartitions(client, [clearing]),
-    async ([, partition]) => {
-      const pages = client.pages(clearing, partition, {
-        kind: "clear",
-        freeze,
-      });
-      for await (const { after } of pages) {
-        // To delete a long queue takes minutes.
-        if (after !== null) {
-          onProgress?.({ phase: "copying", part: 0, keys: 0, bytes: 0 });
-        }
-      }
-    },
+  const loading = { stage: "loading", id } as const;
+  const frozen = await mapAll(targets, async (feature) => {
+    if (isAt(feature, loading)) return feature;
+    // The source may have given out further tokens since the backup.
+    const minEpoch = Math.max(epoch, epochAt(client.scope.wallClock()));
+    const time = expired?.[features.indexOf(feature.name)] ?? created;
+    return await client.setFreeze(feature, freeze, minEpoch, time);
+  });
+  const filled = await filledPartitions(
+    client,
+    frozen.filter((one) => !isAt(one, loading)),
   );
-  return await client.setFreeze(clearing, { stage: "loading", id });
+  let done = 0;
+  let hasData = false;
+  await mapAll(filled, async ([feature, partition]) => {
+    const pages = client.pages(feature, partition, { kind: "clear", freeze });
+    // To delete a long queue takes minutes, so each page is reported.
+    for await (const { after } of pages) {
+      if (after === null) done++;
+      else hasData = true;
+      if (!hasData) continue;
+      const cleared = done / filled.length;
+      onProgress?.({ phase: "copying", part: 0, keys: 0, bytes: 0, cleared });
+    }
+  });
+  return await mapAll(
+    frozen,
+    async (one) =>
+      isAt(one, loading) ? one : await client.setFreeze(one, loading),
+  );
 }
 
 /** Sends the keys to their owners. The file is read no further ahead than the blocks that are being sent. */

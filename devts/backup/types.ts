@@ -10,6 +10,8 @@ export interface BackupProgress {
   readonly keys: number;
   /** Number of bytes of the file that were written or read in this phase. It also rises within a large key. */
   readonly bytes?: number;
+  /** While a restore deletes the old data: the part of its partitions that is done, from 0 to 1. `part` is 0 meanwhile. */
+  readonly cleared?: number;
 }
 
 /** What a backup file holds. */

@@ -18,11 +18,13 @@ export function transferProgress(
   log: ProgressLog,
 ): (progress: BackupProgress) => void {
   let writtenAt = log.now();
-  return ({ phase, part, keys, bytes = 0 }) => {
-    const work = `${phase === "checking" ? "Checking" : verb}, ${keys} keys, ${
-      Math.floor(bytes / 1e6)
-    } MB`;
-    const done = Math.min(part, 0.99);
+  return ({ phase, part, keys, bytes = 0, cleared }) => {
+    const work = cleared !== undefined
+      ? "Deleting the old data"
+      : `${phase === "checking" ? "Checking" : verb}, ${keys} keys, ${
+        Math.floor(bytes / 1e6)
+      } MB`;
+    const done = Math.min(cleared ?? part, 0.99);
     if (log.isTerminal) return showProgress(work, done);
     if (log.now() - writtenAt < INTERVAL) return;
     writtenAt = log.now();

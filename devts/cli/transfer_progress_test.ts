@@ -17,8 +17,11 @@ Deno.test("without a terminal, a long restore writes a line twice a minute", () 
       bytes: now * 1_000,
     });
   }
+  now += 30_000;
+  report({ phase: "copying", part: 0, keys: 0, cleared: 0.5 });
   assertEquals(lines, [
     "Restoring, 2 keys, 30 MB: 30 %",
     "Restoring, 2 keys, 60 MB: 60 %",
+    "Deleting the old data: 50 %",
   ]);
 });
