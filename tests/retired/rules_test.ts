@@ -196,7 +196,7 @@ const RULES: Readonly<
     async check(world) {
       await world.deploy((shop) => shop.clicks());
       await world.retireAccounts();
-      const { run } = await world.prepare(["accounts", "clicks"]);
+      const { run } = await world.prepare(["accounts", "clicks/topic"]);
       const before = await world.leftOn("a");
       const clicks = shopOf(world.first).clicks();
       await world.settle(clicks.publish(SECRET));
@@ -246,7 +246,7 @@ const RULES: Readonly<
       }
       await world.deploy((shop) => shop.accounts());
       await assertRejects(
-        () => world.delete(["mails"]),
+        () => world.delete(["mails/jobs"]),
         Error,
         '"ada" of "accounts" has items',
       );
@@ -259,7 +259,7 @@ const RULES: Readonly<
     async check(world) {
       await retireOrders(world);
       await assertRejects(
-        () => world.delete(["mails"]),
+        () => world.delete(["mails/jobs"]),
         Error,
         '"run/17" of "orders/workflow" awaits it',
       );
@@ -271,8 +271,12 @@ const RULES: Readonly<
   "a child keeps its parent, unless both are deleted": {
     async check(world) {
       await retireOrders(world);
-      await assertRejects(() => world.delete(["orders"]), Error, "will answer");
-      await world.delete(["orders", "mails"]);
+      await assertRejects(
+        () => world.delete(["orders/workflow"]),
+        Error,
+        "will answer",
+      );
+      await world.delete(["orders/workflow", "mails/jobs"]);
       assertEquals(await world.leftOn("a"), []);
     },
     file: "scan.ts",
@@ -350,4 +354,27 @@ Deno.test("a server finishes a deletion whose command has crashed", async () => 
   world.catalog("a").purge = () => Promise.resolve(steps.shift() ?? null);
   await world.pass(15_000);
   assertEquals(steps, []);
+});
+
+Deno.test("a deletion that fails is reported, and hides no unused feature", async () => {
+  const world = new World();
+  await world.retireAccounts();
+  const catalog = world.catalog("a");
+  const [tables] = await catalog.names();
+  catalog.names = () => Promise.resolve([tables, ["clicks"]]);
+  catalog.purge = () => Promise.reject(new Error("the disk is full"));
+  await world.pass(15_000);
+  assertMatch(
+    world.log.of("warn").join(),
+    /no server uses.*"accounts".*"clicks": the disk is full/,
+  );
+});
+
+Deno.test("a repeated deletion spares the queue that has taken over the name", async () => {
+  const world = new World();
+  await world.deploy((shop) => shop.accounts("mails"));
+  await world.deploy((shop) => shop.mails());
+  await world.deploy(() => {});
+  await world.delete(["mails"]);
+  await assertRejects(() => world.delete(["mails"]), Error, '"mails/jobs"');
 });

@@ -5,6 +5,7 @@ import { createNode } from "@devts/devts";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import type { Node } from "@devts/node";
+import { coordination } from "@devts/node/coordination";
 import {
   AdminClient,
   InventoryClient,
@@ -16,7 +17,7 @@ import { TestDatabase } from "../../devts/postgres/_database.ts";
 import { eventually } from "../../node/tests/_support.ts";
 import { SECRET, shopOf } from "./_shop.ts";
 
-const RETIRED = ["accounts", "clicks", "mails", "orders"];
+const RETIRED = ["accounts", "clicks/topic", "mails/jobs", "orders/workflow"];
 const LISTEN = { listen: "tcp://127.0.0.1:0" };
 
 function nodeOf(storage: Storage, cluster = "shop"): Node {
@@ -36,7 +37,7 @@ function devts(node: Node, ...args: string[]): Promise<Result> {
 
 type Topic = ReturnType<ReturnType<typeof shopOf>["clicks"]>;
 
-/** Stores data in all features. It also checks that they begin empty. */
+/** Stores data in all features, and checks that they begin empty. */
 async function fill(
   node: Node,
   more?: (clicks: Topic) => Promise<void>,
@@ -74,7 +75,7 @@ async function retire(storage: () => Storage): Promise<void> {
       assertEquals((await devts(node, "delete", ...RETIRED, "--yes")).code, 0);
       assertEquals(await list(), ["ACCOUNTS objects used 1 1"]);
       assertMatch(
-        (await devts(node, "delete", "mails")).out,
+        (await devts(node, "delete", "mails/jobs")).out,
         /Nothing is stored/,
       );
       return;
@@ -91,12 +92,12 @@ async function retire(storage: () => Storage): Promise<void> {
       /in use/,
     );
     assertMatch(
-      (await devts(node, "delete", "mails", "--yes")).errors,
+      (await devts(node, "delete", "mails/jobs", "--yes")).errors,
       /awaits it/,
     );
     if (!Deno.stdin.isTerminal()) {
       assertMatch(
-        (await devts(node, "delete", "clicks")).errors,
+        (await devts(node, "delete", "clicks/topic")).errors,
         /3 unhandled messages.*Pass --yes/s,
       );
     }
@@ -121,7 +122,9 @@ Deno.test("a deletion leaves nothing in a SQLite file", async () => {
   await fill(nodeOf(sqlite(path)));
   await retire(() => sqlite(path));
   assertEquals(
-    (await Deno.readTextFile(path)).match([SECRET, ...RETIRED].join("|"))?.[0],
+    (await Deno.readTextFile(path)).match(
+      `${SECRET}|accounts|clicks|mails|orders`,
+    )?.[0],
     undefined,
   );
   await fill(nodeOf(sqlite(path)));
@@ -178,6 +181,26 @@ Deno.test("PostgreSQL", async (t) => {
       await retire(() => postgres(source));
       assertEquals(await counts(), { ...before, "effect_tallies": 1 });
       await fill(nodeOf(postgres(source)), consume);
+    },
+  );
+
+  await t.step(
+    "a coordination stays although its name ends like that of votes",
+    async () => {
+      await using node = nodeOf(postgres(source), "casino");
+      const kept = shopOf(node).accounts();
+      const seats = node.use(
+        "poker",
+        (scope) => scope.use("table", coordination()),
+      );
+      await node.start(LISTEN);
+      await Promise.all([kept.ready, seats.add("taken", 1)]);
+      const client = new InventoryClient(await AdminClient.of(node));
+      await assertRejects(
+        async () => (await client.prepare(["poker"])).run(() => {}),
+        Error,
+        "in use",
+      );
     },
   );
 

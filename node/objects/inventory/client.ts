@@ -69,10 +69,10 @@ export class InventoryClient {
   ): Promise<Deletion> {
     const servers = this.#servers();
     const all = await this.#locate(servers);
-    const chosen = names.map((name) => resolve(name, all));
-    const others = all.filter(({ name }) => !chosen.includes(name));
+    for (const name of names) checkName(name, all);
+    const others = all.filter(({ name }) => !names.includes(name));
     const targets: (Located & Facts)[] = [];
-    for (const one of all.filter(({ name }) => chosen.includes(name))) {
+    for (const one of all.filter(({ name }) => names.includes(name))) {
       // A server that waits for the end of a deletion must not prevent it.
       if (one.users.length > 0 && !one.isDeleting) {
         throw refusal([one.name], usedBy(one.users));
@@ -81,14 +81,14 @@ export class InventoryClient {
       targets.push({ ...one, ...checked(facts, isFacts) });
     }
     checkPresent(targets, servers, gone);
-    const addresses = chosen.flatMap((name) => addressesOf(name, others));
+    const addresses = names.flatMap((name) => addressesOf(name, others));
     for (const [at, one] of others.entries()) {
       onProgress?.(at / others.length);
       const why = await this.#scope.request(one.server, "work", {
         ...one,
         addresses,
       }, SCAN);
-      if (why !== null) throw refusal(chosen, String(why));
+      if (why !== null) throw refusal(names, String(why));
     }
     const features = await this.#measure(targets);
     const total = targets.reduce(
@@ -217,14 +217,15 @@ function stateOf(replicas: readonly Listed[]): StoredFeature["state"] {
   return replicas.some(({ users }) => users.length > 0) ? "used" : "unused";
 }
 
-/** Returns the stored name for one that the operator has given, such as `mails/jobs` for `mails`. */
-function resolve(given: string, all: readonly Listed[]): string {
+/** @throws {Error} For a short name, such as `mails` for `mails/jobs`. A repeated command could otherwise delete another feature. */
+function checkName(given: string, all: readonly Listed[]): void {
   const names = [...new Set(all.map(({ name }) => name))];
   const similar = names.filter((name) => shortNameOf(name) === given);
-  if (names.includes(given) || similar.length === 0) return given;
-  if (similar.length === 1) return similar[0] ?? given;
+  if (names.includes(given) || similar.length === 0) return;
   throw new Error(
-    `${quoted(given)} stands for ${listed(similar)}: name one of them`,
+    `nothing is stored as ${quoted(given)}. To delete ${
+      listed(similar)
+    }, pass the whole name`,
   );
 }
 

@@ -37,12 +37,14 @@ export class Inventory {
     this.scope = scope;
   }
 
-  /** Returns the nodes that use a feature, or have not announced their features yet. */
-  usersOf(name: string): string[] {
+  /** Returns the nodes that use one of some stored names, or have not announced their features yet. */
+  usersOf(...names: readonly string[]): string[] {
     const { id, members } = this.scope;
     const { node } = internalsOf(this.scope);
     return [id, ...members.keys()].filter((one) =>
-      EVENTS.some((event) => node.mayHandle(one, `${name}/${event}`))
+      names.some((name) =>
+        EVENTS.some((event) => node.mayHandle(one, `${name}/${event}`))
+      )
     );
   }
 
@@ -52,10 +54,10 @@ export class Inventory {
       const { names, open, deleting } = await features.list();
       const groups = byFeature(names);
       for (const name of new Set([...groups.keys(), ...deleting])) {
-        const users = new Set(this.usersOf(name));
-        if (groups.get(name)?.some((one) => open.includes(one))) {
-          users.add(this.scope.id);
-        }
+        // A name such as `poker/table` may also be a feature of the application.
+        const group = groups.get(name) ?? [];
+        const users = new Set(this.usersOf(name, ...group));
+        if (group.some((one) => open.includes(one))) users.add(this.scope.id);
         all.push({
           place,
           name,
@@ -118,7 +120,7 @@ export class Inventory {
     if (names.length === 0) return null;
     const { id, members, logger } = this.scope;
     const feature = stored.name;
-    const users = this.usersOf(feature);
+    const users = this.usersOf(feature, ...names);
     if (users.length > 0) return usedBy(users);
     const obstacle = await features.detach({
       feature,

@@ -97,19 +97,44 @@ export class UnusedMonitor {
       )
     ) return false;
     const all = await this.list();
-    for (const one of all.filter(({ isDeleting }) => isDeleting)) {
-      scope.logger.info(`continues the deletion of ${quoted(one.name)}`);
-      while (await inventory.purge(one) !== null) scope.signal.throwIfAborted();
-    }
     for (const one of all.filter(isUnused)) {
       if (this.#sizes.has(one.name) || this.#sizes.size >= MAX_UNUSED) continue;
-      const size = await inventory.measure(one, SAMPLE);
-      if (size.keys > 0) this.#sizes.set(one.name, size);
+      await this.#attempt("measure", one, async () => {
+        const size = await inventory.measure(one, SAMPLE);
+        if (size.keys > 0) this.#sizes.set(one.name, size);
+      });
     }
     for (const size of this.unused) {
       warnEvery(scope, WARN_INTERVAL, size.name, describeUnused(size));
     }
+    for (const one of all.filter(({ isDeleting }) => isDeleting)) {
+      scope.logger.info(`continues the deletion of ${quoted(one.name)}`);
+      await this.#attempt("delete", one, async () => {
+        while (await inventory.purge(one) !== null) {
+          scope.signal.throwIfAborted();
+        }
+      });
+    }
     return true;
+  }
+
+  /** Logs a failure, so that the check goes on with the other features. */
+  #attempt(
+    verb: string,
+    { name }: Listed,
+    work: () => Promise<void>,
+  ): Promise<void> {
+    const { scope } = this.#inventory;
+    return work().catch((error) => {
+      scope.signal.throwIfAborted();
+      const what = `cannot ${verb} the unused feature ${quoted(name)}`;
+      warnEvery(
+        scope,
+        WARN_INTERVAL,
+        what,
+        `${what}: ${reasonOf(error)}. This server tries again later`,
+      );
+    });
   }
 }
 
