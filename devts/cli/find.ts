@@ -138,11 +138,15 @@ async function findIn(
   }
   const reason =
     `the servers have relabelled ${feature.labelled} of its ${feature.partitions} partitions`;
-  const failed = where.$error ? [] : await failedLabelsIn(client, feature);
+  const gaps = isPartial ? await failedLabelsIn(client, feature) : [];
+  const isRelabelling = feature.labelled < feature.partitions;
+  if (isPartial && (isRelabelling || gaps.length === 0)) {
+    gaps.push({ feature: name, reason });
+  }
   return {
     items,
     truncated: after ? [name] : [],
-    gaps: isPartial ? [{ feature: name, reason }] : failed,
+    gaps,
   };
 }
 

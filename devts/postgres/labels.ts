@@ -25,6 +25,7 @@ const MATCHES = tuple(
   integer,
   array(tuple(integer, string, escaped, nullable(string))),
   nullable(tuple(integer, string)),
+  array(string),
 );
 
 /** Returns the index of a feature. A position is the time and the id of a key, both inverted. */
@@ -45,20 +46,25 @@ export function postgresLabels(
     position: /^[0-9a-f]{44}$/,
     open: () => ask("use_labels", {}, anything),
     namesOf: (values) => ask("name_labels", { values }, array(string)),
-    async read({ terms, after, size, rows }) {
+    async read({ after, ...query }) {
       const from = inverted(after || START);
       const time = Number.parseInt(from.slice(0, TIME_DIGITS), 16);
-      const args = { terms, time, id: from.slice(TIME_DIGITS), size, rows };
-      const [count, found, bound] = await ask("find_labels", args, MATCHES);
+      const args = { ...query, time, id: from.slice(TIME_DIGITS) };
+      const [count, found, bound, hits] = await ask(
+        "find_labels",
+        args,
+        MATCHES,
+      );
       const entries = found.flatMap(([time, id, key, text]) => {
         const row = decodeRow(text);
         return row ? [{ position: positionOf(time, id), key, row }] : [];
       });
-      const last = found[rows - 1] ?? bound;
+      const last = found[query.rows - 1] ?? bound;
       return {
         count: count + entries.length,
         entries,
         end: last && positionOf(last[0], last[1]),
+        hits,
       };
     },
   };

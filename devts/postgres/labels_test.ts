@@ -9,6 +9,7 @@ import {
   type LabelOptions,
   type Labels,
   objects,
+  SearchError,
   type Where,
 } from "@devts/node/objects";
 import { LabelClient } from "@devts/node/objects/internal";
@@ -167,20 +168,38 @@ async function suite(
       TEXTS.length,
     );
   });
-  await test.step("an invalid label fails no write, and hides no other label", async () => {
+  await test.step("a failed label fails no write, and only the searches that could miss its object", async () => {
+    const rejects = async (where: Where): Promise<void> => {
+      await assertRejects(() => orders.count(where), SearchError, "$error");
+      const error = await assertRejects(() => orders.find(where), SearchError);
+      assertEquals(error.reason, "labels");
+      assert((await orders.find(where, { partial: true })).isPartial);
+      await orders.count(where, { partial: true });
+    };
     await put("long", { seller: 7, text: "x".repeat(257) });
-    await orders.get("thrown").put("no JSON");
+    assertEquals(await keysOf(orders, { seller: 7 }), ["long"]);
+    assertEquals(await keysOf(orders, { seller: 7, text: "x" }), []);
+
+    await put("array", { seller: 8, state: ["open"] });
+    await rejects({ state: "open" });
+    await rejects({ seller: 8, state: "open" });
+    assertEquals(await keysOf(orders, { seller: 8 }), ["array"]);
+    assertEquals(await orders.count({ seller: 1, state: "open" }), 20);
+
     await put(
       "many",
       Object.fromEntries(Array.from({ length: 17 }, (_, n) => [`l${n}`, n])),
     );
-    assertEquals((await keysOf(orders, { $error: true })).sort(), [
-      "long",
-      "many",
-      "thrown",
-    ]);
-    assertEquals(await keysOf(orders, { seller: 7 }), ["long"]);
-    assertEquals(orders.counters.labelErrors, 3);
+    assertEquals(await keysOf(orders, { l15: 15 }), ["many"]);
+    await rejects({ l16: 16 });
+
+    await orders.get("thrown").put("no JSON");
+    await rejects({ seller: 7 });
+    const failed = await keysOf(orders, { $error: true });
+    assertEquals(failed.sort(), ["array", "long", "many", "thrown"]);
+    for (const key of failed) await put(key, { state: "fixed" });
+    assertEquals(await orders.count({ state: "fixed" }), 4);
+    assertEquals(orders.counters.labelErrors, 4);
     assert(
       logger.of("warn").some((line) =>
         line.includes('cannot label Order "long"')

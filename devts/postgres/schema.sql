@@ -1073,15 +1073,20 @@ begin
 end $$;
 
 CREATE FUNCTION devts.find_labels(a jsonb) RETURNS json
-    LANGUAGE plpgsql
+    LANGUAGE plpgsql STABLE
     SET enable_sort TO 'off'
     SET enable_bitmapscan TO 'off'
     AS $$
 declare
   _feature text = a->>'feature'; _time bigint = a->'time'; _id uuid = a->>'id'; _size int = a->'size'; _rows int = a->'rows';
   _count int = jsonb_array_length(a->'terms'); _term text; _values uuid[]; _names text[]; _value uuid; _name text;
-  _best int; _end_time bigint; _end_id uuid; _last_time bigint; _last_id uuid; _end json;
+  _best int; _end_time bigint; _end_id uuid; _last_time bigint; _last_id uuid; _end json; _hits text[] = '{}';
 begin
+  for i in 0..jsonb_array_length(a->'probes') - 1 loop
+    _term = a->'probes'->>i; _value = key_id(_feature, substr(_term, strpos(_term, '=') + 1)); _name = split_part(_term, '=', 1);
+    if exists (select from label_entries where value = _value and names = _name) then _hits = _hits || _term; end if;
+    exit when _hits = '{}';
+  end loop;
   for i in 1.._count loop
     _term = a->'terms'->>(i - 1); _value = key_id(_feature, substr(_term, strpos(_term, '=') + 1)); _name = split_part(_term, '=', 1);
     _values[i] = _value; _names[i] = _name;
@@ -1097,13 +1102,13 @@ begin
   _value = _values[_best]; _name = _names[_best];
   if _end_time >= 0 then _end = json_build_array(_end_time, _end_id); end if;
   if _rows = 0 then
-    return (select json_build_array(count(*), '[]'::json, _end) from label_entries entry
+    return (select json_build_array(count(*), '[]'::json, _end, _hits) from label_entries entry
       where value = _value and names = _name and (time, id) < (_time, _id) and (time, id) >= (_end_time, _end_id)
         and (_count = 1 or not exists (select from generate_series(1, _count) other where other <> _best and (
           select true from label_entries where value = _values[other] and names = _names[other] and time = entry.time and id = entry.id) is null)));
   end if;
   return (select json_build_array(0, coalesce(json_agg(json_build_array(time, id, key,
-      (select convert_from(value, 'UTF8') from rows where id = page.id and slot = E'd\uFFFFdevts/labels'))), '[]'), _end)
+      (select convert_from(value, 'UTF8') from rows where id = page.id and slot = E'd\uFFFFdevts/labels'))), '[]'), _end, _hits)
     from (select time, id, key from label_entries entry
       where value = _value and names = _name and (time, id) < (_time, _id) and (time, id) >= (_end_time, _end_id)
         and (_count = 1 or not exists (select from generate_series(1, _count) other where other <> _best and (

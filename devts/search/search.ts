@@ -219,7 +219,8 @@ class Search {
         ? []
         : [labels.find(feature, { [name]: value }, options)],
     ]);
-    if (pages.some(({ isPartial }) => isPartial)) {
+    // The other pages are also partial if labels have failed, which is a gap of its own.
+    if (pages[0].isPartial) {
       this.#note(feature.name, "the servers are still relabelling it");
     }
     return pages.flatMap(({ items }) => items).sort((a, b) => b.time - a.time);

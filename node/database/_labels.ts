@@ -15,8 +15,9 @@ export function memoryLabels(
       const all = await ask(entriesOf);
       return [...new Set(all.flatMap(({ row }) => Object.keys(row.labels)))];
     },
-    async read({ terms, after, size }) {
-      const entries = (await ask(entriesOf))
+    async read({ terms, after, size, probes }) {
+      const all = await ask(entriesOf);
+      const entries = all
         .filter(({ position, row }) =>
           position > after && hasEntries(row, terms, position)
         ).slice(0, size);
@@ -24,6 +25,9 @@ export function memoryLabels(
         count: entries.length,
         entries,
         end: entries[size - 1]?.position ?? null,
+        hits: probes.filter((term) =>
+          all.some(({ row }) => row.terms.includes(term))
+        ),
       };
     },
   };

@@ -6,7 +6,8 @@ import { PAGE, type Page, type Query, type Source, TIMEOUT } from "./source.ts";
 import type { ShownLabels } from "./values.ts";
 
 /** The note on a page that may lack items. */
-export const PARTIAL = "Items may be missing, as the labels are being updated.";
+export const PARTIAL =
+  "Items may be missing, as the labels are being updated or have failed.";
 
 export interface MatchLine extends Omit<Match, "labels"> {
   readonly labels: ShownLabels;

@@ -61,13 +61,19 @@ create function use_labels() returns json language plpgsql set lock_timeout = 20
 exception when duplicate_object then return 'null';
 end $$;
 
--- Runs one step of a search: see "LabelQuery". Returns [number of matches without rows, matches with rows, end].
-create function find_labels(a jsonb) returns json language plpgsql set enable_sort = off set enable_bitmapscan = off as $$
+-- Runs one step of a search: see "LabelQuery". Returns [number of matches without rows, matches with rows, end, hits].
+-- It is stable, so that all its reads share a snapshot.
+create function find_labels(a jsonb) returns json language plpgsql stable set enable_sort = off set enable_bitmapscan = off as $$
 declare
   _feature text = a->>'feature'; _time bigint = a->'time'; _id uuid = a->>'id'; _size int = a->'size'; _rows int = a->'rows';
   _count int = jsonb_array_length(a->'terms'); _term text; _values uuid[]; _names text[]; _value uuid; _name text;
-  _best int; _end_time bigint; _end_id uuid; _last_time bigint; _last_id uuid; _end json;
+  _best int; _end_time bigint; _end_id uuid; _last_time bigint; _last_id uuid; _end json; _hits text[] = '{}';
 begin
+  for i in 0..jsonb_array_length(a->'probes') - 1 loop
+    _term = a->'probes'->>i; _value = ${VALUE}; _name = ${NAMES};
+    if exists (select from label_entries where value = _value and names = _name) then _hits = _hits || _term; end if;
+    exit when _hits = '{}';
+  end loop;
   for i in 1.._count loop
     _term = a->'terms'->>(i - 1); _value = ${VALUE}; _name = ${NAMES};
     _values[i] = _value; _names[i] = _name;
@@ -83,10 +89,10 @@ begin
   _value = _values[_best]; _name = _names[_best];
   if _end_time >= 0 then _end = json_build_array(_end_time, _end_id); end if;
   if _rows = 0 then
-    return (select json_build_array(count(*), '[]'::json, _end) from ${MATCHES});
+    return (select json_build_array(count(*), '[]'::json, _end, _hits) from ${MATCHES});
   end if;
   return (select json_build_array(0, coalesce(json_agg(json_build_array(time, id, key,
-      (select convert_from(value, 'UTF8') from rows where id = page.id and slot = ${SLOT}))), '[]'), _end)
+      (select convert_from(value, 'UTF8') from rows where id = page.id and slot = ${SLOT}))), '[]'), _end, _hits)
     from (select time, id, key from ${MATCHES}
       order by time desc, id desc limit _rows) page);
 end $$;

@@ -46,7 +46,7 @@ export function runLabelRules(
         { ...ofInput(input, id), state: head.state, $time: head.started };
     },
   });
-  return rules ? { ...rules, prefix: RUN, name } : null;
+  return rules ? { ...rules, prefix: RUN, builtIn: ["state"], name } : null;
 }
 
 /** Returns the stored labels of a run without its state, which is a field of its own. */

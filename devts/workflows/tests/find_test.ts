@@ -130,6 +130,12 @@ Deno.test("a run whose labels fail is still found by its state", async () => {
     await flow.result(await flow.start(id));
   }
   assertEquals(await flow.count({ state: "done", $error: true }), 3);
+  const page = await flow.find({ state: "done" });
+  assertEquals(page.items[0]?.labels.$error, true);
+  const count = (state: string): Promise<number> =>
+    flow.count({ state, customer: "c7" } as never);
+  await assertRejects(() => count("done"), Error, "could be missing");
+  assertEquals(await count("running"), 0);
   assert(
     [...lab.log.of("warn"), ...lab.log.of("error")].some((line) =>
       line.includes("no customer")

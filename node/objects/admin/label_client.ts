@@ -178,7 +178,7 @@ function errorOf(
   { error, reason, message }: Readonly<Record<string, unknown>>,
 ): Error {
   const text = textIn(message, 2_000) || "the reply of the server is malformed";
-  if (reason === "incomplete" || reason === "index") {
+  if (reason === "incomplete" || reason === "index" || reason === "labels") {
     return new SearchError(reason, text);
   }
   if (reason === "timeout") return new TimeoutError(text);

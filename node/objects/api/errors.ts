@@ -104,9 +104,9 @@ export class SearchError extends Error {
 
   /**
    * `incomplete`: the servers have not finished relabelling, so retry later or pass `partial: true`. `index`: the search
-   * needs the combined index that the message names.
+   * needs the combined index that the message names. `labels`: the function `labels` has failed for a key that could match.
    */
-  readonly reason: "incomplete" | "index";
+  readonly reason: "incomplete" | "index" | "labels";
 
   /** Creates the error. `message` is a sentence that names the feature. */
   constructor(reason: SearchError["reason"], message: string) {

@@ -37,6 +37,7 @@ import type {
   LabelValue,
   Where,
 } from "../labels/types.ts";
+import { couldMiss, probesOf } from "../labels/unknown.ts";
 import { isKey } from "../owner/store/key_store.ts";
 import type { ExchangeEvents } from "../peers/exchange.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
@@ -89,7 +90,14 @@ interface Search {
   readonly names: readonly string[];
   readonly options: CountOptions;
   readonly deadline: number;
+  /** `true` once it reads an index that is not complete. */
   isPartial: boolean;
+}
+
+/** The result of all steps of a search. */
+interface Collected extends Pick<LabelMatches, "count" | "entries"> {
+  /** `true` if a key with unknown labels could be a further match. */
+  readonly hasUnknown: boolean;
 }
 
 /** The searches of one feature on one node. */
@@ -122,18 +130,19 @@ export class Finder implements Labelled {
     }
     const search = this.#begin([...Object.keys(labels), "$time"], options);
     // One further match shows whether there is a next page.
-    const { entries } = await this.#collect(
+    const { entries, hasUnknown } = await this.#collect(
       search,
       labels,
       after,
       limit + 1,
       true,
     );
+    if (hasUnknown && !options.partial) throw this.#unknownError();
     const last = entries.length > limit ? entries[limit - 1] : undefined;
     return {
       items: entries.slice(0, limit).map((entry) => this.#found(entry)),
       next: last ? cursorOf(last.position) : null,
-      isPartial: search.isPartial,
+      isPartial: search.isPartial || hasUnknown,
     };
   }
 
@@ -145,11 +154,18 @@ export class Finder implements Labelled {
     }
     const labels = this.#checked(where);
     const search = this.#begin([...Object.keys(labels), "$time"], options);
-    const { count } = await this.#collect(search, labels, "", max, false);
+    const { count, hasUnknown } = await this.#collect(
+      search,
+      labels,
+      "",
+      max,
+      false,
+    );
+    if (hasUnknown && !options.partial) throw this.#unknownError();
     return Math.min(count, max);
   }
 
-  /** Returns the newest keys that have a value in any label. There is no next page. */
+  /** Returns the newest keys that have a value in any label. There is no next page, and the caller must look for `$error` itself. */
   async withValue(
     value: LabelValue,
     options: Omit<FindOptions, "after"> = {},
@@ -198,6 +214,14 @@ export class Finder implements Labelled {
       () => this.#context.labelRows.read(key),
     );
     return row && this.#found({ key, row });
+  }
+
+  /** Names no key, as that may belong to another tenant. */
+  #unknownError(): SearchError {
+    return new SearchError(
+      "labels",
+      `${this.#what}: results could be missing, as the function \`labels\` has failed for keys that could match. find({ $error: true }) lists them, and the log has the cause. Fix the function or their data, or pass \`partial: true\``,
+    );
   }
 
   #limitOf(options: FindOptions): number {
@@ -250,7 +274,9 @@ export class Finder implements Labelled {
     start: string,
     wanted: number,
     hasRows: boolean,
-  ): Promise<Omit<LabelMatches, "end">> {
+  ): Promise<Collected> {
+    const probes = probesOf(labels);
+    let hasUnknown = false;
     const entries: LabelEntry[] = [];
     let [count, skipped, stride] = [0, 0, wanted];
     for (let after = start;; stride *= 4) {
@@ -267,12 +293,16 @@ export class Finder implements Labelled {
           after,
           size,
           rows,
+          probes,
         }, search.isPartial);
         return { ...matches, skipped: isSingle ? 0 : size - matches.count };
       });
       if (hasRows) entries.push(...page.entries);
       count += page.count;
-      if (count >= wanted || page.end === null) return { count, entries };
+      hasUnknown ||= couldMiss(labels, page.hits, this.#context.labels.builtIn);
+      if (count >= wanted || page.end === null) {
+        return { count, entries, hasUnknown };
+      }
       skipped += page.skipped;
       this.#checkWork(labels, skipped - SKIPPED.perMatch * count);
       after = page.end;

@@ -63,12 +63,17 @@ export class HostsIndex implements LabelIndex {
     const pages = await this.#gather(partitions, query, isPartial);
     const [end = null] = [...pages.values()].flatMap(({ end }) => end ?? [])
       .sort(compareText);
+    const hits: string[] = [];
+    for (const term of query.probes) {
+      const isReported = pages.values().some(({ hits }) => hits.includes(term));
+      if (isReported && await this.#exists(term, isPartial)) hits.push(term);
+    }
     const [first, ...others] = pages.values();
     if (
       first && query.rows === 0 &&
       others.every((page) => isSamePage(page, first))
     ) {
-      return { count: first.found.length, entries: [], end };
+      return { count: first.found.length, entries: [], end, hits };
     }
     const entries: LabelEntry[] = [];
     const doubtful: string[] = [];
@@ -91,13 +96,23 @@ export class HostsIndex implements LabelIndex {
         add(position, await this.#context.labelRows.read(keyAt(position))),
     );
     entries.sort((a, b) => compareText(a.position, b.position));
-    return { count: counted + entries.length, entries, end };
+    return { count: counted + entries.length, entries, end, hits };
   }
 
   async namesOf(values: string, isPartial: boolean): Promise<string[]> {
     const { partitions = [] } = this.#context.table.current ?? {};
     const pages = await this.#gather(partitions, values, isPartial);
     return [...new Set([...pages.values()].flatMap(({ found }) => found))];
+  }
+
+  /** Returns true if a key has a term. The entry of a single host may be outdated. */
+  async #exists(term: string, isPartial: boolean): Promise<boolean> {
+    const query = { terms: [term], size: AT_ONCE, rows: 0, probes: [] };
+    for (let after = "";;) {
+      const { count, end } = await this.read({ ...query, after }, isPartial);
+      if (count > 0 || end === null) return count > 0;
+      after = end;
+    }
   }
 
   /** Resolves to the pages of a majority of the replicas of each partition. */

@@ -17,11 +17,12 @@ import {
   withMixed,
 } from "../labels/marks.ts";
 import type { LabelRules } from "../labels/label_rules.ts";
+import { HAS_UNKNOWN } from "../labels/unknown.ts";
 import type { Labelling } from "../owner/labeller.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { ExchangeEvents } from "../peers/exchange.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
-import { nodeOf, type ObjectTable } from "../placement/table.ts";
+import { nodeOf, type ObjectTable, partitionOf } from "../placement/table.ts";
 import { markAt, withMarks } from "../placement/table_labels.ts";
 import { MovedError, OutageError } from "../replication/quorum.ts";
 import type { KeyHead } from "../wire/replica.ts";
@@ -59,6 +60,10 @@ export class Relabeller {
   /** For each unfinished scan, the last key that it has labelled. */
   readonly #progress = new WeakMap<OwnedPartition, string>();
   readonly #sampled = new WeakSet<OwnedPartition>();
+  /** Partitions whose keys with unknown labels have not been retried, and the progress of the current pass. */
+  readonly #toRetry = new Set<number>();
+  #retry: { readonly partitions: ReadonlySet<number>; after: string } | null =
+    null;
   readonly #seen = new Set<string>();
   /** Labels that have changed without a new version, until the table says so. */
   readonly #outdated = new Set<string>();
@@ -185,6 +190,7 @@ export class Relabeller {
         await this.#attempt(() => this.#sample(rules)),
         await this.#attempt(() => this.#scanSome(rules)),
         await this.#attempt(() => this.#record()),
+        await this.#attempt(() => this.#retrySome()),
       ];
       if (results.includes(false)) await pause(clock, RETRY, signal);
       else if (!this.#isDue) await this.#sleep.take(clock, IDLE, signal);
@@ -234,8 +240,47 @@ export class Relabeller {
         }),
       );
     }
-    for (const own of fresh) this.#sampled.add(own);
+    for (const own of fresh) {
+      this.#sampled.add(own);
+      this.#toRetry.add(own.quorum.partition);
+    }
     if (fresh.length > 0) this.#sampleUntil = 0;
+  }
+
+  /** Loads the next keys with unknown labels in new partitions. So a deploy that fixes the function repairs them. */
+  async #retrySome(): Promise<void> {
+    const { labelIndex, owned, table } = this.#context;
+    // A scan comes first, and may repair them too.
+    if (this.#isRelabelling) return;
+    if (!this.#retry) {
+      if (this.#toRetry.size === 0) return;
+      this.#retry = { partitions: new Set(this.#toRetry), after: "" };
+      this.#toRetry.clear();
+    }
+    const { partitions, after } = this.#retry;
+    const size = BATCH.keys;
+    const { entries, end } = await labelIndex.read(
+      { terms: [HAS_UNKNOWN], after, size, rows: size, probes: [] },
+      true,
+    );
+    await this.#pace(entries.length);
+    for (const { key } of entries) {
+      const n = partitionOf(key, table.current?.partitions.length || 1);
+      const own = owned.get(n);
+      if (!own || !partitions.has(n) || !isServing(own)) continue;
+      await own.access(key, () => {});
+      await own.clean(-Infinity);
+    }
+    this.#retry = end === null ? null : { partitions, after: end };
+    this.#isDue = true;
+  }
+
+  /** Waits until the rate allows a number of keys. */
+  async #pace(keys: number): Promise<void> {
+    const { clock, signal } = this.#context.scope;
+    const wait = Math.max(0, this.#nextBatch - clock.now());
+    this.#nextBatch = clock.now() + wait + 1_000 * keys / RATE;
+    if (wait > 0) await pause(clock, wait, signal);
   }
 
   /** Scans the next partitions that lack the mark of this host. */
@@ -268,16 +313,14 @@ export class Relabeller {
   }
 
   async #scan(own: OwnedPartition, { prefix }: LabelRules): Promise<void> {
-    const { counters, scope: { clock, signal }, table } = this.#context;
+    const { counters, table } = this.#context;
     // Without a mark, a row may be older than the index of the storage.
     const isForced = markAt(table.current, own.quorum.partition) === null;
     for (;;) {
       const heads = await own.heads(prefix, this.#progress.get(own) ?? "");
       if (heads.length === 0) return void this.#scanned.add(own);
       for (const keys of batchesOf(heads)) {
-        const wait = Math.max(0, this.#nextBatch - clock.now());
-        this.#nextBatch = clock.now() + wait + 1_000 * keys.length / RATE;
-        if (wait > 0) await pause(clock, wait, signal);
+        await this.#pace(keys.length);
         await Promise.all(
           keys.map((key) =>
             own.access(key, (object) => object.relabel(isForced))

@@ -5,6 +5,9 @@ import type { Labelled, LabelOptions, Where } from "./types.ts";
 /** The only row of a key; `null` if the key is erased. */
 export type Value = number | null;
 
+/** The value for which the function `labels` throws. A search must still find its key, or reject. */
+export const INVALID = 30;
+
 /** A version of the application. */
 export interface App extends Omit<LabelOptions, "labels"> {
   readonly of: (value: number) => Readonly<Record<string, number>>;
@@ -33,10 +36,11 @@ export const APPS = {
 export function optionsOf({ of, ...settings }: App): LabelOptions {
   return {
     ...settings,
-    labels: (store, key) => ({
-      ...of(store.get<number>("value") ?? 0),
-      $time: 100 - Number(key),
-    }),
+    labels(store, key) {
+      const value = store.get<number>("value") ?? 0;
+      if (value === INVALID) throw new Error("invalid");
+      return { ...of(value), $time: 100 - Number(key) };
+    },
   };
 }
 

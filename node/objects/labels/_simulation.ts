@@ -22,6 +22,7 @@ import { listAll } from "../replica/rows.ts";
 import {
   type App,
   APPS,
+  INVALID,
   KEYS,
   Model,
   optionsOf,
@@ -47,8 +48,8 @@ const COMMON = [
   "forget",
 ] as const;
 const STEPS = {
-  disks: [...COMMON, "lag", "move", "oldRelease", "oldFiles"],
-  database: [...COMMON, "oldPrimary", "oldTable"],
+  disks: [...COMMON, "lag", "fail", "move", "oldRelease", "oldFiles"],
+  database: [...COMMON, "fail", "oldPrimary", "oldTable"],
 } as const;
 
 export type Step = typeof STEPS[keyof typeof STEPS][number];
@@ -238,6 +239,19 @@ class Run extends World {
     this.#full.clear();
     await this.#stop([id], true);
     await this.start([id], this.#app);
+  }
+
+  /** Lets the function throw for a key. A replica then misses the repair. */
+  async fail(): Promise<void> {
+    const { node: { id }, things } = this.#any;
+    const put = (value: Value): Promise<void> =>
+      this.#wait(this.#model.write("0", value, things.get("0").put(value)));
+    await put(INVALID);
+    await this.#wait(this.#search("none"));
+    this.#full.add(id);
+    await put(1);
+    await this.#wait(this.#search("all"));
+    this.#full.clear();
   }
 
   /** Stops a host until its replicas have moved. It comes back with outdated ones, which then move back. */

@@ -13,6 +13,8 @@ export interface LabelQuery {
   readonly size: number;
   /** Number of matches to return with their rows. With 0, the step only counts. */
   readonly rows: number;
+  /** Terms of which the step reports whether any key has them. Each key with one of them has the first. */
+  readonly probes: readonly string[];
 }
 
 export interface LabelEntry {
@@ -26,6 +28,8 @@ export interface LabelMatches {
   readonly count: number;
   readonly entries: readonly LabelEntry[];
   readonly end: string | null;
+  /** The probes that some key has. */
+  readonly hits: readonly string[];
 }
 
 /** The index of one feature. Its methods reject if the storage does not answer. With `isPartial`, a part of the storage is enough. */

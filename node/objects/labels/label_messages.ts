@@ -25,6 +25,8 @@ export interface HostPage {
   /** The row of each, unless the query only counts. */
   readonly rows: readonly string[];
   readonly end: string | null;
+  /** The probes that have an entry. */
+  readonly hits: readonly string[];
 }
 
 export interface HostAnswer {
@@ -42,6 +44,7 @@ const isQuery = shape<LabelQuery>({
   after: isString,
   size: (size) => isCount(size) && size > 0,
   rows: isCount,
+  probes: arrayOf(isString, 2 * MAX_LABELS + 2),
 });
 
 export function isHostQuery(value: unknown): value is HostQuery {
@@ -55,6 +58,7 @@ export const isHostAnswer: Guard<HostAnswer> = shape<HostAnswer>({
     found: isStrings,
     rows: isStrings,
     end: orNull(isString),
+    hits: isStrings,
   }),
 });
 

@@ -2,18 +2,20 @@
 import type { OptionNames } from "../../behaviours/option_names.ts";
 import { isThenable } from "../../common/callbacks.ts";
 import { isRecord } from "../../wire/parts.ts";
-import { arrayOf, isCount } from "../../common/shapes.ts";
-import { markOf } from "./marks.ts";
+import { arrayOf, isCount, isString } from "../../common/shapes.ts";
+import { markOf, MAX_NAMES } from "./marks.ts";
 import {
   isLabelName,
   isLabelValue,
   type LabelRow,
+  type LabelValues,
   MAX_LABELS,
   MAX_TIME,
   termOf,
   whyNoLabel,
 } from "./row.ts";
 import type { LabelOptions, LabelValue } from "./types.ts";
+import { ANY_NAME, termsOfUnknown } from "./unknown.ts";
 
 const MAX_INDEXES = 8;
 /** Maximum number of labels in a combined index. */
@@ -36,6 +38,8 @@ export interface LabelRules {
   readonly mark: string;
   /** Only keys with this prefix get labels. Results omit it. */
   readonly prefix: string;
+  /** The labels that devts adds. If the application's function fails, `labels` returns these, and the cause as `$error`. */
+  readonly builtIn: readonly string[];
   /** The name of the feature for users, if that of its scope differs. */
   readonly name?: string;
 }
@@ -87,6 +91,7 @@ export function labelRulesOf(
       ...combined.map((names) => [names, 1] as const),
     ]),
     prefix: "",
+    builtIn: [],
   };
 }
 
@@ -110,31 +115,49 @@ export function rowOf(
   if (!isRecord(result)) {
     throw new TypeError("the function must return an object");
   }
-  const given = Object.keys(result).sort()
+  const given = Object.keys(result)
     .filter((name) => name !== "$time" && (result[name] ?? null) !== null);
   if (given.length === 0) return null;
-  if (given.length > MAX_LABELS) {
-    throw new RangeError(
-      `there are ${given.length} labels, and the limit is ${MAX_LABELS}`,
-    );
-  }
+  const tooMany = (): string =>
+    `there are ${given.length} labels, and the limit is ${MAX_LABELS}`;
+  if (given.length > MAX_NAMES) throw new RangeError(tooMany());
+  const unknown = given.slice(MAX_LABELS).filter(isLabelName);
   const labels: Record<string, LabelValue> = {};
   const refuse = (why: string): void => {
     labels.$error = true;
     refused(why);
   };
-  for (const name of given) {
+  if (given.length > MAX_LABELS) refuse(tooMany());
+  for (const name of given.slice(0, MAX_LABELS).sort()) {
     const value = result[name];
-    // A workflow passes the failure of its function as `$error`, and so keeps the state of the run.
     const why = name === "$error" ? String(value) : whyNoLabel(name, value);
     if (why !== null) refuse(why);
-    else if (isLabelValue(value)) labels[name] = value;
+    if (name === "$error") unknown.push(ANY_NAME);
+    // No search can ask for an invalid name or a long string, so none misses the key because of them.
+    if (!isLabelName(name)) continue;
+    if (isLabelValue(value)) labels[name] = value;
+    else if (!isString(value)) unknown.push(name);
   }
   const time = result.$time ?? since;
   const isTime = typeof time === "number" && time >= 0 && time <= MAX_TIME;
   if (!isTime) refuse("$time must be a time in ms since 1970");
-  const terms = [...Object.keys(labels).map((name) => [name]), ...indexes]
-    .filter((names) => names.every((name) => Object.hasOwn(labels, name)))
-    .map((names) => termOf(names, labels));
+  const terms = termsOf(labels, indexes, unknown);
   return { time: Math.floor(isTime ? time : since), labels, terms };
+}
+
+/** Returns the row of a key whose labels are all unknown. */
+export function failedRow(builtIn: readonly string[], time: number): LabelRow {
+  const labels = { $error: true };
+  return { time, labels, terms: termsOf(labels, [], [ANY_NAME, ...builtIn]) };
+}
+
+function termsOf(
+  labels: LabelValues,
+  indexes: LabelRules["indexes"],
+  unknown: readonly string[],
+): string[] {
+  return [...Object.keys(labels).map((name) => [name]), ...indexes]
+    .filter((names) => names.every((name) => Object.hasOwn(labels, name)))
+    .map((names) => termOf(names, labels))
+    .concat(termsOfUnknown(unknown, labels));
 }

@@ -16,7 +16,7 @@ export function warnOfFailedLabels(
     scope,
     INTERVAL,
     "failed labels",
-    `cannot label ${title}, so searches can miss it; find({ $error: true }) lists all such keys: ${why}`,
+    `cannot label ${title}; fix its data, or the function \`labels\`: ${why}`,
   );
 }
 

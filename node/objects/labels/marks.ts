@@ -18,10 +18,10 @@ export interface TableLabels {
   readonly names: readonly string[];
 }
 
-/** Maximum number of names in a mark, and in the list for tools. */
+/** Maximum number of names in a mark, in a row, and in the list for tools. */
 export const MAX_NAMES = 64;
 
-/** Stands for all labels in {@linkcode covers}, as each of them can cause it. */
+/** Stands for all labels in {@linkcode covers}, as a change of any label can change `$error`. */
 export const ALL_LABELS: readonly string[] = ["$error"];
 
 const MIXED = "?";

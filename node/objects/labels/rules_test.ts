@@ -17,6 +17,7 @@ import { World } from "../../tests/_world.ts";
 import {
   KeyedObject,
   type LabelOptions,
+  LogObject,
   objects,
   SearchError,
 } from "../mod.ts";
@@ -124,11 +125,20 @@ class Shop extends World {
   async start(options: Partial<LabelOptions>, timeout = 30_000) {
     await this.stop();
     const { ran } = this;
-    class Order extends KeyedObject {
+    class Order extends LogObject<string> {
       readonly number = ran.push("new");
       put(state: string, alarm: number | null = null): void {
         this.store.set("state", state);
         this.setAlarm(alarm);
+      }
+      note(count: number): void {
+        for (let n = 0; n < count; n++) this.log.append("x".repeat(50_000));
+      }
+      trim(): void {
+        this.log.trim(Infinity);
+      }
+      erase(): void {
+        this.store.clear();
       }
       remove(): void {
         this.store.delete("state");
@@ -205,6 +215,55 @@ Deno.test("the first search after a start waits for the check of stored labels",
   assert(
     log.of("warn").some((line) => line.includes("outdated labels (region)")),
   );
+});
+
+const THROWING: LabelOptions = {
+  labels(): never {
+    throw new Error("no address");
+  },
+};
+
+Deno.test("a deploy that fixes the function repairs its failures, without a scan", async () => {
+  await using shop = new Shop();
+  const before = await shop.start(THROWING);
+  await shop.wait(Promise.all(
+    Array.from(
+      { length: 100 },
+      (_, n) => before.orders.get(`${n}`).put("open"),
+    ),
+  ));
+  const { orders, log } = await shop.start(OPTIONS);
+  await pass(shop.clock, 3_000);
+  assertEquals(await shop.wait(orders.count({ state: "open" })), 100);
+  assertEquals([orders.counters.relabelled, log.of("warn")], [0, []]);
+});
+
+Deno.test("a changed function that throws for stored objects warns", async () => {
+  await using shop = new Shop();
+  const before = await shop.start(OPTIONS);
+  await shop.wait(before.orders.get("a").put("open"));
+  const { orders, log } = await shop.start(THROWING);
+  assertEquals(await shop.wait(orders.count({ state: "open" })), 1);
+  assert(log.of("warn").some((line) => line.includes("no address")));
+});
+
+Deno.test("an object with only a log has labels until it is erased", async () => {
+  await using shop = new Shop();
+  const { orders: plain } = await shop.start({});
+  const lengths = { short: 1, long: 9, trimmed: 1 };
+  for (const [key, length] of Object.entries(lengths)) {
+    await shop.wait(plain.get(key).note(length));
+  }
+  await shop.wait(plain.get("trimmed").trim());
+  const { orders } = await shop.start({ labels: () => ({ state: "new" }) });
+  await shop.wait(orders.get("added").note(1));
+  let left = 4;
+  for (const key of [...Object.keys(lengths), "added"]) {
+    assertEquals(await shop.wait(orders.count({ state: "new" })), left--);
+    await shop.wait(orders.get(key).erase());
+  }
+  await pass(shop.clock, 3_000);
+  assertEquals(await shop.wait(Array.fromAsync(orders.keys())), []);
 });
 
 Deno.test("labels do not keep a key alive, also after the option is removed", async () => {

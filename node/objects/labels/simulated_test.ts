@@ -103,6 +103,12 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     code: "if (!isSame) return null;",
     fault: "",
   },
+  "a search that ignores unknown labels": {
+    step: "fail",
+    file: "unknown.ts",
+    code: "names.some(isUnknown)",
+    fault: "false",
+  },
   "a search that asks no majority": {
     step: "lag",
     storage: "disks",
@@ -116,6 +122,14 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     file: "hosts_index.ts",
     code: "!majorityHas(copies, has)",
     fault: "false",
+  },
+  "a repaired failure that a replica still reports": {
+    step: "fail",
+    storage: "disks",
+    file: "hosts_index.ts",
+    code: "await this.#exists(term, isPartial)",
+    fault: "true",
+    shows: /a search rejects/,
   },
   "an index that outlasts a replica of 0.6.0": {
     step: "oldRelease",

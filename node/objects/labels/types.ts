@@ -41,7 +41,7 @@ export interface LabelSettings<L = Labels> {
 /** The options that let objects be found. */
 export interface LabelOptions<L = Labels, Source = LabelSource>
   extends LabelSettings<NoInfer<L>> {
-  /** Returns the labels of an object that has rows. They commit with each change, and must depend only on the arguments. */
+  /** Returns the labels of an object that has rows or a log. They commit with each change, and must depend only on the arguments. */
   readonly labels: (store: Source, key: string) => L | null | undefined;
 }
 
@@ -56,7 +56,7 @@ export interface FindOptions {
   /** The `next` of the previous page. */
   readonly after?: string | null | undefined;
   /**
-   * Accepts missing and outdated results while the servers relabel.
+   * Accepts missing and outdated results: while the servers relabel, or if the function `labels` has failed.
    *
    * @default {false}
    */
@@ -93,8 +93,8 @@ export interface FoundPage<L = Labels> {
 
 /**
  * A feature with labels. A search sees each change that was acknowledged before it. It rejects with a
- * {@linkcode SearchError} while the servers relabel, or if it needs an index. It misses an item for which the function
- * `labels` has thrown: `{ $error: true }` finds those.
+ * {@linkcode SearchError} while the servers relabel, if it needs an index, or if the function `labels` has failed for an
+ * item that could match. `{ $error: true }` finds those items.
  */
 export interface Labelled<L = Labels> {
   /** Returns a page of the items that have all these labels. Pass at least one label, and no `undefined`. */

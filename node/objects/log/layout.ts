@@ -5,6 +5,7 @@ import { type Guard, numberIn, shape } from "../../common/shapes.ts";
 import type { Wire } from "../../wire/carried_bytes.ts";
 import { decodeExact } from "../../wire/exact_data.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
+import type { KeyStore } from "../owner/store/key_store.ts";
 
 /** Name of the row with the {@linkcode LogHead}. A log that was never trimmed has none. */
 export const HEAD = `${RESERVED}log`;
@@ -59,6 +60,13 @@ export function rowOf(n: number): string {
 /** Reverses {@linkcode rowOf}. */
 export function numberOf(row: string): number {
   return parseInt(row.slice(ENTRY.length), 36);
+}
+
+/** Returns the end of the log of a key that was just loaded, and so has its last entry in memory. */
+export function storedEnd(store: Pick<KeyStore, "peek" | "inMemory">): number {
+  const { base = 0, end = 0 } = store.peek<LogHead>(HEAD) ?? {};
+  return store.inMemory().filter((name) => name.startsWith(ENTRY))
+    .reduce((max, name) => Math.max(max, numberOf(name) + 1 - base), end);
 }
 
 /** Returns the name of the last entry that is erased or trimmed, and may still be stored; "" if there is none. */

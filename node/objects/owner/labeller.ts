@@ -2,11 +2,10 @@
 import { describeThrown } from "../../errors.ts";
 import { isSameBytes } from "../../wire/buffers.ts";
 import { LABELS } from "../built_in/reserved_rows.ts";
-import { decodeRow, encodeRow, type LabelRow, termOf } from "../labels/row.ts";
-import { type LabelRules, rowOf } from "../labels/label_rules.ts";
+import { decodeRow, encodeRow, type LabelRow } from "../labels/row.ts";
+import { failedRow, type LabelRules, rowOf } from "../labels/label_rules.ts";
+import { storedEnd } from "../log/layout.ts";
 import type { KeyStore } from "./store/key_store.ts";
-
-const FAILED = { $error: true };
 
 /** The labels of a feature, as the objects of one partition use them. */
 export interface Labelling {
@@ -30,6 +29,8 @@ interface LabelledObject {
   readonly key: string;
   readonly title: string;
   readonly store: KeyStore;
+  /** `null` until code has run. */
+  readonly log: { readonly end: number } | null;
 }
 
 /** The labels of one object in memory. */
@@ -71,10 +72,13 @@ export class Labeller {
     let names: readonly string[];
     try {
       names = changedNames(stored, this.#derive(() => {}).row);
-    } catch {
-      // A later version of the class may have written the rows, together with the right labels.
+    } catch (error) {
+      // The stored labels stay: a later version of the class may have written them, together with the rows.
+      this.#labelling.failed(title, describeThrown(error));
       return false;
     }
+    // Searches know of this failure, so its repair casts no doubt on other keys.
+    if (stored?.labels.$error) return this.update();
     if (names.length === 0) return false;
     this.#labelling.outdated(title, names);
     return this.update();
@@ -98,11 +102,7 @@ export class Labeller {
     } catch (error) {
       // The change is made in any case, and the old labels would be wrong.
       failed(describeThrown(error));
-      row = {
-        time: this.#since,
-        labels: FAILED,
-        terms: [termOf(["$error"], FAILED)],
-      };
+      row = failedRow(this.#labelling.rules?.builtIn ?? [], this.#since);
       bytes = encodeRow(row);
     }
     this.#time = row?.time;
@@ -118,6 +118,12 @@ export class Labeller {
     return this.#time ?? Math.max(0, Math.floor(this.#context.wallClock()));
   }
 
+  /** `true` from the first entry of a log until it is cleared. */
+  get #hasLog(): boolean {
+    const { log, store } = this.#object;
+    return (log?.end ?? (store.cold ? storedEnd(store) : 0)) > 0;
+  }
+
   #derive(
     refused: (why: string) => void,
   ): { row: LabelRow | null; bytes: Uint8Array | null } {
@@ -125,7 +131,8 @@ export class Labeller {
     const { rules } = this.#labelling;
     const exists = (name: string): boolean => store.has(name);
     // A default value must not keep an erased object alive.
-    const hasRows = this.#read?.some(exists) || store.hasOwnRows;
+    const hasRows = this.#read?.some(exists) || store.hasOwnRows ||
+      this.#hasLog;
     this.#read = null;
     if (!rules || !hasRows) return { row: null, bytes: null };
     const read: string[] = [];

@@ -60,6 +60,8 @@ export async function readMatches(
   room: number,
 ): Promise<HostPage> {
   const size = Math.min(query.size, MAX_STEP);
+  const hits = await readHits(table, query.probes);
+  room -= 3 * JSON.stringify(hits).length;
   const ranges = await Promise.all(
     query.terms.map((term) =>
       readRange(table, prefixOf(term), query.after, size)
@@ -82,12 +84,26 @@ export async function readMatches(
     room -= 6 * (position.length - TIME_DIGITS) + 2 * (stored[i]?.length ?? 0);
     return i > 0 && (room < 0 || i === query.rows);
   });
-  if (cut < 0) return { found, rows, end: sparsest.end };
+  if (cut < 0) return { found, rows, end: sparsest.end, hits };
   return {
     found: found.slice(0, cut),
     rows: rows.slice(0, cut),
     end: found[cut - 1] ?? null,
+    hits,
   };
+}
+
+async function readHits(
+  table: RandomAccessTable,
+  probes: readonly string[],
+): Promise<string[]> {
+  const hits: string[] = [];
+  for (const term of probes) {
+    const [entry] = await table.list(prefixOf(term), undefined, 1);
+    if (entry) hits.push(term);
+    if (hits.length === 0) break;
+  }
+  return hits;
 }
 
 /** Returns the names that have entries for some values, with one read for each. */
@@ -104,7 +120,7 @@ export async function readNames(
     found.push(name);
     after = `${prefix}${name}/~`;
   }
-  return { found, rows: [], end: null };
+  return { found, rows: [], end: null, hits: [] };
 }
 
 interface Range {
