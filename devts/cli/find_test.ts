@@ -1,5 +1,6 @@
 /** Searches from a node without features: with `search`, with `devts find`, and through the gateway. */
 import {
+  assert,
   assertEquals,
   assertMatch,
   assertRejects,
@@ -17,6 +18,9 @@ import { sessions } from "@devts/devts/sessions";
 import { memoryStorage } from "@devts/devts/storage";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
+import { createServer } from "node:http";
+import { once } from "node:events";
+import { eventually } from "../../node/tests/_support.ts";
 import { run } from "./_run.ts";
 
 class Order extends KeyedObject {
@@ -235,6 +239,54 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
       TypeError,
       "need the rule call",
     );
+    const [authorize, find] = [() => "ada", () => true];
+    assertThrows(
+      () =>
+        gateway({ authorize, objects: { carts: { objects: carts, find } } }),
+      TypeError,
+      "objects.carts.find needs objects with the option labels",
+    );
+    assertThrows(
+      () =>
+        gateway({
+          authorize,
+          workflows: { refunds: { workflow: refunds, find } },
+        }),
+      TypeError,
+      "needs a workflow with the option labels",
+    );
+  });
+
+  await test.step("the gateway aborts a search whose client leaves, and reports no failure", async () => {
+    let leave = new AbortController();
+    const slow = {
+      hasLabels: true,
+      watch() {},
+      async find(_: object, { signal }: { signal: AbortSignal }) {
+        leave.abort();
+        await once(signal, "abort");
+        signal.throwIfAborted();
+      },
+    };
+    const api = gateway({
+      authorize: () => "ada",
+      objects: { slow: { objects: slow, find: () => true } },
+    });
+    await using web = Deno.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      onListen() {},
+    }, api);
+    await using http = createServer(api.node).listen(0, "127.0.0.1");
+    await once(http, "listening");
+    for (const [n, address] of [web.addr, http.address()].entries()) {
+      assert(address && typeof address === "object");
+      const { signal } = leave = new AbortController();
+      await assertRejects(() =>
+        fetch(`http://127.0.0.1:${address.port}/objects/slow`, { signal })
+      );
+      await eventually(() => api.counters.errors.invalid === n + 1);
+    }
   });
 
   await test.step("`find` refuses a state that no run has as a label", async () => {

@@ -26,7 +26,7 @@ export interface Method {
 }
 
 export interface ListedObjects {
-  readonly objects: Partial<Labelled> & {
+  readonly objects: Labelled & {
     get(key: string, options?: CallOptions): object;
     watch(key: string, handler: WatchHandler<unknown, unknown>): Disposable;
     read(key: string, options: LogReadOptions): LogReader<unknown>;
@@ -47,6 +47,7 @@ export interface ListedJobs {
   readonly get: Rule | undefined;
   readonly data: StandardSchema | undefined;
   readonly options: readonly string[];
+  readonly group: Rule | undefined;
 }
 
 export interface ListedTopic {
@@ -193,6 +194,9 @@ function listedObjects(path: string, route: unknown): ListedObjects {
   if (read && propertiesOf(objects).hasLog !== true) {
     refuse(`${path}.read needs a class that extends LogObject`);
   }
+  if (find && propertiesOf(objects).hasLabels !== true) {
+    refuse(`${path}.find needs objects with the option labels`);
+  }
   const listed = mapOf(`${path}.methods`, methods, methodOf);
   for (const name of RESERVED) {
     if (listed.has(name)) refuse(`${path}.methods.${name} needs another name`);
@@ -238,18 +242,20 @@ function methodOf(path: string, method: unknown): Method {
 }
 
 function listedJobs(path: string, route: unknown): ListedJobs {
-  const { jobs, add, get, data, options = ["id", "delay", "priority", "key"] } =
-    fieldsOf(path, route, {
-      jobs: "object",
-      add: "function?",
-      get: "function?",
-      data: "schema?",
-      options: "list?",
-    });
+  const { jobs, options, ...rules } = fieldsOf(path, route, {
+    jobs: "object",
+    add: "function?",
+    get: "function?",
+    data: "schema?",
+    options: "list?",
+    group: "function?",
+  });
   if (typeof propertiesOf(jobs).add !== "function") {
     refuse(`${path}.jobs must be the result of node.use(name, jobs())`);
   }
-  const names = Array.from(options, String);
+  // A job joins the tenant of the unfinished jobs of its key, so a client with any key could choose its tenant.
+  const defaults = ["id", "delay", "priority", ...rules.group ? [] : ["key"]];
+  const names = Array.from(options ?? defaults, String);
   for (const name of names) {
     if (Object.hasOwn(JOB_OPTIONS, name)) continue;
     refuse(
@@ -257,7 +263,7 @@ function listedJobs(path: string, route: unknown): ListedJobs {
     );
   }
   // The types of the options describe the rest of it.
-  return { jobs: jobs as ListedJobs["jobs"], add, get, data, options: names };
+  return { ...rules, jobs: jobs as ListedJobs["jobs"], options: names };
 }
 
 function listedTopic(path: string, route: unknown): ListedTopic {
@@ -289,6 +295,9 @@ function listedWorkflow(path: string, route: unknown): ListedWorkflow {
     refuse(
       `${path}.workflow must be the result of node.use(name, workflow(…))`,
     );
+  }
+  if (rules.find && !workflow.hasLabels) {
+    refuse(`${path}.find needs a workflow with the option labels`);
   }
   const listed = mapOf(`${path}.messages`, messages, listedMessage);
   if (listed.size > 0 && !rules.start && !rules.get) {

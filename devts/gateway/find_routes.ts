@@ -18,8 +18,7 @@ export async function findObjects(
   { objects, find }: ListedObjects,
   query: string,
 ): Promise<Answer> {
-  const search = await allowedSearch(request, find, query);
-  const { items, next } = await listed(objects.find?.(...search)).catch(refuse);
+  const { items, next } = await pageOf(request, objects, find, query);
   return request.json({ items, next });
 }
 
@@ -29,10 +28,8 @@ export async function findRuns(
   { workflow, find }: ListedWorkflow,
   query: string,
 ): Promise<Answer> {
-  const { items, next } = await workflow.find(
-    ...await allowedSearch(request, find, query),
-  ).catch(refuse);
-  // Their errors are the application's own.
+  const { items, next } = await pageOf(request, workflow, find, query);
+  // The error of a run can reveal internals of the application.
   const runs = items.map(({ id, state, started, ended, labels }) => ({
     id,
     state,
@@ -43,17 +40,29 @@ export async function findRuns(
   return request.json({ items: runs, next });
 }
 
-/** Returns the arguments of `find`, with the labels that the rule forces. */
-async function allowedSearch(
+/** Runs the search of a request, until its client leaves. */
+async function pageOf<Page>(
   request: UserRequest,
+  feature: { find(where: Where, options: FindOptions): Promise<Page> },
   given: Rule | undefined,
   query: string,
-): Promise<[Where, FindOptions]> {
+): Promise<Page> {
   const rule = listed(given);
   request.expect("GET");
-  const [where, options] = searchIn(new URLSearchParams(query));
-  const verdict = await rule(request.caller.user, where);
-  if (verdict === true) return [where, options];
+  const [asked, options] = searchIn(new URLSearchParams(query));
+  const signal = request.incoming.signal();
+  const where = allowed(asked, await rule(request.caller.user, asked));
+  try {
+    return await feature.find(where, { ...options, signal });
+  } catch (error) {
+    if (signal.aborted) throw new Refusal(400, "The request was aborted");
+    refuse(error);
+  }
+}
+
+/** Returns the labels of a search, with those that the verdict of its rule forces. */
+function allowed(where: Where, verdict: unknown): Where {
+  if (verdict === true) return where;
   const forced = isRecord(verdict) ? Object.entries(verdict) : [];
   for (const [name, value] of forced) {
     // Without a label that is `undefined`, the search would return the data of all tenants.
@@ -70,7 +79,7 @@ async function allowedSearch(
   if (forced.length === 0 || conflicts || !isLabelValues(verdict)) {
     throw new Refusal(403, "You may not search for these labels");
   }
-  return [{ ...where, ...verdict }, options];
+  return { ...where, ...verdict };
 }
 
 function searchIn(parameters: URLSearchParams): [Where, FindOptions] {

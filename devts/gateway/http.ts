@@ -23,6 +23,8 @@ export interface Incoming {
   body(limit: number): Body | Promise<Body>;
   /** Asks the web server to let the answer take some seconds. Returns how many it may take. */
   allowWait(seconds: number): number;
+  /** Returns a signal that aborts if the client leaves. It may also abort after the answer. */
+  signal(): AbortSignal;
 }
 
 /** A body without a known end. */
@@ -140,6 +142,10 @@ export class WebIncoming implements Incoming {
     const value = this.#headers.get(name);
     // HTTP/2 has no such header.
     return value ?? (name === "host" ? new URL(this.#request.url).host : null);
+  }
+
+  signal(): AbortSignal {
+    return this.#request.signal;
   }
 
   allowWait(seconds: number): number {

@@ -1,7 +1,7 @@
 /** The routes that add a job, and read it. */
-import { checkJob } from "../jobs/options.ts";
+import { checkGroup, checkJob } from "../jobs/options.ts";
 import { demand } from "./access.ts";
-import type { ListedJobs } from "./definition.ts";
+import type { ListedJobs, Rule } from "./definition.ts";
 import { Refusal } from "./errors.ts";
 import type { Answer } from "./http.ts";
 import { listed, type UserRequest, waitOf } from "./request.ts";
@@ -19,9 +19,29 @@ export async function addJob(
     (options) => checkJob("Cannot add the job: ", options),
   );
   await demand("add this job", route.add, request.caller.user, data, options);
+  const group = route.group &&
+    await groupOf(route.group, request.caller.user, data);
+  const all = { ...options, id, ...group && { group } };
   return request.json({
-    id: await request.passOn(() => route.jobs.add(data, { ...options, id })),
+    id: await request.passOn(() => route.jobs.add(data, all)),
   });
+}
+
+/** @throws {TypeError} If the rule returns no group. The job would otherwise escape the share of its tenant. */
+async function groupOf(
+  rule: Rule,
+  user: unknown,
+  data: unknown,
+): Promise<string> {
+  const what = "Cannot add the job: ";
+  const group = await rule(user, data);
+  if (typeof group !== "string" || group === "") {
+    throw new TypeError(
+      `${what}the rule \`group\` must return a string that is not empty`,
+    );
+  }
+  checkGroup(what, group);
+  return group;
 }
 
 /** Answers `GET /jobs/NAME/ID`. */

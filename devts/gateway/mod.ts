@@ -178,7 +178,9 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
     counters,
     node(request: object, response: object): void {
       const outgoing = new NodeOutgoing(response);
-      answer(new NodeIncoming(request)).then((answer) => outgoing.send(answer))
+      answer(new NodeIncoming(request, outgoing)).then((answer) =>
+        outgoing.send(answer)
+      )
         .catch((error) => {
           problems.of(error);
           outgoing.destroy();

@@ -24,8 +24,10 @@ export class NodeIncoming implements Incoming {
   readonly method: string;
   readonly target: string;
   readonly #message: IncomingMessage;
+  readonly #outgoing: NodeOutgoing;
 
-  constructor(readonly context: object) {
+  constructor(readonly context: object, outgoing: NodeOutgoing) {
+    this.#outgoing = outgoing;
     const { raw, originalUrl } = propertiesOf(context);
     // The mounts pass this or, in Fastify, its wrapper.
     const message = this.#message = (raw ?? context) as IncomingMessage;
@@ -53,6 +55,10 @@ export class NodeIncoming implements Incoming {
     const value = headers[name] ??
       (name === "host" ? headers[":authority"] : undefined);
     return value === undefined ? null : String(value);
+  }
+
+  signal(): AbortSignal {
+    return this.#outgoing.signal();
   }
 
   allowWait(seconds: number): number {
@@ -164,6 +170,18 @@ export class NodeOutgoing {
     reply.send = (payload) => payload === undefined ? reply : send(payload);
   }
 
+  /** Returns a signal that aborts when the response closes. */
+  signal(): AbortSignal {
+    if (this.#isClosed) return AbortSignal.abort();
+    const closed = new AbortController();
+    this.#raw.once("close", () => closed.abort());
+    return closed.signal;
+  }
+
+  get #isClosed(): boolean {
+    return this.#raw.destroyed || this.#raw.socket?.destroyed === true;
+  }
+
   destroy(): void {
     this.#raw.destroy();
   }
@@ -196,7 +214,7 @@ export class NodeOutgoing {
   /** Ends a feed with its response, and a response whose client does not read the end of its feed. */
   #bind(feed: Feed): void {
     const raw = this.#raw;
-    if (raw.destroyed || raw.socket?.destroyed) return feed.cancel();
+    if (this.#isClosed) return feed.cancel();
     let timer: ReturnType<typeof setTimeout> | undefined;
     feed.onEnd = (isOverflow): void => {
       if (isOverflow && raw.writableNeedDrain) raw.destroy();

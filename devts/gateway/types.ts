@@ -74,8 +74,10 @@ export interface JobsRoute<Q, U> {
   readonly get?: (user: U, id: string) => Verdict;
   /** A Standard Schema for the data. */
   readonly data?: StandardSchema<unknown, DataOf<Q>>;
+  /** Returns the tenant of a job, in a queue with `fair`. Clients cannot pass one. */
+  readonly group?: (user: U, data: DataOf<Q>) => string | Promise<string>;
   /**
-   * The options that clients may pass.
+   * The options that clients may pass. With `group`, the default has no `key`.
    *
    * @default {["id", "delay", "priority", "key"]}
    */

@@ -16,6 +16,7 @@ export interface RunOutcome {
 
 /** A workflow, with what only devts uses of it. */
 export interface KnownWorkflow extends Workflow<unknown, unknown>, RunSearch {
+  readonly hasLabels: boolean;
   /** Resolves to `null` if there is no run. */
   [OUTCOME](id: string): Promise<RunOutcome | null>;
 }

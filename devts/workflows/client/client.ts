@@ -313,6 +313,10 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
     yield* index.list(filter);
   }
 
+  get hasLabels(): boolean {
+    return this.#context.hasLabels;
+  }
+
   find(where: Where, options?: FindOptions): Promise<RunPage> {
     return this.#forProgram(new RunFinder(this.#context).find(where, options));
   }
