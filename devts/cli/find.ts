@@ -1,16 +1,17 @@
 // deno-lint-ignore-file no-console -- writes for a person
 
 /** The command `devts find`, which searches all features for a text, or one feature by its labels. */
-import { printable, quoted } from "@devts/node/internal";
-import { LabelClient } from "@devts/node/objects/internal";
+import { printable, quoted, reasonOf } from "@devts/node/internal";
+import { AdminClient, LabelClient } from "@devts/node/objects/internal";
 import {
   describeGap,
   failedLabelsIn,
+  flushStarts,
   matchOf,
   MAX_LIMIT,
   search,
 } from "../search/search.ts";
-import type { Match, SearchResult } from "../search/types.ts";
+import type { Match, SearchGap, SearchResult } from "../search/types.ts";
 import { FILTERS, RUN } from "../workflows/rows.ts";
 import { UsageError } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
@@ -111,6 +112,15 @@ async function findIn(
     feature: name,
   } as const;
   if (place.kind === "run" && "state" in where) checkState(String(where.state));
+  const gaps: SearchGap[] = [];
+  if (place.kind === "run" && (where.state ?? "running") === "running") {
+    await flushStarts(
+      await AdminClient.of(session.node),
+      feature,
+      session.timeout,
+    )
+      .catch((error) => gaps.push({ feature: name, reason: reasonOf(error) }));
+  }
   const items: Match[] = [];
   let [after, isPartial] = ["", false];
   do {

@@ -13,6 +13,7 @@ import { eventually, Log } from "../../node/tests/_support.ts";
 import { jobs } from "../jobs/mod.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../postgres/_server.ts";
 import { postgres } from "../postgres/mod.ts";
+import { workflow } from "../workflows/mod.ts";
 import type { Result } from "./_run.ts";
 
 const SECRET = encodeSecret(createSecret());
@@ -106,6 +107,14 @@ test(
     assertEquals([members.errors, listed.errors], ["", ""]);
     await eventually(() => one.node.members.size + two.node.members.size === 2);
     assertEquals(traces(), before);
+
+    const orders = one.node.use(
+      "orders",
+      workflow((_, buyer: string) => buyer, { labels: (buyer) => ({ buyer }) }),
+    );
+    await orders.result(await orders.start("ada", { id: "o1" }));
+    const { code, out } = await run(variables, "find", "ada");
+    assertMatch(`${code} ${out}`, /^0 .*run +orders +o1 +done +buyer="ada"/s);
   },
 );
 

@@ -1,4 +1,4 @@
-/** Looks for one key or id in a feature, which needs no labels. Servers of 0.6.0 answer these requests too. */
+/** Looks for one key or id in a feature, which needs no labels. */
 import { propertiesOf, textIn } from "@devts/node/internal";
 import {
   type AdminClient,
@@ -25,7 +25,7 @@ export function placeOf({ name, methods, isSecret }: Feature): Place | null {
   return { feature, kind: inner === "jobs" ? "job" : inner ? "run" : "object" };
 }
 
-/** Returns the match for a key, without its labels; `null` if there is none. It runs no code of the application. */
+/** Returns the match for a key, without its labels; `null` if there is none. It runs no code of the application, and works with servers of 0.6.0. */
 export async function findKey(
   admin: AdminClient,
   stored: Feature,

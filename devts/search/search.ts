@@ -23,6 +23,7 @@ import {
   checkCount,
   checkNumber,
 } from "../work/attempts/checks.ts";
+import { serviceOf as workflowsOf } from "../workflows/admin/commands.ts";
 import { findKey, type Place, placeOf } from "./keys.ts";
 import type { Match, SearchGap, SearchOptions, SearchResult } from "./types.ts";
 
@@ -115,6 +116,27 @@ export async function failedLabelsIn(
   return count > 0 ? [{ feature: feature.name, reason }] : [];
 }
 
+/** Turns the committed starts of a workflow into runs. While they wait in the outbox, they have no labels. */
+export async function flushStarts(
+  admin: AdminClient,
+  { name, servers }: LabelledFeature,
+  timeout: number,
+): Promise<void> {
+  const { scope } = workflowsOf(admin.scope);
+  let why = "";
+  for (const server of servers) {
+    try {
+      await scope.request(server, "flush", { workflow: name }, { timeout });
+      return;
+    } catch (error) {
+      why = reasonOf(error);
+      // Another server would wait for the same outbox.
+      if (scope.members.has(server)) break;
+    }
+  }
+  throw new Error(`starts may still wait in the outbox: ${why}`);
+}
+
 /** Returns the match for a result of the index of labels. */
 export function matchOf(place: Place, { key, labels }: Found): Match {
   if (place.kind !== "run") return { ...place, key, labels };
@@ -174,7 +196,8 @@ class Search {
     const { admin, labels, text, limit, patience } = this.#context;
     const place = placeOf(stored);
     if (!place) return [];
-    // This comes first, as it lets the starts in the outbox become runs.
+    const flushed = labelled && place.kind === "run" &&
+      this.#orGap(place.feature, flushStarts(admin, labelled, patience));
     const byKey = this.#orGap(
       place.feature,
       findKey(admin, stored, place, text),
@@ -186,6 +209,7 @@ class Search {
     }
     const exact = isLate ? null : await byKey;
     if (!labelled) return exact ? [exact] : [];
+    await flushed;
     const [own, found] = await Promise.all([
       exact && this.#orGap(place.feature, labels.labelsOf(labelled, text)),
       this.#orGap(place.feature, this.#byLabel(labelled)),
@@ -239,17 +263,19 @@ class Search {
       admin.stored(),
       unusedFeaturesOf(admin.scope).all(UNUSED_TIMEOUT),
     ]);
-    // The outbox names its rows as those of queues, also if they wait for a topic or a workflow.
-    const baseOf = (name: string): string =>
-      name.replace(/\/(?:jobs|topic|workflow)$/, "");
-    const known = new Set(served.map(({ name }) => baseOf(name)));
-    const names = unused.filter(({ kind }) => kind !== "state").map((
-      { name },
-    ) => name).concat(stored);
+    const known = new Set(served.map(({ name }) => name));
+    // `stored` names all rows of the outbox as those of a queue, also if they wait for a topic or a workflow.
+    const outboxes = new Set(
+      served.map(({ name }) => name.replace(/\/(?:topic|workflow)$/, "/jobs")),
+    );
+    const names = [
+      ...unused.flatMap(({ kind, name }) => kind === "state" ? [] : name),
+      ...stored.filter((name) => !outboxes.has(name)),
+    ];
     for (const name of names) {
-      if (known.has(baseOf(name)) || UNSEARCHED.test(name)) continue;
+      if (known.has(name) || UNSEARCHED.test(name)) continue;
       this.#note(
-        baseOf(name),
+        name.replace(/\/(?:jobs|workflow)$/, ""),
         "it has stored data, but no running server uses it; see `devts features list`",
       );
     }

@@ -50,14 +50,6 @@ export class RunLog {
     });
   }
 
-  tooManyToSort(state: string, count: number): void {
-    warnOnce(
-      this.#scope,
-      "unsorted",
-      `more than ${count} runs are ${state}, so find() orders them by their next work instead of their start; pass the option \`labels\`, which may be () => ({})`,
-    );
-  }
-
   // Steps
 
   stepThrew(

@@ -494,7 +494,7 @@ export interface RunPage<L = Labels> extends Omit<FoundPage, "items"> {
 export interface RunSearch<L = Labels> {
   /**
    * Returns a page of the runs with a state and labels, the latest start first. Without the option `labels`, runs that
-   * have ended are ordered by their ends, and more than 1,000 open ones by the time of their next work.
+   * have ended are ordered by their ends, and a search among more than 1,000 running or blocked runs needs `partial`.
    */
   find(where: RunWhere<L>, options?: FindOptions): Promise<RunPage<L>>;
   /** Counts the runs with a state and labels. Its cost grows with the result. */

@@ -15,7 +15,7 @@ const MAX_UNSPLIT = 100;
 export const TOP: Place = { time: NEVER, partition: 0, key: "-" };
 
 /** An entry of the index at its place. */
-export interface Placed extends Place {
+interface Placed extends Place {
   readonly entry: Listed;
 }
 
@@ -89,6 +89,15 @@ export async function readLatest(
     const entries = await askAll(
       partitions.splice(0, size),
       async (partition, [lane, until]) => {
+        // Separate reads would miss a run that moves between their ranges, so a few runs are read at once.
+        const enough = Math.max(limit, MAX_UNSPLIT);
+        const all = await index.readAll(
+          partition,
+          startAfter(lane + earliest),
+          until,
+          enough,
+        );
+        if (all.length < enough) return all;
         const key = partition === after.partition ? after.key : TOP.key;
         const tied = partition < after.partition
           ? []

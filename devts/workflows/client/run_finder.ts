@@ -22,8 +22,10 @@ import { ownLabels } from "../run/labels.ts";
 import type { RunFilter, RunPage } from "../types.ts";
 import {
   isStateCursor,
+  MOVING,
   pageInState,
   type StateContext,
+  tooManyOpen,
 } from "./state_pages.ts";
 
 /** Maximum number of runs in a page. */
@@ -32,7 +34,7 @@ const MAX_PAGE = 1_000;
 const FIND_OPTIONS = { limit: true, after: true, partial: true, signal: true };
 const COUNT_OPTIONS = { max: true, partial: true, signal: true };
 
-export interface FinderContext extends StateContext {
+interface FinderContext extends StateContext {
   readonly runners: Labelled;
   readonly pump: OutboxPump | null;
 }
@@ -52,7 +54,7 @@ export class RunFinder {
     const { limit = 50, after = null, signal } = options;
     checkCount(`${this.#what}: limit`, limit, 1);
     checkNumber(`${this.#what}: limit`, limit, 1, MAX_PAGE);
-    const filter = await this.#prepare(where, signal);
+    const filter = await this.#prepare(where, options);
     if (!filter) return await this.#byLabels(where, options);
     if (this.#isLabelled(filter) && !isStateCursor(after)) {
       if (after) return await this.#byLabels(where, options);
@@ -60,33 +62,34 @@ export class RunFinder {
       const page = await this.#byLabels(where, { ...options, partial: true });
       if (!page.isPartial) return page;
     }
-    const { runs, next } = await unlessAborted(
+    const page = await unlessAborted(
       pageInState(this.#context, filter, limit, after),
       signal,
     );
-    return {
-      items: runs.map((run) => ({ ...run, labels: {} })),
-      next,
-      isPartial: false,
-    };
+    if (!page.isPartial || options.partial) return page;
+    throw tooManyOpen(this.#context, filter);
   }
 
   async count(where: Where, options: CountOptions = {}): Promise<number> {
-    const { runners, index } = this.#context;
+    const { runners, index, rules } = this.#context;
     checkOptionNames(this.#what, options, COUNT_OPTIONS);
     const { max = Infinity, signal } = options;
     if (max !== Infinity) checkCount(`${this.#what}: max`, max, 1);
-    const filter = await this.#prepare(where, signal);
+    const filter = await this.#prepare(where, options);
     if (!filter) return await runners.count(where, options);
     try {
       if (this.#isLabelled(filter)) return await runners.count(where, options);
     } catch (error) {
       if (!(error instanceof SearchError)) throw error;
     }
+    const mayMiss = MOVING.includes(filter) && !options.partial;
     let count = 0;
     for await (const _ of index.list(filter)) {
       signal?.throwIfAborted();
       if (++count >= max) break;
+      if (mayMiss && count > rules.maxSorted) {
+        throw tooManyOpen(this.#context, filter);
+      }
     }
     return count;
   }
@@ -94,7 +97,7 @@ export class RunFinder {
   /** Checks a search, and lets the committed starts become runs. Returns its state if it has no other label. */
   async #prepare(
     where: Where,
-    signal: AbortSignal | undefined,
+    { after, partial = false, signal }: FindOptions,
   ): Promise<RunFilter | undefined> {
     const { hasLabels, pump } = this.#context;
     const { state, ...others } = propertiesOf(where);
@@ -108,8 +111,10 @@ export class RunFinder {
         `${this.#what} by more than its state: pass the option \`labels\` to the workflow`,
       );
     }
+    checkChoice(`${this.#what}: partial`, partial, [true, false]);
     signal?.throwIfAborted();
-    if (pump && (state ?? "running") === "running") {
+    // The first page has moved all starts that were committed before the search.
+    if (pump && !after && (state ?? "running") === "running") {
       await unlessAborted(pump.flush(), signal);
     }
     return FILTERS.find((one) => !hasOthers && one === state);

@@ -1,33 +1,48 @@
 /**
  * Pages through the runs of a workflow without labels, whose only index is that of alarms. The alarm of a run that has
- * ended follows from its end. That of an open run says nothing of its age, so those are sorted, unless they are too many.
+ * ended follows from its end. That of an open run moves with each step, so a page reads all open runs and sorts them.
+ * If they are too many, pages follow the moving alarms, and are partial.
  */
 import { Buffer } from "node:buffer";
 import { LANE } from "@devts/node/internal";
-import { partitionOf } from "@devts/node/objects/internal";
+import { partitionOf, SearchError } from "@devts/node/objects/internal";
 import { HANDLED, isSelected, type Range, rangeOf, RUN } from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import { comparePlaces, type Place } from "../run/listing.ts";
-import type { RunFilter, RunSummary } from "../types.ts";
+import type { RunFilter, RunPage } from "../types.ts";
 import { readLatest, TOP } from "./latest.ts";
 import type { RunIndex } from "./run_index.ts";
 
 /** Has the order, which is by start or by alarm, then a time and an id in base64url. No cursor of labels has a dot. */
 const CURSOR = /^([sa])(\d{1,14})\.([\w-]+)$/;
-/** Factor by which sorted runs may become more while a caller reads their pages. */
-const GROWTH = 10;
+/** Factor by which the number of sorted runs may grow while a caller reads their pages. */
+const GROWTH = 2;
 
-const OPEN: readonly RunFilter[] = ["running", "blocked", "overdue"];
+/** The states within which an alarm moves. An overdue run that takes a step is no longer overdue. */
+export const MOVING: readonly RunFilter[] = ["running", "blocked"];
+const OPEN: readonly RunFilter[] = [...MOVING, "overdue"];
 
 export interface StateContext extends WorkflowContext {
   readonly index: RunIndex;
   readonly hasLabels: boolean;
 }
 
-/** Some runs, and the cursor of the next page. */
-export interface SummaryPage {
-  readonly runs: readonly RunSummary[];
-  readonly next: string | null;
+/** Returns the error of a search among more open runs than the index of alarms can list completely. */
+export function tooManyOpen(
+  { scope, rules, hasLabels }: StateContext,
+  filter: RunFilter,
+): SearchError {
+  const what =
+    `Cannot search "${scope.name}": results could be missing, as more than ${rules.maxSorted} runs are ${filter}`;
+  return hasLabels
+    ? new SearchError(
+      "incomplete",
+      `${what} and their labels are not complete. Start again later, or pass \`partial: true\``,
+    )
+    : new SearchError(
+      "index",
+      `${what} and they have no index. Give the workflow the option \`labels\`, which may be () => ({}), or pass \`partial: true\``,
+    );
 }
 
 export function isStateCursor(cursor: string | null): boolean {
@@ -36,11 +51,11 @@ export function isStateCursor(cursor: string | null): boolean {
 
 /** Returns up to `limit` runs in a state, the newest first. */
 export async function pageInState(
-  { scope, rules, log, index, hasLabels }: StateContext,
+  { scope, rules, index }: StateContext,
   filter: RunFilter,
   limit: number,
   cursor: string | null,
-): Promise<SummaryPage> {
+): Promise<RunPage> {
   const what = `Cannot search "${scope.name}": `;
   const [, order, time, id = ""] = CURSOR.exec(cursor ?? "") ?? [];
   if (cursor && !order) {
@@ -72,7 +87,7 @@ export async function pageInState(
   const isSorted = maySort && found.length <= count;
   if (order === "s" && !isSorted) {
     throw new RangeError(
-      `${what}too many runs have started since the first page; begin again, or pass the option \`labels\` to the workflow`,
+      `${what}too many runs have started since the first page; start again without \`after\``,
     );
   }
   const entries = (isSorted ? found : found.slice(0, limit)).map(({ entry }) =>
@@ -80,12 +95,11 @@ export async function pageInState(
   );
   // An outdated replica can list a run twice, or in an earlier state.
   const runs = [...new Set(await index.summaries(entries, isPeeked))]
-    .filter((run) => run !== null).filter((run) =>
-      isSelected(run, filter, now)
-    );
+    .filter((run) => run !== null).filter((run) => isSelected(run, filter, now))
+    .map((run) => ({ ...run, labels: {} }));
   if (!isSorted) {
-    if (maySort && !hasLabels) log.tooManyToSort(filter, count);
-    return { runs, next: cursorOf("a", found, limit) };
+    const isPartial = MOVING.includes(filter);
+    return { items: runs, next: cursorOf("a", found, limit), isPartial };
   }
   const sorted = runs.map((run) => ({
     ...placeOf(Math.floor(run.started), RUN + run.id),
@@ -93,8 +107,9 @@ export async function pageInState(
   }))
     .filter((place) => comparePlaces(place, after) > 0).sort(comparePlaces);
   return {
-    runs: sorted.slice(0, limit).map(({ run }) => run),
+    items: sorted.slice(0, limit).map(({ run }) => run),
     next: cursorOf("s", sorted, limit),
+    isPartial: false,
   };
 }
 

@@ -1,6 +1,7 @@
 /** `find` and `count` of runs, with and without labels. */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { define, mount } from "@devts/devts/define";
+import { SearchError } from "@devts/devts/search";
 import { type Step, workflow } from "../mod.ts";
 import { DAY, Lab } from "./_lab.ts";
 import { foundIds } from "./_pages.ts";
@@ -68,7 +69,7 @@ for (const options of [{}, { labels }]) {
   });
 }
 
-Deno.test("pages of many runs without labels have each run once, also if their alarms are equal", async () => {
+Deno.test("pages of many open runs without labels are partial, and have each idle run once, also if their alarms are equal", async () => {
   await using lab = new Lab();
   const flow = await lab.deploy(code, {}, { ...FEW, maxSorted: 10 });
   const waves: string[] = [];
@@ -80,16 +81,41 @@ Deno.test("pages of many runs without labels have each run once, also if their a
     await lab.clock.advance(1_000);
     waves.unshift(...ids.map(() => `${wave}`));
   }
-  const found = await foundIds(flow, { state: "running" }, 17);
+  const found = await foundIds(flow, { state: "running" }, 17, true);
   assertEquals([found.map((id) => id[0]), new Set(found).size], [
     waves,
     waves.length,
   ]);
-  assert(
-    lab.log.of("warn").some((line) =>
-      line.includes("pass the option `labels`")
-    ),
+  const where = { state: "running" } as const;
+  await assertRejects(() => flow.find(where), SearchError, "option `labels`");
+  await assertRejects(() => flow.count(where), SearchError, "option `labels`");
+  assertEquals(await flow.count(where, { max: 10 }), 10);
+  assertEquals(await flow.count(where, { partial: true }), waves.length);
+});
+
+Deno.test("a page without labels has the runs that take steps meanwhile", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(
+    async (step) => {
+      for (;;) await step.waitFor("go");
+    },
+    {},
+    FEW,
   );
+  const ids = ["a", "b", "c", "d"];
+  for (const id of ids) await flow.start(undefined, { id });
+  const sent = Promise.all(ids.map(async (id, pauses) => {
+    for (let n = 0; n < 30; n++) {
+      await flow.send(id, "go");
+      for (let i = 0; i <= pauses; i++) await flow.get(id);
+    }
+  }));
+  const pages: string[] = [];
+  for (let n = 0; n < 30; n++) {
+    pages.push((await foundIds(flow, { state: "running" })).sort().join());
+  }
+  await sent;
+  assertEquals(new Set(pages), new Set([ids.join()]));
 });
 
 Deno.test("labels reach old runs, and follow their states until they expire", async () => {

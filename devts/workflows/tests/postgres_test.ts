@@ -273,8 +273,10 @@ Deno.test({
       )).length === all.length
     );
     assertEquals(await idsOf(waits, "running"), all.sort());
-    assertEquals(await foundIds(waits, { state: "running" }, 100), all);
+    assertEquals(await foundIds(waits, { state: "running" }, 100, true), all);
     await waits.close();
+    // A feature of another kind has its name now.
+    await node.use("waits", jobs()).add(null);
     await assertRejects(
       () => search(web.node, "x"),
       Error,
@@ -309,6 +311,37 @@ Deno.test({
         await foundIds(flow, { state: "running" }),
       ], [["a"], []]);
     }
+  });
+
+  await test.step("`devts find` and `search` see the starts in the outbox", async () => {
+    await using shop = new Shop(database);
+    const worker = await shop.serve("worker");
+    const { node } = await shop.serve("web");
+    const flow = workflow((_, buyer: string) => buyer, {
+      labels: (buyer) => ({ buyer }),
+    });
+    await worker.node.use("flow", flow).start("eve", { id: "bob" });
+    const start = async (buyer: string, id: string): Promise<void> => {
+      // It closes before the commit, and so leaves the row to the next heartbeat of the worker.
+      await shop.transaction(async (transaction) => {
+        await using web = node.use("flow", flow);
+        await web.start(buyer, { id, transaction });
+      });
+    };
+    await start("ada", "a");
+    const { code, out } = await run(
+      "find",
+      "flow",
+      "buyer=ada",
+      "--join",
+      worker.address,
+      "--cluster",
+      "shop",
+    );
+    assertMatch(`${code} ${out}`, /^0 .*run +flow +a /s);
+    await start("bob", "b");
+    const { items } = await search(worker.node, "bob");
+    assertEquals(items.map(({ key }) => key), ["bob", "b"]);
   });
 
   await test.step("a step can return the result of a query", async () => {
