@@ -148,9 +148,10 @@ async function findIn(
   }
   const reason =
     `the servers have relabelled ${feature.labelled} of its ${feature.partitions} partitions`;
-  const gaps = isPartial ? await failedLabelsIn(client, feature) : [];
+  const failed = isPartial ? await failedLabelsIn(client, feature) : [];
+  gaps.push(...failed);
   const isRelabelling = feature.labelled < feature.partitions;
-  if (isPartial && (isRelabelling || gaps.length === 0)) {
+  if (isPartial && (isRelabelling || failed.length === 0)) {
     gaps.push({ feature: name, reason });
   }
   return {

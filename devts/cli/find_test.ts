@@ -258,7 +258,7 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
   });
 
   await test.step("the gateway aborts a search whose client leaves, and reports no failure", async () => {
-    let leave = new AbortController();
+    const leave = new AbortController();
     const slow = {
       hasLabels: true,
       watch() {},
@@ -272,21 +272,13 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
       authorize: () => "ada",
       objects: { slow: { objects: slow, find: () => true } },
     });
-    await using web = Deno.serve({
-      hostname: "127.0.0.1",
-      port: 0,
-      onListen() {},
-    }, api);
     await using http = createServer(api.node).listen(0, "127.0.0.1");
     await once(http, "listening");
-    for (const [n, address] of [web.addr, http.address()].entries()) {
-      assert(address && typeof address === "object");
-      const { signal } = leave = new AbortController();
-      await assertRejects(() =>
-        fetch(`http://127.0.0.1:${address.port}/objects/slow`, { signal })
-      );
-      await eventually(() => api.counters.errors.invalid === n + 1);
-    }
+    const address = http.address();
+    assert(address && typeof address === "object");
+    const url = `http://127.0.0.1:${address.port}/objects/slow`;
+    await assertRejects(() => fetch(url, { signal: leave.signal }));
+    await eventually(() => api.counters.errors.invalid === 1);
   });
 
   await test.step("`find` refuses a state that no run has as a label", async () => {

@@ -55,7 +55,7 @@ async function pageOf<Page>(
   try {
     return await feature.find(where, { ...options, signal });
   } catch (error) {
-    if (signal.aborted) throw new Refusal(400, "The request was aborted");
+    if (signal?.aborted) throw new Refusal(400, "The request was aborted");
     refuse(error);
   }
 }

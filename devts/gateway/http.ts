@@ -23,8 +23,8 @@ export interface Incoming {
   body(limit: number): Body | Promise<Body>;
   /** Asks the web server to let the answer take some seconds. Returns how many it may take. */
   allowWait(seconds: number): number;
-  /** Returns a signal that aborts if the client leaves. It may also abort after the answer. */
-  signal(): AbortSignal;
+  /** Returns a signal that aborts when the client leaves, if the web server can tell. It may also abort after the answer. */
+  signal(): AbortSignal | undefined;
 }
 
 /** A body without a known end. */
@@ -144,8 +144,9 @@ export class WebIncoming implements Incoming {
     return value ?? (name === "host" ? new URL(this.#request.url).host : null);
   }
 
-  signal(): AbortSignal {
-    return this.#request.signal;
+  signal(): AbortSignal | undefined {
+    // Once this is read, `Deno.serve` prints a warning about its legacy behaviour.
+    return "Deno" in globalThis ? undefined : this.#request.signal;
   }
 
   allowWait(seconds: number): number {
