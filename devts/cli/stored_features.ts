@@ -38,11 +38,8 @@ async function list({ isJson }: Session, client: AdminClient): Promise<void> {
     .list((part) => showProgress("Measuring", part))
     .finally(() => showProgress("", 1));
   const heads = ["name", "kind", "state", "keys", "bytes", "waiting"] as const;
-  if (isJson) printJson(all.map(({ isEstimate: _, ...exact }) => exact));
-  else {printTable(
-      heads,
-      all.map((one) => heads.map((head) => String(one[head]))),
-    );}
+  if (isJson) return printJson(all.map(({ isEstimate: _, ...exact }) => exact));
+  printTable(heads, all.map((one) => heads.map((head) => String(one[head]))));
 }
 
 async function remove(session: Session, client: AdminClient): Promise<void> {

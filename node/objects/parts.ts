@@ -34,7 +34,7 @@ import {
 import { LeaseClock } from "../common/lease_clock.ts";
 import { OwnerMonitor } from "./client/owner_monitor.ts";
 import { ServerMonitor } from "./client/server_monitor.ts";
-import { budgetOf } from "./owner/memory/memory_budget.ts";
+import { MemoryBudget, sharedBudgetOf } from "./owner/memory/memory_budget.ts";
 import type { OwnedPartition } from "./owner/partition.ts";
 import {
   DELIVER,
@@ -250,7 +250,7 @@ function hostOf(
     firstCount: options.copies ?? (mayBeAlone(coordination) ? 1 : 3),
     isAlone: coordination.isAlone === true,
     idle: options.idle ?? 60_000,
-    memory: budgetOf(internalsOf(scope).node, scope.clock, options.maxMemory),
+    memory: options.maxMemory === undefined ? sharedBudgetOf(scope) : new MemoryBudget(scope.clock, options.maxMemory),
     acceptsLoss: acceptsLoss(scope, options),
     // Queues and topics pass on their options, where this one is about handlers.
     doneOnReturn: options.doneOnReturn === true && !traitsOf(shared.Class),

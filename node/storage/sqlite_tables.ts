@@ -75,9 +75,9 @@ export function purge(opened: DatabaseSync, feature: string): number | null {
     count++;
     if ((bytes += Number(size)) >= STEP.bytes) break;
   }
+  const remove = `DELETE FROM ${table} WHERE key IN (SELECT key ${next})`;
   if (count === 0) opened.exec(`DROP TABLE ${table}`);
-  else {opened.prepare(`DELETE FROM ${table} WHERE key IN (SELECT key ${next})`)
-      .run(count);}
+  else opened.prepare(remove).run(count);
   return bytes;
 }
 

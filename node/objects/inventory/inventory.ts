@@ -189,8 +189,8 @@ export class Inventory {
       const catalog = CATALOGS.get(storage)?.();
       if (catalog) {
         places.set(`${this.scope.id} ${catalog.id}`, new DiskFeatures(catalog));
-      } // The number of an instance is the microsecond at which it began, and 0 until it has answered.
-      else if (backend?.features && backend.instance.number > 0) {
+      } else if (backend?.features && backend.instance.number > 0) {
+        // That number is the microsecond at which the instance began, and 0 until it has answered.
         places.set(String(backend.instance.number), backend.features);
       }
     }

@@ -158,12 +158,3 @@ function planMoves(
 function familyOf(name: string): string {
   return name.replaceAll(/\d+/g, "");
 }
-
-const balances = new WeakMap<object, Balance>();
-
-/** Returns the balance that the features of a node share. */
-export function balanceOf(node: object): Balance {
-  const balance = balances.get(node) ?? new Balance();
-  balances.set(node, balance);
-  return balance;
-}

@@ -1,9 +1,11 @@
 /** Ranks the hosts that can own a partition: by its hash, or by the balance if the feature has no other partition. */
 import { runsAtLeast } from "../../behaviours/releases.ts";
-import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { type Balance, balanceOf } from "./balance.ts";
+import { perNode } from "../../behaviours/scope_internals.ts";
+import { Balance } from "./balance.ts";
 import type { Placement, PlacementContext } from "./placement.ts";
 import { nodeOf, type PartitionEntry } from "./table.ts";
+
+const balanceOf = perNode(() => new Balance());
 
 export class OwnerRanking {
   readonly #context: PlacementContext;
@@ -16,7 +18,7 @@ export class OwnerRanking {
     this.#context = context;
     this.#placement = placement;
     this.#balance = times.partitions === 1
-      ? balanceOf(internalsOf(scope).node)
+      ? balanceOf(scope)
       : null;
     scope.signal.addEventListener(
       "abort",

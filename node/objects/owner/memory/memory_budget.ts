@@ -7,6 +7,8 @@
  * So a load that has waited for a while exceeds the budget, unless the heap is almost full.
  */
 import type { Clock } from "@devts/routing";
+import type { Scope } from "../../../behaviours/scope.ts";
+import { perNode } from "../../../behaviours/scope_internals.ts";
 import { OutageError } from "../../replication/quorum.ts";
 import { type Heap, readHeap } from "./heap.ts";
 
@@ -253,16 +255,5 @@ export class MemoryBudget {
   }
 }
 
-const defaults = new WeakMap<object, MemoryBudget>();
-
-/** Returns a budget with a limit in bytes, or the default one, which the features of a node share. */
-export function budgetOf(
-  node: object,
-  clock: Clock,
-  limit: number | undefined,
-): MemoryBudget {
-  if (limit !== undefined) return new MemoryBudget(clock, limit);
-  const budget = defaults.get(node) ?? new MemoryBudget(clock);
-  defaults.set(node, budget);
-  return budget;
-}
+/** Returns the default budget, which the features of a node share. */
+export const sharedBudgetOf: (scope: Pick<Scope, "clock">) => MemoryBudget = perNode(({ clock }) => new MemoryBudget(clock));
