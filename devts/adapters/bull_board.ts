@@ -281,11 +281,13 @@ function boardJob(
   queue: AnyJobs,
   job: AnyJob,
 ): Board.QueueJob & Pick<AnyJob, "id"> {
-  const { id, key, priority, error } = job;
+  const { id, key, group, priority, error } = job;
   const tab = tabOf(job);
   const delay = tab === "delayed" ? Math.round(job.due - job.added) : 0;
   const opts = Object.fromEntries(
-    Object.entries({ key, priority, delay }).filter(([, value]) => value),
+    Object.entries({ key, group, priority, delay }).filter(([, value]) =>
+      value
+    ),
   );
   /** Turns a change that the queue has refused into an error that the board shows. */
   const check = async (
@@ -358,6 +360,7 @@ const ADD_OPTIONS: ReadonlyMap<string, keyof AddOptions> = new Map([
     "attempts",
     "backoff",
     "runTimeout",
+    "group",
   ] as const)
     .map((name) => [name, name] as const),
 ]);

@@ -29,6 +29,7 @@ async function serve(
   stack: AsyncDisposableStack,
   readOnlyMode = false,
   sizes = SIZES,
+  fair = false,
 ) {
   const node = stack.use(createNode({
     cluster: "shop",
@@ -38,7 +39,7 @@ async function serve(
   }));
   const mails = node.use(
     "mails",
-    jobsWith<Mail, string>({ attempts: 1 }, sizes),
+    jobsWith<Mail, string>({ attempts: 1, fair }, sizes),
   );
   const attempts: string[] = [];
   mails.work(({ to }, { signal, progress }) => {
@@ -369,6 +370,17 @@ Deno.test("Bull Board pages through jobs, retries hundreds, and shows why a chan
   );
   await mails.pause();
   assertEquals((await api("PUT", "/mails/obliterate", {})).status, 409);
+});
+
+Deno.test("Bull Board adds a job with a group, and shows that", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { url } = await serve(stack, false, SIZES, true);
+  const response = await fetch(`${url}/api/queues/mails/add`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ data: { to: "ada@" }, options: { group: "acme" } }),
+  });
+  assertStringIncludes(await response.text(), '"group":"acme"');
 });
 
 Deno.test('"Retry all" retries each job once, also if it fails again at once', async () => {
