@@ -39,7 +39,7 @@ const CHECKSUM = 4;
 /** Minimum length of a read, in bytes. Two reads for each frame would cost more than parsing it. */
 const READ_AHEAD = 262_144;
 
-/** What a backup says about itself at its start. */
+/** The metadata at the start of a backup. */
 export interface Header {
   /** Unique id of this backup. */
   readonly id: string;
@@ -62,7 +62,7 @@ export interface Header {
 /** The tallies of the features that have had receipts; `null` for one that changed during the backup. See `tables.ts`. */
 export type Tallies = Readonly<Record<string, ReceiptTally | null>>;
 
-/** What is known at the end of a backup. */
+/** The metadata at the end of a backup. */
 export interface Trailer {
   /** The highest epoch of any feature. */
   readonly epoch: number;

@@ -39,7 +39,7 @@ interface Stored {
   readonly room: Room;
 }
 
-/** What the first pass finds in a file. */
+/** The result of the first pass through a file. */
 interface Contents extends Header, Trailer {
   /** The features to restore. */
   readonly stored: ReadonlyMap<string, Stored>;

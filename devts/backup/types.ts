@@ -1,6 +1,6 @@
 /** Public types of backups. */
 
-/** How far a backup or a restore has come. */
+/** The progress of a backup or a restore. */
 export interface BackupProgress {
   /** A backup only has `copying`. A restore checks the file and the cluster first. */
   readonly phase: "checking" | "copying";
@@ -14,7 +14,7 @@ export interface BackupProgress {
   readonly cleared?: number;
 }
 
-/** What a backup file holds. */
+/** A summary of a backup file. */
 export interface BackupSummary {
   /** Name of the cluster that it was read from. */
   readonly cluster: string;
