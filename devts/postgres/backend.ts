@@ -219,6 +219,12 @@ export class PostgresBackend implements DatabaseBackend {
     return held && { holder: held[0], id: held[1], transactions: held[2] };
   }
 
+  deletedEpoch(name: string): Promise<number> {
+    const feature = this.#featureOf(name);
+    const read = call("deleted_epoch", { feature }, number);
+    return this.#database.once({ ...read, order: "" });
+  }
+
   labels(name: string): ReturnType<typeof postgresLabels> {
     return postgresLabels(this.#database, this.#featureOf(name));
   }

@@ -114,7 +114,8 @@ CREATE TABLE devts.deletions (
     feature text NOT NULL,
     part integer,
     terms text[] NOT NULL,
-    sources bytea[] NOT NULL
+    sources bytea[] NOT NULL,
+    epoch bigint NOT NULL
 );
 
 CREATE TABLE devts.effect_rounds (
@@ -714,6 +715,7 @@ begin
     when 'feature_keys' then return feature_keys(a);
     when 'feature_rows' then return feature_rows(a);
     when 'feature_version' then return to_json(feature_version(a));
+    when 'deleted_epoch' then return to_json((select coalesce(max(epoch), 0) from deletions where feature = a->>'feature'));
     when 'detach_feature' then return detach_feature(a);
     when 'purge_feature' then return purge_feature(a);
     when 'insert_keys' then return insert_keys(a);
@@ -871,9 +873,9 @@ begin
       select substr(slot, 11) from rows where id = _head and slot > 'dconsumer/' and slot < 'dconsumer0'
       union
       select jsonb_path_query(decoded(value), '$[*]') #>> '{}' from rows where id = _head and slot = 'dremoved') known (consumer)));
-  with deleted as (delete from fences where feature = _feature returning holder || ' ' || epoch as term)
-  insert into deletions values (_feature, 0, array(select distinct term from deleted), _sources)
-    on conflict (feature) do update set part = 0, terms = excluded.terms, sources = _sources;
+  with deleted as (delete from fences where feature = _feature returning holder || ' ' || epoch as term, epoch)
+  insert into deletions values (_feature, 0, array(select distinct term from deleted), _sources, (select coalesce(max(epoch), 0) from deleted))
+    on conflict (feature) do update set part = 0, terms = excluded.terms, sources = _sources, epoch = greatest(deletions.epoch, excluded.epoch);
   delete from registers where feature = any (_names);
   delete from register_floors where feature = any (_names);
   -- The feature may have kept its table of owners in a coordination of the application.

@@ -114,6 +114,8 @@ export interface DatabaseBackend {
   readonly outbox: Outbox;
   /** Missing if it cannot list and delete features. */
   readonly features?: StoredFeatures;
+  /** Returns the highest epoch of the deleted features that had a name, or 0. */
+  deletedEpoch?(name: string): Promise<number>;
   /** Missing if applications cannot run transactions in it. */
   readonly effects?: EffectStore;
   /** Does no I/O until the node listens on it. */

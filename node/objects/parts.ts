@@ -250,7 +250,9 @@ function hostOf(
     firstCount: options.copies ?? (mayBeAlone(coordination) ? 1 : 3),
     isAlone: coordination.isAlone === true,
     idle: options.idle ?? 60_000,
-    memory: options.maxMemory === undefined ? sharedBudgetOf(scope) : new MemoryBudget(scope.clock, options.maxMemory),
+    memory: options.maxMemory === undefined
+      ? sharedBudgetOf(scope)
+      : new MemoryBudget(scope.clock, options.maxMemory),
     acceptsLoss: acceptsLoss(scope, options),
     // Queues and topics pass on their options, where this one is about handlers.
     doneOnReturn: options.doneOnReturn === true && !traitsOf(shared.Class),

@@ -15,6 +15,8 @@ export type TableNames = readonly [
 export interface Catalog extends SnapshotSource {
   /** Distinguishes this storage from all others, and from itself in another process. */
   readonly id: string;
+  /** `true` if a feature was deleted from it before the last call of `open`. */
+  readonly hasDeleted: boolean;
   names(): Promise<TableNames>;
   /** Returns a number that changes whenever a table is opened; `null` while it is open. */
   versionOf(table: string): number | null;

@@ -70,7 +70,11 @@ export function memoryStorage(): Storage {
 
 function catalogOf(tables: Map<string, TableContents>): Catalog {
   let id: string | undefined;
+  let hasDeleted = false;
   return {
+    get hasDeleted() {
+      return hasDeleted;
+    },
     get id() {
       return id ??= crypto.randomUUID();
     },
@@ -81,6 +85,7 @@ function catalogOf(tables: Map<string, TableContents>): Catalog {
       return contents?.isOpen ? null : contents?.opening ?? 0;
     },
     detach(_, names) {
+      hasDeleted = true;
       for (const name of names) tables.delete(`t:${name}`);
       return Promise.resolve();
     },

@@ -128,6 +128,7 @@ const files = new Map<string, SqliteFile>();
 /** An open file. It closes with the last of its tables. */
 class SqliteFile implements Catalog {
   readonly id = crypto.randomUUID();
+  hasDeleted = false;
   readonly #path: string;
   readonly #key: string;
   readonly #open = new Set<string>();
@@ -185,9 +186,13 @@ class SqliteFile implements Catalog {
     let followsExit: boolean;
     try {
       const path = this.#path;
-      followsExit =
-        await this.#ask({ op: "open", path, cluster, name }, "open", usedAt) !==
-          null;
+      const flags = await this.#ask(
+        { op: "open", path, cluster, name },
+        "open",
+        usedAt,
+      );
+      followsExit = flags?.[0] === 1;
+      this.hasDeleted = flags?.[1] === 1;
     } catch (error) {
       await this.#closeTable(name);
       throw error;

@@ -159,8 +159,15 @@ export class FileOwner {
     for (const name of tables) insert.run(EXIT + name, this.#claim);
   }
 
-  /** Deletes what `recordExit` has stored about some tables. */
-  forgetExit(tables: readonly string[]): void {
+  /** `true` if any process has called `recordDeletion`. */
+  get hasDeleted(): boolean {
+    return !!this.database.prepare("SELECT 1 FROM devts WHERE key = 'deleted'")
+      .get();
+  }
+
+  /** Records in a transaction that some tables were deleted, and keeps none of their names. */
+  recordDeletion(tables: readonly string[]): void {
+    this.database.exec("REPLACE INTO devts VALUES ('deleted', 'yes')");
     const remove = this.database.prepare("DELETE FROM devts WHERE key = ?");
     for (const name of tables) remove.run(EXIT + name);
   }

@@ -214,7 +214,7 @@ export class SqliteDatabase {
         return jsonOf(namesIn(this.#opened().database));
       case "detach":
         return this.#commit(({ database }) => {
-          this.#owned().forgetExit(question.tables);
+          this.#owned().recordDeletion(question.tables);
           detach(database, question.feature, question.tables);
           // The prepared statements have the old names.
           this.#session = null;
@@ -249,7 +249,7 @@ export class SqliteDatabase {
     }
   }
 
-  /** Resolves to one byte if the table follows a clean exit: see `clean_exits.ts`. */
+  /** Resolves to two flags: the table follows a clean exit (see `clean_exits.ts`), and the file has had a deletion. */
   async #open(
     path: string,
     cluster: string,
@@ -261,16 +261,17 @@ export class SqliteDatabase {
     await this.#restore();
     const table = tableOf(owner.database, name);
     const columns = owner.database.prepare(`PRAGMA table_info(${table})`).all();
-    if (columns.length > 0) {
-      return owner.followsExit(name) ? Uint8Array.of(1) : null;
-    }
-    return await this.#commit(({ database }) =>
+    const followsExit = columns.length > 0 && owner.followsExit(name);
+    const flags = Uint8Array.from([followsExit, owner.hasDeleted], Number);
+    if (columns.length > 0) return flags;
+    await this.#commit(({ database }) =>
       database.exec(
         `CREATE TABLE IF NOT EXISTS ${
           tableOf(database, name)
         } (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`,
       )
     );
+    return flags;
   }
 
   #read<T>({ name, snapshot }: TableName, read: (table: Statements) => T): T {

@@ -21,6 +21,9 @@ export class Account extends LogObject<string> {
     this.setAlarm(Date.UTC(2100, 0));
     return this.log.end;
   }
+  fence(): number {
+    return this.token;
+  }
   /** Publishes to a queue, of which `publish` reads only the name. */
   mail(name: string): void {
     Reflect.apply(this.publish, this, [{ name }, SECRET]);

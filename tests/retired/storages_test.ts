@@ -37,11 +37,11 @@ function devts(node: Node, ...args: string[]): Promise<Result> {
 
 type Topic = ReturnType<ReturnType<typeof shopOf>["clicks"]>;
 
-/** Stores data in all features, and checks that they begin empty. */
+/** Stores data in all features, and checks that they begin empty. Resolves to a fencing token. */
 async function fill(
   node: Node,
   more?: (clicks: Topic) => Promise<void>,
-): Promise<void> {
+): Promise<number> {
   await using _ = node;
   const shop = shopOf(node);
   const [accounts, clicks, mails] = [
@@ -58,6 +58,7 @@ async function fill(
   await clicks.consumer("idle").seek("start");
   for (let n = 0; n < 3; n++) await clicks.publish(SECRET);
   await more?.(clicks);
+  return await accounts.get("ada").fence();
 }
 
 /** Lists the retired features, and deletes them with an interruption and a restart. */
@@ -119,7 +120,7 @@ Deno.test("a deletion leaves nothing in a SQLite file", async () => {
     (path) => Deno.remove(path, { recursive: true }),
   );
   const path = `${folder}/shop.db`;
-  await fill(nodeOf(sqlite(path)));
+  const token = await fill(nodeOf(sqlite(path)));
   await retire(() => sqlite(path));
   assertEquals(
     (await Deno.readTextFile(path)).match(
@@ -127,7 +128,7 @@ Deno.test("a deletion leaves nothing in a SQLite file", async () => {
     )?.[0],
     undefined,
   );
-  await fill(nodeOf(sqlite(path)));
+  assert(await fill(nodeOf(sqlite(path))) > token);
 });
 
 Deno.test("PostgreSQL", async (t) => {
@@ -174,13 +175,13 @@ Deno.test("PostgreSQL", async (t) => {
         [before.effects, before.effect_rounds, before.label_entries],
         [3, 1, 2],
       );
-      await fill(nodeOf(postgres(source)), consume);
+      const token = await fill(nodeOf(postgres(source)), consume);
       await database.sql(
         "insert into devts.effect_tallies select distinct feature, 1, 1 from devts.effects",
       );
       await retire(() => postgres(source));
       assertEquals(await counts(), { ...before, "effect_tallies": 1 });
-      await fill(nodeOf(postgres(source)), consume);
+      assert(await fill(nodeOf(postgres(source)), consume) > token);
     },
   );
 

@@ -11,7 +11,8 @@ export const FEATURES: Part = {
   sql: `
 -- A row for each deleted name. "part" is the partition at which the deletion continues, or null once it has finished.
 -- "terms" has the last holders of the fences with their epochs, and "sources" those of the receipts of once().
-create table deletions (feature text primary key, part int, terms text[] not null, sources bytea[] not null);
+-- A later feature of the name begins above "epoch".
+create table deletions (feature text primary key, part int, terms text[] not null, sources bytea[] not null, epoch bigint not null);
 
 -- Servers of every release need a register and a fence before they read or write a key.
 create function refuse_deleted() returns trigger language plpgsql set search_path from current as $$
@@ -126,9 +127,9 @@ begin
       select substr(slot, 11) from rows where id = _head and slot > 'dconsumer/' and slot < 'dconsumer0'
       union
       select jsonb_path_query(decoded(value), '$[*]') #>> '{}' from rows where id = _head and slot = 'dremoved') known (consumer)));
-  with deleted as (delete from fences where feature = _feature returning holder || ' ' || epoch as term)
-  insert into deletions values (_feature, 0, array(select distinct term from deleted), _sources)
-    on conflict (feature) do update set part = 0, terms = excluded.terms, sources = _sources;
+  with deleted as (delete from fences where feature = _feature returning holder || ' ' || epoch as term, epoch)
+  insert into deletions values (_feature, 0, array(select distinct term from deleted), _sources, (select coalesce(max(epoch), 0) from deleted))
+    on conflict (feature) do update set part = 0, terms = excluded.terms, sources = _sources, epoch = greatest(deletions.epoch, excluded.epoch);
   delete from registers where feature = any (_names);
   delete from register_floors where feature = any (_names);
   -- The feature may have kept its table of owners in a coordination of the application.
@@ -172,6 +173,8 @@ end $$;
     "feature_keys": "feature_keys(a)",
     "feature_rows": "feature_rows(a)",
     "feature_version": "to_json(feature_version(a))",
+    "deleted_epoch":
+      "to_json((select coalesce(max(epoch), 0) from deletions where feature = a->>'feature'))",
     "detach_feature": "detach_feature(a)",
     "purge_feature": "purge_feature(a)",
   },

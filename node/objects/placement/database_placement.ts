@@ -137,24 +137,35 @@ export class DatabasePlacement implements Placement {
     return this.isAlive(host) || this.runsApart(host);
   }
 
-  async join(): Promise<void> {
+  /** `deleted` is the last epoch of an earlier feature of this name. Only the host that creates the table reads it. */
+  async join(deleted?: number): Promise<void> {
     const { table, scope, times } = this.#context;
     if (scope.signal.aborted || this.#hasJoined) return;
     this.#mayJoin = true;
-    const { number } = this.#connection.backend.instance;
+    const { backend } = this.#connection;
+    const { number } = backend.instance;
     // Nodes only pass on tables with the id that they know.
     const id = table.current?.id ??
       Math.floor(scope.random() * 2 ** 48).toString(36);
     const empty = { id, number: 0, copies: 0, hosts: [], partitions: [] };
     let isNeeded = true;
+    let lacksEpoch = false;
     const isMade = await table.change((current) => {
-      if (!this.accepts(current ?? empty)) return null;
-      const raised = withMinEpoch(current ?? empty, epochOf(number));
+      lacksEpoch = !current && deleted === undefined && !!backend.deletedEpoch;
+      if (lacksEpoch || !this.accepts(current ?? empty)) return null;
+      const minEpoch = Math.max(epochOf(number), deleted ?? 0);
+      const raised = withMinEpoch(current ?? empty, minEpoch);
       const next = withHost(raised, this.self, times.partitions) ?? raised;
       isNeeded = next !== current;
       return isNeeded ? next : null;
     });
     if (isMade || !isNeeded) this.#joined = number;
+    if (!lacksEpoch) return;
+    // The connection reports outages, and the feature joins again until there is a table.
+    await backend.deletedEpoch?.(scope.name).then(
+      (epoch) => this.join(epoch),
+      () => {},
+    );
   }
 
   get #hasJoined(): boolean {

@@ -13,6 +13,7 @@ import { LastingProblem } from "../../behaviours/lasting_problem.ts";
 import { majorityHas } from "../../common/majority.ts";
 import { copyCheckOf } from "../../coordination/copy_check.ts";
 import type { Whereabouts } from "../../coordination/snapshot_service.ts";
+import { CATALOGS } from "../../storage/catalog.ts";
 import { AFTER_CLEAN_EXIT } from "../../storage/clean_exits.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import {
@@ -252,7 +253,10 @@ export class DiskPlacement implements Placement {
       const promised = this.#disk.promisedEpoch(n);
       return promised > epoch ? promised : 0;
     });
-    const lost = this.#isRestored ? this.#startEpoch : 0;
+    // A new feature may have the name of a deleted one.
+    const mayRepeat = table.partitions.length === 0 &&
+      CATALOGS.get(this.#context.storage)?.()?.hasDeleted;
+    const lost = this.#isRestored || mayRepeat ? this.#startEpoch : 0;
     return withMinEpoch(table, Math.max(lost, ...unknown));
   }
 

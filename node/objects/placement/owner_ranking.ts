@@ -17,9 +17,7 @@ export class OwnerRanking {
     const { scope, times } = context;
     this.#context = context;
     this.#placement = placement;
-    this.#balance = times.partitions === 1
-      ? balanceOf(scope)
-      : null;
+    this.#balance = times.partitions === 1 ? balanceOf(scope) : null;
     scope.signal.addEventListener(
       "abort",
       () => this.#balance?.update(scope.name, null),

@@ -256,4 +256,5 @@ export class MemoryBudget {
 }
 
 /** Returns the default budget, which the features of a node share. */
-export const sharedBudgetOf: (scope: Pick<Scope, "clock">) => MemoryBudget = perNode(({ clock }) => new MemoryBudget(clock));
+export const sharedBudgetOf: (scope: Pick<Scope, "clock">) => MemoryBudget =
+  perNode(({ clock }) => new MemoryBudget(clock));
