@@ -75,5 +75,34 @@ Deno.test({
         assertLess(pages - chats.counters.partitions, 65);
       });
     }
+    await test.step("a page does not read the rest of its partition", async () => {
+      const client = stack.adopt(await pool.connect(), (one) => one.release());
+      await client.query(`begin; insert into devts.keys
+        select gen_random_uuid(), 'large', 0, n::text, 1, 1, 1, 5 from generate_series(1, 10000) n`);
+      const read = async (): Promise<number> => {
+        const { rows } = await client.query(
+          "select sum(pg_stat_get_xact_tuples_returned(indexrelid)) as n from pg_index where indrelid = 'devts.keys'::regclass",
+        );
+        return Number(rows[0].n);
+      };
+      const page = { i: 0, part: 0, prefix: "", after: "", since: 5, until: 5 };
+      const args = JSON.stringify({ feature: "large", ...page, items: [page] });
+      const scanning: string[] = [];
+      for (
+        const op of [
+          "list",
+          "find_results",
+          "snapshot_keys",
+          "alarms",
+          "feature_keys",
+        ]
+      ) {
+        const before = await read();
+        await client.query("select devts.call($1, $2)", [op, args]);
+        if (await read() - before > 2_000) scanning.push(op);
+      }
+      await client.query("rollback");
+      assertEquals(scanning, []);
+    });
   },
 });

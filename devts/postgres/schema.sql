@@ -966,6 +966,7 @@ end $_$;
 CREATE FUNCTION devts.feature_keys(a jsonb) RETURNS json
     LANGUAGE plpgsql
     SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
     AS $$
 declare _feature text = a->>'feature'; _part int = a->>'part'; _after text collate "C" = a->>'after';
 begin
@@ -1120,6 +1121,7 @@ end $$;
 
 CREATE FUNCTION devts.find_results(a jsonb) RETURNS json
     LANGUAGE plpgsql
+    SET enable_sort TO 'off'
     AS $$
 declare _feature text = a->>'feature'; _item record; _keys text[]; _end text; _pages json[];
 begin
@@ -1273,6 +1275,7 @@ CREATE FUNCTION devts.key_id(feature text, key text) RETURNS uuid
 
 CREATE FUNCTION devts.keys_due(_feature text, _part integer, _due double precision, _after text, _limit integer) RETURNS text[]
     LANGUAGE plpgsql STABLE
+    SET enable_sort TO 'off'
     AS $$
 declare _few text[] = array(select key from keys where feature = _feature and part = _part and due = _due limit 500);
 begin
@@ -1327,6 +1330,7 @@ CREATE FUNCTION devts.leave(a jsonb) RETURNS json
 
 CREATE FUNCTION devts.list(a jsonb) RETURNS json
     LANGUAGE plpgsql
+    SET enable_sort TO 'off'
     AS $$
 declare _feature text = a->>'feature';
 begin
@@ -1910,6 +1914,7 @@ CREATE FUNCTION devts.slot_of(name text) RETURNS text
 
 CREATE FUNCTION devts.snapshot_keys(a jsonb) RETURNS json
     LANGUAGE plpgsql
+    SET enable_sort TO 'off'
     AS $$
 declare
   _feature text = a->>'feature'; _part int = a->>'part'; _after text collate "C" = a->>'after';

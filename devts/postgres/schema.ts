@@ -34,6 +34,7 @@ import { OLD_SNAPSHOTS } from "./migrations/006_snapshots.ts";
 import { LABELS } from "./migrations/006_labels.ts";
 import { FEATURES } from "./migrations/006_features.ts";
 import { INSERTS } from "./migrations/006_inserts.ts";
+import { KEY_PAGES } from "./migrations/006_pages.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -68,6 +69,7 @@ const SIXTH: readonly Part[] = [
   FEATURES,
   GROUPS,
   INSERTS,
+  KEY_PAGES,
 ];
 
 /** The functions that applications call in their own transactions. */
