@@ -2,15 +2,17 @@
 
 /**
  * Measures how start, failover, listing, backup and restore grow with the data:
- * `mod.ts [--objects 1000000] [--storage postgres|sqlite] [--heap 256]`. It needs Linux, and the programs of PostgreSQL.
+ * `mod.ts [--objects 1000000] [--storage postgres|sqlite] [--heap 256] [--copy]`. It needs Linux, and the programs of PostgreSQL.
  */
 import { strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Postgres, POSTGRES_BIN, sql } from "../../tests/harness/_postgres.ts";
 import { CommandProcess } from "../../tests/harness/command_process.ts";
+import { RUN } from "../../devts/workflows/rows.ts";
 import { ROOT } from "../../tools/members.ts";
 import { cpuOfTree } from "../processes.ts";
+import { addCopies, ORIGINALS } from "./copies.ts";
 
 /** Number of objects or runs between two lines of progress. */
 const STEP = 25_000;
@@ -20,6 +22,7 @@ const { values: options } = parseArgs({
     objects: { type: "string", default: "1000000" },
     storage: { type: "string", default: "postgres" },
     heap: { type: "string", default: "256" },
+    copy: { type: "boolean", default: false },
   },
 });
 const size = Number(options.objects);
@@ -27,6 +30,9 @@ if (!(size >= 2_000) || !["postgres", "sqlite"].includes(options.storage)) {
   throw new RangeError(
     "Pass at least 2000 objects, and the storage postgres or sqlite",
   );
+}
+if (options.copy && options.storage !== "postgres") {
+  throw new RangeError("--copy needs the storage postgres");
 }
 
 function denoWith(program: string, ...args: string[]): string[] {
@@ -120,18 +126,25 @@ async function measureAll(objects: number): Promise<Times> {
 
   await measure("fill", async () => {
     for (
-      const [verb, count] of [["addObjects", objects], [
+      const [verb, total] of [["addObjects", objects], [
         "addRuns",
         runs,
       ]] as const
     ) {
+      const count = options.copy ? Math.min(total, ORIGINALS) : total;
       for (let from = 0; from < count; from += STEP) {
         console.error(`${verb}: ${from} of ${count}`);
         await server.ask(verb, from, Math.min(count, from + STEP));
       }
     }
+    await server.stop();
+    if (!options.copy) return;
+    console.error(`copying to ${objects} objects and ${runs} runs`);
+    await Promise.all([
+      addCopies(source, "shop/accounts", "account-", objects),
+      addCopies(source, "shop/orders/workflow", `${RUN}order-`, runs),
+    ]);
   });
-  await server.stop();
   // Autovacuum would otherwise count towards whichever step it meets.
   if (database) {
     await sql(source, "vacuum analyze");

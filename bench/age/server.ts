@@ -9,6 +9,7 @@ import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { workflow } from "@devts/devts/workflows";
 import { inParallel } from "@devts/node/internal";
+import { ORIGINALS } from "./copies.ts";
 
 /** Number of concurrent calls. */
 const CALLERS = 256;
@@ -21,7 +22,7 @@ class Account extends KeyedObject {
       name: `Customer ${n}`,
       mail: `${n}@example.com`,
     });
-    this.store.set("balance", n);
+    this.store.set("balance", n % ORIGINALS);
   }
   balance(): number | undefined {
     return this.store.get("balance");
@@ -84,7 +85,7 @@ const COMMANDS: Record<string, (...args: number[]) => unknown> = {
   probe: (count) =>
     forRange(0, PROBED, async (at) => {
       const n = Math.floor(at * count / PROBED);
-      if (await accounts.get(`account-${n}`).balance() !== n) {
+      if (await accounts.get(`account-${n}`).balance() !== n % ORIGINALS) {
         throw new Error(`account ${n} is wrong`);
       }
       if (at < 50 && !await orders.get(`order-${at}`)) {
