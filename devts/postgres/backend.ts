@@ -12,6 +12,7 @@ import {
   type SharedLease,
   type StoredFeatures,
 } from "@devts/node/internal";
+import type { TableRegister } from "@devts/node/objects/internal";
 import { StorageError } from "@devts/node/storage";
 import { type Admission, OTHERS } from "./admission.ts";
 import type { Call } from "./call.ts";
@@ -20,7 +21,7 @@ import type { Driver } from "./driver.ts";
 import { PostgresEffects } from "./once/effects.ts";
 import { featureOf } from "./feature_names.ts";
 import { PostgresOutbox } from "./outbox.ts";
-import { postgresLabels } from "./labels.ts";
+import { PEEKED, postgresLabels } from "./labels.ts";
 import { Partitions } from "./partitions.ts";
 import { PostgresRelay, type RelayOptions } from "./relay/mod.ts";
 import { postgresReplica } from "./replica.ts";
@@ -205,8 +206,7 @@ export class PostgresBackend implements DatabaseBackend {
       ? ["peek_keys", { keys: which.keys.map(escape) }]
       : ["latest_alarms", { ...which, after: escape(which.after) }];
     const args = { feature: this.#featureOf(name), ...keys, ...rows };
-    const shape = array(tuple(escaped, number, nullable(bytes)));
-    return this.#database.once(call(op, args, shape));
+    return this.#database.once(call(op, args, PEEKED));
   }
 
   snapshot(token: string | null): ReturnType<typeof PostgresSnapshot.open> {
@@ -225,8 +225,13 @@ export class PostgresBackend implements DatabaseBackend {
     return this.#database.once({ ...read, order: "" });
   }
 
-  labels(name: string): ReturnType<typeof postgresLabels> {
-    return postgresLabels(this.#database, this.#featureOf(name));
+  labels(
+    name: string,
+    table: TableRegister | null,
+  ): ReturnType<typeof postgresLabels> {
+    const register = table &&
+      { name: this.#featureOf(table.name), key: escape(table.key) };
+    return postgresLabels(this.#database, this.#featureOf(name), register);
   }
 
   ips(): readonly string[] {

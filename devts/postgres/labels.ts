@@ -3,15 +3,18 @@ import {
   decodeRow,
   type LabelIndex,
   positionAt,
+  type TableRegister,
   TIME_DIGITS,
 } from "@devts/node/objects/internal";
 import type { Database } from "./database.ts";
 import {
   anything,
   array,
+  bytes,
   escaped,
   integer,
   nullable,
+  number,
   type Shape,
   string,
   tuple,
@@ -27,11 +30,17 @@ const MATCHES = tuple(
   nullable(tuple(integer, string)),
   array(string),
 );
+/** The result of `peek_keys`. */
+export const PEEKED: Shape<[string, number, Uint8Array | null][]> = array(
+  tuple(escaped, number, nullable(bytes)),
+);
+const STEP = tuple(MATCHES, nullable(PEEKED), nullable(integer));
 
 /** Returns the index of a feature. A position is the time and the id of a key, both inverted. */
 export function postgresLabels(
   database: Database,
   feature: string,
+  table: TableRegister | null,
 ): LabelIndex {
   let searches = 0;
   // A lane commits a receipt. An old primary cannot do that, and would lack acknowledged changes.
@@ -46,23 +55,23 @@ export function postgresLabels(
     position: /^[0-9a-f]{44}$/,
     open: () => ask("use_labels", {}, anything),
     namesOf: (values) => ask("name_labels", { values }, array(string)),
-    async read({ after, ...query }) {
+    async read({ after, ...query }, _, peek) {
       const from = inverted(after || START);
       const time = Number.parseInt(from.slice(0, TIME_DIGITS), 16);
-      const args = { ...query, time, id: from.slice(TIME_DIGITS) };
-      const [count, found, bound, hits] = await ask(
-        "find_labels",
-        args,
-        MATCHES,
-      );
+      const args = { ...query, peek, table, time, id: from.slice(TIME_DIGITS) };
+      const [matches, peeked, version] = await ask("find_labels", args, STEP);
+      const [count, found, bound, hits] = matches;
+      const byKey = new Map(peeked?.map((one) => [one[0], one]));
       const entries = found.flatMap(([time, id, key, text]) => {
         const row = decodeRow(text);
-        return row ? [{ position: positionOf(time, id), key, row }] : [];
+        const position = positionOf(time, id);
+        return row ? [{ position, key, row, peeked: byKey.get(key) }] : [];
       });
       const last = found[query.rows - 1] ?? bound;
       return {
         count: count + entries.length,
         entries,
+        tableVersion: version ?? undefined,
         end: last && positionOf(last[0], last[1]),
         hits,
       };

@@ -705,7 +705,7 @@ begin
     when 'list_effects' then return list_effects();
     when 'sweep_effects' then return sweep_effects(a);
     when 'use_labels' then return use_labels();
-    when 'find_labels' then return find_labels(a);
+    when 'find_labels' then return find_and_peek(a);
     when 'name_labels' then return name_labels(a);
     when 'oldest_snapshot' then return oldest_snapshot();
     when 'peek_keys' then return peek_keys(a, array(select jsonb_array_elements_text(a->'keys')));
@@ -1034,6 +1034,18 @@ CREATE FUNCTION devts.fences_of(a jsonb) RETURNS json
   return (select coalesce(json_agg(json_build_array(part, epoch, holder = a->>'holder')), '[]') from fences
     where feature = a->>'feature'
       and part = any (array(select distinct part from jsonb_to_recordset(a->'items') item (part int))));
+end $$;
+
+CREATE FUNCTION devts.find_and_peek(a jsonb) RETURNS json
+    LANGUAGE plpgsql STABLE
+    AS $$
+declare _found json = find_labels(a); _peeked json;
+begin
+  if a ? 'peek' then
+    _peeked = peek_keys(a || (a->'peek'), array(select entry->>2 from json_array_elements(_found->1) entry));
+  end if;
+  return json_build_array(_found, _peeked,
+    (select version from registers where feature = a #>> '{table,name}' and key = a #>> '{table,key}'));
 end $$;
 
 CREATE FUNCTION devts.find_effects(a jsonb) RETURNS json
@@ -2258,6 +2270,7 @@ REVOKE ALL ON FUNCTION devts.feature_rows(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.feature_version(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.fenced_features() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.fences_of(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.find_and_peek(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_job(cluster text, queue text, id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_labels(a jsonb) FROM PUBLIC;

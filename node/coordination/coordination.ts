@@ -213,6 +213,14 @@ export function votersOf(one: Coordination): readonly string[] | undefined {
   return one.voters?.length === 0 ? undefined : one.voters;
 }
 
+/** Returns true if the registers of a coordination are in a database. */
+export function isStoredIn(
+  one: Coordination,
+  database: object | null,
+): boolean {
+  return one instanceof NodeCoordination && databaseOf(one.own) === database;
+}
+
 /** Returns true if a coordination may serve a single node. Registers that are an object do not say it. */
 export function mayBeAlone(one: Coordination): boolean {
   return one.isAlone === true ||

@@ -5,7 +5,12 @@
 import type { Scope } from "../behaviours/scope.ts";
 import type { Registers } from "../coordination/registers.ts";
 import type { Relay } from "../network/transports.ts";
-import type { LabelIndex } from "../objects/labels/label_index.ts";
+import type {
+  LabelIndex,
+  Peek,
+  Peeked,
+  TableRegister,
+} from "../objects/labels/label_index.ts";
 import type { Replica, SnapshotKeys } from "../objects/wire/replica.ts";
 import type { EffectStore } from "./effects.ts";
 import type { Instance } from "./instance.ts";
@@ -143,15 +148,12 @@ export interface DatabaseBackend {
     suffix: string,
     ranges: readonly (readonly [number, number])[],
   ): Promise<[feature: string, counts: [count: number, lowest: number][]][]>;
-  /**
-   * Returns keys of a feature in one statement, in any order, each with its alarm and one row. A key that has the row
-   * `unless` gets no value.
-   */
+  /** Returns keys of a feature in one statement, in any order, each with its alarm and one row. */
   peek?(
     name: string,
     keys: { readonly keys: readonly string[] } | LatestAlarms,
-    rows: { readonly row: string; readonly unless: string },
-  ): Promise<[key: string, alarm: number, value: Uint8Array | null][]>;
+    rows: Peek,
+  ): Promise<Peeked[]>;
   /**
    * Takes a snapshot, or imports the one with a token. Resolves to `"other"` if that is of another database, and to
    * `"single"` if the client has no connection to spare.
@@ -162,7 +164,7 @@ export interface DatabaseBackend {
   /** Resolves to the oldest snapshot for which the storage keeps old versions of rows. */
   oldestSnapshot?(): Promise<HeldSnapshot | null>;
   /** Returns the index of labels of the feature with a name. */
-  labels?(name: string): LabelIndex;
+  labels?(name: string, table: TableRegister | null): LabelIndex;
   /** Returns the IP addresses of this machine. */
   ips(): readonly string[];
   /** Returns the registers of the coordination with a name. */

@@ -3,6 +3,7 @@ import { internalsOf } from "../behaviours/scope_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import type { Needed } from "../behaviours/rollout.ts";
 import {
+  isStoredIn,
   mayBeAlone,
   tableCoordination,
   votersOf,
@@ -16,6 +17,7 @@ import {
 import type { Storage } from "../storage/types.ts";
 import type { Coordination } from "../coordination/types.ts";
 import { storedTraitsOf, traitsOf } from "./built_in/traits.ts";
+import { tableKeyOf, votesOf } from "./inventory/layouts.ts";
 import { offerAdmin } from "./admin/service.ts";
 import { type CallOptions, Calls, TIMEOUT } from "./client/calls.ts";
 import { type NameOf, newCounts, type ObjectCounts } from "./api/counters.ts";
@@ -51,7 +53,7 @@ import { labelServiceOf } from "./admin/label_service.ts";
 import { Finder } from "./client/finder.ts";
 import { HostsIndex } from "./client/hosts_index.ts";
 import { LabelRows } from "./client/label_rows.ts";
-import type { LabelIndex } from "./labels/label_index.ts";
+import type { LabelIndex, TableRegister } from "./labels/label_index.ts";
 import type { LabelRules } from "./labels/label_rules.ts";
 import { Logs } from "./log/logs.ts";
 import type { ClassOptions, ObjectsOptions } from "./api/types.ts";
@@ -137,7 +139,7 @@ export function createParts(settings: PartsSettings): ObjectParts {
   const { table, owners, servers, watches, followers } = shared;
   const labelRows = new LabelRows(shared);
   const labelIndex: LabelIndex =
-    shared.database?.backend.labels?.(scope.name) ??
+    shared.database?.backend.labels?.(scope.name, tableRegisterOf(shared)) ??
       new HostsIndex({
         ...shared,
         labelRows,
@@ -232,6 +234,14 @@ function sharedParts(settings: PartsSettings, oldNodes: OldNodes): SharedParts {
       ? new ServerMonitor(scope, table, database)
       : null,
   };
+}
+
+/** Returns `null` unless the feature has a coordination of its own, in the database of its keys. */
+function tableRegisterOf(
+  { scope: { name }, options, coordination, database }: SharedParts,
+): TableRegister | null {
+  if (options.coordination || !isStoredIn(coordination, database)) return null;
+  return { name: votesOf(name), key: tableKeyOf(name) };
 }
 
 function hostOf(

@@ -97,6 +97,17 @@ begin
       order by time desc, id desc limit _rows) page);
 end $$;
 
+-- Adds what a page needs beside its matches, from the same snapshot: the rows in "peek", and the version of the table.
+create function find_and_peek(a jsonb) returns json language plpgsql stable as $$
+declare _found json = find_labels(a); _peeked json;
+begin
+  if a ? 'peek' then
+    _peeked = peek_keys(a || (a->'peek'), array(select entry->>2 from json_array_elements(_found->1) entry));
+  end if;
+  return json_build_array(_found, _peeked,
+    (select version from registers where feature = a #>> '{table,name}' and key = a #>> '{table,key}'));
+end $$;
+
 -- Returns the names of the labels that have a value, with one lookup for each.
 create function name_labels(a jsonb) returns json language plpgsql set enable_sort = off as $$
 declare _value uuid = key_id(a->>'feature', a->>'values'); _name text = ''; _all text[] = '{}';
@@ -122,7 +133,7 @@ create view labels as
 `,
   operations: {
     "use_labels": "use_labels()",
-    "find_labels": "find_labels(a)",
+    "find_labels": "find_and_peek(a)",
     "name_labels": "name_labels(a)",
   },
 };

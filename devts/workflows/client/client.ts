@@ -9,9 +9,7 @@ import {
 import {
   type CountOptions,
   type FindOptions,
-  type Labelled,
   ObjectError,
-  type Objects,
   type Remote,
   TimeoutError,
   type Where,
@@ -20,6 +18,7 @@ import {
   ADDRESSEE,
   type Addressee,
   commitOfCaller,
+  type InternalObjects,
   watchSourceOf,
 } from "@devts/node/objects/internal";
 import { notePlainCall } from "../../work/attempts/plain_calls.ts";
@@ -61,7 +60,7 @@ import { outboxRowOf } from "./starts.ts";
 
 /** The parts of a workflow on one node. */
 export interface ClientContext extends WorkflowContext {
-  readonly runners: Objects<Runner> & Labelled;
+  readonly runners: InternalObjects<Runner>;
   readonly hasLabels: boolean;
   readonly index: RunIndex;
   /** `null` unless the runs are in a database. */

@@ -7,10 +7,10 @@ import {
 import {
   type CountOptions,
   type FindOptions,
-  type Labelled,
   SearchError,
   type Where,
 } from "@devts/node/objects";
+import type { InternalObjects } from "@devts/node/objects/internal";
 import {
   checkChoice,
   checkCount,
@@ -19,7 +19,10 @@ import {
 import type { OutboxPump } from "../../work/outbox/pump.ts";
 import { FILTERS, RUN } from "../rows.ts";
 import { ownLabels } from "../run/labels.ts";
+import type { Listed } from "../run/listing.ts";
+import type { Runner } from "../run/runner.ts";
 import type { RunFilter, RunPage } from "../types.ts";
+import { HEADS } from "./run_index.ts";
 import {
   isStateCursor,
   MOVING,
@@ -35,7 +38,7 @@ const FIND_OPTIONS = { limit: true, after: true, partial: true, signal: true };
 const COUNT_OPTIONS = { max: true, partial: true, signal: true };
 
 interface FinderContext extends StateContext {
-  readonly runners: Labelled;
+  readonly runners: InternalObjects<Runner>;
   readonly pump: OutboxPump | null;
 }
 
@@ -126,9 +129,13 @@ export class RunFinder {
 
   async #byLabels(where: Where, options: FindOptions): Promise<RunPage> {
     const { runners, index } = this.#context;
-    const page = await runners.find(where, options);
+    const { page, peeked } = await runners.findAndPeek(where, options, HEADS);
+    const isPeeked = peeked.length === page.items.length;
+    const entries = isPeeked
+      ? index.decode(peeked)
+      : page.items.map(({ key }): Listed => [RUN + key, 0]);
     const runs = await unlessAborted(
-      index.summaries(page.items.map(({ key }) => [RUN + key, 0])),
+      index.summaries(entries, isPeeked),
       options.signal,
     );
     const items = page.items.flatMap(({ labels, time }, at) => {

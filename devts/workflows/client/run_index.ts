@@ -8,7 +8,13 @@ import {
   startAfter,
 } from "@devts/node/internal";
 import type { Objects } from "@devts/node/objects";
-import { DATA, OUTBOX_ALARMS, partitionOf } from "@devts/node/objects/internal";
+import {
+  DATA,
+  OUTBOX_ALARMS,
+  partitionOf,
+  type Peek,
+  type Peeked,
+} from "@devts/node/objects/internal";
 import {
   type Count,
   type Health,
@@ -38,6 +44,9 @@ const MAX_COUNT = 100_000;
 const INDEX = "index/";
 /** Sorts after all rows of a run, so that a page has none. */
 const LAST = "\uffff";
+
+/** Reads the head of a run, unless the stored alarm is that of its outbox. */
+export const HEADS: Peek = { row: DATA + HEAD, unless: DATA + OUTBOX_ALARMS };
 
 /** A key with its alarm. */
 type Entry = readonly [key: string, alarm: number];
@@ -121,15 +130,23 @@ export class RunIndex {
   async peek(
     which: Parameters<Required<DatabaseBackend>["peek"]>[1],
   ): Promise<Listed[] | null> {
-    const { name, codec, logger } = this.#scope;
-    const rows = { row: DATA + HEAD, unless: DATA + OUTBOX_ALARMS };
-    const found = await this.#backend?.peek?.(`${name}/${FEATURE}`, which, rows)
+    const { name, logger } = this.#scope;
+    const found = await this.#backend?.peek?.(
+      `${name}/${FEATURE}`,
+      which,
+      HEADS,
+    )
       .catch((error) =>
         void logger.debug(
           `a list of runs asks their owners: ${reasonOf(error)}`,
         )
       );
-    if (!found) return null;
+    return found ? this.decode(found) : null;
+  }
+
+  /** Returns the entries for rows that were read with {@linkcode HEADS}. */
+  decode(found: readonly Peeked[]): Listed[] {
+    const { codec } = this.#scope;
     return found.map(([key, alarm, head]) =>
       head
         ? [key, alarm, summaryIn(key, alarm, decodeExact(codec, head))]

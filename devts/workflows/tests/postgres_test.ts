@@ -313,6 +313,36 @@ Deno.test({
     }
   });
 
+  await test.step("a page of runs with labels is one statement, which also notices a changed table", async () => {
+    await using shop = new Shop(database);
+    const worker = await shop.serve("worker");
+    const { node } = await shop.serve("web");
+    const code = (_: Step, buyer: string) => buyer;
+    const labelled = workflow(code, { labels: (buyer) => ({ buyer }) });
+    const served = worker.node.use("flow", labelled);
+    const ids = ["a", "b\u0001", "ä"];
+    for (const id of ids) {
+      await served.result(await served.start("ada", { id }));
+    }
+    const flow = node.use("flow", labelled);
+    const where = { buyer: "ada", state: "done" } as const;
+    const reads: string[] = [];
+    shop.before = (server, operation, args) =>
+      server === "web" && args.includes("shop/flow/") && reads.push(operation);
+    // The table changes until the worker has noted the names of the labels.
+    await eventually(async () => {
+      reads.length = 0;
+      assertEquals((await foundIds(flow, where, 2)).sort(), ids);
+      return reads.join() === "find_labels,find_labels";
+    });
+    reads.length = 0;
+    await shop.sql(
+      "update devts.registers set version = nextval('devts.versions') where feature = 'shop/flow/workflow/table'",
+    );
+    await flow.find(where);
+    assert(reads.includes("read_register"));
+  });
+
   await test.step("`devts find` and `search` see the starts in the outbox", async () => {
     await using shop = new Shop(database);
     const worker = await shop.serve("worker");

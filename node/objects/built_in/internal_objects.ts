@@ -1,7 +1,8 @@
 /** What the built-in features know of their objects, and applications do not. */
 import type { ServerMonitor } from "../client/server_monitor.ts";
 import type { KeyedObject } from "../api/keyed_object.ts";
-import type { Labelled } from "../labels/types.ts";
+import type { Peek, PeekedPage } from "../labels/label_index.ts";
+import type { FindOptions, Labelled, Where } from "../labels/types.ts";
 import type { Objects } from "../api/types.ts";
 
 /** The result of the internal factories. */
@@ -13,6 +14,12 @@ export interface InternalObjects<T extends KeyedObject<never>>
   readonly awaitsDeploy: boolean;
   /** `true` while this node knows of a freeze. */
   readonly isFrozen: boolean;
+  /** As `find`. A database also reads one row of each result, in the same statement. */
+  findAndPeek(
+    where: Where,
+    options: FindOptions,
+    peek: Peek,
+  ): Promise<PeekedPage>;
   /**
    * Runs a write that bypasses the owners, and resolves only if it was committed before any freeze.
    *

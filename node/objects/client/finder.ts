@@ -1,6 +1,7 @@
 /** Finds keys by their labels, in the same way on each storage. */
 import { pause } from "@devts/routing/clock";
 import { warnOfSlowSearch } from "../labels/label_warnings.ts";
+import { propertiesOf } from "../../common/properties.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { describeFreeze } from "../placement/freeze.ts";
 import {
@@ -16,6 +17,8 @@ import type {
   LabelEntry,
   LabelIndex,
   LabelMatches,
+  Peek,
+  PeekedPage,
 } from "../labels/label_index.ts";
 import { ALL_LABELS, MAX_NAMES } from "../labels/marks.ts";
 import {
@@ -90,6 +93,7 @@ interface Search {
   readonly names: readonly string[];
   readonly options: CountOptions;
   readonly deadline: number;
+  readonly peek?: Peek | undefined;
   /** `true` once it reads an index that is not complete. */
   isPartial: boolean;
 }
@@ -110,6 +114,9 @@ export class Finder implements Labelled {
   /** When a search first met the current relabelling, in ms. */
   #incompleteSince: number | null = null;
   #running = 0;
+  /** The table that was read after a step had reported this version of its register. */
+  #known: { readonly version: number; readonly table: ObjectTable } | null =
+    null;
 
   constructor(context: FinderContext) {
     this.#context = context;
@@ -118,6 +125,14 @@ export class Finder implements Labelled {
   }
 
   async find(where: Where, options: FindOptions = {}): Promise<FoundPage> {
+    return (await this.findAndPeek(where, options)).page;
+  }
+
+  async findAndPeek(
+    where: Where,
+    options: FindOptions,
+    peek?: Peek,
+  ): Promise<PeekedPage> {
     const limit = this.#limitOf(options);
     const labels = this.#checked(where);
     const after = positionOf(options.after ?? "");
@@ -128,7 +143,10 @@ export class Finder implements Labelled {
         `${this.#what}: after must be the \`next\` of a page`,
       );
     }
-    const search = this.#begin([...Object.keys(labels), "$time"], options);
+    const search = {
+      ...this.#begin([...Object.keys(labels), "$time"], options),
+      peek,
+    };
     // One further match shows whether there is a next page.
     const { entries, hasUnknown } = await this.#collect(
       search,
@@ -139,10 +157,15 @@ export class Finder implements Labelled {
     );
     if (hasUnknown && !options.partial) throw this.#unknownError();
     const last = entries.length > limit ? entries[limit - 1] : undefined;
-    return {
-      items: entries.slice(0, limit).map((entry) => this.#found(entry)),
+    const shown = entries.slice(0, limit);
+    const page = {
+      items: shown.map((entry) => this.#found(entry)),
       next: last ? cursorOf(last.position) : null,
       isPartial: search.isPartial || hasUnknown,
+    };
+    return {
+      page,
+      peeked: shown.flatMap(({ peeked }) => peeked ? [peeked] : []),
     };
   }
 
@@ -288,13 +311,17 @@ export class Finder implements Labelled {
           ? Math.min(hasRows ? stride : left, MAX_COUNTED)
           : Math.min(stride, MAX_INTERSECTED);
         const rows = hasRows ? Math.min(stride, MAX_PAGE + 1) : 0;
-        const matches = await this.#context.labelIndex.read({
-          terms,
-          after,
-          size,
-          rows,
-          probes,
-        }, search.isPartial);
+        const matches = await this.#context.labelIndex.read(
+          {
+            terms,
+            after,
+            size,
+            rows,
+            probes,
+          },
+          search.isPartial,
+          search.peek,
+        );
         return { ...matches, skipped: isSingle ? 0 : size - matches.count };
       });
       if (hasRows) entries.push(...page.entries);
@@ -417,6 +444,16 @@ export class Finder implements Labelled {
     );
   }
 
+  /** Reads the table, unless a step has shown that its register is unchanged. */
+  async #tableAt(version: unknown): Promise<ObjectTable | null> {
+    if (this.#known && this.#known.version === version) {
+      return this.#known.table;
+    }
+    const table = await this.#context.table.read();
+    if (table && typeof version === "number") this.#known = { version, table };
+    return table;
+  }
+
   /** Resolves to `null` if the marks or the replicas have changed since the table that this node knew. */
   async #attempt<T>(
     search: Search,
@@ -435,7 +472,10 @@ export class Finder implements Labelled {
     const [result] = await Promise.allSettled(
       missing === 0 ? [read(before)] : [],
     );
-    const after = await table.read();
+    const { tableVersion } = propertiesOf(
+      result?.status === "fulfilled" && result.value,
+    );
+    const after = await this.#tableAt(tableVersion);
     if (result?.status === "rejected") throw result.reason;
     if (!after) throw new Error("its database or its voters do not answer");
     if (after.number < before.number && after.id === before.id) {
