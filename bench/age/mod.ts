@@ -2,7 +2,8 @@
 
 /**
  * Measures how start, failover, listing, backup and restore grow with the data:
- * `mod.ts [--objects 1000000] [--storage postgres|sqlite] [--heap 256] [--copy]`. It needs Linux, and the programs of PostgreSQL.
+ * `mod.ts [--objects 1000000] [--storage postgres|sqlite] [--heap 256] [--buffers 2048] [--copy]`.
+ * It needs Linux, and the programs of PostgreSQL.
  */
 import { strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -22,6 +23,7 @@ const { values: options } = parseArgs({
     objects: { type: "string", default: "1000000" },
     storage: { type: "string", default: "postgres" },
     heap: { type: "string", default: "256" },
+    buffers: { type: "string", default: "2048" },
     copy: { type: "boolean", default: false },
   },
 });
@@ -95,7 +97,9 @@ async function measureAll(objects: number): Promise<Times> {
     (path) => Deno.remove(path, { recursive: true }),
   );
   const database = options.storage === "postgres"
-    ? stack.use(await Postgres.start())
+    ? stack.use(
+      await Postgres.start({ "shared_buffers": `${options.buffers}MB` }),
+    )
     : null;
   const create = async (name: string): Promise<string> => {
     if (!database) return `${folder}/${name}.db`;
