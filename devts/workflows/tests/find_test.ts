@@ -2,6 +2,8 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { define, mount } from "@devts/devts/define";
 import { SearchError } from "@devts/devts/search";
+import { readLatest, TOP } from "../client/latest.ts";
+import type { RunIndex } from "../client/run_index.ts";
 import { type Step, workflow } from "../mod.ts";
 import { DAY, Lab } from "./_lab.ts";
 import { foundIds } from "./_pages.ts";
@@ -93,29 +95,25 @@ Deno.test("pages of many open runs without labels are partial, and have each idl
   assertEquals(await flow.count(where, { partial: true }), waves.length);
 });
 
-Deno.test("a page without labels has the runs that take steps meanwhile", async () => {
-  await using lab = new Lab();
-  const flow = await lab.deploy(
-    async (step) => {
-      for (;;) await step.waitFor("go");
+Deno.test("a run is not missed if it begins to wait while its partition is read", async () => {
+  let alarm = 1_000;
+  const index: Partial<RunIndex> = {
+    partitions: () => Promise.resolve(1),
+    readAll(_, [, from], until) {
+      const entry = ["run/a", alarm] as const;
+      const found = from <= alarm && alarm <= until ? [entry] : [];
+      alarm = TOP.time;
+      return Promise.resolve(found);
     },
-    {},
-    FEW,
+  };
+  // Without a database, it needs no other method.
+  const { found } = await readLatest(
+    index as RunIndex,
+    [[0, TOP.time]],
+    TOP,
+    10,
   );
-  const ids = ["a", "b", "c", "d"];
-  for (const id of ids) await flow.start(undefined, { id });
-  const sent = Promise.all(ids.map(async (id, pauses) => {
-    for (let n = 0; n < 30; n++) {
-      await flow.send(id, "go");
-      for (let i = 0; i <= pauses; i++) await flow.get(id);
-    }
-  }));
-  const pages: string[] = [];
-  for (let n = 0; n < 30; n++) {
-    pages.push((await foundIds(flow, { state: "running" })).sort().join());
-  }
-  await sent;
-  assertEquals(new Set(pages), new Set([ids.join()]));
+  assertEquals(found.map(({ key }) => key), ["run/a"]);
 });
 
 Deno.test("labels reach old runs, and follow their states until they expire", async () => {
