@@ -11,6 +11,10 @@ import {
   shown,
 } from "../work/attempts/checks.ts";
 import {
+  type RetryLogLevel,
+  retryLogLevelOf,
+} from "../work/attempts/failure_log.ts";
+import {
   checkRetryOptions,
   checkRunTimeout,
   type RetryRules,
@@ -38,6 +42,7 @@ export interface QueueRules extends RetryRules {
   readonly rate: Rate | null;
   readonly ratePerKey: Rate | null;
   readonly lease: number;
+  readonly retryLogLevel: RetryLogLevel;
   readonly keep: number;
   readonly keepFailed: number;
   /** `null` if the storage decides. */
@@ -57,6 +62,7 @@ export const OPTIONS: OptionNames<JobsOptions> = {
   backoff: true,
   runTimeout: true,
   lease: true,
+  retryLogLevel: true,
   keep: true,
   keepFailed: true,
   maxJobs: true,
@@ -176,6 +182,7 @@ export function rulesOf(options: JobsOptions): QueueRules {
     backoff,
     runTimeout,
     lease,
+    retryLogLevel: retryLogLevelOf(what, options.retryLogLevel),
     maxJobs: maxJobs ?? null,
     keep,
     keepFailed,

@@ -85,6 +85,13 @@ export interface JobsOptions extends ObjectsOptions {
    */
   readonly lease?: number;
   /**
+   * Level at which the log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
+   * a second attempt does no harm, as with `once`.
+   *
+   * @default {"warn"}
+   */
+  readonly retryLogLevel?: "warn" | "info";
+  /**
    * Time for which a done or cancelled job is kept, and the id of any job that is kept stays taken, in ms. With 0, jobs cost
    * less, and `result` rejects.
    *

@@ -9,6 +9,10 @@ import {
   shown,
 } from "../work/attempts/checks.ts";
 import {
+  type RetryLogLevel,
+  retryLogLevelOf,
+} from "../work/attempts/failure_log.ts";
+import {
   checkRetryOptions,
   type RetryRules,
 } from "../work/attempts/retries.ts";
@@ -37,6 +41,7 @@ export const OPTIONS: OptionNames<TopicOptions> = {
   maxBytes: true,
   compact: true,
   lease: true,
+  retryLogLevel: true,
   schema: true,
   ...OBJECTS_OPTIONS,
 };
@@ -86,6 +91,7 @@ export const BATCH_OPTIONS: OptionNames<BatchOptions> = {
 export interface TopicRules {
   readonly retention: RetentionRules;
   readonly lease: number;
+  readonly retryLogLevel: RetryLogLevel;
 }
 
 /** The options of a worker. */
@@ -100,7 +106,8 @@ export interface WorkerRules extends RetryRules {
 
 /** @throws {TypeError | RangeError} If an option is malformed. */
 export function rulesOf(
-  { maxAge, maxBytes, compact, lease = 30_000, schema }: TopicOptions,
+  { maxAge, maxBytes, compact, lease = 30_000, schema, retryLogLevel }:
+    TopicOptions,
 ): TopicRules {
   const what = "Cannot use a topic: ";
   if (maxAge !== undefined) {
@@ -131,7 +138,11 @@ export function rulesOf(
   const retention: RetentionRules = compact
     ? { ...limits, maxAge: MAX_DELAY, compact: limits }
     : { ...limits, ...compact === false && { compact } };
-  return { retention, lease };
+  return {
+    retention,
+    lease,
+    retryLogLevel: retryLogLevelOf(what, retryLogLevel),
+  };
 }
 
 /** @throws {TypeError | RangeError} If an option is malformed. */

@@ -34,6 +34,13 @@ export interface TopicOptions<T = unknown, I = T> extends ObjectsOptions {
    * @default {30_000}
    */
   readonly lease?: number;
+  /**
+   * Level at which the log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
+   * a second attempt does no harm, as with `once`.
+   *
+   * @default {"warn"}
+   */
+  readonly retryLogLevel?: "warn" | "info";
   /** Checks what this node publishes. The topic stores its output. To messages from SQL, it applies when this node reads them. */
   readonly schema?: StandardSchema<I, T>;
 }

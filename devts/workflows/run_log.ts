@@ -11,7 +11,10 @@ import {
   reasonOf,
   warnOnce,
 } from "@devts/node/internal";
-import { FailureLog } from "../work/attempts/failure_log.ts";
+import {
+  FailureLog,
+  type RetryLogLevel,
+} from "../work/attempts/failure_log.ts";
 import { conflictOf, WorkflowError } from "./errors.ts";
 import { type ChildRow, titleOfStep } from "./rows.ts";
 import type { RunError } from "./types.ts";
@@ -38,7 +41,7 @@ export class RunLog {
   readonly #unread: LogLimiter;
   readonly #refusals: LogLimiter;
 
-  constructor(scope: Scope) {
+  constructor(scope: Scope, retryLevel: RetryLogLevel) {
     this.#scope = scope;
     this.#cancels = new LogLimiter(scope.clock, ...LINES);
     this.#unread = new LogLimiter(scope.clock, ...LINES);
@@ -47,7 +50,7 @@ export class RunLog {
       items: "steps and runs",
       outcome: "have failed or are blocked",
       command: "devts workflows list",
-    });
+    }, retryLevel);
   }
 
   // Steps
@@ -65,7 +68,7 @@ export class RunLog {
     this.#reportStep(step, thrown, isLast);
     if (isLast) {
       this.#failures.passOn(`${title} has failed: it ${text}`);
-    } else this.#failures.warn("retried", `${title} ${text}`);
+    } else this.#failures.threw("retried", `${title} ${text}`);
   }
 
   /** Reports a step that has failed for another reason than an error of its function. */

@@ -73,6 +73,13 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly lease?: number;
   /**
+   * Level at which the log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
+   * a second attempt does no harm, as with `once`.
+   *
+   * @default {"warn"}
+   */
+  readonly retryLogLevel?: "warn" | "info";
+  /**
    * The messages among which the `id` of `send` must be unique: those of a run with the same `name`, or all of that `run`.
    * With `"run"`, only the first of several answers with one id counts.
    *

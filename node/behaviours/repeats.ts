@@ -34,10 +34,12 @@ export class Repeats {
   };
   readonly #scope: RepeatScope;
   readonly #limiter: LogLimiter;
+  readonly #level: "warn" | "info";
 
-  constructor(scope: RepeatScope) {
+  constructor(scope: RepeatScope, level: "warn" | "info" = "warn") {
     const all = repeatsOf(scope);
     this.#scope = scope;
+    this.#level = level;
     this.#limiter = new LogLimiter(scope.clock, MAX_LINES, WINDOW);
     all.add(this);
     scope.defer(() => void all.delete(this));
@@ -54,7 +56,7 @@ export class Repeats {
     const omitted = this.#limiter.pass();
     if (omitted === null) return;
     const more = omitted === 0 ? "" : ` (and ${omitted} more before it)`;
-    this.#scope.logger[isPlanned ? "info" : "warn"](
+    this.#scope.logger[isPlanned ? "info" : this.#level](
       `${title} may run again, as ${REASONS[reason]}${more}`,
     );
   }

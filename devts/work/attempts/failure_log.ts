@@ -1,6 +1,7 @@
 /** Logs the attempts that fail. A bug fails thousands alike, so only the first of a minute get lines of their own. */
 import type { Scope } from "@devts/node";
 import { LogLimiter } from "@devts/node/internal";
+import { checkChoice } from "./checks.ts";
 
 /** Length of a window, in ms. */
 const WINDOW = 60_000;
@@ -10,6 +11,18 @@ const MAX_MESSAGES = 5;
 const MAX_QUOTE = 300;
 
 type Kind = "retried" | "failed";
+
+/** The level of the lines about attempts that another one follows. */
+export type RetryLogLevel = "warn" | "info";
+
+/** Returns the option `retryLogLevel`, or its default. `what` starts the message of an error. */
+export function retryLogLevelOf(
+  what: string,
+  level: RetryLogLevel = "warn",
+): RetryLogLevel {
+  checkChoice(`${what}retryLogLevel`, level, ["warn", "info"]);
+  return level;
+}
 
 /** The words of a summary. */
 export interface FailureWords {
@@ -27,7 +40,9 @@ export interface FailureWords {
 export class FailureLog {
   readonly #scope: Pick<Scope, "clock" | "logger" | "signal">;
   readonly #words: FailureWords;
+  readonly #retryLevel: RetryLogLevel;
   readonly #passedOn: LogLimiter;
+  readonly #retried: LogLimiter;
   #counts: Record<Kind, number> = { retried: 0, failed: 0 };
   #lastOmitted = "";
   #cancelWindow: (() => void) | null = null;
@@ -35,9 +50,12 @@ export class FailureLog {
   constructor(
     scope: Pick<Scope, "clock" | "logger" | "signal">,
     words: FailureWords,
+    retryLevel: RetryLogLevel = "warn",
   ) {
     this.#scope = scope;
     this.#words = words;
+    this.#retryLevel = retryLevel;
+    this.#retried = new LogLimiter(scope.clock, MAX_MESSAGES, WINDOW);
     this.#passedOn = new LogLimiter(scope.clock, MAX_MESSAGES, WINDOW);
     scope.signal.addEventListener("abort", () => this.#endWindow());
   }
@@ -52,9 +70,20 @@ export class FailureLog {
     else this.#lastOmitted = message;
   }
 
+  /** Logs an attempt whose handler has thrown. */
+  threw(kind: Kind, message: string): void {
+    if (kind === "retried" && this.#retryLevel === "info") {
+      this.#inform(this.#retried, message);
+    } else this.warn(kind, message);
+  }
+
   /** Logs a failure that goes to a run. That is no warning: the run either handles it, or fails and warns itself. */
   passOn(message: string): void {
-    const omitted = this.#passedOn.pass();
+    this.#inform(this.#passedOn, message);
+  }
+
+  #inform(limiter: LogLimiter, message: string): void {
+    const omitted = limiter.pass();
     if (omitted === null) return;
     const more = omitted === 0 ? "" : ` (and ${omitted} more before it)`;
     this.#scope.logger.info(message + more);

@@ -354,3 +354,34 @@ Deno.test("alarms: deploys that interrupt one cause no pause", async () => {
     await world.deploy();
   }
 });
+
+Deno.test('with retryLogLevel "info", only the last attempt warns', async () => {
+  const features = [
+    queueOf(jobs),
+    definedQueue,
+    consumerOf(topic),
+    stepOf(workflow),
+  ];
+  for (const feature of features) {
+    const quiet = { retryLogLevel: "info" };
+    const world = await World.start(
+      (node, options, ...rest) =>
+        feature(node, { ...options, ...quiet }, ...rest),
+      (world) => () =>
+        world.crashes === 0
+          ? world.crash()
+          : Promise.reject(new Error("a bug")),
+      { attempts: 2 },
+    );
+    world.server.handle.submit("charge").catch(() => {});
+    assertEquals(await world.finish(), ["charge"]);
+    const logged = (level: "info" | "warn"): unknown =>
+      world.log.of(level).join().match(/may run again|threw in attempt 1/g);
+    assertEquals([logged("info"), logged("warn")], [[
+      "may run again",
+      "threw in attempt 1",
+    ], null]);
+    assertMatch(world.log.of("warn").join(), /has failed.*a bug/s);
+    assertEquals(world.repeats, ["exit"]);
+  }
+});
