@@ -1,5 +1,6 @@
 /** Reads jobs for the dashboard. */
 import { FILTERS } from "../../jobs/options.ts";
+import type { FailedAttempt } from "../../jobs/rows.ts";
 import type { Job } from "../../jobs/types.ts";
 import { checkChoice } from "../../work/attempts/checks.ts";
 import type { RunParent } from "../../work/children.ts";
@@ -21,6 +22,7 @@ export interface JobLine extends Job<string, string> {
 }
 
 export interface JobStory extends JobLine {
+  readonly failures: readonly FailedAttempt[];
   /** The run that has failed with it. A retry of that also retries the job. */
   readonly failedRun: RunParent | null;
 }
@@ -31,20 +33,29 @@ export async function jobs(
   { name, state, after }: Query,
 ): Promise<Page<JobLine>> {
   checkChoice("the state", state, FILTERS);
-  const offset = numberOf(after);
   const ask = await source.inspector.queues.open(name, TIMEOUT);
-  const list = (
-    offset: number,
+  const list = async (
+    cursor: string,
     limit: number,
-  ): Promise<Job<unknown, unknown>[]> =>
-    ask("list", { state, options: { newestFirst: true, offset, limit } });
-  const found = await list(offset, PAGE);
+  ): Promise<[found: Job<unknown, unknown>[], end: string]> => {
+    // Delete in 0.8.0: the offset, which is for servers of 0.6.0.
+    const [skipped = "", position] = cursor.split("-");
+    const offset = numberOf(skipped);
+    const found = await ask("list", {
+      state,
+      options: { newestFirst: true, offset, limit },
+      ...position
+        ? { before: numberOf(position) }
+        : offset === 0 && { before: null },
+    });
+    return [found, `${offset + found.length}-${found.at(-1)?.position ?? ""}`];
+  };
+  const [found, end] = await list(after, PAGE);
   // Large jobs fill a reply early, so a short page need not be the last one.
-  const end = offset + found.length;
-  const hasMore = found.length > 0 && (await list(end, 1)).length > 0;
+  const hasMore = found.length > 0 && (await list(end, 1))[0].length > 0;
   return {
     items: found.map((job) => lineOf(source.values(name), job, BRIEF)),
-    next: hasMore ? String(end) : null,
+    next: hasMore ? end : null,
   };
 }
 
@@ -53,10 +64,14 @@ export async function job(
   { name, id }: Query,
 ): Promise<JobStory> {
   const ask = await source.inspector.queues.open(name, TIMEOUT);
-  const found = await ask("get", { id });
+  const found = await ask("get", { id, hasFailures: true });
   if (!found) throw new Refusal(404, "There is no such job.");
+  const values = source.values(name);
   return {
-    ...lineOf(source.values(name), found, FULL),
+    ...lineOf(values, found, FULL),
+    failures: (found.failures ?? []).map((
+      [attempt, ended, error],
+    ) => [attempt, ended, values.text("error", error)]),
     failedRun: await failedAncestor(source, found),
   };
 }

@@ -126,12 +126,45 @@ export class QueueControl<T, R> {
   }
 
   async *#list(all: PageQuery): AsyncIterable<Job<T, R>> {
+    for await (const page of this.#pages(all)) {
+      for (const found of page) yield jobOf<T, R>(this.#payloads, found);
+    }
+  }
+
+  /** Lists the jobs before a position, the newest first, for the dashboard. */
+  async *listBefore(
+    filter: JobFilter,
+    before: number | null,
+    limit: number,
+  ): AsyncIterable<Job<T, R> & { readonly position: number }> {
+    checkChoice("the state", filter, FILTERS);
+    checkCount("the position", before ?? 0, 0);
+    checkCount("the limit", limit, 0);
+    const query = {
+      filter,
+      newestFirst: true,
+      after: before,
+      offset: 0,
+      limit,
+      isStepwise: true,
+    };
+    for await (const page of this.#pages(query)) {
+      for (const found of page) {
+        yield {
+          ...jobOf<T, R>(this.#payloads, found),
+          position: found.job.number,
+        };
+      }
+    }
+  }
+
+  async *#pages(all: PageQuery): AsyncIterable<readonly FoundJob[]> {
     let left = all.limit;
     let query: PageQuery = { ...all, limit: Math.min(left, FIRST_PAGE) };
     await this.#outbox?.after(() => Promise.resolve());
     while (left > 0) {
       const { jobs, hasMore, next } = await this.#client.queue.page(query);
-      for (const found of jobs) yield jobOf<T, R>(this.#payloads, found);
+      yield jobs;
       if (!hasMore) return;
       left -= jobs.length;
       const after = jobs.at(-1)?.job.number ?? query.after;

@@ -136,6 +136,19 @@ export function JobPage({ route }: { route: Route }): VNode {
               <Failure text={job.error} />
             </Card>
           )}
+          {job.failures.length > (job.cancelled ? 0 : 1) && (
+            <Card id="failures" title="Last failed attempts">
+              <Table
+                items={job.failures.toReversed()}
+                columns={{
+                  attempt: ([attempt]) =>
+                    `#${attempt}`,
+                  ended: ([, ended]) => <When at={ended} />,
+                  error: ([, , error]) => <Failure text={error} />,
+                }}
+              />
+            </Card>
+          )}
           <Payloads
             values={{
               Data: job.data,
